@@ -6,7 +6,7 @@ import { heartbeat, heartbeatResponse, voteRequest } from './support/messages.js
 const members = configuration([1, 2, 3]);
 const replica = (): Single => new Single(raftConfig(1), restored(members));
 const patience = (node: Single): number => node.raft.status().patienceTicks;
-/** The maximum extension: from 32 ticks up to the limit of 200. */
+/** The most that the election timeout can be extended by: from 32 ticks to the limit of 200. */
 const patienceMax = 168;
 
 /** A follower that hears from its leader after each of these silences, in ticks. */

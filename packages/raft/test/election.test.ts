@@ -146,7 +146,8 @@ describe('a leader that stepped down', () => {
     const ask = (from: number, term: number) =>
       votes(follower.step(voteRequest(term, { from, to: 3, preVote: true })));
     expect(ask(2, 2)).toMatchObject([{ voteGranted: false }]);
-    // A pre-vote from before it won this term does not mean that it has stepped down.
+    // A delayed pre-vote request, sent before the leader won this term, must not be taken to mean
+    // that it stepped down.
     ask(1, 1);
     expect(follower.raft.status().leaderId).toBe(1);
     expect(ask(1, 2)).toMatchObject([{ voteGranted: true }]);

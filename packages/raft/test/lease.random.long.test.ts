@@ -1,5 +1,5 @@
-// A lease read is never stale. Seeded faults strike during lease grants, designed so that any
-// broken grant lets another replica lead. Every replica that believes it leads is read
+// A lease read is never stale. Seeded faults strike while a lease is active, so that another
+// replica would be elected if a voter broke its grant. Every replica that believes it leads is read
 // continuously, and each read must reflect everything applied anywhere before it. LEASE_SEED=n runs
 // one seed, and LEASE_SEEDS=n sets the number of seeds.
 import { describe, expect, it } from '@jest/globals';
@@ -11,7 +11,10 @@ const seedsCount = Number(process.env['LEASE_SEEDS'] ?? 150);
 const onlySeed = process.env['LEASE_SEED'];
 const RUN_TICKS = 300;
 
-/** A fault that lasts about `ticks`. `id` is the leader about half the time. */
+/**
+ * Injects a fault that lasts about `ticks` at replica `id`, which is the leader about half the
+ * time.
+ */
 type Trouble = (group: TimedGroup, id: ReplicaId, ticks: number) => void;
 
 const othersOf = (group: TimedGroup, id: ReplicaId): ReplicaId[] =>
@@ -21,7 +24,10 @@ const forget = (group: TimedGroup, id: ReplicaId): void => {
   for (const other of othersOf(group, id)) group.node(other).act((raft) => raft.forgetLeader(id));
 };
 
-/** A leaderless replica keeps requesting the others' votes while a fault is injected into them. */
+/**
+ * Cuts one replica off from `id`, so that it keeps requesting votes. Later isolates `id` and calls
+ * `happens` for each remaining replica.
+ */
 const askAll = (
   group: TimedGroup,
   id: ReplicaId,
@@ -62,7 +68,8 @@ const troubles: readonly Trouble[] = [
         raft.step({ ...appendSuccess(id, raft.status().currentTerm + 1, 0), to: other });
       });
     }),
-  // The others resume from a pause, respond, and catch up on their ticks.
+  // The other replicas resume from a pause, grant a lease, and then run their overdue ticks in a
+  // burst.
   (group, id, ticks) => {
     for (const other of othersOf(group, id)) group.pause(other, 5);
     group.after(5.5, () => {
@@ -70,7 +77,7 @@ const troubles: readonly Trouble[] = [
       forget(group, id);
     });
   },
-  // Their responses arrive after the grants have expired.
+  // Responses reach replica `id` only after the lease grants in them have expired.
   (group, id, ticks) => {
     group.slow(id, 40);
     group.after(ticks / 4, () => {
@@ -88,7 +95,7 @@ const troubles: readonly Trouble[] = [
       const change = { kind: 'joint', voters: [leader, partner, third], learners: rest } as const;
       raft.changeMembership(change, raft.status().configurationIndex);
     });
-    // They respond to the liveness check, and then receive nothing more.
+    // These voters answer the heartbeat that precedes the change, and then receive nothing more.
     group.after(0.25, () => {
       for (const other of cutOff) group.silence(leader, other, 20 + ticks);
       forget(group, leader);

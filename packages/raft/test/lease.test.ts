@@ -19,7 +19,10 @@ import {
 } from './support/messages.js';
 
 const three = configuration([1, 2, 3]);
-/** With the fixtures' timers: 16 ticks of stickiness, minus 4 that may fire in a burst. */
+/**
+ * The length of a lease grant: 16 ticks of leader stickiness, minus 4 that may fire in a burst, at
+ * 10 ms per tick.
+ */
 const promisedMs = 120;
 
 describe('a lease grant', () => {
@@ -110,7 +113,7 @@ describe('a lease (thesis 6.4.1)', () => {
     for (const from of others) node.step(appendSuccess(from, 1, 1));
     return node;
   };
-  /** Sends a round at `nowMs`, and returns its number. */
+  /** Sends a heartbeat round at `nowMs`, and returns its number. */
   const round = (node: Single, nowMs: number): number => {
     node.nowMs = nowMs;
     const [beat] = ofKind(node.tick(4), 'heartbeatRequest');

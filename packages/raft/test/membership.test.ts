@@ -218,7 +218,7 @@ describe('promotion (thesis 4.2.1)', () => {
     node.settle();
     wait(21);
     expect(change(node, promote)).toBe('notCaughtUp');
-    // Each catch-up round is slow.
+    // The learner stays behind, but after `learnerTicksMax` it may be promoted anyway.
     wait(raftConfig(1).learnerTicksMax - 21);
     expect(change(node, promote)).toBe('appended');
   });
@@ -278,7 +278,8 @@ describe('a leader that is removed (thesis 4.2.2)', () => {
     change(node, { kind: 'removeVoter', replicaId: 1 });
     const { lastIndex } = node.raft.status();
     acknowledge(node, 2);
-    // It does not count itself: two of the other two are needed (thesis section 4.2.2).
+    // The removed leader does not count itself, so both remaining voters must acknowledge (thesis
+    // section 4.2.2).
     expect(node.raft.status()).toMatchObject({ role: 'leader', commitIndex: lastIndex - 1 });
     node.raft.step(appendSuccess(3, 1, lastIndex));
     return [node, node.settle()];
@@ -296,7 +297,7 @@ describe('a leader that is removed (thesis 4.2.2)', () => {
     node.step(appendRequest(0, 0, [leaving]));
     node.tickToPreVote();
     node.step(voteResponse(2, 1, { preVote: true, requestTerm: 2 }));
-    // Its own vote does not count: one of two is no majority.
+    // The removed replica's own vote does not count, and one of the two voters is not a majority.
     expect(node.raft.status().role).toBe('preCandidate');
     node.step(voteResponse(3, 1, { preVote: true, requestTerm: 2 }));
     expect(node.raft.status().role).toBe('candidate');

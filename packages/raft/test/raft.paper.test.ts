@@ -1,7 +1,7 @@
-// One test per rule of Figure 2 (state, the receivers of the RPCs, "Rules for Servers") and of the
-// text it condenses. Section numbers are those of the extended paper, "thesis" those of
-// "Consensus: Bridging Theory and Practice". Every test of a rule names its section, and
-// test/raft-citations.test.ts asks for all of them. Where the others are:
+// One test per rule in Figure 2 of the Raft paper and in the text that it summarizes. "Section"
+// refers to the extended paper, and "thesis" to "Consensus: Bridging Theory and Practice". Each
+// test title cites its section, and test/raft-citations.test.ts checks that none is missing. The
+// other sections are tested in these files:
 //
 //   section 6, thesis 4.1, 4.2.1, 4.2.2, 4.3   membership.test.ts
 //   section 7, thesis 5.1 (snapshots)          snapshot.test.ts
@@ -98,11 +98,12 @@ describe('all servers', () => {
     voteResponse(2, 7, { voteGranted: false }),
   ])('adopt a newer term and become follower: $kind (section 5.1)', (message) => {
     const node = leader([1]);
-    // Out of contact with its quorum, or it would deny the vote (thesis section 4.2.3).
+    // Let the leader lose contact with its quorum, or it would deny the vote (thesis section
+    // 4.2.3).
     node.tick(20);
     node.step(message);
     expect(node.raft.status()).toMatchObject({ role: 'follower', currentTerm: 7 });
-    // Its vote for itself applied only to its own term.
+    // The replica's vote for itself applied only to the old term.
     expect(node.raft.status().votedFor).not.toBe(1);
   });
 

@@ -41,7 +41,8 @@ const boundsOf = (random: Random) => ({
   applyingBytesMax: random.between(60, 600),
   tailBytesMax: random.between(300, 3000),
   pendingReadsMax: random.between(1, 8),
-  // Leases last three ticks, long enough for another replica to be elected.
+  // A lease lasts stickinessTicks minus this, so three ticks. That is long enough to overlap with
+  // another replica's election.
   lateTicksMax: 3,
   tickMs: 40,
 });

@@ -99,7 +99,10 @@ describe('transcript of Figure 8', () => {
     expect(termsOf(figure, 5)).toEqual([1, 3]);
     return figure;
   };
-  /** Index 2 of term 2 is on a majority, the leader of term 4 knows it, and it is not committed. */
+  /**
+   * Plays Figure 8 up to step (c): the entry at index 2 from term 2 is on a majority, but the
+   * leader of term 4 must not commit it.
+   */
   const toC = (): Transcript => {
     const figure = toB();
     figure.note('(c) S5 crashes; S1 leads term 4 and replicates index 2 to S3, not its index 3');
@@ -227,7 +230,10 @@ const ready = (): Transcript => {
   return group;
 };
 
-/** Requests the change and lets the members pass the liveness check. */
+/**
+ * Requests the change, and delivers the heartbeats with which the leader first checks that the new
+ * voters are alive.
+ */
 const append = (group: Transcript, wanted: MembershipChange): void => {
   const { configurationIndex } = group.status(1);
   group.change(1, wanted);
@@ -267,7 +273,8 @@ describe('transcript of membership', () => {
       group.arrive(count);
       over = group.pending === 0;
       const commitIndex = group.nodes.get(1)?.raft?.status().commitIndex;
-      // A leader that the change removes has stopped once the whole change is committed.
+      // If the change removes the leader, it stops once the change commits and then has no commit
+      // index.
       jointCommitted = commitIndex === undefined || commitIndex >= 2;
       group.crash(1, losing);
     });
@@ -312,8 +319,8 @@ describe('transcript of membership', () => {
       text += crash.text;
       outcomes.push(changed(crash));
     }
-    // A delayed response arrives first. Once a follower has the entry, the change survives its
-    // leader.
+    // The first message delivered is an older response. The second gives a follower the entry, and
+    // from then on the change survives the crash.
     expect(outcomes.slice(0, 3)).toEqual([false, false, true]);
     expect(outcomes.slice(2)).not.toContain(false);
     golden('joint-change-leader-crash', text);

@@ -252,7 +252,7 @@ describe('replication (thesis 10.2.1)', () => {
     node.tick(8);
     const [verify] = ofKind(node.step(heartbeatResponse(3, 1)), 'appendEntriesRequest');
     expect(verify).toMatchObject({ to: 3, prevLogIndex: 2, entries: [] });
-    // At most once per heartbeat interval, however many read rounds are acknowledged.
+    // The empty append is sent at most once per heartbeat interval, however many responses arrive.
     expect(node.step(heartbeatResponse(3, 1))).toEqual([]);
   });
 

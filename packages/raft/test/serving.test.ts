@@ -27,8 +27,8 @@ const members = configuration([1, 2, 3], { learners: [4, 5] });
 const large = new Uint8Array(applyLagBytesMax);
 
 /**
- * A leader with one large entry that replicas 2 and 3 have stored. `applied` sets their applied
- * indexes.
+ * A leader with one large entry that all its peers have stored. `applied` gives each peer's applied
+ * index.
  */
 function leading(applied: Readonly<Record<number, number | undefined>>): Single {
   const node = new Single(raftConfig(1), restored(members));

@@ -1,5 +1,5 @@
-// A client's quota must be charged for everything that its session may cache. Compares the
-// estimates with what the real state machine caches for ops that do not simply succeed.
+// A write is charged in advance for the response that its session may have to cache. Checks that
+// this estimate covers what the real state machine caches for ops that fail or return data.
 import {
   DecodedOp,
   encodeTransaction,

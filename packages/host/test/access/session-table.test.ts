@@ -101,7 +101,8 @@ describe('a greedy client cannot fill the session table', () => {
       await sim.converge();
       leader.replica.raft.transferLeadership(next?.replicaId ?? 0);
       const other = await sim.waitForLeader(leader);
-      // One client has its own session, and the other uses the node's proxy session.
+      // Test a client with its own session, and then the node's shared proxy session, whose address
+      // is empty.
       for (const address of [`192.0.2.9:${change}`, '']) {
         const honest = new HostClient(sim, at(address));
         await honest.open(other);

@@ -22,7 +22,7 @@ import { outdatedLeader } from '../../src/node/version-gate.js';
 import type { AdminResponse } from '../../src/ports.js';
 import type { CommandResult } from '../../src/requests/writes.js';
 
-/** A replica whose commands are applied when the test says so. */
+/** A fake replica that applies its proposed commands only when the test says so. */
 class Double implements StateReplica {
   readonly group: number;
   readonly store: StateMachine;

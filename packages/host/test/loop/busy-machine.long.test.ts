@@ -7,8 +7,7 @@ import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
 /**
- * After every 85 ms of running, a node pauses for 20 ms or more. 1 % of pauses are ten times as
- * long.
+ * A node runs for 85 ms on average, and then pauses for 20 to 500 ms. 1 % of pauses exceed 200 ms.
  */
 const RUNS_MS = 85;
 const STALL_MS_MIN = 20;
@@ -102,7 +101,8 @@ describe('on an overloaded machine', () => {
     new Unrest(sim, slow, 3);
     await sim.time.run(LEARNED_MS);
     expect(termOf(sim)).toBe(term);
-    // Nodes that do not wait for the slow node keep their normal timeouts.
+    // Only the followers of a slow leader extend their election timeouts. A slow follower affects
+    // no one.
     const patient = sim.nodes.filter((node) => patienceOf(node) > 0);
     expect(patient).toEqual(who === 'leader' ? followers : []);
   });

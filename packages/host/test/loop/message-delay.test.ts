@@ -1,5 +1,5 @@
-// A delayed TimeoutNow is detected by the leader's own timestamps, however the leader's clock
-// behaves.
+// A follower uses the leader's message timestamps to detect that a TimeoutNow was delayed, even if
+// the leader's clock pauses or runs slow.
 import { describe, expect, it } from '@jest/globals';
 import { MessageDelay } from '../../src/loop/message-delay.js';
 

@@ -83,7 +83,8 @@ describe('an immediate turn', () => {
 });
 
 /**
- * Records the order in which a replica with new entries continues (g) and sockets are flushed (s).
+ * Records the order of three events: a Ready has new entries (-), the event loop gets control and
+ * could flush sockets (s), and the replica goes on to apply entries (g).
  */
 function orderAfterEntries({ replica, sim }: SimNode): string[] {
   const order: string[] = [];
@@ -118,7 +119,10 @@ describe('a turn with new entries', () => {
   });
 });
 
-/** Stops the host during its next tick, in the middle of a turn that `before` has given work. */
+/**
+ * Stops the host in the middle of a loop iteration, right after the next tick. `before` runs just
+ * before the stop, to queue work.
+ */
 function stopInTurn(node: SimNode, before: () => void): { atMs: number | undefined } {
   const stopped: { atMs: number | undefined } = { atMs: undefined };
   const { replica, cluster, sim } = node;
@@ -155,7 +159,7 @@ describe('a host that is stopped in the middle of a turn', () => {
     }
     await sim.time.run(50);
     expect(stopped.atMs).toBeDefined();
-    // The turn did append the entry in memory.
+    // The entry was appended in memory before the host stopped.
     expect(leader.replica.raft.status().lastIndex).toBe(lastIndex + 1);
     expect(leader.cluster?.host.commit.idle).toBe(false);
     const waitedMs = leader.cluster?.host.commit.waitingMs();
@@ -167,7 +171,7 @@ describe('a host that is stopped in the middle of a turn', () => {
     const leader = await sim.waitForLeader();
     const client = new HostClient(sim);
     await client.open(leader);
-    // A lone voter confirms a read in the turn that begins it.
+    // A lone voter confirms a read in the same loop iteration that receives it.
     const startedMs = sim.time.nowMs;
     expect(await client.text(leader, 'a')).toBeUndefined();
     expect(sim.time.nowMs).toBe(startedMs);

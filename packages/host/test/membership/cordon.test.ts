@@ -1,5 +1,5 @@
-// A cordoned node leads no group that another node could lead, and swaps its vote with a spare.
-// Nothing else changes, including the number of voters.
+// A cordoned node leads no group that another node could lead, and swaps roles with a learner if
+// there is one. Nothing else changes, including the number of voters.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';

@@ -1,6 +1,6 @@
 // A node leaves a sharded cluster without harming any shard. It leaves the meta group last, because
-// its process then exits, and its record outlives its last membership. The pending work is reported
-// accurately.
+// its process then exits. Its entry in the node table stays until it has left every group, and the
+// member list reports what it is waiting for.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';

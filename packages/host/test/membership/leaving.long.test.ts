@@ -7,8 +7,6 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
-
 const WAIT_MS = 600_000;
 
 /** Sets up a cluster and returns its leader, a member that is about to fail, and the others. */

@@ -6,7 +6,7 @@ interface Given {
   readonly nodes: readonly number[];
   readonly leaving?: readonly number[];
   readonly cordoned?: readonly number[];
-  /** By replica id. */
+  /** The zone of each replica, by replica id. */
   readonly zones?: Readonly<Record<number, string>>;
   readonly voters: readonly number[];
   readonly outgoing?: readonly number[];

@@ -28,7 +28,7 @@ it('skips a learner that the core would not promote if another qualifies', () =>
   const raft = {
     status: () => ({ configuration, configurationIndex: 1, commitIndex: 1, transferTarget: 0 }),
     ablePeers: () => peers,
-    // Replica 4 could serve, but its log always lags.
+    // Replica 4 is responsive, but its log lags too much for the Raft core to promote it.
     mayVote: (replicaId: number) => replicaId !== 4,
   };
   const store = { settings: () => ({ replicationFactor: 3 }) };

@@ -9,8 +9,6 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
-
 function voters(node: SimNode): readonly number[] {
   return node.replica.raft.status().configurationCommitted.voters;
 }
@@ -84,7 +82,8 @@ describe('a leader that is still applying entries of earlier terms', () => {
     await sim.time.run(1_000);
     leader.replica.raft.transferLeadership(late.replicaId);
     await sim.time.until(() => late.leads, 1_000, 'the new leader');
-    // The leader plans every 100 ms, and a proposal would stay queued for as long.
+    // The leader plans membership changes every 100 ms, so this gives it a chance to act on stale
+    // state.
     await sim.time.run(150);
     expect(late.replica.isSettled).toBe(false);
     late.holdApplying(false);

@@ -8,8 +8,6 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
-
 async function ready(
   options: Parameters<typeof HostCluster.start>[0] = {},
 ): Promise<{ sim: HostCluster; client: HostClient; leader: SimNode; others: SimNode[] }> {
@@ -346,7 +344,8 @@ describe('admission', () => {
     );
     expect(answer).toMatchObject({ result: 'added' });
     expect(answer.result === 'added' ? answer.replicaId : 0).toBeGreaterThan(5);
-    // The leader pads the log in one step, instead of trying one index after another.
+    // A replica id is the index of the entry that admits it. The leader must pad the log past the
+    // used ids in one step, instead of retrying at each index.
     expect(sim.time.nowMs - startedMs).toBeLessThan(300);
   });
 });
@@ -361,7 +360,8 @@ describe('a removed node', () => {
       configurationOf: (replicaId) => (replicaId === 4 ? after : before),
     });
     const [first, second, learner, knowing] = sim.nodes as [SimNode, SimNode, SimNode, SimNode];
-    // The voters that the node knows are gone too, but their replacement knows of the removal.
+    // Crash the only voters that the removed learner knows of. Only their replacement can now tell
+    // it of its removal.
     first.crash();
     second.crash();
     expect(await sim.waitForLeader()).toBe(knowing);

@@ -64,7 +64,7 @@ const claims: readonly (readonly [string, Claim])[] = [
   ['that the node was removed', (node) => ({ ...headOf(node), kind: 'goneNotice' })],
 ];
 
-/** A report that claims the shard's only member is an unknown replica. */
+/** Builds a false shard status report, which claims that an unknown replica leads the shard. */
 function noticeOf(group: number, from: number): GroupNotice {
   const revisions = { accessRevision: 10 ** 6, settingsRevision: 10 ** 6 };
   const members = { leaderId: stranger, configuration, caughtUp: [stranger] };
@@ -106,7 +106,7 @@ describe('an unknown peer of a healthy group', () => {
       const member = sim.nodes[(at + 1) % 3]?.replicaId ?? 0;
       cluster?.host.receive(0, noticeOf(1, stranger));
       cluster?.host.receive(0, noticeOf(1, replicaId));
-      // The sender is a shard replica's id. Reports must come from a node's meta group replica.
+      // A known sender, but in the wrong group: reports are valid only when sent in the meta group.
       cluster?.host.receive(9, noticeOf(1, member));
     }
     await sim.time.run(2_000);

@@ -1,4 +1,4 @@
-// A report from a remote shard notifies the topology listeners once per change.
+// Status reports from a shard on other nodes notify the topology listeners once per change.
 import { describe, expect, it } from '@jest/globals';
 import { GroupHeartbeats } from '../../src/placement/group-heartbeats.js';
 import type { GroupNotice } from '../../src/ports.js';

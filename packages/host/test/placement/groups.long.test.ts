@@ -30,7 +30,7 @@ describe('a replica that fails', () => {
     expect((await one.write(next, [set(IN_1, '1')])).code).toBe(Code.OK);
     expect((await two.write(await leaderOf(sim, 2), [set(IN_2, '1')])).code).toBe(Code.OK);
     expect(await two.text(leader, IN_2)).toBe('1');
-    // The node has learned the group's new leader.
+    // The node whose replica failed still forwards writes to the group's new leader.
     expect((await one.write(leader, [set(IN_1, '2')])).code).toBe(Code.OK);
   });
 

@@ -5,7 +5,10 @@ import { nextLeaderMove, TransferBackoff } from '../../src/placement/leader-reba
 import { grouped, leaderOf } from '../support/groups.js';
 import { HostCluster } from '../support/host-cluster.js';
 
-/** One node's view, in which `leaders[at]` leads group `at` and any of `nodes` could. */
+/**
+ * Builds node `self`'s view: `leaders[g]` leads group g, and `self` can transfer its groups to any
+ * other node.
+ */
 function view(self: string, leaders: readonly string[], nodes: readonly string[]) {
   return leaders.map((nodeUid, group) => {
     const able = nodeUid === self ? nodes.filter((node) => node !== self) : [];

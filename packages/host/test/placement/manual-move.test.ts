@@ -68,7 +68,7 @@ describe('a manual replica move', () => {
     const loads = new Map(world.hosts.map(({ nodeId }, at) => [nodeId, world.loads()[at]!]));
     const isFull = (nodeId: string): boolean => loads.get(nodeId) === world.limits.groupsPerNode;
     const move = moves(world).find(({ from, to }) => isFull(from) && isFull(to)) as ReplicaMove;
-    // No replica can be moved back to that node, or on to emptier nodes.
+    // Cordon the source and all emptier nodes, so that rebalancing could not undo the move.
     for (const host of world.hosts)
       host.cordoned = host.nodeId === move.from || !isFull(host.nodeId);
     expect(decideMove(world.input, move)).toMatchObject({

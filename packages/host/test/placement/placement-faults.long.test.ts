@@ -62,7 +62,7 @@ describe('a node with a stale placement table', () => {
     const old = leader.replica.store.placement();
     const leaving = sim.nodes.find((node) => node !== leader && groupsAt(node).length > 0);
     leave(leader, leaving as SimNode);
-    // The initial members have the ids 1 to 4.
+    // Finds a newly placed replica on the node. Ids 1 to 4 belong to the initial members.
     const newAt = ({ cluster }: SimNode): number | undefined => {
       const ids = [...(cluster?.host.replicas.values() ?? [])].map(({ replicaId }) => replicaId);
       return ids.find((id) => id > 4);
@@ -70,7 +70,8 @@ describe('a node with a stale placement table', () => {
     await sim.time.until(() => sim.nodes.some(newAt), 10_000, 'a new replica');
     const receiver = sim.nodes.find(newAt) as SimNode;
     const given = newAt(receiver) as number;
-    // Simulates a restart with a stale commit index.
+    // Roll the node's placement table back to before the assignment, as after a restart with a
+    // stale commit index.
     receiver.holdApplying(true);
     const { store } = receiver.replica;
     store.placement = () => old;

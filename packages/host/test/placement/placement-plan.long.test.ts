@@ -284,7 +284,8 @@ describe('replica placement', () => {
 });
 
 /**
- * Node marks: `-` leaving, `!` unresponsive, `~` cordoned. Replicas have the ids 1, 2, 3 and so on.
+ * A test case. `nodes` and `replicas` are space-separated node letters, with the suffixes `-`
+ * (leaving), `!` (unresponsive) and `~` (cordoned). Replicas are numbered from 1.
  */
 interface Given {
   readonly nodes: string;

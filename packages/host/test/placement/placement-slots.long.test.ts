@@ -34,7 +34,10 @@ function liveThrough(world: PlacementWorld, happenings: Events): void {
   world.settle(ROUNDS_MAX);
 }
 
-/** Checks that no two nodes differ by more than 9/8 of the smallest movable replica. */
+/**
+ * Checks that no node has more slots than another by over 9/8 of the smallest replica that could
+ * move between them.
+ */
 function expectEven(world: PlacementWorld): void {
   const { factor, groups, hosts, replicas } = world;
   const loads = world.loads();

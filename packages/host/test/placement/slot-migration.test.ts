@@ -108,7 +108,7 @@ describe('migrating slots', () => {
     expect(steps(world.sent(2))).toEqual(['moveKeys']);
     const [give] = world.sent(1);
     expect(steps(give ? [give] : [])).toEqual(['give']);
-    // A key is set before that command is applied, while the source still serves.
+    // A key is written before the source group applies the command that gives up the slots.
     world.keys.push(new Uint8Array(1));
     world.nowMs = 30;
     world.become(1, { giving: { attempt: 5, group: 2, first: 0, end: SLOTS } });

@@ -26,7 +26,7 @@ const setAutoSplit = (sim, autoSplit) =>
 
 const holdsOf = (node) => node.replica.store.settings().splitHolds;
 
-/** The member announces the newest log format that it can read. */
+/** Announces the newest log format that the member can read, as a node does at startup. */
 function announce(sim, { nodeId, nodeUid }, formatVersionMax) {
   const call = {
     kind: 'addMember',
@@ -53,7 +53,8 @@ describe('cluster.auto_split', () => {
     await sim.join(joiner);
     await sim.time.run(longEnoughMs);
     expect(groupsOf(sim).count).toBe(1);
-    // The joining node has not waited for the split.
+    // The joining node has the meta group's state, so it was not kept waiting for the suspended
+    // split.
     expect(holdsOf(joiner)).toBe(SplitHold.OLD_CLIENT);
     expect((await admin(sim, { kind: 'listMembers' })).waitsFor).toEqual([]);
 

@@ -36,7 +36,7 @@ function replicasOf({ nodes }: HostCluster): readonly Replica[] {
 function until(sim: HostCluster, what: string, done: () => boolean): Promise<void> {
   let seen: readonly unknown[] = [];
   const looking = (): boolean => {
-    // A replica's slot map is immutable, and most events do not replace it.
+    // Slot maps are immutable, so recheck slot ownership only when a replica has a new map.
     const states = replicasOf(sim).map(({ store }) => store.slots.state.map);
     if (states.length !== seen.length || states.some((one, at) => one !== seen[at]))
       checkSlots(sim);
@@ -76,7 +76,8 @@ async function restart(sim: HostCluster, node: SimNode): Promise<void> {
 }
 
 /**
- * Crashes the node while it has a batch in flight or, if it leads no keys, while another node has.
+ * Crashes the node while it is handling a client's batch. If it leads no group with keys, a batch
+ * on any node will do.
  */
 async function crash({ sim, clients }: Counting, node: SimNode): Promise<void> {
   await until(sim, 'a batch under way', () => {
@@ -129,7 +130,8 @@ describe('two consecutive splits under write load', () => {
     await crashEach(run);
     const leader = await leaderOf(sim, 0);
     const absent = sim.nodes.find((node) => node !== leader)!;
-    // New shards start on all voters, so crash it late enough that it still looks alive.
+    // New shards are placed on all voters. Crash this node just before the split, so that it still
+    // looks alive and gets replicas.
     absent.crash();
     await begin(sim, 0, [1, 2]);
     await untilGroups(sim, 3);

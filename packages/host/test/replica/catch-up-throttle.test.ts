@@ -38,7 +38,7 @@ class Replaying {
     this.committed.add(Array.from({ length: entryCount }, (_, at) => entry(at + 1)));
   }
 
-  /** Each entry takes 3 ms. */
+  /** Applying an entry takes 3 ms. */
   apply(): number {
     return this.catchUp.apply(this.committed, this.context, () => {
       this.nowMs += 3;

@@ -7,7 +7,7 @@ const HOUR_MS = 3_600_000;
 /** A follower's estimate advances by this much per ms of its local clock. */
 const FOLLOWER_RATE = 0.998;
 
-/** The last timestamp of a log, from term 1. */
+/** Builds the timestamp of a log's last entry, in term 1. */
 function lastStamp(timeMs: number, wallGapMs = 0): LastStamp {
   return { timeMs, term: 1, wallGapMs };
 }

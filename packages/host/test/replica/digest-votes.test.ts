@@ -1,5 +1,5 @@
-// A majority decides the correct digest, and replicas that differ are named. Without a majority,
-// all stop.
+// Replicas compare digests of their state. The majority's digest is taken as correct, and replicas
+// that differ are reported. If no majority agrees, all replicas stop.
 import { describe, expect, it } from '@jest/globals';
 import { DigestVotes } from '../../src/replica/digest-votes.js';
 

@@ -1,4 +1,4 @@
-// TTLs across a restart of all nodes, with cache.ttl_after_restart at its default, continue.
+// Tests TTLs across a restart of all nodes, with the default `cache.ttl_after_restart: continue`.
 import { asLock } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { HostClient, set } from '../support/host-client.js';
@@ -14,7 +14,10 @@ async function start(ttlMs: number) {
   await client.open(leader);
   await client.write(leader, [set('key', '1', ttlMs), asLock(set('lock', '1', ttlMs))]);
   await sim.converge();
-  /** Resolves the TTLs that the key and the lock have left afterwards. */
+  /**
+   * Restarts all nodes with their wall clocks moved by `wallStepMs`. Returns the remaining TTLs of
+   * the key and the lock, rounded to 10 s.
+   */
   const restartAll = async (wallStepMs: number) => {
     for (const node of sim.nodes) if (node.cluster) node.crash();
     for (const node of sim.nodes) {
@@ -22,7 +25,7 @@ async function start(ttlMs: number) {
       await node.start();
     }
     const next = await sim.waitForLeader();
-    // Until the entry that restarts the locks is applied.
+    // Wait for the new leader to apply the entry that resets each lock to its full TTL.
     await sim.time.run(200);
     const { results } = await client.read(next, ['key', 'lock']);
     return results.map(({ ttlMs: leftMs }) => leftMs && Math.round(leftMs / 10_000) * 10_000);
@@ -41,7 +44,7 @@ describe('downtime', () => {
   it('is unaffected by constant offsets between the wall clocks', async () => {
     const { sim, restartAll } = await start(5 * HOUR_MS);
     for (const [at, node] of sim.nodes.entries()) node.wallOffsetMs += (at + 1) * YEAR_MS;
-    // Every node writes an entry under its new offset.
+    // Wait until every node has written a log entry with its shifted wall clock.
     await sim.time.run(70_000);
     expect(await restartAll(HOUR_MS)).toEqual([4 * HOUR_MS - 70_000, 5 * HOUR_MS]);
   });

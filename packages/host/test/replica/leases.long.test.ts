@@ -14,7 +14,7 @@ const RUN_MS = 3_000;
 const READ_EVERY_MS = 3;
 const WRITE_EVERY_MS = 5;
 
-/** A fault. `node` is the leader about half the time. */
+/** Injects a fault at `node`, which is the leader about half the time. */
 type Trouble = (sim: HostCluster, node: SimNode, random: () => number) => void;
 
 const LONGEST_MS = 400;
@@ -57,8 +57,8 @@ const troubles: readonly Trouble[] = [
     leader.cluster?.host.wake();
     later(sim, 1 + 2 * random(), () => isolate(sim, leader, LONGEST_MS * random()));
   },
-  // A leaderless node keeps requesting the vote of a node that restarts and forgets its lease
-  // grant.
+  // A node cut off from the leader keeps requesting votes, while another voter restarts and so
+  // forgets that it granted a lease.
   (sim, node, random) => {
     const [asking, asked] = others(sim, node);
     if (asking === undefined || asked === undefined) return;

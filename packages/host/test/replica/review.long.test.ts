@@ -16,8 +16,6 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
-
 async function ready(
   options: Parameters<typeof HostCluster.start>[0] = {},
 ): Promise<{ sim: HostCluster; client: HostClient; leader: SimNode; others: SimNode[] }> {
@@ -108,16 +106,17 @@ describe('cluster time after all nodes were down', () => {
     await sim.converge();
     for (const node of sim.nodes) node.crash();
     for (const node of sim.nodes) {
-      // The clamped wall clock fallback alone exceeds the TTL.
+      // Move the wall clock far ahead. Even after clamping, the jump exceeds the key's TTL.
       node.wallOffsetMs = 73 * 365 * 86_400_000;
-      // The first leader dies before its entries are acknowledged.
+      // Slow the disks, so that the first leader can be crashed before its entries are
+      // acknowledged.
       node.syncMs = 5;
       await node.start();
     }
     const first = (): SimNode | undefined => sim.nodes.find((node) => node.leads);
     await sim.time.until(() => first() !== undefined, 5_000, 'the first leader');
     const gone = first() as SimNode;
-    // Its first heartbeat or append arrives, and then it dies.
+    // Let the leader's first heartbeat or append arrive, and then crash it.
     await sim.time.run(2);
     gone.crash();
     const next = await sim.waitForLeader(gone);
@@ -189,8 +188,8 @@ async function snapshotStores(): Promise<SnapshotStore> {
 }
 
 /**
- * Makes the first snapshot that `node` receives take three seconds to restore. Returns its file
- * name.
+ * Delays opening the first snapshot that `node` receives by three seconds. Its file name is then
+ * added to the returned array.
  */
 async function slowRestore(sim: HostCluster, node: SimNode): Promise<readonly string[]> {
   const delayed: string[] = [];
@@ -343,7 +342,7 @@ describe('the age of a stale read', () => {
     await away.start();
     await sim.time.run(100);
     const { code, ageMs } = await client.read(away, ['a'], STALE);
-    // The node cannot know its state's age, and must not report the age of its process.
+    // The node cannot know how stale its state is. It must not report its short uptime as that age.
     expect(code === Code.UNAVAILABLE || ageMs > startedMs + 1_000).toBe(true);
   });
 });

@@ -7,8 +7,6 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
-
 /** The leader takes a snapshot every 50 writes or so, and keeps about 20 in memory. */
 const config = { snapshotTriggerBytes: 20_000, tailBytesMax: 8_000, appendBytesMax: 2_000 };
 const value = 'v'.repeat(200);
@@ -67,7 +65,10 @@ class Scene {
     return replica.store.appliedIndex >= this.leader.replica.raft.status().firstIndex;
   }
 
-  /** Writes until the node that was down has reached the leader's in-memory log. */
+  /**
+   * Writes until the node that was down has caught up to the entries that the leader holds in
+   * memory.
+   */
   async loadUntilCaughtUp(writesMax: number): Promise<void> {
     for (let i = 0; i < writesMax && !this.isCaughtUp; i += 1) await this.load(1);
     expect(this.isCaughtUp).toBe(true);

@@ -7,8 +7,6 @@ import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
-
 /** The longest deadline that an operator can set. */
 const WAIT_MS = 600_000;
 

@@ -49,7 +49,8 @@ describe('a scan', () => {
     await sim.time.run(300);
     const { results } = await client.read(leader, [scan]);
     const keys = keysIn(results[0]);
-    // Some keys expired before the call, and few more did while it waited for the log.
+    // The first 200 keys expired before the scan. The scan must finish quickly, although more keep
+    // expiring.
     expect(keys[0]! >= '1200').toBe(true);
     expect(sim.time.nowMs - writtenMs).toBeLessThan(400);
     expect(keys).toEqual(ops.map(({ key }) => key).slice(-keys.length));

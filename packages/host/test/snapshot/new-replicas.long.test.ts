@@ -111,7 +111,10 @@ describe('a new replica', () => {
 });
 
 describe('a node that joins an unsharded cluster', () => {
-  /** Returns once the node has joined and the first slots have slowly migrated. */
+  /**
+   * Joins a node, which triggers a split, and returns in the middle of it. Slow disks keep the
+   * split from finishing.
+   */
   async function amidSplit(): Promise<Filled> {
     const cluster = await filled({});
     const { joiner, leader, sim } = cluster;

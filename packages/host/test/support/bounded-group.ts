@@ -10,7 +10,7 @@ import type { SimNode } from './sim-node.js';
 
 export const BOUND = 400;
 
-/** One entry per large batch, because these nodes have small WAL blocks. */
+/** Limits a log entry to one large batch, because the simulated nodes have small WAL blocks. */
 const ONE_BATCH = { entryOpsMax: 1024 };
 
 /** This key belongs to group 1 when there are two shards. */
@@ -61,12 +61,18 @@ export async function succeeds({ leader, honest }: Place): Promise<void> {
   }
 }
 
-/** Failing ops are cheap to send, and each result is cached until the client acknowledges it. */
+/**
+ * Deletes of missing keys. They are cheap to send, yet the session caches each NOT_FOUND result
+ * until the client acknowledges it.
+ */
 export const misses: readonly Op[] = Array.from({ length: 1024 }, (_, index) =>
   opFor.delete(`{${IN_1}}no${index}`),
 );
 
-/** Fills the session's quota with ever smaller responses. Returns the next sequence number. */
+/**
+ * Fills the session's quota of cached responses with ever smaller batches that it never
+ * acknowledges. Returns the next sequence number.
+ */
 export async function fillResponses(greedy: HostClient, leader: SimNode): Promise<number> {
   const codes = new Set<Code>();
   let sequence = 1;

@@ -1,6 +1,6 @@
 /**
- * A client that always has a batch of increments in flight, and follows its keys across splits. It
- * is their only writer, so each result must be one more than the previous one.
+ * A client that sends one batch of increments after another, and follows its keys to new groups
+ * after a split. It is their only writer, so each result must be one more than the previous one.
  */
 import { Code, opFor, type WriteAnswer } from '@cashe/codec';
 import { HostClient } from './host-client.js';
@@ -16,7 +16,7 @@ const THINK_MS = 15;
 const LOST_RESPONSE_EVERY = 5;
 
 export class CountingClient {
-  /** By key. */
+  /** The last acknowledged count of each key. */
   readonly acknowledged: Map<string, number> = new Map();
   /** The number of ops that were redirected to another group. */
   redirected = 0;
@@ -24,7 +24,10 @@ export class CountingClient {
   waitsAt: SimNode | undefined;
   isIdle = false;
   readonly #sim: HostCluster;
-  /** The presumed group of each key, in round-robin order. */
+  /**
+   * The group believed to own each key. The first key's group gets the next batch, and its keys
+   * then move to the end.
+   */
   readonly #groups: Map<string, number>;
   readonly #sessions: Map<number, HostClient> = new Map();
   #isStopped = false;
@@ -107,7 +110,8 @@ export class CountingClient {
       this.#answers += 1;
       if (answer.code !== Code.OK || this.#answers % LOST_RESPONSE_EVERY === 0) return;
       isOver = true;
-      // Run outside the node's turn, which would treat a thrown error as its own failure.
+      // Run from a timer. Inside the node's callback, the node would catch a thrown error as its
+      // own failure.
       time.at(time.nowMs + THINK_MS, () => {
         take(answer);
         this.#next();

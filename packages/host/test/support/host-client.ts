@@ -74,7 +74,7 @@ export class HostClient {
     node.calls?.write(batch, this.#origin, done);
   }
 
-  /** A plain key is shorthand for a get. */
+  /** A string in `keys` is shorthand for a get of that key. */
   read(
     node: SimNode,
     keys: readonly (string | Op)[],

@@ -176,7 +176,7 @@ export class HostCluster {
     return found() as SimNode;
   }
 
-  /** Waits until all running replicas have applied as much as the leader. */
+  /** Waits until group 0's replica on every running node has applied the leader's whole log. */
   async converge(): Promise<void> {
     const same = (): boolean => {
       const running = this.nodes.filter((node) => node.cluster !== undefined);

@@ -12,7 +12,10 @@ export function groupsAt(node: SimNode): readonly number[] {
   return groups.filter((group) => group > 0).sort((a, b) => a - b);
 }
 
-/** Waits until every shard has three replicas and the nodes are balanced. */
+/**
+ * Waits until there are three replicas per shard in total, and the nodes' replica counts differ by
+ * at most one.
+ */
 export async function untilSpread(
   sim: HostCluster,
   nodes: readonly SimNode[],
@@ -54,7 +57,9 @@ export async function listed(sim: HostCluster, through: SimNode): Promise<Listed
   return answer;
 }
 
-/** Starts removing a node. The response is added to the returned array when it arrives. */
+/**
+ * Asks the cluster to remove a node. The response is added to the returned array when it arrives.
+ */
 export function leave(through: SimNode, { nodeId }: SimNode, waitMs = 60_000): AdminResponse[] {
   const answers: AdminResponse[] = [];
   const call = { kind: 'removeMember', nodeId, replace: false } as const;

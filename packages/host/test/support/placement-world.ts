@@ -20,9 +20,7 @@ interface Group {
   configuration: Configuration;
   leader: number | undefined;
   readonly caughtUp: Set<number>;
-  /**
-   * The shard's current limits: the shards per node that they assume, and their settings revision.
-   */
+  /** The cache limits that this shard has applied, which may lag behind the cluster's. */
   limits: Limits;
 }
 
@@ -63,7 +61,10 @@ export class PlacementWorld {
   readonly #eventRate: number;
   #random: number;
   #nodes = 0;
-  /** Each shard holds as much data as the limits for this many shards per node allow. */
+  /**
+   * Set by `fill`: the `groupsPerNode` at which the shards were filled. A higher value lowers the
+   * limits below their data size. 0 if they are not full.
+   */
   #filledFor = 0;
   #replicaId = 0;
 
@@ -130,8 +131,8 @@ export class PlacementWorld {
   }
 
   /**
-   * Instantly moves half of a shard's slots to a new shard on the same nodes. The model must be
-   * settled.
+   * Instantly moves half of a shard's slots to a new shard on the same nodes. Call it only when no
+   * replica is moving.
    */
   halve(group: number): void {
     const number = this.groups.size + 1;
@@ -179,7 +180,7 @@ export class PlacementWorld {
     return this.act();
   }
 
-  /** Lets the shards act and report. */
+  /** Gives each shard a chance to take a membership step and to report its state to the planner. */
   turn(): void {
     for (const [number, group] of this.groups) {
       if (this.#happens()) this.#turn(number, group);
@@ -224,7 +225,10 @@ export class PlacementWorld {
     }
   }
 
-  /** A lexicographic measure that every step must lower, which proves termination. */
+  /**
+   * Measures the distance from the ideal placement. Every step must lower it lexicographically,
+   * which proves that the planner terminates.
+   */
   #measure(): number[] {
     const staying = new Set(
       this.hosts.filter(({ leaving }) => !leaving).map(({ nodeUid }) => nodeUid),
@@ -244,7 +248,7 @@ export class PlacementWorld {
     ];
   }
 
-  /** Counts the pairs of a shard's replicas that share a zone. */
+  /** Counts the pairs of replicas that belong to the same shard and are in the same zone. */
   sharing(): number {
     const zoneOf = new Map(
       this.hosts.flatMap(({ nodeUid, zone, leaving }) => {

@@ -49,16 +49,20 @@ export class SimNode {
   readonly nodeId: string;
   readonly nodeUid: string;
   readonly sim: Surroundings;
-  /** Set from the start on an initial member. 0 on a joining node until it is admitted. */
+  /** The node's replica id in group 0. A joining node has 0 until it is admitted. */
   replicaId: ReplicaId;
   disk: SteppedDisk = new SteppedDisk();
-  /** Added to wall time at the next start. */
+  /** Offset of this node's wall clock. A change takes effect immediately. */
   wallOffsetMs = 0;
   /** The latency of every WAL append. */
   syncMs = 0;
-  /** The number of immediate turns (`Scheduler.soon`). */
+  /**
+   * Counts calls of `Scheduler.soon`, with which the host runs its loop without waiting for I/O.
+   */
   hurried = 0;
-  /** If false, the node receives messages, but its outgoing connections are down. */
+  /**
+   * If false, calls that this node forwards fail with UNAVAILABLE. Raft messages are not affected.
+   */
   reachesOthers = true;
   calls: NodeCalls | undefined;
   cluster: Cluster | undefined;
@@ -90,7 +94,7 @@ export class SimNode {
     return this.sim.time.settle(this.#start());
   }
 
-  /** Like `start`, but virtual time keeps running. */
+  /** Starts the node in the background, so that the test can advance virtual time meanwhile. */
   launch(): void {
     this.#start().catch((error: Error) => {
       this.failure = error;
@@ -132,19 +136,22 @@ export class SimNode {
     cluster.start();
   }
 
-  /** SIGSTOP: timers and messages wait. */
+  /** Pauses the node like SIGSTOP: its timers and incoming messages are queued until `resume`. */
   pause(): void {
     this.#stopped = [];
   }
 
-  /** SIGCONT: runs the queued callbacks in order. */
+  /** Resumes the node like SIGCONT, running the queued callbacks in order. */
   resume(): void {
     const waiting = this.#stopped ?? [];
     this.#stopped = undefined;
     for (const run of waiting) this.sim.time.at(this.sim.time.nowMs, run);
   }
 
-  /** Pauses or resumes the state machine, while the rest of the node keeps running. */
+  /**
+   * Pauses or resumes the applying of committed entries in group 0, while the rest of the node
+   * keeps running.
+   */
   holdApplying(held: boolean): void {
     const { replica } = this;
     const { applyAndServe } = Replica.prototype;

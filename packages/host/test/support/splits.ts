@@ -33,7 +33,9 @@ export async function untilSplit(sim: HostCluster, count: number): Promise<void>
   await sim.time.until(isOver, 120_000, `${count} groups`);
 }
 
-/** Checks that no slot is owned by two serving leaders. */
+/**
+ * Checks that no two groups own the same slot, according to each group's most up-to-date replica.
+ */
 export function checkSlots(sim: HostCluster): void {
   const newest = new Map<number, Replica>();
   for (const node of sim.nodes) {

@@ -23,7 +23,7 @@ export class Watcher {
   /** When the last response arrived, with or without changes. */
   heardAtMs = 0;
   parts = 0;
-  /** While true, the watcher accepts no more responses. */
+  /** While true, responses are recorded but not acknowledged, so the watch sees a slow reader. */
   isHeld = false;
   /** The quota on unsent output, which watchers may share. */
   untaken: Quotas = new Quotas('untakenBytes', () => UNTAKEN_BYTES_MAX);
@@ -56,7 +56,7 @@ export class Watcher {
     });
   }
 
-  /** Starts or resumes the watch on the node. Resolves once it is established. */
+  /** Starts or resumes the watch on the node. Resolves when the first response arrives. */
   async at(node: SimNode): Promise<void> {
     const { parts } = this;
     this.start(node);
@@ -103,7 +103,10 @@ export class Watcher {
     watch.start();
   }
 
-  /** Discards what was received after the start of the watch. */
+  /**
+   * Stops the watch, discards the received changes, and rewinds to the positions where it first
+   * began.
+   */
   forget(): void {
     this.stop();
     this.changes.length = 0;

@@ -32,7 +32,8 @@ describe('an unattended watch', () => {
     watcher.stop();
     await sim.time.run(90_000);
     await client.write(leader, [set('a', '2')]);
-    // A follower that had not applied the write yet could still record it for the watch.
+    // Let every follower apply the write before the watch resumes. Otherwise one could still record
+    // the change, and there would be no gap.
     await sim.time.run(500);
     await watcher.at(leader);
     await sim.time.until(() => watcher.gaps.length > 0, 5_000, 'the gap');

@@ -4,7 +4,7 @@ import { jsonCodec, text } from './fixtures.js';
 interface Committed {
   readonly term: Term;
   readonly data: string;
-  /** Term of the first replica seen to consider it committed. */
+  /** The current term of the first replica that applied the entry. */
   readonly inTerm: Term;
 }
 
@@ -44,7 +44,10 @@ export class Checker {
     this.#leaders.set(term, id);
   }
 
-  /** Leader Completeness (Figure 3), for what is in the new leader's memory. */
+  /**
+   * Leader Completeness (Figure 3): a new leader has every entry committed in earlier terms. Terms
+   * are compared only where `termAt` knows them.
+   */
   hasCommitted(leaderTerm: Term, lastIndex: LogIndex, termAt: (i: LogIndex) => Term | undefined) {
     this.#committed.forEach((committed, i) => {
       if (committed.inTerm >= leaderTerm) return;
@@ -87,13 +90,14 @@ export class Checker {
       .join();
   }
 
-  /** Records that a replica received GONE. */
+  /** Records that a replica learned of its removal from the group. */
   gone(id: ReplicaId): void {
     this.#gone.add(id);
   }
 
   /**
-   * Checks that no replica that received GONE is a member in the end, since ids are never reused.
+   * Checks that no replica that was told of its removal is a member at the end. Ids are never
+   * reused, so it cannot have rejoined.
    */
   finish(): void {
     for (const id of this.#gone) {

@@ -15,7 +15,7 @@ const packetsMax = 400;
 const nodesMax = 9;
 
 /**
- * The probability of each kind of event. Drawn per seed, so that runs differ in character (swarm
+ * The fault rates of one run. They are chosen per seed, so that runs stress different things (swarm
  * testing).
  */
 export interface Weather {
@@ -23,14 +23,17 @@ export interface Weather {
   readonly duplicate: number;
   readonly crash: number;
   /**
-   * A crash with an immediate restart, which loses volatile state but keeps the group available.
+   * Crashes with an immediate restart, per 1,000 events. They lose volatile state but keep the
+   * group available.
    */
   readonly reboot: number;
   readonly partition: number;
   readonly membership: number;
   readonly slowDisk: boolean;
   readonly slowApply: boolean;
-  /** The time between two events, in hundredths of a tick. 0 means that time is not modelled. */
+  /**
+   * The mean time between two events, in hundredths of a tick. 0 means that time is not modelled.
+   */
   readonly pace: number;
 }
 
@@ -42,7 +45,7 @@ export class Cluster {
   readonly #overrides: Partial<RaftConfig>;
   readonly #seed: number;
   #packets: Packet[] = [];
-  /** Unordered pairs `a-b` (one-way: `a>b`) that cannot talk. */
+  /** The links that drop messages, each written as `from>to`. */
   readonly #cut = new Set<string>();
   #proposed = 0;
   #nextId: ReplicaId;
@@ -119,7 +122,7 @@ export class Cluster {
     for (const node of this.running()) node.tick();
   }
 
-  /** Ends all faults: restarts every replica and heals every link. */
+  /** Ends all faults: heals every link and starts every crashed replica. */
   heal(): void {
     this.#cut.clear();
     for (const node of this.nodes.values()) {
@@ -133,7 +136,7 @@ export class Cluster {
 
   /** Delivers, writes and applies until nothing is left to do. */
   settle(): void {
-    // A long log may travel in messages of one entry, one after the other.
+    // Allow many rounds, because a long log may be replicated one entry per round trip.
     for (let round = 0; round < 2000; round += 1) {
       for (const node of this.running()) {
         node.takeReady();
@@ -149,7 +152,10 @@ export class Cluster {
     throw new Error('the cluster does not come to rest');
   }
 
-  /** Ticks and settles until `condition` holds; throws after `ticksMax`. */
+  /**
+   * Ticks and delivers all messages until `condition` holds. Returns the tick count, or throws
+   * after `ticksMax`.
+   */
   runUntil(what: string, ticksMax: number, condition: () => boolean): number {
     for (let ticks = 0; ticks < ticksMax; ticks += 1) {
       if (condition()) return ticks;
@@ -168,7 +174,7 @@ export class Cluster {
     return appended;
   }
 
-  /** Even a deposed leader gets proposals, as long as it believes that it leads. */
+  /** Proposes on a random replica that believes it leads, which may be a deposed leader. */
   proposeAnywhere(): void {
     const leaders = this.running().filter((node) => node.raft?.status().role === 'leader');
     const node = this.#pick(leaders);
@@ -252,7 +258,8 @@ export class Cluster {
 
   #deliverOne(weather: Weather): void {
     if (this.#packets.length === 0) return;
-    // Mostly in order, since most transports are; any order is allowed.
+    // Usually deliver one of the oldest messages, as a real transport would, and sometimes any
+    // message.
     const first = this.random.between(0, 3) === 0 ? this.#packets.length - 1 : 3;
     const at = this.random.between(0, Math.min(first, this.#packets.length - 1));
     const [packet] = this.#packets.splice(at, 1);
@@ -268,7 +275,7 @@ export class Cluster {
     node?.completeWrites(weather.slowDisk ? Math.min(1, all) : all);
   }
 
-  /** Injects a fault, with each kind's probability given per 1,000 events. */
+  /** Randomly injects a fault, and returns whether it did. The rates are per 1,000 events. */
   #trouble({ crash, reboot, partition, membership }: Weather): boolean {
     const dice = this.random.between(0, 999);
     if (dice < crash) this.#crash();
@@ -298,7 +305,8 @@ export class Cluster {
     if (mode === 0 || mode > 3) return;
     for (const a of ids) {
       for (const b of ids) {
-        // Halves by parity, one-way links at random, or an isolated replica.
+        // Mode 1 separates odd from even ids, mode 2 cuts random one-way links, and mode 3 isolates
+        // the first replica.
         const halves = mode === 1 && a % 2 !== b % 2;
         const oneWay = mode === 2 && this.random.between(0, 3) === 0;
         const isolated = mode === 3 && (a === ids[0]) !== (b === ids[0]);

@@ -66,7 +66,7 @@ export const entry = (
   data: Uint8Array = bytes(`${index}@${term}`),
 ): Entry => ({ index, term, kind, data });
 
-/** Entries whose terms are `terms`, from `first` on. */
+/** Builds one entry for each term in `terms`, starting at index `first`. */
 export const log = (terms: readonly number[], first = 1): Entry[] =>
   terms.map((term, i) => entry(first + i, term));
 
@@ -87,7 +87,7 @@ export const restored = (
   mayHavePromised: false,
 });
 
-/** More Readys in a row than any test needs. */
+/** More consecutive Readys than this count as a livelock. */
 export const readysMax = 1000;
 
 /** One replica with an ideal host, which collects its output, makes it durable and applies it. */
@@ -145,7 +145,7 @@ export class Single {
     return messages;
   }
 
-  /** Ticks until it asks for pre-votes, and returns everything it sent. */
+  /** Ticks until the replica starts a campaign, and returns the messages sent in that tick. */
   tickToPreVote(): Message[] {
     for (let i = 0; i < 100; i += 1) {
       const messages = this.tick();
@@ -154,7 +154,7 @@ export class Single {
     throw new Error('it does not campaign');
   }
 
-  /** Makes it leader with the votes of `voters`; returns the messages of the new leader. */
+  /** Elects this replica with the votes of `voters`, and returns its first messages as leader. */
   elect(voters: readonly ReplicaId[]): Message[] {
     this.tickToPreVote();
     for (const preVote of [true, false]) {
@@ -169,8 +169,8 @@ export class Single {
 }
 
 /**
- * Requests a membership change, and lets `living` respond to the liveness check. Returns the
- * result.
+ * Requests a membership change. Before changing voters the leader checks by heartbeat that they are
+ * alive, and only those in `living` respond. Returns the result.
  */
 export const changeMembers = (
   node: Single,
@@ -190,7 +190,7 @@ export const changeMembers = (
   return node.raft.status().configurationIndex > before ? 'appended' : 'asking';
 };
 
-/** A vote of a replica whose term is that of the request (or one below, for a pre-vote). */
+/** Builds a response that grants a vote or pre-vote to a candidate in `currentTerm`. */
 export const grant = (
   from: ReplicaId,
   to: ReplicaId,

@@ -43,7 +43,7 @@ export class Node {
   /** If undefined, ticks may come at any time and leases are not used. */
   readonly #clock: TickClock | undefined;
   #machine: string[] = [];
-  /** Snapshots received, by the index they end at. */
+  /** The contents of received snapshots, by last included index. */
   readonly #incoming = new Map<number, Machine>();
   /** Disk fetches in flight. */
   #fetches: Fetch[] = [];
@@ -110,7 +110,7 @@ export class Node {
     this.#observe(this.raft);
   }
 
-  /** Ticks if a tick is due, and returns whether it was. */
+  /** Ticks the core if a tick is due, and returns whether it did. */
   tick(): boolean {
     const isDue = this.#clock?.takeTick() !== false;
     if (isDue) this.act((raft) => raft.tick());
@@ -199,7 +199,7 @@ export class Node {
   compact(): void {
     this.act((raft) => {
       const { appliedIndex, persistedIndex, firstIndex } = raft.status();
-      // A snapshot was received and is not restored or not durable yet.
+      // Skip if a received snapshot has not been both restored and made durable yet.
       if (Math.min(appliedIndex, persistedIndex) < firstIndex - 1) return;
       const meta = this.#snapshotMeta(raft);
       this.disk.compact(meta, this.#machine.slice(0, meta.lastIncludedIndex));
@@ -207,7 +207,7 @@ export class Node {
     });
   }
 
-  /** The applied state, to be compared with others'. */
+  /** The applied entries as one string, for comparing replicas. */
   content(): string {
     return this.#machine.join();
   }
@@ -236,8 +236,8 @@ export class Node {
   }
 
   /**
-   * As the contract allows, sometimes sends the snapshot on disk, which is older than requested but
-   * is followed by stored entries. Otherwise sends a newer one, if there is one.
+   * A host may send a snapshot other than the one the core asked for. To cover both cases, this
+   * sends the possibly older snapshot on disk if its index is odd, and otherwise the newest state.
    */
   #sendSnapshot(raft: Raft, message: InstallSnapshotRequest): void {
     const { base, machine: stored } = this.disk;

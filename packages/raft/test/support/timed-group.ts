@@ -24,8 +24,8 @@ const TICK_MS = 10;
 const LEASE_TICKS = 12;
 
 /**
- * A group in which every action takes time, and hosts tick like the real one, with late ticks in
- * bursts. Lease safety depends on exactly this. Time is measured in ticks.
+ * A Raft group in which messages and writes take time, and overdue ticks fire in bursts as on a
+ * real host. Lease safety depends on this timing. Time is measured in ticks.
  */
 export class TimedGroup {
   readonly checker = new Checker();
@@ -124,7 +124,7 @@ export class TimedGroup {
     this.#deaf.set(id, this.#now + ticks);
   }
 
-  /** Pauses writes for `ticks`, so that all logs become equal. */
+  /** Suspends proposals for `ticks`, so that all logs become equal. */
   rest(ticks: number): void {
     this.#writesFrom = this.#now + ticks;
   }
@@ -165,7 +165,7 @@ export class TimedGroup {
     return this.node(id).raft?.status().currentTerm ?? 0;
   }
 
-  /** The host's tick timer. */
+  /** The host's tick timer: runs the replica about once per tick, with 10 % jitter. */
   #beat(id: ReplicaId): void {
     this.#turn(id);
     this.after(this.random.between(90, 110) / 100, () => this.#beat(id));

@@ -15,7 +15,10 @@ const at = (index: LogIndex, term: Term): string => `${index}@${term}`;
 
 const entryMarks = { normal: '', noop: 'n', configuration: 'c' } as const;
 
-/** `a b c`, joint `a d e & a b c`, with learners `a b c + d e`. */
+/**
+ * Formats voters as `a b c`, a joint configuration as `a d e & a b c` (new & old), and learners as
+ * `a b c + d e`.
+ */
 export function describeConfiguration(configuration: Configuration, name: NameOf): string {
   const { voters, votersOutgoing, learners } = configuration;
   const list = (ids: readonly number[]): string => ids.map(name).join(' ');
@@ -94,7 +97,10 @@ export function describeMessage(message: Message, name: NameOf): string {
   }
 }
 
-/** The log as the paper draws it, a term per entry; n is a no-op, c a configuration. */
+/**
+ * Formats the log as in the Raft paper's figures, one term per entry. The suffix n marks a no-op,
+ * and c a configuration.
+ */
 export function describeLog(node: Node): string {
   const { base, entries } = node.disk;
   const { lastIncludedIndex, lastIncludedTerm } = base;

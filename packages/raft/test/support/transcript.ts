@@ -33,9 +33,9 @@ const campaignTicksMax = 100;
 const deliveriesMax = 2000;
 
 /**
- * Drives replicas with ideal hosts and an in-order network, step by step. Each step writes a
- * heading, each delivered or lost message a line, and each replica state change a line below that.
- * Heartbeats that change nothing are omitted. The safety checker of the random tests also runs.
+ * Runs a Raft scenario step by step, with instant disks and an in-order network, and records it as
+ * text. The text has a heading per step and a line per message and state change. Heartbeats that
+ * change nothing are omitted. Safety is checked as in the random tests.
  */
 export class Transcript {
   readonly nodes = new Map<ReplicaId, Node>();
@@ -72,7 +72,7 @@ export class Transcript {
     return status;
   }
 
-  /** The leader of the highest term, if there is one. */
+  /** The leader of the highest term, or 0 if there is none. */
   get leader(): ReplicaId {
     const leaders = this.#running()
       .map((node) => this.status(node.id))
@@ -121,7 +121,9 @@ export class Transcript {
     });
   }
 
-  /** Ticks until the condition holds, and records how long that took. */
+  /**
+   * Ticks every replica and delivers messages until the condition holds. Throws after `ticksMax`.
+   */
   elapseUntil(what: string, ticksMax: number, condition: () => boolean): void {
     this.#step(`time passes until ${what}`, () => {
       for (let tick = 0; !condition(); tick += 1) {
@@ -132,7 +134,7 @@ export class Transcript {
     });
   }
 
-  /** Messages arrive in the order they were sent until none is left. */
+  /** Delivers messages in the order they were sent until none is left. */
   settle(): void {
     this.#step('messages arrive', () => {
       this.#deliver(deliveriesMax);
@@ -140,7 +142,7 @@ export class Transcript {
     });
   }
 
-  /** Messages arrive one by one until the condition holds. */
+  /** Delivers messages one by one until the condition holds. */
   arriveUntil(what: string, condition: () => boolean): void {
     this.#step(`messages arrive until ${what}`, () => {
       while (!condition()) {
@@ -150,7 +152,7 @@ export class Transcript {
     });
   }
 
-  /** The next `count` messages arrive. */
+  /** Delivers the next `count` messages. */
   arrive(count: number): void {
     this.#step(`${count} messages arrive`, () => this.#deliver(count));
   }
@@ -311,7 +313,10 @@ export class Transcript {
     this.#lost.set(text, (this.#lost.get(text) ?? 0) + 1);
   }
 
-  /** Whether the message caused anything other than a heartbeat response. */
+  /**
+   * Whether handling the message sent anything besides a heartbeat response. `sent` is the queue
+   * length before it was handled.
+   */
   #caused(sent: number, message: Message): boolean {
     const answers = message.kind === 'heartbeatRequest' ? 1 : 0;
     return this.#packets.length > sent + answers;

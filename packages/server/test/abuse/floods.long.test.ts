@@ -18,8 +18,6 @@ import {
 import { heldBytes } from './support/memory.js';
 import { AttackedPort, methods } from './support/port.js';
 
-// The tests send megabytes, and the machine may be busy.
-
 const mib = 1024 * 1024;
 /** Worst-case memory of one connection. A buffered flood would take many times this. */
 const growthMax = 24 * mib;

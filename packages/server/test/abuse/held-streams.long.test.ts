@@ -95,7 +95,7 @@ describe('messages that are declared but never completed', () => {
     for (let round = 0; round < 20; round += 1) {
       for (let index = 0; index < 8; index += 1) attacker.data(odd(index), part);
     }
-    // 8 times 330 KiB: three fit.
+    // Each of the 8 streams holds 330 KiB, and at most three fit within the connection's limit.
     await until(() => rejectedOf(attacker).length >= 5);
     expect(rejectedOf(attacker).length).toBeLessThanOrEqual(6);
     expect(await port.serves()).toBe(true);
@@ -142,7 +142,7 @@ describe('messages that are declared but never completed', () => {
       attacker.data(1, grpcMessage(Buffer.alloc(10 * kib), 8_000 * kib));
       for (let round = 0; round < 15; round += 1) attacker.data(1, Buffer.alloc(16 * kib));
     }
-    // 4 times 250 KiB: two fit.
+    // Each of the 4 connections holds 250 KiB, so two fit within the limit.
     await until(() => attackers.flatMap(rejectedOf).length === 2);
     expect(await port.serves()).toBe(true);
   });

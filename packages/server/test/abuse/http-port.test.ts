@@ -21,7 +21,7 @@ function sendAndLeave(portNumber: number, text: string): Promise<void> {
     const socket = connect({ host: '127.0.0.1', port: portNumber }, () => {
       socket.write(text, () => socket.resetAndDestroy());
     });
-    socket.on('error', () => undefined); // 'close' follows.
+    socket.on('error', () => undefined); // Ignore errors, because a 'close' event always follows.
     socket.once('close', () => resolve());
   });
 }

@@ -46,7 +46,8 @@ it.each([100, Infinity])(
         await new Promise(setImmediate);
         if (endedIn.at(-1) !== 0) endedIn.push(0);
       }
-      // A sweep and the first two steps of closing the connection can share one iteration.
+      // Up to three batches can share an iteration: one from the timeout check and two from closing
+      // the connection.
       expect(Math.max(...endedIn)).toBeLessThanOrEqual(3 * ENDED_PER_STEP_MAX);
     } finally {
       attacker.close();

@@ -7,8 +7,6 @@ import { describe, expect, it } from '@jest/globals';
 import * as group from './support/group-quota-scenarios.js';
 import * as port from './support/port-quota-scenarios.js';
 
-// The tests open hundreds of connections and calls, and the machine may be busy.
-
 /** The type makes a missing scenario for any shared limit a compile error. */
 const walks: Record<SharedLimit, () => Promise<void>> = { ...port, ...group };
 

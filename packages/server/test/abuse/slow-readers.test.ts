@@ -52,7 +52,7 @@ describe('unread responses', () => {
       attacker.open(stream, methods.get);
       attacker.data(stream, getRequest, endStream);
     }
-    // Ten times 256 KiB: three fit.
+    // Only three of the ten 256 KiB responses fit within the limit.
     await until(() => rejectedCount(attacker) === 7);
     expect(await port.serves()).toBe(true);
   });

@@ -20,8 +20,6 @@ import { until } from '../rpc/support/nodes.js';
 import { answer } from '../support/api-fixture.js';
 import { fakeLogger } from '../support/fake-logger.js';
 
-// Bootstrapping a real node can take seconds on a busy machine.
-
 const log = fakeLogger();
 let directory = '';
 let node: RunningNode;

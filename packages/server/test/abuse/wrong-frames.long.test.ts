@@ -21,7 +21,7 @@ function sendWhole(address: string, wrong: Buffer): Promise<void> {
     const socket: Socket = connect({ host: hostname, port: Number(port) });
     socket.once('connect', () => socket.end(bytes));
     socket.on('data', () => undefined);
-    socket.on('error', () => undefined); // 'close' follows.
+    socket.on('error', () => undefined); // Ignore errors, because a 'close' event always follows.
     socket.once('close', () => resolve());
   });
 }

@@ -19,8 +19,6 @@ import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { answer, Messages } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const ca = new TestCa();
 const pairs = {
   app: ca.client('app'),

@@ -8,8 +8,6 @@ import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { answer, until } from '../support/api-fixture.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const roles = {
   root: everything,
   app: grants('app:', 'read', 'write'),
@@ -136,7 +134,8 @@ describe('cluster calls through a follower', () => {
     const told = { listMembers: 'OK', status: 'OK' };
     const refused = { removeMember: denied, transfer: denied, getAccess: denied };
     expect(await outcome('app')).toEqual({ ...refused, ...told });
-    // Without TLS a joining node is anonymous, and it needs these two calls.
+    // Anonymous callers may list members and read the status, because without TLS a joining node is
+    // anonymous and needs both.
     expect(await outcome(undefined)).toEqual({ ...refused, ...told });
     expect(await outcome('root')).toEqual({
       removeMember: 'NOT_FOUND',

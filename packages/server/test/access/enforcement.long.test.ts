@@ -6,8 +6,6 @@ import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { until } from '../support/api-fixture.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const roles = {
   root: everything,
   reader: grants('app:', 'read'),

@@ -12,8 +12,6 @@ import { codeOf, Place } from '../support/access-node.js';
 import { answer } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const ca = new TestCa();
 const pairs = { raft0: ca.node('raft0'), raft1: ca.node('raft1'), root: ca.admin('root') };
 const place = new Place();

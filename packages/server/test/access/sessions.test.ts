@@ -6,8 +6,6 @@ import type { RunningNode } from '../../src/index.js';
 import { everything, grants, Place } from '../support/access-node.js';
 import { getOps, type SessionClient, setOps } from '../support/session-client.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const roles = {
   root: everything,
   app: grants('app:', 'read', 'write'),

@@ -10,8 +10,6 @@ import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { failure, trailer, until } from '../support/api-fixture.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const roles = { root: everything, app: grants('', 'read', 'write') };
 const place = new Place();
 let node: RunningNode;
@@ -54,7 +52,8 @@ describe('a client', () => {
       token.name === 'app' ? { ...token, sha256: tokenSha256(next) } : token,
     );
     await place.setPolicy(node, { ...policy, tokens });
-    // Open streams with the old secret are ended too; this client then reads the new one.
+    // The node ends the streams opened with the old token. The client then rereads the file when it
+    // reconnects.
     await until(() => client.status().nodes.some(({ state }) => state !== 'ready'));
     expect(await codeOf(client.set('k', '2'))).toBe('OK');
     expect(await codeOf(connecting(place.policies.secretOf('app')))).toBe('UNAUTHENTICATED');

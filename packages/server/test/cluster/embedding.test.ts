@@ -7,8 +7,6 @@ import { connect } from '@cashe/client';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { startCluster, startNode } from '../../src/index.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 let directory = '';
 
 beforeEach(async () => {

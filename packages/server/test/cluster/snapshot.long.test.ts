@@ -13,7 +13,7 @@ import { type EmbeddedNodeOptions, startNode } from '../../src/embedding.js';
 const kib = 1024;
 const mib = 1024 * kib;
 const ids = ['s0', 's1', 's2'];
-/** The tail must hold the largest entry (4 MiB). */
+/** The in-memory log tail must be able to hold the largest entry (4 MiB). */
 const tuning = {
   host: { snapshotTriggerBytes: 512 * kib, tailBytesMax: 5 * mib, followerLogBytesMax: 0 },
   storage: { segmentBytes: 12 * mib, walBytesMax: 64 * mib },
@@ -124,7 +124,8 @@ describe('a log with small limits', () => {
         .filter((name) => !name.startsWith('.'))
         .sort();
     await nodes.get(away)?.stop();
-    // All segments except the preallocated one. The node's missing entries start in the last.
+    // Each running node's WAL segments, without the preallocated one. The stopped node's first
+    // missing entry will be in the last of them.
     const needed = new Map(others.map((id) => [id, segmentsOf(id).slice(0, -1)]));
     for (const round of ['d', 'e']) await rewrite(round);
     // Wait for every possible leader to truncate its log, or it could send entries instead.

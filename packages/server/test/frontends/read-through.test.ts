@@ -49,7 +49,7 @@ describe('getOrSet', () => {
     let loads = 0;
     const load = async (): Promise<string> => {
       loads += 1;
-      // A concurrent caller finds no value yet, and the lock already held.
+      // Take a round trip, so that the other caller finds the key missing and the lock held.
       await other.get('shared');
       return `load ${loads}`;
     };
@@ -85,7 +85,8 @@ describe('getOrSet', () => {
       isLoading = true;
       return source;
     };
-    // On a busy machine the timeout may expire before the miss is known.
+    // Retry until the load starts, because on a busy machine the call may time out before its read
+    // reports the miss.
     while (!isLoading) {
       const late = cashe.getOrSet('slow', load, { timeoutMs: 50 });
       await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED', key: 'slow' });

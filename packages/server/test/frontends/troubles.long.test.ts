@@ -1,5 +1,5 @@
-// Goal: an SDK client sees each failure scenario as docs/limits-and-errors.md describes it.
-// Method: the SDK at real nodes; each row of that table is a test here, by its first cell.
+// An SDK client sees each failure scenario as docs/limits-and-errors.md describes it. Each row of
+// that table has a test against real nodes, named after the row's first cell.
 import { spawn } from 'node:child_process';
 import dns from 'node:dns';
 import { once } from 'node:events';
@@ -42,7 +42,7 @@ async function failure(call: Promise<unknown>): Promise<CasheError> {
   throw new Error(`not refused by the client: ${String(error)}`);
 }
 
-/** `cashe.test` stands for these. */
+/** Makes DNS resolve `cashe.test` to these addresses. */
 function resolveTo(addresses: readonly string[]): void {
   const found = addresses.map((address) => ({ address, family: 4 }));
   const lookup = (...asked: readonly unknown[]): void => {
@@ -53,7 +53,10 @@ function resolveTo(addresses: readonly string[]): void {
   jest.spyOn(dns, 'lookup').mockImplementation(lookup as typeof dns.lookup);
 }
 
-/** Nodes with their directories, at `127.0.0.x`, behind one port of one name. */
+/**
+ * Restarts all nodes on new IP addresses behind the same DNS name, and checks that the client finds
+ * them.
+ */
 async function replaced(count: number): Promise<void> {
   const places = new RestNodes();
   const [port = 0, ...raftPorts] = await freePorts(1 + count);

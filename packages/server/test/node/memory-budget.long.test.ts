@@ -8,8 +8,6 @@ import { answer } from '../support/api-fixture.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { until } from '../support/until.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const MIB = 1024 * 1024;
 const place = new Place();
 const clients: ClusterClient[] = [];

@@ -153,7 +153,8 @@ describe('the former members of a recovered cluster', () => {
       const recovered = await start('n3', 3, through(0));
       await recovered.ready;
 
-      // An older cluster that holds data only logs an error, even right after a restart.
+      // A second cluster that is an hour old and holds data keeps running and only logs an error,
+      // even right after a restart.
       const anHourAgo = new Date(Date.now() - 3_600_000);
       utimesSync(join(home, 'established', 'genesis'), anHourAgo, anHourAgo);
       const restarted = await start('n0', 0, {}, 'established');
@@ -162,7 +163,8 @@ describe('the former members of a recovered cluster', () => {
       expect(await Promise.race([restarted.closed, read])).toBe('own');
       await restarted.stop();
 
-      // Without a genesis file the first node bootstraps at once, and is stopped.
+      // Without a genesis file, an empty node bootstraps a second cluster at once and is then shut
+      // down.
       const alone = await start('n0', 0, {}, 'alone');
       expect((await alone.closed).message).toContain(
         `empty data directory with --leaderaddr=${client(3)}`,

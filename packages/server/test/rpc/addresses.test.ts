@@ -26,7 +26,8 @@ describe('a peer whose host has several addresses', () => {
       one.logger.lines.filter((line) => line.startsWith('warn peer lost')).length;
     one.transport.setPeers([{ ...peer.identity, raftAddress: `two.test:${peer.port}` }]);
     await until(() => one.handler.connected.length === 1, 'the connection');
-    // The twin's stream replaces the first connection, while the peer keeps running.
+    // A second node with the same identity connects, so the peer drops the first connection but
+    // keeps running.
     twin.transport.setPeers([peer.identity]);
     await until(() => lost() > 0, 'the lost connection');
     await twin.transport.stop(0);

@@ -287,7 +287,7 @@ describe('invalid entries', () => {
   const newer = Buffer.from(sound);
   newer[newer.indexOf(1, 3)] = 99;
   const read = Buffer.from(sound);
-  read[read.indexOf('key') - 4] = 0x1a; // The tag of a get.
+  read[read.indexOf('key') - 4] = 0x1a; // Turn the set into a get by changing its protobuf tag.
   const nobody = { ...configuration, voters: [] };
 
   it.each<[string, RegExp, Entry['kind'], Uint8Array]>([

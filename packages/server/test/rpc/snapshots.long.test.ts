@@ -40,7 +40,7 @@ class MemorySource implements SnapshotSource {
   readonly hash = createHash('sha256');
   reads = 0;
   closed = 0;
-  /** The number of the read that fails. */
+  /** Which read fails, counting from 1. By default none does. */
   failAt = -1;
   #left: number;
 

@@ -16,7 +16,10 @@ import { SessionClient } from './session-client.js';
 
 export type Line = Readonly<Record<string, unknown>>;
 
-/** Builds policies with one role and one token of the same name for each list of grants. */
+/**
+ * Builds access policies. Each named list of grants becomes a role, with a token of the same name
+ * bound to it.
+ */
 export class Policies {
   readonly secrets = new Map<string, string>();
 

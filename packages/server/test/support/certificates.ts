@@ -53,7 +53,7 @@ export class TestCa {
     const signer = parent ?? this;
     this.cert = signer.#signed(this.#name, publicKey, 3650 * dayMs, [
       extension('2.5.29.19', true, der.sequence(der.boolean(true))),
-      // keyCertSign and cRLSign.
+      // Key usage: keyCertSign and cRLSign.
       extension('2.5.29.15', true, der.bitString(Buffer.of(0x06), 1)),
     ]);
     this.#chain = parent === undefined ? '' : this.cert + parent.#chain;
@@ -87,7 +87,10 @@ export class TestCa {
     return { cert: this.node(id).cert, key: this.node(id).key };
   }
 
-  /** `uris` may be empty, have several entries or be from another trust domain. */
+  /**
+   * Issues a certificate with any URI names, so that tests can use none, several, or one from
+   * another trust domain.
+   */
   issue(uris: readonly string[], options: IssueOptions = {}): TestPair {
     const { dns = [], ips = [], validMs = 365 * dayMs, usages = ['clientAuth'] } = options;
     const { publicKey, privateKey } = newKeys();
@@ -98,7 +101,7 @@ export class TestCa {
     ];
     const extensions = [
       extension('2.5.29.19', true, der.sequence()),
-      // digitalSignature.
+      // Key usage: digitalSignature.
       extension('2.5.29.15', true, der.bitString(Buffer.of(0x80), 7)),
       extension('2.5.29.37', false, der.sequence(...usages.map((u) => der.objectId(usageIds[u])))),
     ];

@@ -285,14 +285,14 @@ export class FakeCalls implements Calls {
     for (const listener of this.topologyListeners) listener();
   }
 
-  /** Clears the written data and restores the default response to membership changes. */
+  /** Clears the stored keys and restores the default response to admin calls. */
   reset(): void {
     this.stored.clear();
     this.#revision = 0;
     this.adminResponse = membersResponse;
   }
 
-  /** Holds back all responses until `release` is called. */
+  /** Holds back the responses to reads, writes and admin calls until `release` is called. */
   hold(): void {
     this.#held ??= [];
   }
@@ -401,7 +401,10 @@ export class FakeCalls implements Calls {
     return { ...miss, ...stored, found: true };
   }
 
-  /** A watch can start but ends immediately, without delivering any change. */
+  /**
+   * Serves a watch's first poll with no changes and rejects the next, so a watch starts and then
+   * ends.
+   */
   #changes(query: Uint8Array): ReadResult {
     const { after } = decodeChangesQuery(query);
     if (after !== undefined) return { ...miss, code: Code.INVALID_ARGUMENT, message: 'a fake' };

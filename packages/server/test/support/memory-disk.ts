@@ -22,7 +22,7 @@ const readOnlySteps: ReadonlySet<DiskStep> = new Set(['open', 'list', 'read', 's
 export class SteppedDisk extends MemoryDisk {
   /** Number of modifying steps so far. */
   steps = 0;
-  /** The disk hangs permanently before this step. */
+  /** Once this many modifying steps have run, the disk hangs permanently. */
   stopAtStep: number = Number.POSITIVE_INFINITY;
   /** Returns the code of an error to inject. All read-only steps are reported as `read`. */
   fault: (step: Step | 'read', path: string) => string | undefined = () => undefined;
@@ -48,7 +48,10 @@ export class SteppedDisk extends MemoryDisk {
     return disk;
   }
 
-  /** `survives` decides the fate of each unsynced page and directory entry. */
+  /**
+   * Returns the disk as a reboot would find it. `survives` decides whether each unsynced page and
+   * directory entry is kept.
+   */
   override crash(survives: () => boolean): SteppedDisk {
     return new SteppedDisk(this.folder.afterCrash(survives));
   }

@@ -17,7 +17,7 @@ const tuning = {
 };
 
 export interface ObservedNodes {
-  /** Holds the data directories. */
+  /** The parent of the nodes' data directories. */
   readonly home: string;
   readonly founders: readonly Founder[];
   readonly nodes: RunningNode[];
@@ -26,7 +26,10 @@ export interface ObservedNodes {
   stop(): Promise<void>;
 }
 
-/** Nodes with a REST port. Unless `isApart`, only the first also has a separate metrics port. */
+/**
+ * Prepares nodes without starting them. Each has a REST port and a separate metrics port. If
+ * `isApart` is false, only the first has a metrics port.
+ */
 export async function observedNodes(count: number, isApart = true): Promise<ObservedNodes> {
   const home = mkdtempSync(join(tmpdir(), 'cashe-observed-'));
   const ports = await freePorts(count * 2);

@@ -1,4 +1,7 @@
-/** Extracts metric names from PromQL. Any identifier that is not recognized counts as a metric. */
+/**
+ * Extracts metric names from PromQL. Any identifier that is not a keyword, function or label counts
+ * as a metric.
+ */
 
 const keywords = new Set([
   'by',

@@ -55,7 +55,8 @@ export class TestPort {
     };
     const talk: handleBidiStreamingCall<Buffer, Buffer> = (call) => {
       call.on('data', (message) => call.write(message));
-      call.on('error', () => undefined); // Emitted when the connection closes.
+      // Ignore the error that is emitted when the connection closes.
+      call.on('error', () => undefined);
     };
     port.#server.addService(service, { who, talk });
     port.#listener = await listen({

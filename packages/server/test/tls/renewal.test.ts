@@ -53,7 +53,7 @@ const done: ForwardedResponse = {
 
 describe('a connection between nodes', () => {
   it('is renewed repeatedly without the peer being lost', async () => {
-    // The next test explains the long keepalive interval.
+    // Keepalive is effectively off, because grpc-js drops a connection if it pings after a GOAWAY.
     const limits = { connectionAgeMs: 50, keepaliveMs: 600_000 };
     const connected = await nodes.startConnected(2, { tls, limits });
     await until(() => connected.every((node) => renewals(node) >= 4), 'renewals');

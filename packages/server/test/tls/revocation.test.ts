@@ -15,8 +15,6 @@ import { answer, until } from '../support/api-fixture.js';
 import { replaceFile, TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 import { fakeLogger } from '../support/fake-logger.js';
 
-// Real nodes can take seconds to start on a busy machine.
-
 const ca = new TestCa();
 const pairs = { app: ca.client('app'), other: ca.client('other'), peer: ca.node('raft1') };
 const place = new Place();

@@ -112,7 +112,8 @@ async function runLimited(limitBytes: number): Promise<unknown> {
 }
 
 describe('a file that reaches its size limit', () => {
-  // Cut at the start of a block (nothing is written), and within its first, second and last page.
+  // The file size limit falls at the start of a block (nothing is written), or within its first,
+  // second or last page.
   for (const [entriesThatFit, cutBytes] of [
     [0, 512],
     [1, 0],

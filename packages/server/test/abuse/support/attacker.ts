@@ -87,7 +87,7 @@ export class Attacker {
   private constructor(socket: Socket) {
     this.#socket = socket;
     socket.on('data', (bytes: Buffer) => this.#onData(bytes));
-    socket.on('error', () => undefined); // 'close' follows.
+    socket.on('error', () => undefined); // Ignore errors, because a 'close' event always follows.
     socket.on('close', () => {
       this.isClosed = true;
     });
@@ -123,8 +123,9 @@ export class Attacker {
   }
 
   /**
-   * Resolves once the server has raised the initial 65,535-byte window. Node.js 24 closes the
-   * connection of a client that sends more before that, so a test would never reach its limit.
+   * Resolves once the server has raised the initial 65,535-byte window or closed the connection.
+   * Node.js 24 disconnects a client that sends more than that too early, before the limit under
+   * test is reached.
    */
   async greeted(): Promise<this> {
     const isGreeted = (): boolean =>
@@ -170,11 +171,12 @@ export class Attacker {
     return new Map(found.map(({ stream, body }) => [stream, body.readUInt32BE(0)]));
   }
 
-  /** Half-closes the connection; resolves once the server has read everything. */
+  /** Half-closes the connection. Resolves when the server next sends data or closes its side. */
   halfClosed(): Promise<void> {
     return new Promise((resolve) => {
       this.#socket.once('close', () => resolve());
-      // After a connection error the server stops reading, so its reply marks the end.
+      // After a connection error the server stops reading and may never close, so also resolve on
+      // its reply.
       this.#socket.once('data', () => setImmediate(resolve));
       this.#socket.end();
     });

@@ -31,7 +31,10 @@ function fill(send: Send): void {
   expect(refusal).toBe(Code.BUSY);
 }
 
-/** Makes the honest call while all of the greedy caller's calls are still pending. */
+/**
+ * Checks that the honest client can write and read while the greedy client's pending calls fill its
+ * quota.
+ */
 async function callsBetween(here: Place, sends: readonly Send[]): Promise<void> {
   const { leader, honest } = here;
   await honest.open(leader);
@@ -69,7 +72,8 @@ export async function readBatches(): Promise<void> {
 }
 
 /**
- * Sends the call as if forwarded by another node, because the entry node would retry rejections.
+ * Sends an admin call as if another node had forwarded it. A direct call would be retried
+ * internally, which would hide the rejection.
  */
 function asking({ leader }: Place, call: AdminCall): Send {
   const origin = originOf('client/greedy');
@@ -125,7 +129,8 @@ export async function sessionBytes(): Promise<void> {
   const { leader, greedy } = here;
   const sequence = await fillResponses(greedy, leader);
   await succeeds(here);
-  // The response is cached for deduplication, and acknowledging it frees the quota.
+  // A resent batch still gets its cached response. Acknowledging the cached responses then frees
+  // the quota.
   const again = await greedy.write(leader, misses, { sequence: 1, firstOutstanding: 1 });
   expect(again.code).toBe(Code.OK);
   const settled = await greedy.write(leader, misses, { sequence, firstOutstanding: sequence });

@@ -172,7 +172,10 @@ export function sessionStreams(): Promise<void> {
   });
 }
 
-/** All gRPC stream kinds use the same guard class; REST has a separate quota. */
+/**
+ * Tests the watch quota on one gRPC stream type, since all share a guard class, and on REST, which
+ * has its own quota.
+ */
 export async function watchStreams(): Promise<void> {
   await grpcWatches();
   await withRest({ watchesMax: 20 }, async (rest) => {
@@ -241,7 +244,10 @@ async function withRest(
   }
 }
 
-/** The upload and output quotas distinguish clients by address only. */
+/**
+ * Sends a request from a second loopback address, because the upload and output quotas identify
+ * clients by address. Returns the status.
+ */
 async function restStatus(rest: RestFixture, method: 'GET' | 'PUT'): Promise<number | undefined> {
   const options = { method, localAddress: '127.0.0.2', agent: false };
   const asked = request(rest.url('/v1/keys/b'), options);
@@ -274,7 +280,8 @@ export function answerBytes(): Promise<void> {
       const found = op?.key === 'large' ? large : value(8 * KIB);
       return [{ kind: 'read', result: { ...found, ...rest5 }, ageMs: 0 }];
     };
-    // More output than the kernel buffers for a connection that is not read.
+    // Request more output than the kernel can buffer, so that it stays queued in the server for the
+    // paused sockets.
     const greedy = await Promise.all(Array.from({ length: 12 }, () => rest.connect()));
     for (const { socket } of greedy.slice(0, 7)) socket.pause();
     for (const connection of greedy) {

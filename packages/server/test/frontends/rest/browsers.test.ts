@@ -98,7 +98,8 @@ describe('BrowserGuard', () => {
   };
   const link = { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate' };
 
-  // Served on a loopback-only node, and on one with TLS or --insecure.
+  // Columns: method, headers, whether a loopback-only node serves it, and whether a node with TLS
+  // or --insecure does.
   it.each([
     ['POST', {}, true, true],
     ['POST', { host: '[::1]:8080' }, true, true],
@@ -143,7 +144,7 @@ describe('an EventSource', () => {
     const reply = await requestUrl(rest.url('/v1/watch'), 'GET', { headers });
     expect([reply.status, reply.headers.get('content-type')]).toEqual([200, 'text/event-stream']);
     expect(reply.text).toMatch(new RegExp(`^: .*${code}.*\nretry: 1000\nid: 0.42.1\n\n$`));
-    // Other clients get the status.
+    // A client that is not an EventSource gets an HTTP error status instead.
     expect([429, 503]).toContain((await requestUrl(rest.url('/v1/watch'), 'GET')).status);
   });
 

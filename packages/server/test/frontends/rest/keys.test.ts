@@ -201,7 +201,8 @@ describe('conditions', () => {
     expect((await remove({ 'if-match': '*' })).status).toBe(412);
   });
 
-  // TAG stands for the current entity tag. Statuses: with the key present, and with it absent.
+  // Columns: headers, the status if the key exists, and the status if it does not. TAG stands for
+  // the current ETag.
   const cases = [
     [{ 'if-match': '"0", TAG' }, 200, 412],
     [{ 'if-match': '"a,b",, W/"x" ,TAG' }, 200, 412],

@@ -36,7 +36,7 @@ import {
 const GROUPS = [0, 1, 2];
 const LAST_INDEX = 10;
 const COMMIT_INDEX = 7;
-/** Index of the entry that admitted the fourth node, and so its replica id. */
+/** The index of the entry that admitted the fourth node, which is also its replica id. */
 const FOURTH = 4;
 const LOST_TERM = 5;
 const SIZES = { segmentBytes: SEGMENT_BYTES, walBytesMax: 64 * SEGMENT_BYTES };
@@ -215,14 +215,15 @@ describe('the last surviving replica', () => {
       { group: 1, nodeUid, replicaId: 1, leaving: false },
       { group: 2, nodeUid, replicaId: 1, leaving: false },
     ]);
-    // Each shard's revisions must be lower, so that it adopts the meta group's values.
+    // Each shard's policy and settings revisions must be below the meta group's, so that it adopts
+    // the meta group's values.
     const revisions = others.map(({ store }) => [store.accessRevision(), store.settingsRevision()]);
     expect(revisions).toEqual([
       [1, 1],
       [1, 1],
     ]);
     expect([meta?.store.accessRevision(), meta?.store.settingsRevision()]).toEqual([2, 3]);
-    // The shards share the node's capacity.
+    // `groupsPerNode` is reset, so that the node's capacity is divided among all shards.
     expect(meta?.store.settings().groupsPerNode).toBe(0);
   });
 
@@ -244,7 +245,8 @@ describe('the last surviving replica', () => {
     expect(meta?.store.placement()).toContainEqual(
       expect.objectContaining({ group: 2, replicaId: begun?.log.replicaId }),
     );
-    // The lost group may have been recovered separately before.
+    // The index starts very high, because the lost group may already have been recovered on another
+    // node.
     expect(begun?.lastIndex).toBeGreaterThan(2e12);
   });
 

@@ -143,7 +143,7 @@ export interface TestNode {
 export class TestNodes {
   readonly #nodes: TestNode[] = [];
 
-  /** A node `n<replicaId>` that listens on a free port of 127.0.0.1. */
+  /** Starts a node named `n<replicaId>` on 127.0.0.1, by default on a free port. */
   async start(replicaId: ReplicaId, options: NodeOptions = {}): Promise<TestNode> {
     const nodeId = `n${replicaId}`;
     const nodeUid = options.nodeUid ?? `uid-${replicaId}`;
@@ -197,7 +197,7 @@ export function heartbeat(from: ReplicaId, to: ReplicaId, readRound: number): He
   return { kind: 'heartbeatRequest', ...common, readRound };
 }
 
-/** An AppendEntries of one entry, which sets a value of this size. */
+/** Builds an AppendEntries request with one entry, which sets a key to a value of `bytes` bytes. */
 export function append(
   from: ReplicaId,
   to: ReplicaId,

@@ -1,5 +1,5 @@
-// Goal: dashboard, alert rules and documentation speak of what a node really exports and logs, and
-// leave nothing out. Method: one real node, and the files of the repository.
+// The dashboard, alert rules and documentation must match what a node exports and logs, and omit
+// nothing. Compares the repository's files with one real node.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -42,7 +42,7 @@ const expressions = [
 ];
 
 let cluster: ObservedNodes;
-/** Names of families to their types, as a scraper sees them. */
+/** The type of each metric family, by name, as scraped. */
 let exported: ReadonlyMap<string, string>;
 
 beforeAll(async () => {
@@ -129,7 +129,7 @@ describe('deploy/alerts.yaml and deploy/grafana-dashboard.json', () => {
   });
 });
 
-/** Of a node that is not started: they exist before they have values. */
+/** Returns the metric descriptions, which are available without starting a node. */
 function descriptions(): Metrics['descriptions'] {
   const never = (): never => {
     throw new Error('not asked');
@@ -184,7 +184,7 @@ describe('docs/monitoring.md', () => {
   });
 });
 
-/** The messages that the server's sources log with a literal. */
+/** The log messages that appear as string literals in the server's sources. */
 function logMessages(): string[] {
   const src = join(root, 'packages/server/src');
   const files = readdirSync(src, { recursive: true, encoding: 'utf8' });

@@ -101,7 +101,10 @@ async function failedAppend(wal: Wal): Promise<WalError> {
   );
 }
 
-/** `done` counts the appends that did not fail. */
+/**
+ * Appends until the first error. Returns the WAL's final state and the number of successful
+ * appends.
+ */
 async function appendUntilFailed(
   bench: WalBench,
   faults: Faults,

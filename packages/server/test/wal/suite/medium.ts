@@ -30,7 +30,7 @@ export type MediumFactory = () => Promise<Medium>;
 
 export const EMPTY_IMAGE: DiskImage = new Map();
 
-/** `image` with the bytes of one file changed; the others are shared. */
+/** Returns a copy of `image` with one file replaced. The other files' bytes are shared. */
 export function withFile(image: DiskImage, path: string, bytes: Uint8Array): DiskImage {
   return new Map(image).set(path, bytes);
 }

@@ -1,7 +1,7 @@
 /**
  * Enumerates the disk states that a power loss can leave. A run is stopped before each of its
- * steps, and every subset of the unsynced changes (4 KiB pages, names, file lengths) survives. This
- * covers every order in which the kernel could write them back.
+ * steps, and subsets of the unsynced changes (4 KiB pages, names, file lengths) survive, since the
+ * kernel may write them back in any order.
  */
 import { createHash } from 'node:crypto';
 import { SteppedDisk } from '../../support/memory-disk.js';

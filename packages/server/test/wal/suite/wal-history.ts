@@ -25,7 +25,7 @@ export type OpenWal = (root: Directory, seed: number) => Promise<Wal>;
 
 export interface HistoryStep {
   readonly records: readonly GroupRecords[];
-  /** Released once the step is durable. */
+  /** Once the step is durable, the WAL may discard this group's entries up to `index`. */
   readonly release?: { readonly group: number; readonly index: number };
 }
 
@@ -35,7 +35,10 @@ function step(...some: readonly GroupRecords[]): HistoryStep {
   return { records: some };
 }
 
-/** One segment; every kind of record. The last step is one small block. */
+/**
+ * A history that fits in one segment and has every kind of record. Its last step is one small
+ * block.
+ */
 export const SHORT_HISTORY: readonly HistoryStep[] = [
   step(records(0, FOUNDED)),
   step(records(0, { hardState: hardState(2, 3), entries: entries(1, 3, 2) })),
@@ -45,7 +48,10 @@ export const SHORT_HISTORY: readonly HistoryStep[] = [
   step(records(0, { hardState: hardState(4, 2, 3), entries: entries(5, 2, 4) })),
 ];
 
-/** Several segments: entries replaced, blocks of several pages, deletions, a new replica. */
+/**
+ * A history that spans several segments, with overwritten entries, multi-page blocks, deletions and
+ * a new replica.
+ */
 export const LONG_HISTORY: readonly HistoryStep[] = [
   step(records(0, FOUNDED), records(1, FOUNDED)),
   step(records(0, { entries: entries(1, 2) }), records(1, { entries: entries(1, 1) })),

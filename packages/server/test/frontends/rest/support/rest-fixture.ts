@@ -183,7 +183,7 @@ export class RawConnection {
     this.socket.write(text, 'latin1');
   }
 
-  /** Resolves once `count` responses have started and the last of them is complete. */
+  /** Waits for at least `count` complete responses, and returns all complete responses so far. */
   async answers(count: number): Promise<readonly string[]> {
     await this.#until(() => wholeResponses(this.received).length >= count);
     return wholeResponses(this.received);

@@ -52,7 +52,7 @@ export class RestNodes {
     return nodes;
   }
 
-  /** Like `three`, with the given number of shards. */
+  /** Bootstraps a three-node cluster with the given number of shards. */
   async threeWith(groups: number): Promise<readonly RunningNode[]> {
     this.#directory ??= mkdtempSync(join(tmpdir(), 'cashe-rest-'));
     const config = join(this.#directory, 'groups.json');
