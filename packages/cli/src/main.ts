@@ -188,7 +188,10 @@ async function recoveryHere(io: Io): Promise<RecoverActions> {
   }, io);
 }
 
-/** Call before any code that may use grpc-js. The import is dynamic to keep key commands fast. */
+/**
+ * Silences grpc-js logging. Call it before any code that may use grpc-js. The import is dynamic so
+ * that key commands, which do not need grpc-js, start quickly.
+ */
 async function silence(): Promise<void> {
   const { quietGrpc } = await import('./connection/quiet-grpc.js');
   quietGrpc(process.env);
@@ -215,7 +218,7 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   };
   const code = await serve(loaded, start, logger, host);
   await logger.close();
-  // A connection that a peer keeps open must not keep a stopped node alive.
+  // Exit explicitly, because a connection that a peer keeps open would keep the process alive.
   host.exit(code);
   return code;
 }

@@ -10,8 +10,8 @@ export function createKeyv<Value = unknown>(
   options: KeyvCasheOptions & Omit<KeyvOptions, 'store'> = {},
 ): Keyv<Value> {
   const { keyPrefix, ...keyvOptions } = options;
-  // These defaults make Keyv 5 behave like Keyv 6, which ignores the first two, and give both
-  // versions the same keys.
+  // `throwOnErrors` and `useKeyPrefix` make Keyv 5 behave like Keyv 6, which ignores them. The
+  // explicit namespace makes both versions use the same keys.
   return new Keyv<Value>({
     throwOnErrors: true,
     useKeyPrefix: false,

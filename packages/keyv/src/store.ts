@@ -28,7 +28,7 @@ const readText = { ...failClosed, as: 'string' } as const;
 export class KeyvCashe extends EventEmitter {
   /** Set by Keyv, so each Keyv instance needs a store of its own. */
   namespace: string | undefined = undefined;
-  /** Keyv 5 offers `iterator()` only for the dialects that it knows. */
+  /** The dialect is etcd because Keyv 5 offers `iterator()` only for the dialects that it knows. */
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
   readonly #connection: Exclude<Connection, URL>;
   readonly #keyPrefix: string;
@@ -67,7 +67,7 @@ export class KeyvCashe extends EventEmitter {
     try {
       return (await (await this.#connect()).get(stored, readText)) as Value | undefined;
     } catch (error) {
-      // Keyv 5 reports every other failure, but drops a failed read silently.
+      // Emit the error here, because Keyv 5 silently drops failed reads, unlike other failures.
       if (!this.#isKeyv6) this.emit('error', error);
       throw error;
     }
@@ -139,7 +139,10 @@ export class KeyvCashe extends EventEmitter {
     await client?.close();
   }
 
-  /** Escapes colons so that clearing the namespace `a` leaves `a:b` alone. */
+  /**
+   * The key prefix of this namespace. Colons in the name are escaped, so that clearing the
+   * namespace `a` does not clear the namespace `a:b`.
+   */
   #prefix(): string {
     const namespace = (this.namespace ?? '').replace(/[%:]/g, encodeURIComponent);
     return `${this.#keyPrefix}${namespace}:`;
@@ -165,7 +168,7 @@ export class KeyvCashe extends EventEmitter {
         ? connect(connection, lazy)
         : connect({ ...connection, ...lazy })
     ).catch((error) => {
-      this.#client = undefined; // A certificate or configuration file may appear later.
+      this.#client = undefined; // Retry on the next call: a missing file may exist by then.
       throw error;
     });
     return this.#client;

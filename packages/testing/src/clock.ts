@@ -38,7 +38,10 @@ export class TestClock implements Scheduler {
     this.#end(timer as Timer);
   }
 
-  /** The timer keeps the process alive only if `isAwaited` is true. */
+  /**
+   * Starts a timer and returns a function that cancels it. The timer keeps the process alive only
+   * if `isAwaited` is true.
+   */
   after(delayMs: number, run: () => void, isAwaited = false): () => void {
     const timer = this.#start(Math.max(0, delayMs), run, isAwaited);
     return () => this.#end(timer);
@@ -115,7 +118,7 @@ export function deferTask(run: () => void): void {
   realTimers.defer(runOnce);
 }
 
-/** Does nothing unless `setTimeout` is faked. Returns a function that cancels the timer. */
+/** If `setTimeout` is faked, starts a fake timer and returns a function that cancels it. */
 function startFakeTimeout(delayMs: number, run: () => void): (() => void) | undefined {
   const fake = setTimeout;
   if (!isFakeTimer(fake)) return undefined;

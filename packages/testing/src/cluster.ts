@@ -41,7 +41,10 @@ const clusterTable: OptionTable = {
   rules: { capacity: atLeastZero },
   example: '{ capacity: 100 }',
 };
-/** The other options of the real `connect` are ignored, so a test can pass the real ones. */
+/**
+ * The options that a test client supports. Other options of the real `connect` are ignored, so a
+ * test can pass its production options.
+ */
 const clientTable: OptionTable = {
   name: 'connect',
   rules: {

@@ -77,7 +77,10 @@ export class TestNode {
     this.watches = new TestWatches(this.#store);
   }
 
-  /** Removes expired keys as a leader does, by applying empty entries that each remove a batch. */
+  /**
+   * Removes expired keys as a real leader does: it applies empty log entries, each of which expires
+   * a batch of keys.
+   */
   expire(): void {
     while (this.#store.nextExpiryMs() <= this.#clusterTimeMs()) this.#apply({});
   }
@@ -149,7 +152,10 @@ export class TestNode {
     return Math.floor(this.#clock.nowMs() - this.#startMs);
   }
 
-  /** A session's id is the index of the entry that opened it. */
+  /**
+   * Applies an open or close session command. A session's id is the index of the entry that opened
+   * it.
+   */
   #command(command: EntryCommand, transmission: number): SessionAnswer {
     const { command: response } = this.#apply({ command });
     const { code, message } = response ?? { code: Code.OK, message: '' };

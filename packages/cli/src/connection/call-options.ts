@@ -128,7 +128,7 @@ function endpointWord(word: string, before: readonly string[] = []): readonly st
   if (urlPattern.test(word)) return [...before, word];
   const parsed = parseAddress(word, 'dial');
   if (!parsed.ok) {
-    // Commander's error would repeat the argument, with its credentials.
+    // Commander's error repeats the argument, so use it only if the address has no credentials.
     if (redactAddress(word) === word) throw new InvalidArgumentError(parsed.problem);
     throw new CommandError(exitCodes.usage, `--endpoint: ${parsed.problem}`);
   }

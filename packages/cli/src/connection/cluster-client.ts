@@ -20,11 +20,14 @@ import type { CallOptions } from './call-options.js';
 import { requireListener } from './listening.js';
 import { tlsHint, withTlsHint } from './tls-hint.js';
 
-/** Calls reject with CommandError. */
+/** The admin API of one node. Its calls reject with CommandError. */
 export interface ClusterApi {
   /** Resolves once connected. If it rejects, no request was sent. */
   ready(): Promise<void>;
-  /** With an id, the node fetches that member's status; an older release returns its own. */
+  /**
+   * Returns this node's status, or with `nodeId` fetches that member's. Older releases ignore
+   * `nodeId`.
+   */
   status(nodeId?: string): Promise<StatusResponse>;
   /** Linearizable, so it succeeds only if the meta group has a leader. */
   listMembers(): Promise<ListMembersResponse>;
@@ -62,14 +65,16 @@ interface RevisedSettings {
 type ConnectionOptions = Pick<CallOptions, 'timeoutMs' | 'token' | 'tls'>;
 export type OpenCluster = (endpoint: string, options: ConnectionOptions) => ClusterApi;
 
-/** The commands choose their node and fail over themselves; see `withNode`. */
+/**
+ * Disables SDK retries, because the commands fail over between nodes themselves; see `withNode`.
+ */
 const once = { retry: false } as const;
 const emptyPolicy = { roles: [], bindings: [], tokens: [] };
 
 export function openCluster(endpoint: string, options: ConnectionOptions): ClusterApi {
   const { timeoutMs, token, tls } = options;
   const connecting = connectAdmin({ endpoints: [endpoint], timeoutMs, token, tls });
-  // An invalid advertised address is reported by the first call.
+  // Avoid an unhandled rejection. The first call reports the error, such as an invalid address.
   connecting.catch(() => undefined);
   const fail = (error: unknown): never => {
     throw commandErrorOf(error, endpoint);
@@ -154,7 +159,10 @@ async function waitForConnection(
   }
 }
 
-/** Escapes the strings of a response in place: they end up in tables, one row per line. */
+/**
+ * Escapes control characters in all strings of a response, in place, so that they cannot break
+ * table rows.
+ */
 function escaped<T extends object>(response: T): T {
   for (const [name, value] of Object.entries(response)) {
     if (typeof value === 'string') Reflect.set(response, name, printable(value));

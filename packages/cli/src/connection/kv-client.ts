@@ -45,7 +45,10 @@ async function explained<T>(call: Promise<T>): Promise<T> {
   }
 }
 
-/** The SDK retries until its timeout, which cannot help if the TLS flags fit none of the nodes. */
+/**
+ * Waits for the connection, but fails early if the TLS flags match none of the nodes. The SDK would
+ * otherwise retry until its timeout.
+ */
 function unlessTlsMismatch(
   connecting: Promise<Cashe<'bytes'>>,
   options: CallOptions,

@@ -64,7 +64,8 @@ async function examine(probe: Probe, hasAlternatives: boolean): Promise<void> {
     const isWaiting = hasAlternatives && (await probe.api.status()).waitingFor !== '';
     probe.state = isWaiting ? 'waiting' : 'serving';
   } catch (error) {
-    // The caller may lack the permission for Status and still have it for its command.
+    // A node that denies the Status call is still usable: the caller may have permission for the
+    // actual command.
     const isRejected = error instanceof CommandError && error.exitCode === exitCodes.refused;
     probe.state = isRejected ? 'serving' : 'failed';
     probe.problem = messageOf(error);
@@ -80,7 +81,10 @@ function choose(probes: readonly Probe[], isWaitOver: boolean): Probe | undefine
   return probes.find(({ state }) => state === 'waiting');
 }
 
-/** True if the call had no effect and another node may succeed. ABORTED is a revision conflict. */
+/**
+ * True if the call had no effect and another node may succeed. Excludes ABORTED, a revision
+ * conflict that every node would report.
+ */
 export function isUnavailable(error: unknown): boolean {
   return (
     error instanceof CommandError &&

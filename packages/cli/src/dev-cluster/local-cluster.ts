@@ -77,7 +77,10 @@ function stopOnSignal(cluster: LocalCluster, print: (line: string) => void): Pro
   });
 }
 
-/** An installation from git bundles the packages inside `cashe`, which re-exports the SDK. */
+/**
+ * The package name to import the SDK from. In an installation from git that is `cashe`, which
+ * bundles and re-exports the SDK.
+ */
 function sdkName(): string {
   return import.meta.url.includes('/dist/node_modules/@cashe/') ? 'cashe' : '@cashe/client';
 }

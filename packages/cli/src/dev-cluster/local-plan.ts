@@ -46,7 +46,7 @@ export function localPlan(options: LocalOptions): LocalPlan {
   const nodes = founders.map((founder, index): LocalNode => {
     const clientPort = options.basePort + index;
     const raftPort = clientPort + raftPortOffset;
-    // Existing data may record other ports. Peer routes redirect the nodes to the current ones.
+    // Data from an earlier run may record different peer ports; --peer-route overrides them.
     const routes = founders
       .filter((other) => other.id !== founder.id)
       .map((other) => `--peer-route=${other.id}=${other.raft}`);

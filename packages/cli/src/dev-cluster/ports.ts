@@ -10,8 +10,8 @@ export async function firstTakenPort(ports: readonly number[]): Promise<number |
 }
 
 /**
- * Binding 127.0.0.1 misses a listener on ::1, where `localhost` may resolve, and on macOS and
- * Windows also one on the wildcard address. Connecting finds both.
+ * Tries both connecting and binding. Binding 127.0.0.1 alone would miss a listener on ::1, where
+ * `localhost` may resolve, and on macOS and Windows also a listener on the wildcard address.
  */
 async function isTaken(port: number): Promise<boolean> {
   const probes = ['127.0.0.1', '::1'].map((host) => acceptsConnections({ host, port }));

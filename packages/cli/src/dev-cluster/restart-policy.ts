@@ -21,7 +21,8 @@ type RestartDecision =
   | { readonly kind: 'leave'; readonly text: string };
 
 export function decideRestart(end: NodeEnd, policy: RestartPolicy): RestartDecision {
-  // Exit code 0 means a deliberate stop or removal. A failure at first startup would only repeat.
+  // Do not restart after exit code 0, which means a deliberate stop or removal, or after a failure
+  // during the first startup, which would only repeat.
   if (end.exitCode === 0) return { kind: 'leave', text: 'ended by itself' };
   if (!end.hasServed) return { kind: 'leave', text: 'could not start' };
   const before = end.ranMs >= policy.steadyMs ? 0 : end.restarts;

@@ -21,8 +21,8 @@ export interface Io {
 }
 
 /**
- * Escapes control characters in all text that commands print, and hides credentials in messages.
- * Bytes pass unchanged: they are stored values or the CLI's own terminal sequences.
+ * Wraps `io` to escape control characters in printed strings, and to redact credentials in error
+ * messages. Byte arrays pass unchanged: they are stored values or the CLI's own terminal sequences.
  */
 export function escapingIo(io: Io): Io {
   const overrides: Pick<Io, 'write' | 'printError' | 'ask'> = {

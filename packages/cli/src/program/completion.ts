@@ -47,7 +47,10 @@ function levelsOf(command: Command, path: string): Level[] {
   return [level, ...subcommands.flatMap((one) => levelsOf(one, `${path} ${one.name()}`))];
 }
 
-/** A function in the syntax that bash and zsh share. It sets the lists for a command path. */
+/**
+ * Generates a shell function, valid in both bash and zsh, that sets the lists of words and flags
+ * for a command path.
+ */
 function lookupFunction(levels: readonly Level[]): string {
   const cases = levels.map(
     ({ path, words, flags, valueFlags }) => `    '${path}')

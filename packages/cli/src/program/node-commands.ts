@@ -90,7 +90,10 @@ export function addServe(program: Command, actions: Actions, finish: Finish): vo
   });
 }
 
-/** Needed because a mistyped command, as in `cashe sett k v`, becomes an argument of `serve`. */
+/**
+ * `serve` is the default command, so a typo such as `cashe sett k v` arrives as its arguments. This
+ * reports it as an unknown command.
+ */
 function rejectUnknownCommand(program: Command, serve: Command): void {
   const [word] = serve.args;
   if (word === undefined) return;

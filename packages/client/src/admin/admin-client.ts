@@ -17,7 +17,10 @@ import { NodeChannel, type ResponseReader } from './node-channel.js';
 import { casheErrorOf, isTransient, RpcError, writeOutcome } from './rpc-error.js';
 import type { AdminCallOptions, AdminInvoker, MethodSchema } from './types.js';
 
-/** How long a node may be silent before the next one is tried. Doubles with each round. */
+/**
+ * How long to wait for a node's connection before trying the next node. The wait doubles after each
+ * pass over all nodes.
+ */
 const SILENCE_MS = 1_000;
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 1_000;
@@ -38,7 +41,7 @@ interface AdminSettings {
   readonly token: TokenSource | undefined;
   readonly timeoutMs: number;
   readonly clusterId: string | undefined;
-  /** What the key-value client knows about the cluster, if there is such a client. */
+  /** Returns the key-value client's view of the cluster. Absent for a standalone admin client. */
   readonly status?: () => ClientStatus;
 }
 
@@ -61,7 +64,7 @@ export class AdminClient implements AdminInvoker {
   constructor(settings: AdminSettings) {
     this.#settings = settings;
     this.#authorization = authorizationOf(settings.token);
-    // Every call in flight listens.
+    // Every call in flight adds an abort listener, so disable Node's listener-count warning.
     setMaxListeners(0, this.#closed.signal);
   }
 
@@ -70,7 +73,8 @@ export class AdminClient implements AdminInvoker {
     const bytes = this.#codec.encode(method.request, request);
     const [options, context] = this.#begin(given);
     return this.#withFailover(options, context, (attempt) => {
-      // A read leaves time for another node, in case this one is cut off from the leader.
+      // If there are other nodes, a read uses only half of the remaining time. That leaves time to
+      // fail over if this node is cut off from the leader.
       const share = method.effect === 'read' && attempt.hasAlternatives ? 0.5 : 1;
       context.isWriteInFlight = method.effect === 'write';
       return this.#exchange(attempt, method, bytes, context, share * context.remainingMs);
@@ -100,7 +104,8 @@ export class AdminClient implements AdminInvoker {
         if (!isWatch || options.retry === false) return;
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
-        // Other streams would repeat messages that the caller has already consumed.
+        // Only a watch can resume. Restarting another stream would repeat messages that the caller
+        // has already consumed.
         const canResume = isWatch && options.retry !== false && isTransient(error);
         if (!canResume) throw failureOf(error, context);
       } finally {
@@ -152,7 +157,7 @@ export class AdminClient implements AdminInvoker {
           const failure = failureOf(error, context);
           if (failure.outcome !== 'notCommitted' || !isTransient(error)) throw failure;
           context.isWriteInFlight = false;
-          // Any other reason explains more than a timeout.
+          // Report the most informative error: a timeout never replaces an earlier error.
           if (reported === undefined || error.status !== 'DEADLINE_EXCEEDED') reported = error;
         }
       }
@@ -205,7 +210,7 @@ export class AdminClient implements AdminInvoker {
     context.throwIfCancelled();
     const existing = this.#channels.get(address);
     if (existing?.isUsable) return existing;
-    // A connection that received GOAWAY still finishes its calls.
+    // The old connection may have received GOAWAY, so let its calls in flight finish.
     existing?.closeWhenIdle();
     const endpoint = endpointOf(address);
     if (endpoint === undefined) throw new RpcError(address, 'UNAVAILABLE', 'invalid address');
@@ -214,7 +219,10 @@ export class AdminClient implements AdminInvoker {
     return channel;
   }
 
-  /** Behind a port mapping, an advertised address may lead to a node of another cluster. */
+  /**
+   * Throws if the node belongs to another cluster, as can happen with an advertised address behind
+   * a port mapping.
+   */
   async #verifyCluster(attempt: Attempt, context: CallContext): Promise<void> {
     const expected = this.#settings.clusterId ?? this.#settings.status?.().clusterId;
     if (expected === undefined || attempt.channel.isVerified) return;
@@ -226,14 +234,15 @@ export class AdminClient implements AdminInvoker {
       context,
       context.remainingMs,
     ).catch((error: unknown) => {
-      // The caller may lack the permission for Status and still have it for its own call.
+      // Skip the check if Status is denied: the caller may still have permission for the actual
+      // call.
       if (error instanceof RpcError && error.status === 'PERMISSION_DENIED')
         return { clusterId: expected };
       throw error;
     });
     const { clusterId } = status as { readonly clusterId: string };
     attempt.channel.isVerified = clusterId === expected;
-    // A node that has not joined a cluster yet has no id.
+    // A node that has not joined a cluster yet reports an empty cluster id.
     if (clusterId === expected || clusterId === '') return;
     const details = `CLUSTER_MISMATCH: the node belongs to cluster ${clusterId}, not ${expected}`;
     throw new RpcError(attempt.address, 'FAILED_PRECONDITION', details);

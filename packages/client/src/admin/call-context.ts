@@ -60,7 +60,7 @@ export class CallContext {
     }
   }
 
-  /** Returns early at the deadline. */
+  /** Sleeps for `delayMs`, but not past the deadline. Throws if the call is cancelled. */
   async sleep(delayMs: number): Promise<void> {
     const never = new Promise<void>(() => undefined);
     await this.wait(never, '', Math.min(delayMs, this.remainingMs)).catch(() => undefined);

@@ -7,7 +7,7 @@ import { type Admin, createAdmin } from './gen/admin.js';
 import type { AdminCallOptions } from './types.js';
 
 export interface AdminConnection extends Admin {
-  /** Resolves when a node has accepted a connection. Other calls do not need this first. */
+  /** Resolves when a node has accepted a connection. Optional: other calls connect on demand. */
   ready(options?: AdminCallOptions): Promise<void>;
   /** Ends all calls and connections. */
   close(): void;

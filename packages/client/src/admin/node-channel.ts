@@ -41,8 +41,8 @@ export class NodeChannel {
   }
 
   /**
-   * Resolves when the node shows that it is alive. A write sent to a frozen node would have an
-   * unknown outcome, and could not be retried elsewhere.
+   * Resolves when the node completes the handshake or responds to a ping. Await it before sending:
+   * a write sent to a frozen node has an unknown outcome, and cannot be retried elsewhere.
    */
   responsive(): Promise<void> {
     const { session } = this.#connection;
@@ -108,7 +108,7 @@ export class NodeChannel {
         resolve();
       });
     });
-    // The call that started the probe may have moved on to another node.
+    // Avoid an unhandled rejection if no call is waiting for the probe any more.
     probe.catch(() => undefined);
     this.#probe = probe;
     return probe;

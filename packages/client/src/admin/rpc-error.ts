@@ -56,7 +56,10 @@ export function isTransient(error: RpcError): boolean {
   return ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CLUSTER_MISMATCH'].includes(codeOf(error));
 }
 
-/** The outcome of a write that was sent. Only a rejection proves that it had no effect. */
+/**
+ * The outcome of a write that was sent and failed. Unless the node reported an outcome, it is
+ * `notCommitted` for an explicit rejection and `unknown` otherwise.
+ */
 export function writeOutcome(error: RpcError): CasheOutcome {
   const isRejection =
     error.status === 'FAILED_PRECONDITION' || (!isTransient(error) && error.status !== 'ABORTED');

@@ -1,7 +1,10 @@
 /** The types that the generated admin client and its hand-written runtime share. */
 import type { CallOptions } from '../options/options.js';
 
-/** For a stream, `timeoutMs` limits the wait for each message; for a watch, only for the first. */
+/**
+ * Options of an admin call. For a streaming call, `timeoutMs` limits the wait for each message. For
+ * a watch, it limits only the wait for the first message.
+ */
 export interface AdminCallOptions extends CallOptions {
   /** Sends the call to this node only, as `host:port`. */
   readonly endpoint?: string | undefined;
@@ -31,7 +34,7 @@ export interface FieldSchema {
   readonly isRepeated?: boolean;
   /** An absent value is undefined, not the zero value. */
   readonly isOptional?: boolean;
-  /** The property that holds this field as `{ $case, value }`. */
+  /** If the field is in a oneof, the name of the property that holds it as `{ $case, value }`. */
   readonly oneof?: string;
 }
 

@@ -93,7 +93,10 @@ export class Calls {
     });
   }
 
-  /** Reports the writes among `ops` again just before their promise settles. */
+  /**
+   * Wraps the callbacks to notify this client's local caches of the writes in `ops` just before the
+   * promise settles. They were already notified once, at submission.
+   */
   #reporting<T>(ops: readonly Op[], { resolve, reject }: Settle<T>): Settle<T> {
     const { ownWrites } = this.#settings;
     return {

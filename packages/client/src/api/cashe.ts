@@ -88,7 +88,9 @@ import type { ValueFormat, ValueOf } from './values.js';
  * settled, and `error.errors` holds the error of each failed key.
  */
 export class Cashe<F extends ValueFormat = 'string'> {
-  /** Cluster administration: every method of the Cluster service. Loaded by the first call. */
+  /**
+   * Cluster administration: every method of the Cluster service. Its code is loaded on first use.
+   */
   readonly admin: Admin;
   readonly #core: Core;
   readonly #values: F;
@@ -120,7 +122,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#ownWrites = ownWrites;
     this.#calls = new Calls(core, { ...settings, ownWrites });
     this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
-    // The monitor's reads are not the application's calls, so they make no spans.
+    // The lock monitor's background reads are not application calls, so they create no trace spans.
     const untraced = new Calls(core, { ...settings, startSpan: undefined });
     this.#lockClient = {
       set: (key, value, options) => this.set(key, value, options),
@@ -478,7 +480,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     try {
       return await run(lock);
     } finally {
-      // If the release fails, the lock expires. That must not hide the result of `run`.
+      // Ignore a failed release, which must not hide the result of `run`. The lock then expires.
       await lock.release().catch(() => false);
     }
   }
@@ -548,7 +550,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.close();
   }
 
-  /** Never throws. Invalid options are reported later, by rejecting the call's promise. */
+  /**
+   * Returns the result conversions for the `as` option. It never throws: invalid options are
+   * reported later, by rejecting the call's promise.
+   */
   #conversions(options: FormatOption<ValueFormat>): (typeof conversions)[ValueFormat] {
     return conversions[options?.as ?? this.#values] ?? conversions.string;
   }

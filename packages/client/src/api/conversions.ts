@@ -28,8 +28,8 @@ function mismatch(): never {
 const [incremented, incrementedBig] = [countedAs(Number), countedAs(BigInt)];
 
 /**
- * The counter is returned in the type of `by`. With a number, the default bounds keep it within the
- * safe integers.
+ * Picks the conversion that returns the counter in the same type as `by`. With a number, the
+ * default bounds keep the counter within the safe integer range.
  */
 export function incrementedAs(by: number | bigint): Conversion<IncrementResult<number | bigint>> {
   return typeof by === 'bigint' ? incrementedBig : incremented;
@@ -58,7 +58,7 @@ export const timeLeft: Conversion<number | null | undefined> = {
   read: (_key, { found, ttlMs = null }) => (found ? ttlMs : undefined),
 };
 
-/** For a `ttl` op. Releases before 0.2.0 report revision 0. */
+/** Extracts the key's revision from the result of a `ttl` op. Servers before 0.2.0 report 0. */
 export const revisionIfFound: Conversion<number | undefined> = {
   written: mismatch,
   read: (_key, { found, revision }) => (found ? revision : undefined),

@@ -64,8 +64,8 @@ export class ManyCaller<T> implements Caller {
   }
 
   /**
-   * Submits as many ops as the queue accepts. After an abort or timeout it submits all remaining
-   * ops, so that each of them fails.
+   * Submits as many ops as the queue accepts. After an abort or timeout it ignores the queue limit,
+   * so that every remaining op is submitted and gets its own error.
    */
   start(): void {
     let submitted = 0;

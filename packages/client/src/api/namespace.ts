@@ -423,7 +423,10 @@ export class Namespace<T, Given = T> {
   }
 }
 
-/** Checks first: after the namespace adds its defaults, a misspelled option would be ignored. */
+/**
+ * Validates the options and adds `as: 'bytes'`. Validation must come before the namespace adds its
+ * defaults, or a misspelled option would go unnoticed.
+ */
 function asBytes<O extends object>(options: O, table: OptionTable): O & { readonly as: 'bytes' } {
   return { ...checkedOptions(options, table), as: 'bytes' };
 }

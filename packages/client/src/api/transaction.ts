@@ -152,7 +152,7 @@ export function prepared<Request extends TransactionRequest, V>(
 }
 
 /**
- * Maps a namespace's transaction to the client's: prefixes its keys and tags and encodes its
+ * Converts a namespace's transaction to a plain one: prefixes the keys and tags, and encodes the
  * values.
  */
 export function transactionWithin<V>(

@@ -23,7 +23,10 @@ export function checkedCodec<T, Given>(
   };
 }
 
-/** If encoding changes a value, as JSON turns a Date into a string, every read could fail. */
+/**
+ * Throws unless the encoded value still passes the schema when decoded. Encoding can change a
+ * value, as JSON turns a Date into a string, and then every read would fail.
+ */
 function requireReadable(
   schema: StandardSchema<unknown, unknown>,
   codec: ValueCodec<unknown>,

@@ -2,7 +2,7 @@
 
 const RICH_HINT = 'use richJsonCodec()';
 const richTypes: readonly string[] = ['Map', 'Set', 'Uint8Array'];
-/** JSON writes these as they are. A boxed primitive is written as its value. */
+/** Types that JSON serializes without loss. A boxed primitive is written as its value. */
 const plainTypes: readonly string[] = ['Object', 'Array', 'String', 'Number', 'Boolean'];
 
 /** The built-in type of an object, such as `Map`. Unlike `instanceof`, it works across realms. */
@@ -17,7 +17,10 @@ export function strictJson(value: unknown): string {
   return text;
 }
 
-/** A replacer. `value` is the result of `toJSON`, if the original has that method. */
+/**
+ * A `JSON.stringify` replacer that throws on values that JSON would lose. `value` is the result of
+ * `toJSON`, if the original has that method.
+ */
 function rejectLosses(this: object, key: string, value: unknown): unknown {
   const lost = lossOf(value, this, key);
   if (lost === undefined) return value;
@@ -40,7 +43,8 @@ function lossOf(value: unknown, holder: object, key: string): Loss | undefined {
     case 'object':
       if (value !== null) return objectLossOf(value);
       return isInvalidDate(Reflect.get(holder, key)) ? ['an invalid Date', RICH_HINT] : undefined;
-    // An object omits these properties, as users of JSON expect. An array turns them into null.
+    // Undefined, functions and symbols are omitted from objects, as users of JSON expect. In arrays
+    // they would become null, so they are rejected there.
     case 'undefined':
       return Array.isArray(holder) ? ['undefined', `use null, or ${RICH_HINT}`] : undefined;
     default:
@@ -57,7 +61,8 @@ function objectLossOf(value: object): Loss | undefined {
   if ('then' in value && typeof value.then === 'function') return ['a Promise', 'await it first'];
   const type = typeNameOf(value);
   if (richTypes.includes(type)) return [`a ${type}`, RICH_HINT];
-  // A class may set its own type name and still keep its data in ordinary properties.
+  // An unknown type name alone proves no loss, because a class may set Symbol.toStringTag and still
+  // keep its data in enumerable properties.
   const isOpaque = (!plainTypes.includes(type) || Symbol.iterator in value) && isEmpty(value);
   if (!isOpaque && type !== 'Error' && !ArrayBuffer.isView(value)) return undefined;
   return [`an object of type ${type}`, 'convert it to plain data'];

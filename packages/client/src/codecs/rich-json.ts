@@ -52,9 +52,10 @@ function packedObject(value: object, pack: (inner: unknown) => unknown): unknown
   if ('toJSON' in value && typeof value.toJSON === 'function') return pack(value.toJSON());
   if (Array.isArray(value)) return Array.from(value, pack);
   const entries = Object.entries(value).map(([key, inner]) => [key, pack(inner)]);
-  // `strictJson` decides about the remaining types, and rejects those that it would lose.
+  // Return these objects unchanged, so that `strictJson` rejects those that JSON would lose.
   if (entries.length === 0 || type === 'Error' || ArrayBuffer.isView(value)) return value;
-  // An object that has the tag as a property of its own is stored as a list of its entries.
+  // An object with its own `$type` property would be mistaken for a tagged value, so it is stored
+  // as a list of entries.
   return Object.hasOwn(value, TAG) ? tagged('Object', entries) : Object.fromEntries(entries);
 }
 

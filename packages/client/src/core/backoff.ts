@@ -29,7 +29,7 @@ interface PausePorts {
   readonly random: Random;
 }
 
-/** Pauses a lane's retries after a rejection, with exponential backoff. */
+/** Pauses the retries to one shard after a rejection, with exponential backoff. */
 export class ResendPause {
   readonly #scheduler: Scheduler;
   readonly #backoff: Backoff;
@@ -52,8 +52,8 @@ export class ResendPause {
   }
 
   /**
-   * The latest rejection, used in the errors of calls that time out behind it. Empty after
-   * recovery.
+   * The latest rejection message, for the errors of calls that time out while waiting. Empty after
+   * a success or `end`.
    */
   get reason(): string {
     return this.#reason;

@@ -14,8 +14,8 @@ import type { CallTrace, OpCall } from './op-call.js';
  * The state of a write batch:
  * - `live`: callers are waiting for it.
  * - `executed`: it succeeded.
- * - `abandoned`: its callers got an unknown outcome. It may still be sent, to fill its sequence
- *   number.
+ * - `abandoned`: its callers got an unknown outcome. It may still be sent, so that the session's
+ *   sequence numbers have no gap.
  * - `dead`: its callers got "not committed", so it must never be sent again.
  */
 type WriteBatchState = 'live' | 'executed' | 'abandoned' | 'dead';
@@ -34,9 +34,9 @@ export class NumberedBatch {
   sequence = 0;
   state: WriteBatchState = 'live';
   needsSend = true;
-  /** Transmissions that await a response on an open link. */
+  /** Number of sends of this batch that still await a response on an open connection. */
   pending = 0;
-  /** Transmissions with an unknown outcome. */
+  /** Number of sends of this batch whose outcome is unknown. */
   lost = 0;
   /** Id of the latest transmission. */
   transmission = 0;
@@ -56,8 +56,8 @@ export class NumberedBatch {
   }
 
   /**
-   * A batch may be reported as not committed only if this is true. It is true before the first
-   * send.
+   * True if no send of this batch can have executed: each was rejected, or there has been none.
+   * Only then may the batch be reported as not committed.
    */
   get isEveryTransmissionRejected(): boolean {
     return this.pending === 0 && this.lost === 0;
@@ -75,7 +75,7 @@ export class ReadBatchCalls {
   /** Session and sequence number of the last write submitted before these reads. */
   readonly session: number;
   readonly sequence: number;
-  /** The session named in the latest transmission, or 0. */
+  /** The write session that the latest send told the server to wait for, or 0 if none. */
   sentAfterSession = 0;
   needsSend = true;
   transmission = 0;
@@ -130,7 +130,7 @@ export function earliestDeadline(calls: readonly OpCall[]): number {
   return earliest;
 }
 
-/** Returns the position of the oldest unsettled call in the batches. */
+/** Returns the lowest `position` (submission order) of any unsettled call, or Infinity. */
 export function oldestIn(batches: Iterable<{ readonly calls: readonly OpCall[] }>): number {
   let oldest = Infinity;
   for (const { calls } of batches) {
@@ -140,7 +140,7 @@ export function oldestIn(batches: Iterable<{ readonly calls: readonly OpCall[] }
   return oldest;
 }
 
-/** Builds batches from queued calls. Each core has one, which reuses its encoding buffer. */
+/** Builds batches from queued calls, reusing one encoding buffer. */
 export class Batcher {
   readonly #ledger: CallLedger;
   #encoder: OpsEncoder | undefined;
@@ -151,8 +151,9 @@ export class Batcher {
   }
 
   /**
-   * Takes calls from the queue, up to `position`, while they fit into one batch. `makeTag` supplies
-   * the nonce that ends a write batch. Returns undefined if it took no call.
+   * Builds one batch from as many queued calls as fit, excluding calls submitted after
+   * `bounds.position`. `makeTag` supplies the nonce that ends a write batch. Returns undefined if
+   * no call was taken.
    */
   seal(
     queue: CallQueue,

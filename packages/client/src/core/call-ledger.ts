@@ -29,7 +29,7 @@ export class CallLedger {
     this.#release(call);
   }
 
-  /** Records that the call is back in a queue. */
+  /** Records that the call has left its batch and is queued again. */
   unsealed(call: OpCall): void {
     call.isWaiting = true;
     this.waitingOps += 1;

@@ -3,8 +3,8 @@ import type { OpCall } from './op-call.js';
 const compactAt = 1024;
 
 /**
- * Calls waiting to be batched, in submission order. Settled calls may remain until the next sweep.
- * `waitingOpsMax` limits the total over all queues of a core.
+ * Calls waiting to be batched, in submission order. Calls that are aborted or otherwise settled
+ * while queued are removed lazily. `waitingOpsMax` limits the total over all queues of a client.
  */
 export class CallQueue {
   #calls: OpCall[] = [];
@@ -20,7 +20,7 @@ export class CallQueue {
     return this.#calls.length - this.#head;
   }
 
-  /** May include settled calls. */
+  /** A copy of the queue, which may include calls that have already settled. */
   get all(): readonly OpCall[] {
     return this.#calls.slice(this.#head);
   }

@@ -3,7 +3,10 @@ import type { Clock, LinkFailure } from './ports.js';
 
 /** While the breaker is open, the pause between a timed-out call and the next probe. */
 const PAUSE_MS = 500;
-/** Caps the time counted between two sweeps. A longer gap means that this process was paused. */
+/**
+ * Caps the waiting time added by each periodic `look`. A longer gap means that this process was
+ * paused, not that the server was slow.
+ */
 const LOOK_MS_MAX = 100;
 
 /** Error codes that prove that a node responded. */

@@ -21,7 +21,7 @@ import { InvalidationCall } from './invalidation-call.js';
 import type { Caller, CallTrace, OpCall } from './op-call.js';
 import { type Groups, ScanCall } from './scan-call.js';
 
-/** The keys that a group listed, and the lowest revision that the clear must keep. */
+/** A page of one group's keys. Keys written at or after `revision` are newer than the listing. */
 interface Named extends ScanPage {
   readonly revision: number;
 }
@@ -37,9 +37,9 @@ export function askGroups(call: OpCall, ledger: CallLedger, groups: Groups): voi
 }
 
 /**
- * One step of clearing a prefix. Every group lists a page of its keys, and each key is deleted if
- * its revision is unchanged. A slot that has migrated since the clear started has higher revisions
- * in its new group, so its keys are compared with the starting revision of its original group.
+ * One step of clearing a prefix: every group lists a page of its keys, and each key is deleted
+ * unless it has been written since the clear started. Revisions are per group, so a key whose slot
+ * has migrated is compared with the starting revision of the group that owned it at the start.
  */
 class ClearCall implements Caller {
   readonly deadlineMs: number;
@@ -50,7 +50,7 @@ class ClearCall implements Caller {
   readonly #groups: Groups;
   /** The state carried over from the previous step; empty in the first step. */
   readonly #range: ClearRange;
-  /** By group; undefined until the group responds. */
+  /** Each group's page of keys; undefined until the group responds. */
   readonly #pages = new Map<number, Named | undefined>();
   /** Number of responses still outstanding. */
   #awaited = 0;
@@ -66,16 +66,17 @@ class ClearCall implements Caller {
     this.#ledger = ledger;
     this.#groups = groups;
     this.#range = decodeClearRange(call.op.value);
-    // The call itself is never queued; only its per-group ops are.
+    // Remove the call from the queued totals: only its per-group ops are queued.
     ledger.sealed(call);
   }
 
-  /** Before the first hello, only group 0 is known. */
+  /** Requests a page of keys from every shard, or from group 0 if no node has connected yet. */
   ask(): void {
     const { before, limit: stated, start } = this.#range;
     const groups = this.#groups.routes()?.withKeys ?? [0];
     const limit = stated || Math.max(groupKeysMin, Math.floor(portionKeys / groups.length));
-    // Request all keys and filter them here, where the original owner of each slot is known.
+    // After the first step, disable the server's revision filter. The client filters instead,
+    // because it knows which group owned each slot when the clear started.
     const spared = before.length === 0 ? [] : [Number.MAX_SAFE_INTEGER];
     const value = encodeClearRange({ start, before: spared, slots: [], limit });
     this.#pages.clear();
@@ -117,7 +118,7 @@ class ClearCall implements Caller {
     this.#settleOne(() => this.#settle());
   }
 
-  /** Some keys may already have been deleted, in which case the outcome is unknown. */
+  /** Fails the clear. If any deletes were already submitted, the outcome is unknown. */
   onFailed(_index: number, { code, message, outcome }: CasheError): void {
     const known = this.#hasRemovals ? 'unknown' : outcome;
     this.#ledger.failed(this.#call, { code, message, outcome: known });
@@ -139,7 +140,9 @@ class ClearCall implements Caller {
   }
 }
 
-/** Captures each group's revision at the start of the clear. Later writes are kept. */
+/**
+ * Captures each group's revision at the start of the clear, so that keys written later are kept.
+ */
 function begun(
   pages: readonly (Named & { readonly group: number })[],
   slots: readonly number[],

@@ -13,7 +13,10 @@ const BUSY_OPS_MIN = 32;
 const ENOUGH_BYTES = 32 * 1024;
 /** Calls are delayed by at most this multiple of `gatherMs`. */
 const STRETCH_MAX = 10;
-/** The delay is extended only while every deadline is this multiple of the queueing time away. */
+/**
+ * The delay is extended only if the earliest deadline is more than this many times the average
+ * queueing time away.
+ */
 const TIME_TO_SPARE = 10;
 /** Weight of the newest sample in the moving average of the queueing time. */
 const NEWEST_WEIGHT = 1 / 8;
@@ -24,7 +27,10 @@ export class Coalescer {
   readonly #onOver: () => void;
   #timer: TimerHandle | undefined;
   #isOver = false;
-  /** Ops that were still in flight at the last flush. A slow group thus delays calls only once. */
+  /**
+   * Number of ops still in flight when the delay last expired. Later flushes do not wait for that
+   * many ops, so a slow shard delays new calls only once.
+   */
   #lateOps = 0;
   #queuedMs = 0;
   /** The earliest deadline of the calls submitted since the last flush. */
@@ -45,13 +51,16 @@ export class Coalescer {
     this.#queuedMs = 0;
   }
 
-  /** Records how long a response spent queueing. */
+  /** Adds a request's estimated server-side queueing time to the moving average. */
   answered(queuedMs: number): void {
     const boundedMs = Math.min(queuedMs, STRETCH_MAX * this.#gatherMs);
     this.#queuedMs += NEWEST_WEIGHT * (boundedMs - this.#queuedMs);
   }
 
-  /** Whether to delay the flush. Call it again after each response, and on `onOver`. */
+  /**
+   * Returns true if the flush should be delayed. Call it again after each response, and when
+   * `onOver` signals that the delay has expired.
+   */
   holds({ openOps, waitingBytes, waitingOps }: CallLedger, groups: number): boolean {
     if (groups <= 1 || this.#gatherMs === 0) return false;
     const sentOps = openOps - waitingOps;

@@ -30,8 +30,8 @@ import type { ClientStatus, ClusterTopology, StatusEvent } from './status.js';
 import { Sweeper } from './sweeper.js';
 
 /**
- * The I/O-free core of the SDK. It accepts ops, manages links to the nodes, batches, sends and
- * retries the ops, and settles each one by its deadline.
+ * The I/O-free core of the SDK. It accepts ops, manages the connections to the nodes, batches,
+ * sends and retries the ops, and settles each one by its deadline.
  */
 export interface Core {
   /**
@@ -61,8 +61,9 @@ export interface Core {
   /** The most recent connection failure. */
   lastFailure(): LinkFailure | undefined;
   /**
-   * Stops accepting ops and waits up to `closeTimeoutMs` for open calls and sessions. Then it fails
-   * the remaining calls with CLOSED, closes all links and calls `done`.
+   * Stops accepting ops and waits up to `closeTimeoutMs` for pending calls to finish and sessions
+   * to close. Then it fails the remaining calls with CLOSED, closes all connections and calls
+   * `done`.
    */
   close(done: () => void): void;
 }
@@ -83,7 +84,7 @@ class ClientCore implements Core {
   readonly #context: LaneContext;
   readonly #lanes: Lanes;
   #woken: GroupLane[] = [];
-  /** Lanes that are waiting for capacity on their link. */
+  /** Per-group queues that cannot send until their connection has capacity again. */
   #blocked: GroupLane[] = [];
   /** The default limits apply until a node sends its own. */
   #limits: Limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), sessionWindow: 1 };
@@ -313,7 +314,10 @@ class ClientCore implements Core {
     else scheduler.defer(flush);
   }
 
-  /** Runs at the end of an event loop iteration, and lets every woken lane send. */
+  /**
+   * Sends the queued calls of every group that has work. Runs when the current callback or event
+   * loop iteration ends.
+   */
   #flush(): void {
     this.#isFlushScheduled = false;
     if (this.#state === 'closed') return;
@@ -322,7 +326,7 @@ class ClientCore implements Core {
     this.#releaseMoved(nowMs);
     const lanes = this.#woken;
     this.#woken = [];
-    // Rotate the starting lane, because the first one may use up a link's capacity.
+    // Rotate which group sends first, because it may use up a shared connection's capacity.
     const start = this.#lastTransmission % Math.max(1, lanes.length);
     for (let step = 0; step < lanes.length; step++) {
       const lane = lanes[(start + step) % lanes.length];
@@ -396,7 +400,7 @@ class ClientCore implements Core {
     this.#emit({ kind: 'topology', topology });
   }
 
-  /** Deferred, so that a listener that throws cannot interrupt the core. */
+  /** Notifies the listeners asynchronously, so that one that throws cannot interrupt the core. */
   #emit(event: StatusEvent): void {
     for (const listener of this.#listeners) this.#ports.scheduler.defer(() => listener(event));
   }
@@ -405,7 +409,10 @@ class ClientCore implements Core {
     if (!this.#roomWaiters.isEmpty && this.hasRoom(0)) this.#roomWaiters.release();
   }
 
-  /** Checks deadlines and silent links periodically, so that no op needs its own timer. */
+  /**
+   * The periodic check for expired deadlines and unresponsive connections. It replaces per-op
+   * timers.
+   */
   #sweep(): void {
     const nowMs = this.#ports.clock.nowMs();
     for (const node of this.#links.all) node.takeDue(nowMs);

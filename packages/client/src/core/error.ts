@@ -49,7 +49,8 @@ export class CasheError extends Error {
   readonly errors: readonly (CasheError | undefined)[] | undefined;
 
   constructor(code: CasheErrorCode, message: string, details: CasheErrorDetails) {
-    // Messages quote keys, values and text from nodes, and they end up in logs and terminals.
+    // Sanitize the message: it may quote keys, values or server text, and ends up in logs and
+    // terminals.
     const safe = printable(redactSecrets(message));
     super(
       // A message from a node may already start with the code.

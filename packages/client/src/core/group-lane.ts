@@ -10,7 +10,7 @@ export class GroupLane {
   readonly group: number;
   /** True while the lane is scheduled for the next flush. */
   isWoken = false;
-  /** True while the lane is waiting for capacity on its link. */
+  /** True while the lane is waiting for capacity on its connection. */
   isBlocked = false;
   readonly #writes: WriteLane;
   readonly #reads: ReadLane;
@@ -37,12 +37,17 @@ export class GroupLane {
     this.#staleReads.insert(reads.filter(({ caller }) => caller.isStale));
   }
 
-  /** Position of the oldest unsettled call, or Infinity. */
+  /**
+   * The submission-order position of the oldest unsettled call, or Infinity. Ignores stale reads.
+   */
   oldest(): number {
     return Math.min(this.#writes.oldest(), this.#reads.oldest());
   }
 
-  /** The position of the newest unsettled call in each slot. */
+  /**
+   * Maps each hash slot to the submission-order position of its newest unsettled call. Ignores
+   * stale reads.
+   */
   lastOfSlots(): ReadonlyMap<number, number> {
     const last = new Map<number, number>();
     for (const call of [...this.#writes.calls, ...this.#reads.calls]) {

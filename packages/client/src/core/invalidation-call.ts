@@ -29,11 +29,11 @@ export class InvalidationCall implements Caller {
     this.#call = call;
     this.#ledger = ledger;
     this.#groups = groups;
-    // The call itself is never queued; only its per-group ops are.
+    // Remove the call from the queued totals: only its per-group ops are queued.
     ledger.sealed(call);
   }
 
-  /** Before the first hello, only group 0 is known. */
+  /** Sends the invalidation to every shard, or to group 0 if no node has connected yet. */
   ask(): void {
     const groups = this.#groups.routes()?.withKeys ?? [0];
     this.#done.clear();

@@ -6,7 +6,7 @@ import type { OpCall } from './op-call.js';
 import type { CoreOptions } from './options.js';
 import type { Clock, Random, Scheduler } from './ports.js';
 
-/** The state and services that the lanes of all groups share. */
+/** The state and services shared by all lanes. A lane holds the queued calls of one Raft group. */
 export interface LaneContext {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -14,21 +14,21 @@ export interface LaneContext {
   readonly options: CoreOptions;
   readonly ledger: CallLedger;
   readonly batcher: Batcher;
-  /** The limits from the latest hello. */
+  /** The server's limits, from the latest handshake. */
   limits(): Limits;
   /** The largest batch, in bytes, that every connected node accepts. */
   batchBytesMax(): number;
-  /** The link for the group's batches; undefined while no node is connected. */
+  /** The connection to use for the group's batches; undefined while no node is connected. */
   route(group: number): NodeLink | undefined;
-  /** The link for stale reads. */
+  /** The connection to use for stale reads. */
   routeStale(): NodeLink | undefined;
   termOf(group: number): number;
   nextTransmission(): number;
-  /** Schedules the group's lane for the next flush. */
+  /** Schedules the group's queued calls to be sent in the next flush. */
   wake(group: number): void;
   /** Reports that group `from` redirected the call, because group `to` owns its slot. */
   moved(call: OpCall, from: number, to: number): void;
-  /** Reports that the lane's link is full. The lane is woken when it has capacity again. */
+  /** Reports that the group's connection is full. Sending resumes when it has capacity again. */
   blocked(group: number): void;
 }
 

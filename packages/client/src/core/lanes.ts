@@ -7,12 +7,16 @@ import { MovedCalls } from './moved-calls.js';
 import type { OpCall } from './op-call.js';
 import { SlotRoutes } from './slot-routes.js';
 
-/** Holds one lane per group, and routes each call to its lane. */
+/**
+ * Holds one lane (a set of call queues) per Raft group, and routes each call to its group's lane.
+ */
 export class Lanes {
   readonly #context: LaneContext;
-  /** Indexed by group. Empty before the first hello; lanes of new groups are created on demand. */
+  /**
+   * Indexed by group. Empty until the first handshake; lanes of new groups are created on demand.
+   */
   readonly #lanes: GroupLane[] = [];
-  /** undefined before the first hello. */
+  /** The map from slots to groups; undefined until the first handshake. */
   #routes: SlotRoutes | undefined;
   readonly #unrouted = new CallQueue();
   readonly #moved = new MovedCalls();
@@ -67,7 +71,10 @@ export class Lanes {
     this.#moved.refused(call, from, this.#context.clock.nowMs());
   }
 
-  /** Requeues redirected calls before a flush. Returns the delay until more are due, if any. */
+  /**
+   * Requeues the redirected calls that can be retried now. Returns the time in ms until the next
+   * retry pause ends, if there is one.
+   */
   release(nowMs: number): number | undefined {
     if (this.#moved.isEmpty) return undefined;
     const byLane = new Map<GroupLane, OpCall[]>();

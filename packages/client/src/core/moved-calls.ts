@@ -8,15 +8,18 @@ interface Hold {
   /** Earliest retry time. A migrating slot briefly has no owner. */
   readonly atMs: number;
   readonly calls: CallQueue;
-  /** Position of the slot's last call that was sent to `from`; computed lazily. */
+  /**
+   * Submission-order position of the slot's newest call that is still pending at group `from`;
+   * computed lazily.
+   */
   last: number | undefined;
 }
 
-/** The unsettled calls of one group's lane. */
+/** The unsettled calls that are queued for, or sent to, one group. */
 interface AskedGroup {
-  /** Position of the oldest one, or Infinity. */
+  /** The submission-order position of the oldest call, or Infinity. */
   oldest(): number;
-  /** The position of the newest one in each slot. */
+  /** Maps each hash slot to the submission-order position of its newest call. */
   lastOfSlots(): ReadonlyMap<number, number>;
 }
 
@@ -29,14 +32,17 @@ const PAUSE_MS = 5;
  * redirected by the old group, so all calls for the slot are held until none remains there.
  */
 export class MovedCalls {
-  /** By slot. */
+  /** The calls being held back, by hash slot. */
   readonly #holds: Map<number, Hold> = new Map();
 
   get isEmpty(): boolean {
     return this.#holds.size === 0;
   }
 
-  /** Holds the call if earlier calls for its slot are being held. Returns whether it did. */
+  /**
+   * Holds back a new call if earlier calls for its slot are waiting to be rerouted. Returns true if
+   * it did.
+   */
   joins(call: OpCall): boolean {
     const hold = this.#holds.get(slotOfKey(call.op.key));
     hold?.calls.push(call);
@@ -64,7 +70,10 @@ export class MovedCalls {
     return calls.sort((a, b) => a.position - b.position);
   }
 
-  /** Computes `last` once per hold. It cannot change, because newer calls join the hold. */
+  /**
+   * For each held slot, finds its newest call that is still pending at the old group. This is done
+   * once per slot, because later calls are held here and never go to the old group.
+   */
   #lookForLast(asked: (group: number) => AskedGroup): void {
     const lastOf = new Map<number, ReadonlyMap<number, number>>();
     for (const [slot, hold] of this.#holds) {

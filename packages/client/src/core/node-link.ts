@@ -21,7 +21,10 @@ const rejectionsMin = 2;
  */
 const MANY_CALLS = 256;
 
-/** The fastest response time is raised by 1 ms every 10 s, because networks and disks change. */
+/**
+ * The baseline (fastest observed) response time drifts up by 1 ms every 10 s, so that it adapts
+ * when the network or disk gets slower.
+ */
 const FORGOTTEN_PER_MS = 1 / 10_000;
 
 type State =
@@ -39,11 +42,14 @@ export interface NodeLinkContext {
   readonly ports: Ports;
   readonly options: CoreOptions;
   readonly reentrancyGuard: ReentrancyGuard;
-  /** The cluster that the client is pinned to; empty before the first hello. */
+  /**
+   * The id of the cluster that the client is pinned to; empty until configured or learned from a
+   * node.
+   */
   clusterId(): string;
   /**
-   * Returns undefined to accept the node, or `standBy` if it is already connected at another
-   * address.
+   * Returns undefined to accept the node, a failure to reject it, or `standBy` if the same node is
+   * already connected through another address.
    */
   onHello(node: NodeLink, hello: ServerHello): LinkFailure | 'standBy' | undefined;
   onReady(node: NodeLink): void;
@@ -65,9 +71,7 @@ export class NodeLink {
   readonly address: string;
   /** True for a configured endpoint, which is never dropped, unlike a discovered one. */
   readonly isSeed: boolean;
-  /**
-   * The node's identity, once known. It pairs a standby link with the active link to the same node.
-   */
+  /** The node's unique id, once known. It reveals when two addresses lead to the same node. */
   nodeUid = '';
   /** Why the last attempt failed. */
   failure: LinkFailure | undefined;
@@ -78,7 +82,10 @@ export class NodeLink {
   readonly #inFlight = new Map<number, Transmission>();
   readonly #queueTimes = new QueueTimes();
   #inFlightBytes = 0;
-  /** Responses held until the next event loop iteration, after a large one; otherwise undefined. */
+  /**
+   * After a large response, further responses wait here until the next event loop iteration.
+   * Undefined at other times.
+   */
   #held: Arrived[] | undefined;
   #state: State = { kind: 'idle' };
   /** Numbers the connection attempts, so that events from earlier ones can be ignored. */
@@ -99,7 +106,7 @@ export class NodeLink {
     return this.#state.kind;
   }
 
-  /** undefined unless ready. */
+  /** The server's handshake message; undefined unless the connection is ready. */
   get hello(): ServerHello | undefined {
     return this.#state.kind === 'ready' ? this.#state.hello : undefined;
   }
@@ -112,7 +119,7 @@ export class NodeLink {
     return this.#rejections >= rejectionsMin;
   }
 
-  /** Ready and not known to be silent. */
+  /** True if the connection is ready and has not been found unresponsive. */
   get isHealthy(): boolean {
     return this.#state.kind === 'ready' && !this.#isSilent;
   }
@@ -158,7 +165,7 @@ export class NodeLink {
     return this.#state.kind === 'ready' ? this.#state.hello.bytesMax - this.#inFlightBytes : 0;
   }
 
-  /** Requires that `hasRoom` returned true. */
+  /** Sends a request. The caller must check `hasRoom` first. */
   send(request: SessionRequest, transmission: Transmission): void {
     if (this.#state.kind !== 'ready') throw new Error('a link that is not ready cannot send');
     this.#inFlight.set(transmission.id, transmission);
@@ -171,7 +178,8 @@ export class NodeLink {
   }
 
   /**
-   * Processes held responses early, so that no call times out although its response has arrived.
+   * Processes deferred responses now if a request in flight has reached its deadline, so that no
+   * call times out although its response has arrived.
    */
   takeDue(nowMs: number): void {
     if (this.#held === undefined) return;
@@ -179,7 +187,10 @@ export class NodeLink {
     if (sent.some(({ batch }) => batch !== undefined && batch.earliestMs <= nowMs)) this.#takeAll();
   }
 
-  /** Detects a silent link. `hasAlternative` says whether another node could take its requests. */
+  /**
+   * Detects a connection that has stopped responding. Its requests are retried elsewhere if
+   * `hasAlternative` returns true, and it is closed after `silenceMaxMs`.
+   */
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
     const oldest = this.#inFlight.values().next().value;
@@ -268,7 +279,8 @@ export class NodeLink {
     if (queuedMs !== undefined) this.#context.onServed(queuedMs);
     transmission.owner.onResponse(transmission, answer);
     this.#context.onRoom();
-    // Do this last, so that work triggered by this response runs before the next response.
+    // After a large response, defer later ones to the next event loop iteration. Do this last, so
+    // that the work triggered by this response is scheduled first.
     if (isServed && batch.calls.length >= MANY_CALLS && this.kind === 'ready') this.#hold();
   }
 
@@ -278,7 +290,7 @@ export class NodeLink {
     this.#context.ports.scheduler.defer(() => this.#enter(attempt, () => this.#release()));
   }
 
-  /** Processes held responses up to and including the next large one. */
+  /** Processes the deferred responses. After a large one, the rest are deferred again. */
   #release(): void {
     const attempt = this.#attempt;
     const held = this.#held ?? [];
@@ -291,7 +303,7 @@ export class NodeLink {
     while (this.#held !== undefined) this.#release();
   }
 
-  /** Processes the held responses before failing the link. */
+  /** Handles a closed connection. Responses that had already arrived are processed first. */
   #onClosed(failure: LinkFailure): void {
     const attempt = this.#attempt;
     this.#takeAll();
@@ -315,7 +327,7 @@ export class NodeLink {
     this.#context.onDown(this, failure);
   }
 
-  /** Releases the link and timer of the current state. */
+  /** Closes the current connection, cancels its timer, and makes its late events be ignored. */
   #leave(): void {
     const state = this.#state;
     this.#attempt += 1;
@@ -350,8 +362,8 @@ class QueueTimes {
   #lastMs = 0;
 
   /**
-   * Returns undefined for a batch that is not comparable: a fan-out, or a read that waits for
-   * writes.
+   * Returns the batch's estimated queueing time, or undefined if its latency is not comparable: a
+   * fan-out op, or a read that waited for writes.
    */
   queuedMs(
     batch: NumberedBatch | ReadBatchCalls,

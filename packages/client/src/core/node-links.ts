@@ -18,10 +18,13 @@ type LinkBase = Pick<
   onPush(push: GroupLeader): void;
 };
 
-/** The links to all known nodes: one per node, and at most `linksMax`. */
+/**
+ * The connections to the nodes, with one active connection per node. Discovered nodes are added
+ * only up to `linksMax`.
+ */
 export class NodeLinks {
   readonly #byAddress = new Map<string, NodeLink>();
-  /** In the order in which they became ready. */
+  /** The ready connections, in the order in which they became ready. */
   #ready: NodeLink[] = [];
   readonly #leaders: LeaderTable;
   readonly #events: NodeLinksEvents;
@@ -32,7 +35,10 @@ export class NodeLinks {
   #topologyIndex = 0;
   #topologySource: NodeLink | undefined;
   #isStopped = false;
-  /** Selects the node used when no leader is connected. It advances when that node cannot serve. */
+  /**
+   * Index of the node that forwards requests when the leader is not connected. It is incremented
+   * when that node cannot serve.
+   */
   #forwarder = 0;
   #staleReader: number;
 
@@ -100,7 +106,10 @@ export class NodeLinks {
     for (const node of links) node.stop();
   }
 
-  /** Returns the leader's link if it is healthy. Otherwise returns any node, which will forward. */
+  /**
+   * Returns the connection to the group's leader if it is healthy. Otherwise returns any connected
+   * node, which forwards requests to the leader.
+   */
   route(group: number): NodeLink | undefined {
     const leader = this.#leaders.leaderOf(group);
     if (leader !== undefined) {
@@ -116,7 +125,10 @@ export class NodeLinks {
     return this.#any(this.#staleReader);
   }
 
-  /** Picks a connected link by number, preferring one that is not silent. */
+  /**
+   * Picks the ready connection at this index (modulo their count), skipping unresponsive ones if
+   * possible.
+   */
   #any(number: number): NodeLink | undefined {
     const { length } = this.#ready;
     for (let step = 0; step < length; step++) {
@@ -186,7 +198,7 @@ export class NodeLinks {
     node?.watchTopology();
   }
 
-  /** Reconnects the standby links to a node, because its other addresses may still be reachable. */
+  /** After a node's active connection is lost, reconnects through its other known addresses. */
   #wakeStandBys(nodeUid: string): void {
     if (this.#isStopped) return;
     for (const node of this.all) {
@@ -218,7 +230,8 @@ export class NodeLinks {
     this.#ready = this.#ready.filter((other) => other !== node);
     if (this.#topologySource === node) this.#watchTopology(this.#ready[0]);
     node.stop();
-    // A seed address that led to this node may lead to another one now.
+    // Reconnect idle seed addresses that led to the removed node: they may lead to another node
+    // now.
     this.#wakeStandBys(node.nodeUid);
   }
 }

@@ -16,7 +16,10 @@ export interface CallTrace {
  * must not throw.
  */
 export interface Caller {
-  /** On the monotonic clock. Ops are settled at most one sweep interval after it. */
+  /**
+   * The deadline, on the monotonic clock. Deadlines are checked every `sweepMs`, so a timeout may
+   * be slightly late.
+   */
   readonly deadlineMs: number;
   /** Lets the connected node serve reads from its own, possibly stale, state. */
   readonly isStale: boolean;
@@ -47,7 +50,7 @@ export class OpCall {
   readonly caller: Caller;
   readonly op: Op;
   readonly index: number;
-  /** Upper bound of its encoded size. */
+  /** An upper bound on the op's encoded size. */
   readonly bytes: number;
   /** Submission order within the core. A read waits for the writes submitted before it. */
   readonly position: number;

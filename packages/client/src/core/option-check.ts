@@ -1,7 +1,7 @@
 /**
  * Checks an options object against a table of rules. Unknown properties are ignored, so that a
- * program can share one object between calls or pass its own records. The exception is a property
- * whose absence would change the result without an error, such as `ttl` for `ttlMs`.
+ * program can share one object between calls. The exception is a property that would silently
+ * change the result if ignored, such as `ttl` written instead of `ttlMs`.
  */
 import { misspelledOption, quoted } from '@cashe/codec';
 import { CasheError } from './error.js';
@@ -20,7 +20,7 @@ export interface OptionRule {
 export type OptionRules<O> = { readonly [K in keyof Required<O>]: OptionRule };
 
 export interface OptionTable {
-  /** What takes the options, as error messages call it. */
+  /** The name of the method that takes the options, for error messages. */
   readonly name: string;
   readonly rules: Readonly<Record<string, OptionRule>>;
   readonly example: string;
@@ -33,7 +33,7 @@ export interface OptionTable {
 /** The longest delay that Node's timers support. A longer one would fire at once. */
 export const DELAY_MS_MAX: number = 2 ** 31 - 1;
 
-/** A rule that accepts `null` only if `accepts` does. */
+/** A rule that validates `null` like any other value, instead of treating it as "not set". */
 export function strictRule(expected: string, accepts: (value: unknown) => boolean): OptionRule {
   return { expected, read: (value) => (accepts(value) ? value : REJECTED) };
 }
@@ -77,12 +77,12 @@ export const timeoutRule: OptionRule = numberRule(
 );
 
 /**
- * Returns the options to use: only those in the table, with normalized values. That is the given
- * object itself when nothing had to change. Throws CasheError with `key` as its key.
+ * Validates the options and returns those in the table, with normalized values. Returns the same
+ * object if nothing had to change. `key` is the cache key to put in a thrown CasheError.
  */
 export function checkedOptions<O extends object>(options: O, table: OptionTable, key?: string): O {
   if (typeof options !== 'object' || options === null) return inPlaceOfObject(options, table, key);
-  // `for in` does not see the getters of a class.
+  // Copy class instances, because the `for in` loop below does not see their getters.
   let needsCopy = Object.getPrototypeOf(options) !== Object.prototype;
   if (needsCopy && isOtherArgument(options)) throw notAnObject(options, table, key);
   for (const name in options) {
@@ -110,12 +110,15 @@ function checkedCopy<O extends object>(options: O, table: OptionTable, key?: str
   return copy as O;
 }
 
-/** Accepts what callers pass without meaning it as options, and rejects everything else. */
+/**
+ * Handles an options argument that is not an object. Returns `{}` for values that callers commonly
+ * pass by accident, and throws for all others.
+ */
 function inPlaceOfObject<O>(value: unknown, table: OptionTable, key?: string): O {
-  // `ttl && { ttlMs: ttl }`
+  // Falsy values come from expressions such as `ttl && { ttlMs: ttl }`.
   const isOmitted = value === false || value === 0 || value === '';
   // `keys.map(cashe.get, cashe)` passes an index, and a Set's `forEach` passes the key again.
-  // Where there is a TTL, a number was probably meant as one.
+  // Methods that take a TTL still reject these, because a number was probably meant as the TTL.
   const isFromLoop = typeof value === 'number' || (key !== undefined && value === key);
   const takesMore = 'ttlMs' in table.rules || !('timeoutMs' in table.rules);
   if (isOmitted || (isFromLoop && !takesMore)) return {} as O;
@@ -129,7 +132,7 @@ function isOtherArgument(value: object): boolean {
 }
 
 function requireHarmless(name: string, options: object, table: OptionTable, key?: string): void {
-  // A property that a library added to all objects was not passed by the caller.
+  // Ignore properties inherited from a patched Object.prototype: the caller did not pass them.
   if (name in Object.prototype) return;
   const names = Object.keys(table.rules);
   const foreign = table.foreignNames?.find(([pattern, option]) => {
@@ -137,7 +140,7 @@ function requireHarmless(name: string, options: object, table: OptionTable, key?
   });
   const meant = foreign?.[1] ?? misspelledOption(name, names);
   const problem = `${table.name} has no option ${quoted(name)}`;
-  // If the real option is set too, the other property is the program's own.
+  // If the correctly named option is also set, the similar name is not a typo.
   if (meant !== undefined && Reflect.get(options, meant) === undefined) {
     const unit = meant === 'ttlMs' ? ', which is in milliseconds' : '';
     throw invalid(`${problem}; did you mean ${meant}${unit}?`, key);
@@ -150,7 +153,7 @@ function notAnObject(value: unknown, { name, example }: OptionTable, key?: strin
   return invalid(`${expected}, not ${described(value)}`, key);
 }
 
-/** Describes a value without showing text, which could be a secret. */
+/** Describes a value for an error message. Strings are not shown, because they could be secrets. */
 function described(value: unknown): string {
   if (typeof value === 'string') return value === '' ? 'an empty string' : 'this string';
   if (typeof value === 'bigint') return `${value}n`;

@@ -1,8 +1,11 @@
-/** The limits and timeouts of a core. */
+/** The limits and timeouts of the client core. */
 export interface CoreOptions {
   /** Seed addresses as host:port, at least one. Other nodes are discovered from the cluster. */
   readonly endpoints: readonly string[];
-  /** Nodes of other clusters are rejected. If undefined, the first node reached decides. */
+  /**
+   * Nodes of other clusters are rejected. If undefined, the client adopts the cluster id of the
+   * first node that it reaches.
+   */
   readonly clusterId: string | undefined;
   /** Free text for the server's log, at most 64 bytes. */
   readonly clientName: string;
@@ -11,22 +14,22 @@ export interface CoreOptions {
   /** Maximum bytes of ops waiting to be batched. Further calls fail with RESOURCE_EXHAUSTED. */
   readonly waitingBytesMax: number;
   /**
-   * Maximum nodes connected at once; others are reached by forwarding. A node's own proxy sessions
-   * use 1.
+   * Maximum nodes connected at once; others are reached by forwarding. The server's in-process
+   * client uses 1.
    */
   readonly linksMax: number;
   /**
-   * How long a busy client delays calls to coalesce them on a sharded cluster. The delay grows up
-   * to tenfold while responses queue that long on the nodes. 0 disables coalescing.
+   * How long a busy client delays calls to build larger batches on a sharded cluster. The delay
+   * grows up to tenfold if requests would wait that long in server queues anyway. 0 disables it.
    */
   readonly gatherMs: number;
-  /** Interval between checks for expired deadlines and silent links. */
+  /** Interval between checks for expired deadlines and unresponsive connections. */
   readonly sweepMs: number;
-  /** A link is avoided after this long without a message while a request is in flight. */
+  /** A connection is avoided after this long without a message while a request is in flight. */
   readonly silenceMs: number;
-  /** A link is reconnected after this long without a message while a request is in flight. */
+  /** A connection is reopened after this long without a message while a request is in flight. */
   readonly silenceMaxMs: number;
-  /** Time limit for receiving the server's hello. */
+  /** Time limit for connecting to a node and completing the handshake. */
   readonly connectTimeoutMs: number;
   readonly reconnectMinMs: number;
   readonly reconnectMaxMs: number;

@@ -29,7 +29,7 @@ export interface Random {
   fraction(): number;
 }
 
-/** Why a link ended. */
+/** Why a connection ended. */
 export interface LinkFailure {
   readonly code: CasheErrorCode;
   readonly message: string;
@@ -70,21 +70,26 @@ export interface Connector {
 
 /** Opens watch streams. */
 export interface WatchConnector {
-  /** `address` is called whenever a new connection is needed. */
+  /** Opens a watch stream. It calls `address` to pick a node whenever it needs a new connection. */
   open(address: () => string, query: WatchQuery, handler: WatchHandler): WatchStream;
 }
 
 export interface WatchHandler {
-  /** Keys and values are views of the received message. */
+  /**
+   * Receives one watch message. Its keys and values are views into the receive buffer, not copies.
+   */
   onPart(part: WatchPart): void;
-  /** Not called after `close`. */
+  /** Called when the stream ends or fails, but not after `close`. */
   onEnded(failure: LinkFailure): void;
 }
 
 export interface WatchStream {
   pause(): void;
   resume(): void;
-  /** `hasFailed`: the node stopped responding, so new watches must not use its connection. */
+  /**
+   * Ends the stream. Pass `hasFailed` if the node stopped responding, so that new watches do not
+   * reuse its connection.
+   */
   close(hasFailed?: boolean): void;
 }
 

@@ -19,7 +19,7 @@ export class ReadLane implements TransmissionOwner {
   readonly #writes: WriteLane | undefined;
   readonly #queue = new CallQueue();
   readonly #pause: ResendPause;
-  /** Batches that await a response. The links' windows limit their number. */
+  /** Batches that await a response. The connections' flow-control windows limit their number. */
   readonly #outstanding = new Set<ReadBatchCalls>();
 
   constructor(context: LaneContext, group: number, writes: WriteLane | undefined) {
@@ -51,7 +51,8 @@ export class ReadLane implements TransmissionOwner {
   }
 
   /**
-   * Must run after the group's writes are pumped, so that reads can name the writes before them.
+   * Sends queued reads. Call it after sending the group's writes, because a read request carries
+   * the sequence number of the last write that it must see.
    */
   pump(nowMs: number): void {
     if (this.#pause.isActive) return;
@@ -163,7 +164,10 @@ export class ReadLane implements TransmissionOwner {
       this.#pause.begin(batch.refusal);
   }
 
-  /** An op that gets RETRY or BUSY, because the response would be too large, is queued again. */
+  /**
+   * Delivers a batch's results. Ops that got RETRY or BUSY, because the response would have been
+   * too large, are queued again.
+   */
   #settle(batch: ReadBatchCalls, { results, ageMs }: ReadAnswer): void {
     this.#outstanding.delete(batch);
     const { ledger } = this.#context;
@@ -212,7 +216,10 @@ export class ReadLane implements TransmissionOwner {
     }
   }
 
-  /** If the call has no rejection of its own, the error names the one that blocked the lane. */
+  /**
+   * Fails a call that has timed out. The error includes the call's own last rejection, or else the
+   * rejection that held up the group's queue.
+   */
   #expire(call: OpCall, refusal: string): void {
     const reason = refusal || this.#pause.reason || (this.#writes?.refusal ?? '');
     const message = `no response before the deadline${reason === '' ? '' : ` (${reason})`}`;

@@ -25,7 +25,7 @@ interface RealTimers {
 export const realTimers: RealTimers = captureTimers();
 
 function captureTimers(): RealTimers {
-  // Copies, because a test runner can update the imported bindings later.
+  // Copy the functions, because a test runner can replace the imported bindings later.
   const [startTimeout, stopTimeout, startImmediate] = [setTimeout, clearTimeout, setImmediate];
   const { nextTick } = process;
   const after: RealTimers['after'] = (delayMs, run, keepsProcessAlive = false) => {
@@ -50,7 +50,7 @@ export function isFakeTimer(timer: { readonly name: string }): boolean {
   return 'clock' in timer || /^(fake|mockConstructor|bound #|$)/.test(timer.name);
 }
 
-/** Part of ES2024, and of every supported version of Node.js. */
+/** `Atomics.waitAsync` is part of ES2024, and exists in every supported version of Node.js. */
 interface AsyncAtomics {
   waitAsync(cell: Int32Array, index: number, value: number, timeoutMs: number): { value: unknown };
 }

@@ -8,7 +8,8 @@ export class ReentrancyGuard {
 
   run(step: () => void): void {
     if (this.#isBusy) {
-      // This queue is bounded: it gets one step per message, and links only respond to requests.
+      // This queue is bounded: each received message adds one step, and the requests in flight are
+      // limited.
       this.#waiting.push(step);
       return;
     }

@@ -39,8 +39,8 @@ export function decideWrite(code: Code, outcome: Outcome): WriteDecision {
     case Code.TOO_MANY:
     case Code.NOT_LEADER:
       return { fate: 'refused', next: 'resendLater' };
-    // The state machine returns these without executing the batch or caching a response. STALE
-    // reaches a live batch only if something else has used the session.
+    // The state machine returns these codes without executing the batch. A batch that callers still
+    // wait for gets STALE only if another client has used the same session.
     case Code.SESSION_UNKNOWN:
     case Code.SESSION_CONFLICT:
     case Code.STALE:
@@ -68,12 +68,12 @@ export function decideWrite(code: Code, outcome: Outcome): WriteDecision {
   }
 }
 
-/** A code from a newer node that this client does not know proves nothing. */
+/** For an unknown code from a newer server, assume that the batch may have executed. */
 function unknownCode(_code: never): WriteDecision {
   return { fate: 'lost', next: 'resendLater' };
 }
 
-/** An absent outcome means unknown. */
+/** Unless the server says NOT_COMMITTED, assume that the batch may have executed. */
 function fateOf(outcome: Outcome): Fate {
   return outcome === Outcome.NOT_COMMITTED ? 'refused' : 'lost';
 }

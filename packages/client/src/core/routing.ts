@@ -15,13 +15,13 @@ export class LeaderTable {
     return push.nodeId !== '';
   }
 
-  /** Undefined while none is known. */
+  /** Returns the group's leader, or undefined if none is known. */
   leaderOf(group: number): GroupLeader | undefined {
     const leader = this.#leaders.get(group);
     return leader === undefined || leader.nodeId === '' ? undefined : leader;
   }
 
-  /** Returns 0 before the first announcement. */
+  /** Returns the group's latest known term, or 0 if no node has announced one. */
   termOf(group: number): number {
     return this.#leaders.get(group)?.term ?? 0;
   }

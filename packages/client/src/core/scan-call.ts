@@ -7,9 +7,11 @@ import type { SlotRoutes } from './slot-routes.js';
 
 /** Access to all groups, for calls that fan out. */
 export interface Groups {
-  /** Undefined before the first hello. */
+  /** The map from slots to groups; undefined until the first handshake. */
   routes(): SlotRoutes | undefined;
-  /** Submits the op to one group, with the group as its index. */
+  /**
+   * Submits the op to one group. The caller's callbacks receive the group number as their index.
+   */
   ask(caller: Caller, op: Op, group: number): void;
 }
 
@@ -25,7 +27,7 @@ export class ScanCall implements Caller {
   readonly #call: OpCall;
   readonly #ledger: CallLedger;
   readonly #groups: Groups;
-  /** By group. */
+  /** Each group's request and response, by group number. */
   readonly #pages = new Map<number, Page>();
   #awaited = 0;
   #ageMs = 0;
@@ -38,11 +40,11 @@ export class ScanCall implements Caller {
     this.#call = call;
     this.#ledger = ledger;
     this.#groups = groups;
-    // The call itself is never queued; only its per-group ops are.
+    // Remove the call from the queued totals: only its per-group ops are queued.
     ledger.sealed(call);
   }
 
-  /** Before the first hello, only group 0 is known. */
+  /** Requests a page from every shard, or from group 0 if no node has connected yet. */
   ask(): void {
     this.#pages.clear();
     const groups = this.#groups.routes()?.withKeys ?? [0];

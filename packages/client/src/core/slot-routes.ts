@@ -21,12 +21,12 @@ export function slotRanges(packed: readonly number[]): SlotRange[] {
 }
 
 /**
- * The client's slot map. It starts as the map at bootstrap, and is updated from hellos and from
- * redirects.
+ * The client's map from hash slots to groups. It starts as the map at cluster bootstrap, and is
+ * updated from server handshakes and redirects.
  */
 export class SlotRoutes {
   readonly #groupCount: number;
-  /** Undefined until the map differs from the one at bootstrap, which can be computed. */
+  /** Undefined while the bootstrap map still applies; that map is computed from the group count. */
   #map: SlotMap | undefined;
 
   /** `groupCount` is the number of groups at bootstrap. */
@@ -55,8 +55,8 @@ export class SlotRoutes {
   }
 
   /**
-   * Adopts the map from a hello if it is newer. Groups are only added, so a newer map has higher
-   * numbers.
+   * Adopts the map from a server handshake if it is newer. Splits only add groups, so the map with
+   * the highest group number is the newest.
    */
   told(packed: readonly number[]): void {
     if (packed.length === 0) return;

@@ -7,10 +7,10 @@ interface Moments {
 }
 
 /**
- * Builds a scheduler's `soon`. Node writes to HTTP/2 sockets before it runs deferred work, so data
- * sent by that work waits for another loop iteration, which adds about 10 % to a lone call's
- * latency. The first task of each iteration therefore runs right after its callback. Later ones are
- * deferred, so that batches form and sockets are not starved.
+ * Builds a scheduler's `soon`, which runs the first task of each event loop iteration right after
+ * the current callback, and defers later ones so that batches can form. Deferring the first task
+ * too would add about 10 % to a lone call's latency, because Node flushes HTTP/2 sockets before it
+ * runs deferred work.
  */
 export function soonOf({ afterCallback, defer }: Moments): (run: () => void) => void {
   let isFirst = true;

@@ -3,18 +3,21 @@ import type { NumberedBatch, ReadBatchCalls } from './batch.js';
 
 export type BatchResponse = WriteAnswer | ReadAnswer | SessionAnswer;
 
-/** Gets either onResponse or onLost once per transmission, possibly preceded by onSilent. */
+/**
+ * The sender of a request. It gets exactly one onResponse or onLost call per send, possibly
+ * preceded by onSilent.
+ */
 export interface TransmissionOwner {
   onResponse(transmission: Transmission, answer: BatchResponse): void;
-  /** The link closed before the response arrived. */
+  /** The connection closed before the response arrived. */
   onLost(transmission: Transmission): void;
-  /** The link has gone silent, and another one is available. */
+  /** The connection has stopped responding, and another one is available for a retry. */
   onSilent(transmission: Transmission): void;
 }
 
-/** One request sent on one link. */
+/** One send of a request on one connection. Each retry is a new transmission. */
 export interface Transmission {
-  /** Unique within the core, and increasing. */
+  /** Unique within this client, and increasing. */
   readonly id: number;
   readonly owner: TransmissionOwner;
   /** Undefined for a request that opens or closes a session. */

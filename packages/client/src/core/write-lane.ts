@@ -11,7 +11,7 @@ import type { BatchResponse, Transmission, TransmissionOwner } from './transmiss
 import { settleRejected, settleWritten } from './write-results.js';
 import { WriteSession } from './write-session.js';
 
-/** The size counted for a message without ops. */
+/** The flow-control cost of a message without ops, such as OpenSession. */
 const bareMessageBytes = 0;
 /** An idle session is closed if the server caches more than this many bytes of results for it. */
 const payloadBytesKept = 16 * 1024;
@@ -63,8 +63,8 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /**
-   * Reads before this position may be sent, because all earlier writes have sequence numbers that
-   * the read can wait for.
+   * Returns the submission-order position below which reads may be sent. Every write before that
+   * position already has a sequence number, which a read can tell the server to wait for.
    */
   numberedBefore(): number {
     if (this.#carried.length > 0 || this.#session?.isEvicted === true) return 0;
@@ -76,13 +76,16 @@ export class WriteLane implements TransmissionOwner {
     return this.#pause.reason;
   }
 
-  /** The last numbered write, which reads batched now must see. */
+  /** Returns the session and sequence number of the latest write. Reads batched now must see it. */
   mark(): { readonly session: number; readonly sequence: number } {
     const session = this.#session;
     return { session: session?.id ?? 0, sequence: session?.lastSequence ?? 0 };
   }
 
-  /** The session and sequence number that a read batched at `mark` must wait for. */
+  /**
+   * Returns the session and sequence number that a read must wait for, given the result of `mark()`
+   * when it was batched. Both are 0 if no such write is still pending.
+   */
   after(mark: { readonly session: number; readonly sequence: number }): {
     readonly session: number;
     readonly afterSequence: number;
@@ -122,7 +125,8 @@ export class WriteLane implements TransmissionOwner {
       let batch = this.#carried[0];
       const first = this.#queue.peek();
       if (batch === undefined && first === undefined) return;
-      // Number a batch only when it can be sent. Until then a timeout is certainly "not committed".
+      // Assign a sequence number only when the batch can be sent. Until then, a timeout can safely
+      // be reported as "not committed".
       const estimate = batch?.ops.length ?? (first?.bytes ?? 0) + 8;
       if (!this.#hasRoom(link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
@@ -146,7 +150,8 @@ export class WriteLane implements TransmissionOwner {
     batch.pending += 1;
     batch.transmission = id;
     batch.sentTerm = this.#context.termOf(this.#group);
-    // An abandoned batch has no callers, so it uses the deadline of the batches queued behind it.
+    // An abandoned batch has no waiting callers, so it uses the deadline of the session's newest
+    // batch.
     const deadlineMs =
       batch.state === 'live' ? batch.deadlineMs : session.outstanding.at(-1)?.deadlineMs;
     const message: WriteBatch = {
@@ -190,7 +195,7 @@ export class WriteLane implements TransmissionOwner {
       if (transmission === this.#closing) this.#closing = undefined;
       else this.#onOpened(transmission, answer);
     } else {
-      // A response of the wrong kind proves nothing.
+      // A response of the wrong kind says nothing about the outcome, so treat the request as lost.
       this.onLost(transmission);
     }
     this.#wake();
@@ -214,7 +219,7 @@ export class WriteLane implements TransmissionOwner {
     if (batch instanceof NumberedBatch && batch.transmission === transmission.id) {
       batch.needsSend = true;
     }
-    // Opening a second session is harmless, because the unused one is evicted once idle.
+    // Allow another OpenSession. If both succeed, the server evicts the unused session once idle.
     if (transmission === this.#opening) this.#opening = undefined;
     this.#wake();
   }
@@ -320,8 +325,8 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /**
-   * Once an evicted session has nothing in flight, carries over the batches that never executed and
-   * fails the others with an unknown outcome.
+   * Once an evicted session has nothing in flight, moves its batches that never executed to the
+   * next session, and fails the others with an unknown outcome.
    */
   #settleEvicted(): void {
     const session = this.#session;
@@ -364,8 +369,8 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /**
-   * If other callers still wait for the batch, it will be resent, so an expired caller's outcome is
-   * unknown.
+   * Fails the batch's calls whose deadline has passed. If other calls still wait for the batch, it
+   * will be resent, so the expired calls get an unknown outcome.
    */
   #expire(batch: NumberedBatch, nowMs: number): void {
     const isWaitedFor = batch.calls.some(
@@ -385,7 +390,8 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /**
-   * Starts closing the session once it is idle. It is closed when the response arrives or is lost.
+   * Requests that the session be closed once it is idle. It counts as closed when the CloseSession
+   * response arrives or is lost.
    */
   beginClose(): void {
     this.#isClosing = true;
@@ -426,7 +432,9 @@ export class WriteLane implements TransmissionOwner {
     this.#session?.advance();
   }
 
-  /** Fails the calls that have no sequence number. */
+  /**
+   * Fails the calls that have no sequence number: queued ones, and those awaiting a new session.
+   */
   #failAll(code: CasheErrorCode, message: string): void {
     for (const call of this.#queue.takeAll()) {
       this.#context.ledger.failed(call, { code, message, outcome: 'notCommitted' });

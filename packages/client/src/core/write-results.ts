@@ -21,9 +21,9 @@ export function settleRejected(
 }
 
 /**
- * Settles every call of an executed batch. The response has the first revision and the results of
- * exceptional ops; every other op took the next revision, in op order. Ops that another group owns
- * are passed to `moved`. Returns the bytes of result payloads, which the server caches until the
+ * Settles every call of an executed batch. The response lists only the ops that have a special
+ * result; each other op succeeded with the next consecutive revision. Ops that another group owns
+ * are passed to `moved`. Returns the size of the result payloads, which the server caches until the
  * client acknowledges them.
  */
 export function settleWritten(

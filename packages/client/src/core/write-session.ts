@@ -3,7 +3,7 @@ import type { NumberedBatch } from './batch.js';
 /**
  * A write session with one group. It assigns sequence numbers and tracks the batches without a
  * final response. Invariant: `outstanding` holds consecutive sequence numbers up to the latest, and
- * its first batch is live.
+ * callers are still waiting for its first batch.
  */
 export class WriteSession {
   readonly id: number;
@@ -37,8 +37,8 @@ export class WriteSession {
   }
 
   /**
-   * Drops the leading batches that are not live. The next batch's `firstOutstanding` then makes the
-   * server skip any abandoned ones.
+   * Drops the leading batches that no caller is waiting for. The next request's `firstOutstanding`
+   * then tells the server to skip any of them that never executed.
    */
   advance(): void {
     let count = 0;
@@ -62,8 +62,9 @@ export class WriteSession {
   }
 
   /**
-   * The batches to send now, in order. Batches after the last live one are not needed. A dead batch
-   * blocks those after it until it reaches the front and is skipped.
+   * Returns the batches to send now, in order, up to the last one that callers wait for. A `dead`
+   * batch (reported as not committed) must never be sent, so it blocks later batches until it
+   * reaches the front and is dropped.
    */
   toSend(): NumberedBatch[] {
     const batches: NumberedBatch[] = [];
@@ -75,12 +76,14 @@ export class WriteSession {
     return batches;
   }
 
-  /** True while a dead batch keeps later ones from being sent. */
+  /** True while a batch that was reported as not committed keeps later ones from being sent. */
   get isBlocked(): boolean {
     return this.outstanding.some(({ state }) => state === 'dead');
   }
 
-  /** True if the session is evicted and no live batch can still get a response. */
+  /**
+   * True if the session is evicted, and no batch that callers wait for can still get a response.
+   */
   get isOver(): boolean {
     return (
       this.isEvicted &&

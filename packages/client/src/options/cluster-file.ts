@@ -10,8 +10,9 @@ import {
 import { CasheError } from '../core/index.js';
 
 /**
- * Reads the nodes' client addresses from a JSON or YAML file, which has either a `cluster.genesis`
- * list or a `nodes` map in minicache's format.
+ * Reads the nodes' client addresses from a JSON or YAML file. The file has either a
+ * `cluster.genesis` list, or a `nodes` map in the format of minicache, a Go server that Cashe
+ * replaces.
  */
 export async function endpointsFrom(file: string): Promise<string[]> {
   try {
@@ -29,7 +30,7 @@ export async function endpointsFrom(file: string): Promise<string[]> {
     const expected =
       'cluster.genesis: [{ id, client, raft }], or nodes: { ID: { host, grpc_port } }';
     const message = `${file} has no usable node list (expected ${expected}): ${reason}`;
-    // The cause of a failed read repeats the path, and a URL given as one may hold a password.
+    // Omit the cause if the path may be a URL with a password, because the cause repeats the path.
     const details = { cause: String(file).includes('@') ? undefined : cause };
     throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', ...details });
   }
@@ -42,7 +43,7 @@ async function parseDocument(text: string): Promise<unknown> {
   } catch {
     // Loaded on demand, because few programs use a YAML file.
     const yaml = await import('yaml').catch((cause: unknown) => {
-      // The parser is CommonJS, and an ESM bundle has no `require` for its Node.js imports.
+      // The import can fail in an ESM bundle: the parser is CommonJS and needs `require`.
       const advice = 'use a JSON file, or keep the package "yaml" out of the bundle';
       throw new Error(`the YAML parser could not be loaded (${String(cause)}): ${advice}`);
     });

@@ -87,7 +87,10 @@ const tlsTable: OptionTable = {
 };
 const tuningTable: OptionTable = { name: 'tuning', rules: tuningRules, example: '{ linksMax: 4 }' };
 
-/** If one of these is present, the caller meant a specific cluster, and not the default one. */
+/**
+ * Option names that look like an address. If one is present, the caller meant a specific cluster,
+ * so `connect` must not fall back to the default URL.
+ */
 const addressNames =
   /^(endpoints?|config|ur[li]s?|host(name)?s?|port|addr(ess(es)?)?|nodes|servers?|socket)$/i;
 
@@ -126,7 +129,8 @@ function checkedConnectOptions(given: ConnectOptions): ConnectOptions {
     ...options,
     endpoints,
     tls: isObject(tls) ? checkedOptions(tls, tlsTable) : tls,
-    // Copying drops properties that are undefined, which would replace the defaults.
+    // Object.create makes checkedOptions return a copy without undefined properties, which would
+    // otherwise override the defaults.
     tuning: tuning && checkedOptions(Object.create(tuning), tuningTable),
   };
 }

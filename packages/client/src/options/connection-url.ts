@@ -1,4 +1,6 @@
-/** Parses `cashe://host1:3000,host2:3000`. `URL` cannot, because there are several hosts. */
+/**
+ * Parses `cashe://host1:3000,host2:3000`. The built-in URL class does not support several hosts.
+ */
 import { endpointOf } from '../transport/endpoint.js';
 import { invalid } from './known-options.js';
 
@@ -12,8 +14,8 @@ interface ConnectionUrl {
 }
 
 /**
- * `source` names the URL in errors. They never show any part of it: in a malformed URL, a token
- * can be anywhere.
+ * Parses a connection URL. Errors refer to it as `source` and never quote it, because a malformed
+ * URL can have a token anywhere.
  */
 export function parseConnectionUrl(url: string, source: string): ConnectionUrl {
   const malformed = (problem: string): Error =>

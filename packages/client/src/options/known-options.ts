@@ -50,7 +50,7 @@ export const callback: OptionRule = rule('a function', (value) => typeof value =
 export const wholeNumber: OptionRule = numberRule('an integer of at least 0', (value) =>
   isInteger(value, 0),
 );
-/** For keys and values, which are checked when their op is encoded. */
+/** Accepts anything. Used for keys and values, which are checked when their op is encoded. */
 const payload: OptionRule = strictRule('anything', () => true);
 
 // `null` is rejected where reading it as "not set" would widen a range or drop a condition.
@@ -151,7 +151,7 @@ const entry: OptionRules<SetEntry> = {
   key: payload,
   value: payload,
   ...expiry,
-  // A TTL that is out of range fails only its own entry, when the op is submitted.
+  // Only the type is checked here, so that an out-of-range TTL fails just its own entry later.
   ttlMs: strictRule(ttl.expected, (value) => value === null || typeof value === 'number'),
   ...condition,
   returnPrevious: flag,
@@ -255,7 +255,10 @@ function step(command: string, rules: OptionTable['rules'], example: string): Op
 
 type TransactionPart = 'request' | 'condition' | 'get' | 'set' | 'delete' | 'touch' | 'increment';
 
-/** An unknown property of a request or a condition could be a check, so none is ignored. */
+/**
+ * Option rules for transactions. Unknown properties of a request or a condition are rejected,
+ * because ignoring a misspelled check would make the write unconditional.
+ */
 export const transactionTables: Readonly<Record<TransactionPart, OptionTable>> = {
   request: table(
     'transaction',

@@ -251,7 +251,7 @@ export interface Condition {
   readonly ifRevision?: number | undefined;
 }
 
-/** An option of writes. It requires the read permission on the key as well. */
+/** The `returnPrevious` option of writes. Using it also requires read permission on the key. */
 export interface PreviousValueOption {
   /** Returns the key's previous value, even if the condition does not hold. */
   readonly returnPrevious?: boolean | undefined;

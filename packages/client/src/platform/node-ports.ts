@@ -26,7 +26,7 @@ function afterCallback(run: () => void): void {
 
 const poolBytes = 4096;
 
-/** Fetches random bytes in blocks, because a system call per batch would cost a microsecond. */
+/** Fetches random bytes in blocks, to avoid a system call for every write batch's nonce. */
 export class NodeRandom implements Random {
   #pool = new Uint8Array(0);
   #used = 0;

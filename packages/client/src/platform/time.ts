@@ -10,8 +10,8 @@ export interface Time {
 }
 
 /**
- * Sleeps until the delay has passed, the signal is aborted, or the function passed to `begun` is
- * called.
+ * Sleeps until the delay has passed or the signal is aborted. `begun` receives a function that ends
+ * the sleep early.
  */
 export function sleep(
   time: Time,

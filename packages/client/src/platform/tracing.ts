@@ -17,7 +17,7 @@ const FLAG_SAMPLED = 1;
 
 type Globals = Partial<Record<symbol, { readonly trace?: TracerProvider }>>;
 
-/** Each span is a child of the active span. */
+/** Returns a function that starts a request's span, as a child of the active span. */
 export function spanStarter(): StartSpan {
   const globals = globalThis as Globals;
   return (method, opCount) => {

@@ -102,7 +102,7 @@ export class Elections {
         const { holder } = seen;
         if (event.kind === 'gap') seen = await this.#readHolder(key, stop);
         else seen = { holder: holderAfter(event), revision: event.revision };
-        // An aborted read says nothing about the leader.
+        // An aborted read returns no holder, which must not be reported as "no leader".
         if (stop.aborted) return;
         // Renewals rewrite the same value, and are not a change of leader.
         if (seen.holder !== holder) yield seen.holder?.slice(ID_CHARACTERS);
@@ -170,9 +170,10 @@ export class Elections {
   }
 
   /**
-   * Waits to acquire the election's lock. Returns undefined if the campaign is cancelled first. A
-   * full lock quota fails a new candidacy, so that the caller learns of it. An established
-   * candidate retries, or one spike would end all candidacies.
+   * Waits to acquire the election's lock. Returns undefined if the campaign is cancelled first. If
+   * the shard's lock quota is full, a new candidate throws, so that the caller finds out. A
+   * candidate that has already led or waited retries, so that a brief spike does not end its
+   * campaign.
    */
   async #acquire(
     { key, candidate, ttlMs, stop }: Candidacy,

@@ -1,7 +1,13 @@
-/** Tracks a client's `getOrSet` loads: which one a caller may join, and which may still store. */
+/**
+ * Tracks a client's `getOrSet` loads in flight: which load a new caller may share, and which loads
+ * may still cache their result.
+ */
 import type { WriteScope } from './own-writes.js';
 
-/** Callers join a load for this long, so that a load that hangs does not block its key forever. */
+/**
+ * New callers share a running load only for this long, so that a hung load does not block its key
+ * forever.
+ */
 export const JOINED_MS_MAX = 60_000;
 /**
  * Maximum concurrent loads per key that may store their result. Beyond it the oldest is marked as
@@ -21,14 +27,18 @@ export class Flight {
   joinedUntilMs: number;
   /** The latest deadline among the callers that share this load. */
   deadlineMs: number;
-  /** Whether the loader was called. Before that, the flight waits for the cluster-wide lock. */
+  /**
+   * Whether the loader was called. Before that, the load may be waiting for the cluster-wide lock.
+   */
   hasStarted = false;
-  /** Why the last attempt did not get the cluster-wide lock, for the callers that time out. */
+  /** Why the last attempt did not get the cluster-wide lock. Used in timeout error messages. */
   blockedBy: string | undefined;
   /** The client wrote the key after the loader was called, so the result must not be stored. */
   isOutdated = false;
   onOutdated: (() => void) | undefined;
-  /** The client invalidated a tag that this load does not declare. */
+  /**
+   * True if, during this load, the client invalidated a tag that is not among the load's own tags.
+   */
   sawOtherTag = false;
   readonly run: (loading: Promise<Uint8Array | undefined>) => void;
 
@@ -46,7 +56,8 @@ export class Flight {
   accepts({ revision, tags = [] }: LoadRequest, nowMs: number): boolean {
     if (nowMs >= this.joinedUntilMs) return false;
     if (!this.sawOtherTag) return true;
-    // The invalidated tag may be one of this caller's, or one of the entry being refreshed.
+    // A tag was invalidated during this load. It may be one of the new caller's tags, or a tag of
+    // the entry being refreshed, so share the load only if the revision matches and no tag is new.
     const own = this.request;
     return revision === own.revision && tags.every((tag) => own.tags?.includes(tag));
   }
@@ -74,7 +85,10 @@ export class LoadsInFlight {
     else this.#byKey.set(key, rest);
   }
 
-  /** Detaches the loads that a write of this client affects. */
+  /**
+   * Called for each write of this client. The loads that it affects can no longer be shared, and
+   * those already running will not cache their result.
+   */
   written(scope: WriteScope, name: string): void {
     if (this.#byKey.size === 0) return;
     if (scope === 'key') {
@@ -92,8 +106,8 @@ export class LoadsInFlight {
   }
 
   #detach(key: string, flight: Flight): void {
-    // A flight that has not called its loader may have read an old entry, so nobody may join it.
-    // What it loads from now on is fresh, though, and can be stored.
+    // New callers may no longer share this load, because it may have read an old entry. If its
+    // loader has not started yet, it will load fresh data, which can still be cached.
     flight.joinedUntilMs = Number.NEGATIVE_INFINITY;
     if (flight.hasStarted) this.#outdate(key, flight);
   }

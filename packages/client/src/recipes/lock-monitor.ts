@@ -6,7 +6,10 @@
 import { CasheError } from '../core/index.js';
 import type { Time } from '../platform/time.js';
 
-/** Resolves undefined if the key is absent, and 0 if the cluster does not report the revision. */
+/**
+ * Reads a key's revision. Resolves to undefined if the key is absent, and to 0 if the server is too
+ * old to report revisions.
+ */
 type ReadRevision = (key: string, timeoutMs: number) => Promise<number | undefined>;
 
 type RevisionListener = (revision: number | undefined) => void;
@@ -18,7 +21,7 @@ interface MonitoredLock {
 }
 
 const INTERVAL_MS_MIN = 250;
-/** With many locks the interval grows, to keep to this rate. */
+/** With many locks, the polling interval grows so that reads stay within this rate. */
 const READS_PER_SECOND_MAX = 1_000;
 const READ_TIMEOUT_MS = 5_000;
 

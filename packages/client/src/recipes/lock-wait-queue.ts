@@ -17,7 +17,10 @@ const IDLE_WATCH_MS = 5_000;
  * is not relied on.
  */
 const SILENT_MS_MAX = 10_000;
-/** Fallback polling intervals despite a working watch: for the first waiter, and for the others. */
+/**
+ * Safety-net polling intervals: POLL_MS for the first waiter while its watch works, and
+ * OTHERS_POLL_MS for the waiters behind it.
+ */
 const POLL_MS = 10_000;
 const OTHERS_POLL_MS = 60_000;
 /** The delay before a rejected or ended watch is opened again. */

@@ -63,7 +63,10 @@ const VALIDITY_FRACTION = 0.99;
 const RENEWAL_FRACTION = 1 / 3;
 /** The delay before a failed renewal is retried, as a fraction of the TTL. */
 const RETRY_FRACTION = 1 / 30;
-/** An attempt that times out with less time than this is no evidence of an unreachable cluster. */
+/**
+ * If the lock was already seen held, a final attempt that times out in less than this is reported
+ * as "still held" instead of as a cluster timeout.
+ */
 const CONCLUSIVE_ATTEMPT_MS = 1_000;
 
 /** Retries until the lock is acquired. Rejects with DEADLINE_EXCEEDED at the deadline. */
@@ -117,8 +120,8 @@ export async function tryToAcquire(
   const written = await withFallback(write, isLockFlagUnsupported).catch((error: unknown) => {
     if (!(error instanceof CasheError)) throw error;
     const isUnknown = error.outcome === 'unknown';
-    // The write may have acquired the lock, so release it in the background. The read in that
-    // release either sees the write, or the write will never be applied.
+    // The write may have acquired the lock, so release it in the background. The release first
+    // reads the key; if that read does not see the write, the write will never be applied.
     if (isUnknown) releaseIfOwner(client, key, owner).catch(() => false);
     if (error.code === 'CLOSED') throw error;
     const isTimeout = !signal?.aborted && (isUnknown || error.code === 'DEADLINE_EXCEEDED');
@@ -135,8 +138,9 @@ export async function tryToAcquire(
 }
 
 /**
- * Writes with the lock flag, and again without it after an error that `needsFallback` accepts.
- * Every renewal tries the flag again, so a lock is protected soon after the cluster is upgraded.
+ * Writes the key with the lock flag, which protects it from eviction, and retries without the flag
+ * if `needsFallback` accepts the error. Every renewal tries the flag again, so a lock becomes
+ * protected soon after the cluster is upgraded.
  */
 async function withFallback(
   write: (isFlagged: boolean) => Promise<SetResult>,
@@ -156,7 +160,7 @@ export function isLockQuotaError(error: unknown): error is CasheError {
   return error.code === 'RESOURCE_EXHAUSTED' && error.message.includes('lock quota');
 }
 
-/** Whether a write with the lock flag was rejected because a member runs a release without it. */
+/** Whether a write was rejected because a member runs a release that predates the lock flag. */
 function isLockFlagUnsupported(error: unknown): boolean {
   if (!(error instanceof CasheError)) return false;
   return error.code === 'INVALID_ARGUMENT' && error.message.includes('does not know');
@@ -229,8 +233,8 @@ class HeldLock implements Lock {
 
   #onRevision(revision: number | undefined): void {
     if (revision === undefined) this.#end('the lock is gone');
-    // A renewal finds out whether the newer write is another holder's, or an unacknowledged write
-    // of this holder.
+    // The key has a newer revision. Renew now to find out whether another holder wrote it, or this
+    // holder did in a write whose response was lost.
     else if (revision > this.#revision && !this.#isRenewing) this.#renewIn(0);
   }
 
@@ -254,7 +258,8 @@ class HeldLock implements Lock {
       const options = { ttlMs, timeoutMs, tags, ifRevision: this.#revision };
       const { applied, revision } = await withFallback(
         (isFlagged) => this.#client.set(this.key, owner, { ...options, [lockFlag]: isFlagged }),
-        // The quota rejects a renewal only if the lock was taken before the cluster was upgraded.
+        // A renewal hits the lock quota only if the key was written without the lock flag, before
+        // an upgrade.
         (error) => isLockFlagUnsupported(error) || isLockQuotaError(error),
       );
       if (applied) {

@@ -179,7 +179,7 @@ export class NearCache<V> {
     else this.#remove(key);
   }
 
-  /** Drops values, and keeps reads in flight from storing theirs. Later reads are unaffected. */
+  /** Drops the affected values, and stops reads already in flight from caching their results. */
   #invalidate(scope: WriteScope, name: string): void {
     // Reads do not return tags, so any cached value may have the invalidated tag.
     const isAffected = (key: string): boolean => scope === 'tag' || key.startsWith(name);

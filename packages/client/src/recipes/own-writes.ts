@@ -31,7 +31,7 @@ export class OwnWrites {
     if (scope !== undefined) this.#report(scope, op.key);
   }
 
-  /** Covers both branches, because the cluster decides which one runs. */
+  /** Reports the writes of both `then` and `else`, because it is not known yet which will run. */
   startedTransaction(request: { readonly then?: Steps; readonly else?: Steps }): void {
     for (const step of [...(request.then ?? []), ...(request.else ?? [])]) {
       if ('set' in step) this.#report('key', String(step.set));
@@ -41,8 +41,8 @@ export class OwnWrites {
   }
 
   /**
-   * Called when a request that is sent in several steps settles. A read can overtake its later
-   * steps, so a near cache may have stored an old value since `started`.
+   * Reports the writes to the near caches again when a multi-step request, such as `setMany` or
+   * `clear`, settles. A read can overtake a later step and cache an old value after `started`.
    */
   settled(ops: readonly Op[]): void {
     for (const cache of this.#caches) {

@@ -44,8 +44,8 @@ const LOCK_PREFIX = 'loading:';
 const LOCK_HELD = 'another process holds the lock and is still loading the value';
 
 /**
- * The lock's key is in the same shard as the cached key, so that one log orders tag invalidations
- * relative to both.
+ * Returns the key of the load lock. It hashes to the same shard as the cached key, so that a tag
+ * invalidation applies to both at the same point in the log.
  */
 function lockOf(key: string): string {
   return LOCK_PREFIX + (hashTag(key) === key ? `{${key}}` : key);
@@ -180,7 +180,8 @@ export class ReadThrough {
             throw error;
           });
         if (lock instanceof CasheError) {
-          // Loads that finish free the quota, so a burst of misses waits instead of failing.
+          // The lock quota is full. Retry instead of failing, because other loads free it as they
+          // finish.
           flight.blockedBy = lock.message;
           await delays.next(flight.deadlineMs - time.nowMs());
           continue;
@@ -226,7 +227,7 @@ export class ReadThrough {
   ): Promise<Uint8Array | undefined> {
     const release = (): void => void lock.release().catch(() => false);
     const cancel = this.#time.after(JOINED_MS_MAX, release);
-    // Callers that need a fresh value must not wait for an outdated load.
+    // If a write makes this load outdated, release the lock so that other callers can load afresh.
     flight.onOutdated = release;
     try {
       return await this.#loadAndStore(key, load, { ...plan, held: lock }, flight);
@@ -243,7 +244,8 @@ export class ReadThrough {
   ): Promise<Uint8Array | undefined> {
     flight.hasStarted = true;
     const loaded = await load(key);
-    // From here on, a write of this client is ordered after the set below.
+    // No early lock release is needed now: later writes of this client are ordered after the set
+    // below.
     flight.onOutdated = undefined;
     if (loaded === undefined) return undefined;
     const value = bytesOf(key, loaded);
@@ -279,8 +281,8 @@ export class ReadThrough {
   }
 
   /**
-   * Submits a write without detaching the loads in flight. Storing a loaded value does not mean
-   * that the source data changed.
+   * Submits a write without marking the key's other loads as outdated. Caching a loaded value does
+   * not mean that the source data changed.
    */
   #withoutDetaching<T>(submit: () => Promise<T>): Promise<T> {
     this.#isStoring = true;

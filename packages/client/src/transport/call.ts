@@ -32,7 +32,7 @@ export interface CallTarget {
 }
 
 export class GrpcCall<T> {
-  /** undefined if the connection rejected the call. */
+  /** Undefined if the HTTP/2 stream could not be opened. */
   readonly #stream: ClientHttp2Stream | undefined;
   readonly #handler: CallHandler<T>;
   readonly #reader = new FrameReader(messageBytesMax);

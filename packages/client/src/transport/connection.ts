@@ -1,7 +1,4 @@
-/**
- * One HTTP/2 connection to a node, with keepalive pings. Each link has its own connection and
- * closes it.
- */
+/** One HTTP/2 connection to a node, with keepalive pings. */
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
@@ -58,14 +55,15 @@ export class Connection {
   close(): void {
     this.#cancelKeepalive();
     this.session.destroy();
-    // Otherwise a node that has stopped reading would keep the socket open and the process alive.
+    // Destroy the socket after a grace period, or a node that has stopped reading would keep it
+    // open.
     this.#time.after(lingerMs, () => this.#socket.destroy());
     this.#socket.unref();
   }
 
   /**
-   * Counts checks instead of elapsed time, because after this process was paused, the ping response
-   * may be waiting unread.
+   * Pings the node, and closes the connection if it does not respond. It counts checks instead of
+   * elapsed time, because after a pause of this process the response may be waiting unread.
    */
   #checkKeepalive(): void {
     if (this.session.destroyed) return;

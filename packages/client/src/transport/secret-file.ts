@@ -1,6 +1,7 @@
 /**
- * Explains why a key or token file could not be read. Node's message repeats the path, which is the
- * secret itself if the caller passed that by mistake. So a path is shown only if it looks like one.
+ * Explains why a key or token file could not be read. Node's error message includes the path, and a
+ * caller may have passed the secret itself instead of a path. So that message is used only if the
+ * argument looks like a path.
  */
 export function unreadableReason(path: string, error: unknown): string {
   const { code, message } = Object(error) as { code?: string; message?: string };

@@ -17,7 +17,7 @@ import { decodeTopology } from './topology.js';
 
 export const sessionPath = '/cashe.v1.KV/Session';
 export const watchTopologyPath = '/cashe.v1.Cluster/WatchTopology';
-/** The delay before WatchTopology is retried on the same link. Jitter adds up to as much again. */
+/** The delay before WatchTopology is retried on the same connection. Jitter can double it. */
 const topologyRetryMs = 1_000;
 const noBytes = new Uint8Array(0);
 
@@ -28,7 +28,7 @@ const codes: ReadonlyMap<number, CasheErrorCode> = new Map([
 ]);
 const failedPrecondition = 9;
 
-/** Opens Session streams over HTTP/2. Each link has its own connection, which closes with it. */
+/** Opens Session streams over HTTP/2. Each stream has its own connection, which closes with it. */
 export class GrpcConnector implements Connector {
   readonly #tls: TlsSource | undefined;
   readonly #authorization: Authorization;
@@ -68,7 +68,8 @@ function open(
   try {
     return new GrpcLink(new Connection(endpoint, tls), handler, peer);
   } catch (error) {
-    // Reconnects run in timers, where an exception from node:net would crash the application.
+    // Report the error instead of throwing: reconnects run in timers, where it would crash the
+    // process.
     return failedLink(handler, failureOf({ error }, peer));
   }
 }

@@ -28,7 +28,7 @@ export interface WatchPorts {
   readonly core: Pick<Core, 'status' | 'onceReady'>;
   readonly connector: WatchConnector;
   readonly fraction: () => number;
-  /** Default: real time. */
+  /** The clock and timers. Default: the real ones. */
   readonly time?: Time | undefined;
   readonly ownWrites?: OwnWrites | undefined;
 }
@@ -38,7 +38,8 @@ const reconnectMaxMs = 2_000;
 /** A node sends a response or heartbeat at least this often. */
 const partMs = 5_000;
 /**
- * A node is abandoned after this many silent checks. Counting checks tolerates a paused process.
+ * The watch reconnects after this many consecutive checks without a message. Counting checks
+ * instead of elapsed time avoids a false timeout after this process was paused.
  */
 const silentLooksMax = 2;
 /** The stream is paused while this many events are buffered. */
@@ -75,7 +76,10 @@ class KeyWatch<V> implements Watching<V> {
   readonly #backoff: Backoff;
   readonly #time: Time;
   #cancelSilenceCheck: () => void;
-  /** Each group's position after the received events, and after the consumed ones. */
+  /**
+   * Each group's stream position: after the last event received, and after the last event that the
+   * application consumed.
+   */
   readonly #received = new Map<number, GroupPosition>();
   readonly #taken = new Map<number, GroupPosition>();
   #waiting: Waiting[] = [];
@@ -113,7 +117,7 @@ class KeyWatch<V> implements Watching<V> {
     this.ready = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
     });
-    // The iterator reports the same error, so `ready` need not be awaited.
+    // Avoid an unhandled rejection if nobody awaits `ready`. The iterator reports the same error.
     this.ready.catch(() => undefined);
     for (const position of keys.positions) this.#received.set(position.group, position);
     this.#cancelSilenceCheck = this.#scheduleSilenceCheck();
@@ -244,7 +248,10 @@ class KeyWatch<V> implements Watching<V> {
     );
   }
 
-  /** This timer also keeps the process alive while the watch is open. */
+  /**
+   * Schedules the next check for an unresponsive node. The timer also keeps the process alive while
+   * the watch is open.
+   */
   #scheduleSilenceCheck(): () => void {
     return this.#time.after(partMs, () => this.#lookForSilence(), true);
   }
@@ -336,7 +343,9 @@ const over: IteratorReturnResult<undefined> = { value: undefined, done: true };
 /** The keys and starting positions of a watch. */
 type WatchedKeys = Omit<WatchQuery, 'clusterId'>;
 
-/** Takes checked options, and throws CasheError if they contradict each other. */
+/**
+ * Converts validated options to the keys to watch. Throws CasheError if they contradict each other.
+ */
 function watchedKeys(options: WatchOptions<ValueFormat>): WatchedKeys {
   const { after, end, key, prefix, previousValues = false, start } = options;
   if (key === '') throw invalid('the key is empty');

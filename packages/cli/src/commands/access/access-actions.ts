@@ -76,7 +76,7 @@ async function replace(api: ClusterApi, { policy, revision }: PolicyFile): Promi
   return api.setAccess(policy, expected);
 }
 
-/** How often an edit is tried when it conflicts with concurrent policy changes. */
+/** Maximum number of attempts for an edit that conflicts with concurrent policy changes. */
 const attemptsMax = 5;
 
 async function applyEdit(
@@ -106,7 +106,10 @@ function wouldRestrict(): CommandError {
   return new CommandError(exitCodes.refused, message);
 }
 
-/** The server validates the policy too, but its error message would start with a node address. */
+/**
+ * The server also validates the policy. Checking here first gives an error message without the
+ * node's address as a prefix.
+ */
 function rejectInvalid(policy: AccessPolicy): void {
   const tokens = policy.tokens.map((token) =>
     token.sha256 === '' ? { ...token, sha256: tokenSha256(token.name) } : token,

@@ -9,7 +9,10 @@ import {
   withCallOptions,
 } from '../../connection/call-options.js';
 
-/** `restrict` confirms the first edit of an open policy, which locks out all unbound principals. */
+/**
+ * `restrict` confirms an edit of an open (allow-all) policy. After that edit, principals without a
+ * role lose all access.
+ */
 export interface EditOptions extends CallOptions {
   readonly restrict: boolean;
 }

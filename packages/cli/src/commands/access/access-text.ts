@@ -43,7 +43,7 @@ export function readPolicy(text: string, file = ''): PolicyFile {
   try {
     return parsePolicy(text);
   } catch (error) {
-    // YAML is accepted under any file name, but a broken JSON file is explained as JSON.
+    // Any file is parsed as YAML. If that fails for a .json file, report the JSON syntax error.
     if (/\.json$/i.test(file)) checkJson(text);
     throw error;
   }

@@ -88,11 +88,14 @@ function splitAgain(): CommandError {
 interface Saving {
   readonly writer: BackupWriter;
   readonly progress: Progress;
-  /** Behind a port mapping, an advertised address may lead to another cluster. */
+  /**
+   * Checked against each shard's response, because behind a port mapping a leader's advertised
+   * address may lead to another cluster.
+   */
   readonly clusterId: string;
 }
 
-/** Returns false if a split is in progress. */
+/** Saves one shard, retrying on failover. Returns false if a shard split is in progress. */
 async function saveGroup(
   open: OpenCluster,
   options: CallOptions,
@@ -121,7 +124,7 @@ async function saveGroup(
     const leader = groupsOf(members).find((one) => one.group === group)?.address ?? '';
     const failure = await withNode(open, options, save).then(() => undefined, unlessUnavailable);
     if (failure === undefined) return true;
-    // Older releases do not relay a backup: only the leader serves it.
+    // Try the leader directly, because followers of older releases do not forward backup requests.
     if (leader !== '' && !options.endpoints.includes(leader)) {
       const api = open(leader, options);
       const direct = await save(api)

@@ -12,7 +12,7 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 const FIRST_LINE = Buffer.from('cashe backup 1\n');
 const HEAD_BYTES = 8;
-/** Larger than any valid frame. A greater length indicates corruption and is not allocated. */
+/** Larger than any valid frame. A longer frame is reported as corrupt without being read. */
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
 export class BackupWriter {
@@ -107,7 +107,7 @@ export async function* readBackup(file: string): AsyncGenerator<BackupResponse> 
       const length = head.readUInt32LE(0);
       const payload = length > FRAME_BYTES_MAX ? undefined : await take(length);
       const isIntact = payload !== undefined && crc32(payload) === head.readUInt32LE(4);
-      // A run of zeros looks like the final frame, so nothing may follow that frame.
+      // An all-zero header is the end marker. If data follows it, the zeros are corruption.
       if (!isIntact || (length === 0 && input.taken < size)) {
         throw broken(file, `it is damaged at byte ${at}`);
       }

@@ -111,7 +111,10 @@ class Restore {
     }
   }
 
-  /** Later writes may have evicted earlier ones, which no response to a write reports. */
+  /**
+   * Checks that the restored entries still exist. Later writes may have evicted earlier ones, and
+   * write responses do not report evictions.
+   */
   async verify({ entries, first, savedAtMs }: Batch): Promise<void> {
     const written = entries.filter((_entry, at) => this.#isWritten[first + at] === 1);
     const found = await this.#kv.callEach((cashe, left) =>
@@ -144,7 +147,10 @@ function hasExpired({ ttlMs }: BackupEntry, ageMs: number): boolean {
   return ttlMs !== undefined && ttlMs <= ageMs;
 }
 
-/** The error of each entry if the cluster rejected single entries; throws any other failure. */
+/**
+ * Returns each entry's error (undefined if it was written) when the cluster rejected individual
+ * entries. Throws for any other failure.
+ */
 function rejections(error: unknown, count: number): readonly (CasheError | undefined)[] {
   if (!(error instanceof CommandError) || error.cause === undefined) throw error;
   const cause = error.cause as CasheError;
@@ -159,7 +165,10 @@ function rejections(error: unknown, count: number): readonly (CasheError | undef
   throw new CommandError(exitCodeOf(fatal.code, fatal.outcome === 'unknown'), fatal.message);
 }
 
-/** Reads the whole file, so that nothing is written from a damaged one. */
+/**
+ * Validates the whole file and counts its entries, so that a damaged file is rejected before
+ * anything is restored.
+ */
 async function countEntries(file: string): Promise<number> {
   let [total, sent] = [0, 0];
   let start: BackupStart | undefined;

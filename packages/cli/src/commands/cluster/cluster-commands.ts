@@ -90,7 +90,7 @@ async function showGroups(
   options: CallOptions & { readonly json: boolean },
 ): Promise<number> {
   const responses = responsesOf(await collectStatus(open, options));
-  // ListMembers needs the meta group's leader.
+  // ListMembers needs the meta group's leader. Without one, use a node's local view of the layout.
   const isMetaDown = findOutages(responses, metaLayout(responses)).length > 0;
   const places = isMetaDown
     ? { ...(await localLayout(open, options)), waitsFor: [], progress: undefined }

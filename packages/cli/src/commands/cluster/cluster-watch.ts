@@ -15,7 +15,7 @@ const RESPONSE_MS = 1_000;
 export class ClusterWatch {
   readonly #open: OpenCluster;
   readonly #options: CallOptions;
-  /** By endpoint. Connections that a poll did not use are closed after it. */
+  /** Open connections by endpoint. Each successful poll closes those that it did not use. */
   readonly #connections = new Map<string, ClusterApi>();
   readonly #used = new Set<string>();
   /** Member addresses to try when none of the given endpoints responds. */
@@ -37,7 +37,10 @@ export class ClusterWatch {
     return this.#isClosed;
   }
 
-  /** Runs one poll. Rejects if no node responds, or if a node rejects the request. */
+  /**
+   * Runs `run` against one endpoint after another until it succeeds. Throws if no node responds, or
+   * if a node rejects the request.
+   */
   async poll<T>(run: (open: OpenCluster, options: CallOptions) => Promise<T>): Promise<T> {
     const timeoutMs = Math.min(this.#options.timeoutMs, RESPONSE_MS);
     const failures: string[] = [];

@@ -18,7 +18,7 @@ interface GroupLine {
   readonly leader: string;
   /** The first and last slot; absent for a meta group without keys. */
   readonly slots?: readonly [number, number];
-  /** From the group's leader, or else from its most up-to-date replica. */
+  /** The status reported by the group's leader, or else by its most up-to-date replica. */
   readonly status?: GroupStatus | undefined;
   readonly replicas: readonly ReplicaPlace[];
 }

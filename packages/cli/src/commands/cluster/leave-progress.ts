@@ -14,7 +14,7 @@ interface Leaving {
   readonly nodeId: string;
 }
 
-/** Runs `leave`. If its outcome is unknown, checks the member list to find out. */
+/** Runs `leave`. If its outcome is unknown, checks the member list to see whether the node left. */
 export async function untilLeft(leaving: Leaving, leave: () => Promise<void>): Promise<void> {
   try {
     await (leaving.io.stderrIsTerminal ? withProgress(leaving, leave) : leave());
@@ -25,8 +25,8 @@ export async function untilLeft(leaving: Leaving, leave: () => Promise<void>): P
 }
 
 /**
- * Throws, naming the blockers, if the node is still leaving. Returns false if the member list is
- * unavailable, or does not show the node as leaving.
+ * Returns true if the node is no longer a member. Throws, naming the blockers, if it is still
+ * leaving. Returns false otherwise, or if the member list is unavailable.
  */
 async function hasLeft({ open, options, nodeId }: Leaving): Promise<boolean> {
   const listed = await withNode(open, options, (api) => api.listMembers()).catch(() => undefined);

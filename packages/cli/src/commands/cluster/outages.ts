@@ -20,7 +20,7 @@ export interface Outage {
   readonly missing: readonly string[];
 }
 
-/** The layout of a cluster with one group follows from its members. */
+/** Derives the layout of group 0, the meta group, from the member list in the status responses. */
 export function metaLayout(responses: readonly StatusResponse[]): Layout {
   const members = responses.find((answer) => answer.members.length > 0)?.members ?? [];
   const replicas = members.map(({ nodeId, role }) => {
@@ -65,13 +65,14 @@ export function findOutages(responses: readonly StatusResponse[], layout: Layout
       const answer = responses.find((one) => one.nodeId === nodeId);
       return answer?.groups.find((one) => one.group === group)?.role;
     };
-    // A leader that this command cannot reach may still serve, if the other nodes hear from it.
+    // If the leader does not respond to this command, trust the layout: the leader may still be
+    // reachable by the other nodes.
     const hasLeader = places.some(({ leader, nodeId }) => {
       const responds = responses.some((one) => one.nodeId === nodeId);
       return responds ? roleAt(nodeId) === Role.LEADER : leader;
     });
     if (hasLeader) return [];
-    // Roles are unknown if no leader has reported them since the node started.
+    // Replica roles are unknown until a leader reports them. In that case, treat all as voters.
     const known = places.filter(({ role }) => role === MemberRole.VOTER);
     const voters = (known.length > 0 ? known : places).map(({ nodeId }) => nodeId);
     const missing = voters.filter((nodeId) => roleAt(nodeId) === undefined);

@@ -41,8 +41,8 @@ export function isArriving(replica: ReplicaPlace, all: readonly ReplicaPlace[]):
   const { group, leaving, role } = replica;
   if (leaving || role === MemberRole.VOTER) return false;
   if (role === MemberRole.UNSPECIFIED) return true;
-  // Some learners are permanent: one in a group with an even number of replicas, and all spare
-  // nodes in group 0.
+  // A learner is not always catching up. Group 0 keeps its extra nodes as permanent learners, and a
+  // shard with an even replica count keeps one, so that the number of voters is odd.
   const staying = all.filter((other) => other.group === group && !other.leaving);
   return group !== 0 && staying.length % 2 === 1;
 }

@@ -43,7 +43,9 @@ export async function membersBetweenSplits(
   }
 }
 
-/** Ignores temporary unavailability, such as during a leader election. */
+/**
+ * Swallows errors from temporary unavailability, such as a leader election, and rethrows others.
+ */
 function unlessRejected(error: unknown): undefined {
   if (error instanceof CommandError && error.exitCode === exitCodes.unavailable) return undefined;
   throw error;

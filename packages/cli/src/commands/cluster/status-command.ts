@@ -140,8 +140,9 @@ export async function collectStatus(
 }
 
 /**
- * Queries the member both directly and through the endpoint. Behind a port mapping, its advertised
- * address may be unreachable or lead to another node.
+ * Queries the member both directly and through the `entry` node, and uses the first valid response.
+ * Behind a port mapping, the member's advertised address may be unreachable or lead to another
+ * node.
  */
 async function memberStatus(
   nodeId: string,
@@ -195,7 +196,9 @@ async function textOf(
   return statusText(reports, { moves, showsReplicas: options.replicas });
 }
 
-/** Only the leader of group 0 knows the rebalancing state, so no request is sent without one. */
+/**
+ * Only the leader of group 0 knows the rebalancing state, so skip the request if it has no leader.
+ */
 async function rebalancingText(
   open: OpenCluster,
   options: CallOptions,
@@ -217,7 +220,10 @@ function isHealthy(reports: readonly NodeReport[]): boolean {
   return serving.length === reports.length && leaderOf(responses) !== undefined;
 }
 
-/** The document is an array of nodes, so each responding node carries the cluster's state. */
+/**
+ * Builds the JSON output. It is an array of nodes, so cluster-wide fields are repeated for each
+ * node.
+ */
 function documentOf(reports: readonly NodeReport[], outages: readonly Outage[]): unknown[] {
   return reports.map(({ nodeId, clientAddress, answer }) => {
     if ('error' in answer) return { nodeId, clientAddress, error: answer.error };

@@ -59,7 +59,8 @@ function requireOneNode({ endpoints }: CallOptions, what: string): void {
 }
 
 /**
- * A node of an older release would ignore the unknown setting and report an empty change instead.
+ * Throws if the node's release is too old to know the setting. Such a node would ignore the field
+ * and return a misleading error about an empty change.
  */
 async function requireKnown(api: ClusterApi, key: string, changes: SettingsChanges): Promise<void> {
   const format = formatVersionOf({ kind: 'changeSettings', changes, revision: 0 });

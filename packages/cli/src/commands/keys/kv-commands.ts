@@ -47,7 +47,10 @@ interface SetFlags {
   readonly ifRevision?: number;
   readonly returnPrevious?: boolean;
   readonly tags?: readonly string[];
-  /** No value was given, and `--tags` took several words: the last may be meant as the value. */
+  /**
+   * True if no value was given and `--tags` consumed several words. The user may have meant the
+   * last word as the value.
+   */
   readonly isValueAmbiguous?: boolean;
 }
 
@@ -206,7 +209,10 @@ async function valueTooLarge(open: OpenKv, options: CallOptions): Promise<Comman
   return new CommandError(exitCodes.refused, message);
 }
 
-/** Reads standard input as raw bytes. Returns undefined if no cluster accepts that many. */
+/**
+ * Reads standard input as raw bytes. Returns undefined if it exceeds the largest value size that
+ * any cluster can be configured to accept.
+ */
 async function valueFromStdin(
   { isValueAmbiguous }: SetFlags,
   io: Io,

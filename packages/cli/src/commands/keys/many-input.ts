@@ -54,7 +54,10 @@ export function checkSetEntries(input: unknown, io: Io): readonly string[] {
   );
 }
 
-/** Accepts keys and `{ key, ifRevision }`; `action` is "read" or "deleted". Returns the keys. */
+/**
+ * Validates a list of keys or `{ key, ifRevision }` objects, and returns the keys. `action` ("read"
+ * or "deleted") is used in the error message.
+ */
 export function checkKeys(items: readonly unknown[], io: Io, action: string): readonly string[] {
   const entries = items.map((item) => (isObject(item) ? item : { key: item }));
   return checkAll(entries, io, action, (entry) => fieldsError(entry, deleteFields));

@@ -29,7 +29,7 @@ export function transactionActions(open: OpenKv, io: Io) {
         const done = await kv.call((cashe, left) => {
           return cashe.transaction(request, { ...left, as: 'string' });
         });
-        // Prints undefined as null, which JSON.stringify would otherwise omit.
+        // Replace undefined with null, because JSON.stringify omits undefined fields.
         const shown = JSON.stringify(done, (_name, value: unknown) => countToJson(value) ?? null);
         await io.write(`${shown}\n`);
         return done.succeeded ? exitCodes.ok : exitCodes.negative;

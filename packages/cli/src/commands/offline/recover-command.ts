@@ -115,7 +115,10 @@ async function decide(recovery: Recovery, options: RecoverOptions, io: Io): Prom
   return true;
 }
 
-/** Converts storage errors and rejected recoveries into one-line errors with an exit code. */
+/**
+ * Converts storage errors and rejected recoveries into CommandErrors. Storage errors get
+ * `exitCode`.
+ */
 async function withExitCode<T>(
   exitCode: typeof exitCodes.usage | typeof exitCodes.unavailable,
   doing: Promise<T>,

@@ -1,7 +1,8 @@
 /**
- * Lowers V8's optimization threshold from thousands of calls to hundreds. At low concurrency most
- * server code runs only once per batch, and a set costs twice the CPU time until it is optimized.
- * The flag affects the whole process, so the CLI sets it and the embedding API does not.
+ * Lowers V8's optimization threshold from thousands of calls to hundreds. Most server code runs
+ * only once per batch, so it is slow to become hot, and until it is optimized a `set` costs twice
+ * the CPU time. The flag affects the whole process, so the CLI sets it and the embedding API does
+ * not.
  */
 import { setFlagsFromString } from 'node:v8';
 

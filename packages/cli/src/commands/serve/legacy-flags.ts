@@ -8,7 +8,8 @@ export function addLegacyFlags(command: Command): void {
   for (const [name, { isSwitch }] of legacyFlags) {
     command.addOption(new Option(`${name} ${isSwitch ? '[BOOL]' : '<VALUE>'}`).hideHelp());
   }
-  // Commander has no hook that runs before it splits `-config` into single letters.
+  // Wrap parseOptions to rewrite Go-style flags first. Commander would split `-config` into
+  // single-letter flags, and has no hook that runs earlier.
   const parseOptions = command.parseOptions.bind(command);
   command.parseOptions = (words) => parseOptions(withDoubleDashes(command, words));
 }

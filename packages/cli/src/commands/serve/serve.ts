@@ -16,9 +16,12 @@ import {
 export type StartNode = (options: NodeOptions, logger: Logger) => Promise<RunningNode>;
 
 export interface ServeHost {
-  /** SIGTERM and SIGINT. */
+  /** Registers a handler for SIGTERM and SIGINT. */
   onSignal(handle: (signal: string) => void): void;
-  /** Called when the IPC channel to the launcher closes. Never called if there is no launcher. */
+  /**
+   * Calls `handle` when the IPC channel to the parent process, such as `cashe dev`, closes. Never
+   * calls it if there is no such channel.
+   */
   onLauncherGone(handle: () => void): void;
   /** Called for an uncaught exception or an unhandled rejection. */
   onUncaught(handle: (error: unknown) => void): void;

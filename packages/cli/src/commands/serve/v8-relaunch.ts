@@ -20,7 +20,10 @@ export function relaunchWithV8Options(): void {
   (process as Replaceable).execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], env);
 }
 
-/** `execve` closes all other file descriptors: an IPC channel, a debugger, or `--config <(…)`. */
+/**
+ * True if the process may depend on something that `execve` would drop, such as an IPC channel, a
+ * debugger, or an inherited file descriptor as in `--config <(…)`.
+ */
 function wouldLoseSomething(): boolean {
   const { argv, env, execArgv, permission, send } = process;
   if (send !== undefined || permission !== undefined) return true;
