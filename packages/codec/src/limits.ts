@@ -14,7 +14,10 @@ export const VALUE_BYTES_MAX_LIMIT: number = 8 * MIB;
 export const BATCH_OPS_MAX = 1024;
 /** Maximum ops per log entry, which bounds the time that applying one entry takes. */
 export const ENTRY_OPS_MAX = 8192;
-/** Maximum number of recently read keys that the leader attaches to one log entry for LRU. */
+/**
+ * Maximum number of recently read keys that the leader lists in one log entry, so that every
+ * replica can update its LRU order.
+ */
 export const RECENCY_HINTS_MAX = 1024;
 /** Size of the random nonce at the end of a write batch. */
 export const TAG_BYTES = 8;
@@ -31,7 +34,10 @@ export const TAG_NAME_BYTES_MAX = 256;
 export const TRANSACTION_CONDITIONS_MAX = 128;
 /** Maximum ops in each of a transaction's two branches. */
 export const TRANSACTION_OPS_MAX = 128;
-/** Maximum total size of the values that a transaction returns; its session caches them. */
+/**
+ * Maximum total size of the values that a transaction returns. It is limited because the response
+ * is cached to deduplicate retries.
+ */
 export const TRANSACTION_VALUE_BYTES_MAX: number = 256 * KIB;
 /** Maximum ops per batch that return the previous value, so that the response fits one message. */
 export const PREVIOUS_OPS_MAX = 4;
@@ -51,8 +57,8 @@ const OP_OVERHEAD_BYTES = 4 * KIB;
 const BATCH_OVERHEAD_BYTES = 4 * KIB;
 const BATCH_BYTES_FLOOR = MIB;
 /**
- * Space in a log entry for everything except one batch: the header, the digest and the batch's
- * envelope, which may hold a principal and a rejection per op. A test encodes the worst case.
+ * Space in a log entry for everything except one batch's ops: the header, the state digest and the
+ * batch's metadata, which may include a principal and a rejection for each op.
  */
 const ENTRY_OVERHEAD_BYTES = 16 * KIB;
 const ENTRY_BYTES_FLOOR = 4 * MIB;

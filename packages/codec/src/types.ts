@@ -30,7 +30,7 @@ export interface BatchEnvelope {
 
 export interface StateDigest {
   readonly index: number;
-  /** High and low 32 bits of the running sum, unsigned. */
+  /** The high and low 32 bits of the 64-bit hash of the replica's state, both unsigned. */
   readonly high: number;
   readonly low: number;
 }
@@ -92,7 +92,10 @@ export type EntryCommand =
       readonly group: number;
       readonly into: number;
       readonly nodeUids: readonly string[];
-      /** No operator requested the split, so `apply` rejects it while splits are held. */
+      /**
+       * The cluster started the split itself. `apply` rejects it if automatic splits are disabled
+       * or blocked.
+       */
       readonly isAutomatic?: true;
     }
   /** Records that all slots of the split have migrated. */
@@ -108,7 +111,10 @@ export type EntryCommand =
       readonly portions: number;
       readonly revision: number;
     }
-  /** `keys` is an encoded `MovedKeys`. With attempt 0 it lists keys of disowned slots to delete. */
+  /**
+   * Imports one chunk of migrated keys (an encoded `MovedKeys`). If `attempt` is 0, it instead
+   * deletes the listed keys, whose slots this group does not own.
+   */
   | {
       readonly kind: 'moveKeys';
       readonly attempt: number;
@@ -137,7 +143,7 @@ export interface EntryHeader {
   readonly command: EntryCommand | undefined;
 }
 
-/** A normal log entry: the header and, for each envelope, the batch's unmodified bytes. */
+/** A decoded log entry: the header and the unmodified bytes of each batch in `header.envelopes`. */
 export interface EntryPayload {
   readonly header: EntryHeader;
   readonly batches: readonly Uint8Array[];
@@ -182,7 +188,10 @@ export interface OpException extends OpPayload {
 export interface ReadResult {
   readonly found: boolean;
   readonly value: Uint8Array;
-  /** With WRONG_GROUP, the id of the group believed to own the key's slot. */
+  /**
+   * The value's revision. With WRONG_GROUP, it is instead the id of the group believed to own the
+   * key.
+   */
   readonly revision: number;
   readonly version: number;
   /** Undefined if the key does not expire. */
@@ -256,7 +265,7 @@ export interface ServerHello {
   readonly bytesMax: number;
   readonly limits: Limits;
   readonly settingsHash: number;
-  /** The packed slot map; empty if it is the initial map for `groupCount`. */
+  /** The run-length encoded slot map; empty if it is still the initial map for `groupCount`. */
   readonly slots: readonly number[];
 }
 export interface WriteAnswer {

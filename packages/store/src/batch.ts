@@ -1,7 +1,7 @@
 /**
- * Executes the ops of one write batch in order, each with its own status. The session caches the
- * response for deduplication, so its size is limited: an op that requests the previous value is
- * rejected, without effect, if the cache has no space for that value.
+ * Executes the ops of one write batch in order, each with its own status. The response is cached to
+ * deduplicate retries. If that cache is nearly full, an op that would return a previous value is
+ * rejected without effect.
  */
 import {
   type BatchEnvelope,
@@ -94,7 +94,10 @@ function routeAfterSplit({ engine, slots }: BatchState, op: DecodedOp): OpRespon
   return { code: Code.WRONG_GROUP, message: '', revision: slots.groupOf(op) };
 }
 
-/** Copies the value, because the cached response outlives the page. */
+/**
+ * Returns the key's value before the op runs. It is copied, because the cached response must not
+ * pin the storage page or change with it.
+ */
 function previousOf(engine: Engine, op: DecodedOp): Previous | undefined {
   const { pages, records } = engine;
   const record = engine.find(op, engine.nowMs);
@@ -121,7 +124,8 @@ function exceptionFor(engine: Engine, op: DecodedOp, index: number, code: Code):
 }
 
 /**
- * Adds the counter or previous value, unless the op failed for a reason other than its condition.
+ * Adds the counter or previous value to the op's result, if the op succeeded or only its condition
+ * failed.
  */
 function withPayload(
   engine: Engine,

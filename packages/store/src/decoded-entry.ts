@@ -9,7 +9,8 @@ export function decodeForApply(data: Uint8Array): DecodedEntry {
   const payload = decodeEntry(data);
   const { envelopes } = payload.header;
   const ops = payload.batches.map((batch, at) => {
-    const { opCount, verdicts } = envelopes[at]!; // decodeEntry has checked the count.
+    // decodeEntry checked that each batch has an envelope.
+    const { opCount, verdicts } = envelopes[at]!;
     return decodeOpsForApply(batch, opCount, verdicts);
   });
   return { payload, ops };

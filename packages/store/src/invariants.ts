@@ -140,7 +140,10 @@ function checkOrder({ order, pages }: Engine, live: readonly number[]): void {
   equal('keys reachable through the leaves', count, placed.length);
 }
 
-/** Returns the live records, coldest first, after checking the LRU list's links and order. */
+/**
+ * Returns the live records, least recently used first, after checking the LRU list's links and
+ * order.
+ */
 function liveRecords({ list, locks, records }: Engine): number[] {
   const live: number[] = [];
   let preImages = 0;
@@ -234,7 +237,7 @@ function checkSession(table: SessionTable, session: Session, windowMax: number):
   return bytes;
 }
 
-/** Returns the live nodes, coldest first, after checking the list's links and order. */
+/** Returns the live nodes, least recently used first, after checking the list's links and order. */
 function liveOf<N extends Linked<N>>(list: SealableList<N>): N[] {
   const live: N[] = [];
   let preImages = 0;

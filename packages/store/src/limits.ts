@@ -3,25 +3,40 @@
  * responsive. Op size limits are in the codec package.
  */
 
-/** Expired keys that one log entry removes. */
+/** Maximum number of expired keys that are removed when one log entry is applied. */
 export const EXPIRE_PER_ENTRY_MAX = 2000;
-/** Keys that one log entry evicts towards a lowered limit, on top of what its own ops evict. */
+/**
+ * Maximum keys evicted per log entry after a limit was lowered, in addition to what its ops evict.
+ */
 export const EVICTIONS_PER_ENTRY_MAX = 2000;
-/** Idle sessions that one step evicts, to free space or to reach a lowered limit. */
+/** Maximum idle sessions evicted at a time, to free space or to reach a lowered limit. */
 export const SESSIONS_EVICTED_PER_STEP_MAX = 256;
-/** Records that one log entry visits during a TTL restart. */
+/** Maximum records visited per log entry while all TTLs are being reset after a cluster restart. */
 export const TTL_RESTARTS_PER_ENTRY_MAX = 8192;
-/** Locks of one shard. One entry restarts the TTLs of all of them after a full restart. */
+/**
+ * Maximum locks per shard. After a cluster restart, a single log entry resets the TTLs of all of
+ * them.
+ */
 export const LOCKS_MAX = 65_536;
-/** Records that one log entry visits to drop the pre-images of an aborted snapshot. */
+/**
+ * Maximum records visited per log entry to free the copies that an aborted snapshot left behind.
+ */
 export const PRE_IMAGES_PER_ENTRY_MAX = 8192;
-/** Base amount of page compaction per log entry, in items; each released item adds four more. */
+/**
+ * Number of small values that memory compaction may move per log entry. Each value freed since the
+ * previous entry allows four more.
+ */
 export const VALUES_MOVED_PER_ENTRY_MAX = 1024;
-/** Keys that one step inserts into the scan index. */
+/** Keys that one step of building the sorted scan index inserts. */
 export const ORDERED_PER_STEP_MAX = 512;
-/** Extra keys per step for those written since the last step, so that the scan index catches up. */
+/**
+ * A step also inserts up to this many keys created since the previous step, so that the scan index
+ * catches up with writes.
+ */
 export const ARRIVED_PER_STEP_MAX = 4096;
-/** An unused scan index is dropped once its backlog exceeds the key count by this much. */
+/**
+ * The scan index is dropped once its queue of keys to insert exceeds the key count by this much.
+ */
 export const NOTED_KEYS_MIN = 65_536;
 /** Keys that one scan page examines. */
 export const EXAMINED_PER_PAGE_MAX = 1024;
@@ -34,9 +49,14 @@ export const VISITS_PER_STEP_MAX = 1024;
 /** A migration chunk, which becomes one log entry, is full at this many keys or bytes. */
 export const KEYS_PER_CHUNK_MAX = 512;
 export const MIGRATION_CHUNK_BYTES: number = 128 * 1024;
-/** Deleted keys that a migration buffers between chunks. If there are more, it starts over. */
+/**
+ * Maximum deleted keys that a slot migration buffers between chunks. Beyond that, it starts over.
+ */
 export const GONE_KEYS_MAX = 32_768;
-/** Snapshot records that one restore step inserts. The first ones take about 20 µs each. */
+/**
+ * Maximum snapshot records that one restore step inserts. Early in a restore, each takes about 20
+ * µs.
+ */
 export const RESTORE_PER_STEP_MAX = 128;
 /** A restore step also ends once it has read this many bytes. */
 export const RESTORE_BYTES_PER_STEP_MAX: number = 4 * 1024 * 1024;
@@ -48,7 +68,7 @@ export const RESTORE_BUFFER_BYTES_MAX: number = 64 * 1024 * 1024;
 export const DIGESTS_KEPT_MAX = 8192;
 
 export const NODES_MAX = 256;
-/** Includes group 0. */
+/** Maximum number of Raft groups: 128 shards and the metadata group. */
 export const GROUPS_MAX = 129;
 /** Maximum number of banned node ids. At the limit, no further node can be banned. */
 export const BANNED_MAX = 1024;

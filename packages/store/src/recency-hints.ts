@@ -6,10 +6,10 @@ const NOTES_MAX: number = 4 * RECENCY_HINTS_MAX;
 const SEEN_BITS = 13;
 
 /**
- * Collects the keys that the leader has read since it last attached recency hints to a log entry;
- * the hints keep the LRU order identical on all replicas. Only the RECENCY_HINTS_MAX most recently
- * read distinct keys are kept. A read just appends a record number and revision; deduplication and
- * key lookup are deferred.
+ * Collects the keys that the leader has read. It attaches them to its next log entry as recency
+ * hints, so that reads update the LRU order identically on all replicas. Only the RECENCY_HINTS_MAX
+ * most recently read distinct keys are kept. A read just appends a record number and revision;
+ * deduplication and key lookup are deferred.
  */
 export class RecencyHints {
   private readonly records = new Int32Array(NOTES_MAX);
@@ -49,7 +49,10 @@ export class RecencyHints {
     return records.subarray(0, taken);
   }
 
-  /** Deduplicates the buffer, keeping the latest read of each of the most recently read records. */
+  /**
+   * Removes duplicates from the buffer and keeps only the RECENCY_HINTS_MAX most recently read
+   * records.
+   */
   private forgetOlder(): void {
     const { records, revisions } = this;
     let kept = NOTES_MAX;

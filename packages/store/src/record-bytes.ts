@@ -6,7 +6,10 @@ import type { Settings } from '@cashe/codec';
 
 /** Per-entry overhead in older clusters, whose `entryBytes` setting is 0. */
 export const LEGACY_ENTRY_BYTES = 64;
-/** Measured extra overhead of an entry with a TTL. It is part of the log format. */
+/**
+ * Measured extra overhead of an entry with a TTL. It affects eviction, so changing it requires a
+ * new log format.
+ */
 export const TTL_BYTES = 28;
 
 type Counting = Pick<Settings, 'entryBytes'>;

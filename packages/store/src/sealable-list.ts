@@ -16,24 +16,31 @@
 export interface Linked<N> {
   prev: N | undefined;
   next: N | undefined;
-  /** Strictly increasing from the cold end, except that a pre-image and its clone may be equal. */
+  /**
+   * Sequence number of the node's last move. It increases along the list, except that a node and
+   * the copy kept for a snapshot may have the same one.
+   */
   stamp: number;
-  /** 0 for a live node; for a pre-image, the number of the snapshot it belongs to. */
+  /**
+   * 0 for a live node. For an old version that is kept for a snapshot, the number of that snapshot.
+   */
   preImageOf: number;
 }
 
 export class SealableList<N extends Linked<N>> {
-  /** The most recently assigned stamp. */
+  /** The most recently assigned stamp, the sequence number that a node gets when it is appended. */
   moves: number;
   private head: N | undefined = undefined;
   private tail: N | undefined = undefined;
-  /** Invariant: no live node is colder. */
+  /** Where `coldest` starts searching. No live node comes before it. */
   private coldestCursor: N | undefined = undefined;
   private sealing = false;
   private sealNumber = 0;
   private boundary = 0;
   private scanned = 0;
-  /** The next node of the scan, or of the sweep after `unseal`. */
+  /**
+   * The next node for the snapshot to write or, after an aborted snapshot, for `sweep` to visit.
+   */
   private scanCursor: N | undefined = undefined;
   private walkCursor: N | undefined = undefined;
   private preImages = 0;
@@ -68,14 +75,15 @@ export class SealableList<N extends Linked<N>> {
     return next;
   }
 
-  /** Links a node at the hot end with a new stamp. */
+  /** Links a node at the most recently used end, with a new sequence number (stamp). */
   append(node: N): void {
     node.stamp = ++this.moves;
     this.link(node);
   }
 
   /**
-   * Links a node from a snapshot with its original stamp. Returns false if that is out of order.
+   * Appends a restored node with its original sequence number. Returns false if that is out of
+   * order.
    */
   appendRestored(node: N): boolean {
     if (node.stamp > this.moves) return false;
@@ -97,7 +105,10 @@ export class SealableList<N extends Linked<N>> {
     node.next = undefined;
   }
 
-  /** Whether the snapshot in progress still needs the node, so it must be left as a pre-image. */
+  /**
+   * Whether the snapshot in progress has yet to write the node, which must then be cloned, not
+   * changed.
+   */
   needsPreImage(node: N): boolean {
     return this.sealing && node.stamp <= this.boundary && node.stamp > this.scanned;
   }
@@ -107,7 +118,10 @@ export class SealableList<N extends Linked<N>> {
     this.preImages++;
   }
 
-  /** Inserts a clone directly after its pre-image, with the same stamp. */
+  /**
+   * Inserts a clone directly after the old version kept for a snapshot, so it keeps its LRU
+   * position.
+   */
   insertAfter(preImage: N, clone: N): void {
     const { next } = preImage;
     clone.stamp = preImage.stamp;
@@ -118,12 +132,12 @@ export class SealableList<N extends Linked<N>> {
     else next.prev = clone;
   }
 
-  /** Starts a second cursor, with which the owner can walk the list from the cold end. */
+  /** Starts a cursor for `nextWalk` at the least recently used node. */
   startWalk(): void {
     this.walkCursor = this.head;
   }
 
-  /** After a restore, resumes the walk at the first node that this is called with. */
+  /** Sets the cursor for `nextWalk` after a snapshot restore. Only the first call has an effect. */
   continueWalk(node: N): void {
     this.walkCursor ??= node;
   }
@@ -145,7 +159,7 @@ export class SealableList<N extends Linked<N>> {
     this.scanCursor = this.head;
   }
 
-  /** Returns the snapshot's next node, coldest first, or undefined at the end. */
+  /** Returns the snapshot's next node, least recently used first, or undefined at the end. */
   nextSealed(): N | undefined {
     let node = this.scanCursor;
     while (this.sealing && node !== undefined && node.stamp <= this.boundary) {
@@ -167,7 +181,10 @@ export class SealableList<N extends Linked<N>> {
     this.sealing = false;
   }
 
-  /** Drops the pre-images of an aborted snapshot, visiting at most `visitsMax` nodes. */
+  /**
+   * Unlinks the old versions that an aborted snapshot left behind, visiting at most `visitsMax`
+   * nodes.
+   */
   sweep(visitsMax: number): void {
     if (this.sealing || this.scanCursor === undefined) return;
     let node: N | undefined = this.scanCursor;

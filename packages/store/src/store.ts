@@ -406,7 +406,8 @@ export class Store implements StateMachine {
     if (command.step === 'open' || command.step === 'drop') {
       this.engine.changes?.lostCopies.ended(command.step === 'open');
     }
-    // On `open`, continue above the source group's revision, so a key's revision never decreases.
+    // When an import commits, the command carries the source group's revision. Continue from there,
+    // so that a migrated key's revision never decreases.
     this.engine.revision = Math.max(this.engine.revision, command.revision);
     this.share();
     return answer;

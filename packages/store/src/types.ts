@@ -21,7 +21,7 @@ import type {
 import type { RecencyHints } from './recency-hints.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';
 
-/** A member's record in group 0. */
+/** A member's record in the cluster metadata (Raft group 0). */
 export interface NodeRecord {
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -36,7 +36,7 @@ export interface NodeRecord {
   readonly zone: string;
 }
 
-/** A shard replica's record in group 0. */
+/** The cluster metadata's record of one shard replica and the node that hosts it. */
 export interface PlacedReplica {
   readonly group: number;
   readonly nodeUid: string;
@@ -70,13 +70,19 @@ export interface AppliedEntry {
   readonly answers: readonly BatchResponse[];
   /** The result of the entry's command, if it has one. */
   readonly command: { readonly code: Code; readonly message: string } | undefined;
-  /** Nodes, settings or the access policy changed. */
+  /**
+   * Whether the entry applied a command that changes nodes, placement, settings or the access
+   * policy.
+   */
   readonly metaChanged: boolean;
-  /** The leader's digest, if the entry carried one. Compare it with `digestAt` for its index. */
+  /**
+   * The leader's state digest, if the entry carried one. Compare it with `digestAt(digest.index)`
+   * to detect divergence.
+   */
   readonly digest: StateDigest | undefined;
 }
 
-/** An entry that was already decoded when it was proposed or received, so `apply` can skip that. */
+/** A decoded log entry. Passing it to `apply` avoids decoding the entry a second time. */
 export interface DecodedEntry {
   readonly payload: EntryPayload;
   /** The ops of each batch; undefined for ops that the leader rejected. */
@@ -114,7 +120,8 @@ export interface IdleSession {
 /** Observes each session's memory use, for enforcing per-client quotas. */
 export interface SessionWatcher {
   /**
-   * Reports a change in the session's bytes, which may be negative. The first call has the total.
+   * Reports by how many bytes the session's memory use changed, which may be negative. The first
+   * call for a session reports its total.
    */
   grew(id: number, owner: string, bytes: number): void;
   removed(id: number): void;
@@ -127,7 +134,8 @@ export interface ChangeObserver {
   /** The observer may keep the change's buffers. */
   changed(change: Change): void;
   /**
-   * The key was removed during a slot migration without a change event. Undefined means any key.
+   * Called if a key was removed during a slot migration without a change event. If `key` is
+   * undefined, any key may be affected.
    */
   missed?(key: KeySpan | undefined): void;
 }
@@ -138,7 +146,9 @@ export interface KeyRange extends Pick<ScanRange, 'start' | 'end' | 'limit'> {
 }
 
 export interface ScanQuery extends ScanRange, KeyRange {
-  /** Limit on the keys and values in a page. Only a single larger item may exceed it. */
+  /**
+   * Limit on the bytes of keys and values in a page. Only a page with a single item may exceed it.
+   */
   readonly bytesMax: number;
 }
 
@@ -190,8 +200,8 @@ export interface StateMachine {
   needsClock(): boolean;
   session(id: number): SessionPosition | undefined;
   /**
-   * Returns the batch's cached response, or the error if its session can never execute it, or
-   * undefined if the outcome is still open. Does not change state.
+   * Returns the batch's cached response, or an error if its session can never execute it. Returns
+   * undefined if the batch has not been executed but still could be. Does not change state.
    */
   settled(batch: NumberedBatch): BatchResponse | undefined;
   /** Reports all existing sessions to the watcher, then every change. Undefined unsubscribes. */
@@ -207,7 +217,7 @@ export interface StateMachine {
   /** Returns the sessions that could be evicted at `nowMs`, longest idle first. */
   idleSessions(nowMs: number, countMax: number): readonly IdleSession[];
   settings(): Settings;
-  /** Starts at 1; every change adds 1. */
+  /** Returns the revision of the settings, which starts at 1 and increases with every change. */
   settingsRevision(): number;
   settingsHash(): number;
   nodes(): readonly NodeRecord[];
@@ -223,7 +233,9 @@ export interface StateMachine {
   barred(): readonly string[];
   /** The access policy. Every change creates a new object, so callers can cache by identity. */
   access(): AccessPolicy;
-  /** Starts at 1; every change adds 1. */
+  /**
+   * Returns the revision of the access policy, which starts at 1 and increases with every change.
+   */
   accessRevision(): number;
   stats(): StoreStats;
   /** False while usage still exceeds limits that were lowered. */

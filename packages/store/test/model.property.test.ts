@@ -65,7 +65,7 @@ function compareState(driver: Driver, model: Model): void {
   });
   const { count } = once(() => machine.count(rangeOf({}), 0));
   expect(count).toBe(keys.filter((key) => model.find(key) !== undefined).length);
-  // Uses a single `expect`, which costs more than the comparison itself.
+  // Compare all keys in one `expect`, because each call costs more than the comparison itself.
   const shown = keys.map((key) => {
     const read = machine.read(DecodedOp.of(opFor.get(key)), 0);
     const { revision: valueRevision, ttlMs, version } = read;

@@ -26,7 +26,7 @@ import { checkInvariants, decodeForApply } from '../src/index.js';
 import { batchOf, Driver, headerOf } from './support/driver.js';
 import { holds } from './support/holds.js';
 
-/** Small numbers that are likely to match something, and numbers near the maximum. */
+/** Small numbers, which are likely to match an existing id or revision, and very large numbers. */
 const strange = fc.oneof(fc.nat(6), fc.nat(6), fc.maxSafeNat(), fc.constant(2 ** 53 - 1));
 const word = fc.oneof(fc.nat(6), fc.integer({ min: 0, max: 2 ** 32 - 1 }));
 const name = fc.constantFrom('', 'a', 'b', 'client/one');

@@ -1,4 +1,6 @@
-/** Types of the access control policy, which is part of group 0's replicated state. */
+/**
+ * Types of the access control policy, which is replicated in the cluster's metadata (Raft group 0).
+ */
 
 /** `admin` covers membership, settings, the access policy, clear and backup. */
 export type AccessVerb = 'read' | 'write' | 'admin';

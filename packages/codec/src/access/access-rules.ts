@@ -9,11 +9,11 @@ import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
 import type { AccessGrant, AccessPolicy } from './access-policy.js';
 
 export const ACCESS_ROLES_MAX = 256;
-/** Per role. */
+/** Maximum number of grants in one role. */
 export const ACCESS_GRANTS_MAX = 64;
 export const ACCESS_BINDINGS_MAX = 1024;
 export const ACCESS_TOKENS_MAX = 1024;
-/** Limit on `accessPolicyBytes`, chosen well below the smallest log entry size limit. */
+/** Limit on the policy's encoded size, low enough that a policy always fits in one log entry. */
 export const ACCESS_POLICY_BYTES_MAX: number = 512 * 1024;
 
 /** Maximum encoding overhead of one role, grant, binding or token, excluding its strings. */
@@ -50,7 +50,9 @@ export function validateAccessPolicy(policy: AccessPolicy): string | undefined {
   return countError(policy) ?? roleError(policy) ?? bindingError(policy) ?? tokenError(policy);
 }
 
-/** Runs before the other checks, so that their loops are bounded. */
+/**
+ * Checks the limits on counts and size. It runs first, so that the other checks' loops are bounded.
+ */
 function countError(policy: AccessPolicy): string | undefined {
   const { roles, bindings, tokens } = policy;
   const counts = [

@@ -11,8 +11,8 @@ import { quoted } from '../text/quoted.js';
 import type { AccessBinding, AccessGrant, AccessPolicy, AccessVerb } from './access-policy.js';
 
 /**
- * `node` permits peer RPCs, joining and leaving. `node/*` certificates have it, as does any
- * principal with `admin` on the empty prefix.
+ * `node` permits peer RPCs, joining and leaving. It is granted to `node/*` certificates, to any
+ * principal with `admin` on the empty prefix, and to everyone if TLS is off.
  */
 export type AccessPermission = AccessVerb | 'node';
 

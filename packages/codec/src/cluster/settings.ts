@@ -24,9 +24,10 @@ interface Rule<Key> {
   /** Field number in snapshots, if it differs from `field`. */
   readonly snapshotField?: number;
   /**
-   * The log format that added the setting (default 1). A setting added later is not written or
-   * hashed while it is 0 or its first choice, so that value must mean the old behaviour. Nodes on
-   * an older release then keep working until an operator changes the setting.
+   * The log format version that added the setting (default 1). A setting added after version 1 is
+   * left out of snapshots and digests while its value is 0 or its first choice, so that value must
+   * mean the old behaviour. Nodes on an older release then keep working until an operator changes
+   * it.
    */
   readonly format?: number;
   readonly about: string;
@@ -35,7 +36,7 @@ interface Rule<Key> {
 export interface NumberRule<Key = string | undefined> extends Rule<Key> {
   readonly kind: 'count' | 'bytes' | 'ms';
   readonly initial: number;
-  /** The range accepted when applying the log. */
+  /** `min` to `max` is the range that is accepted when a log entry is applied. */
   readonly min: number;
   readonly max: number;
   /** The narrower range accepted in new requests; existing logs may hold values outside it. */
@@ -80,7 +81,9 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const MINUTE_MS = 60_000;
 
-/** The order of the properties affects the state digest. */
+/**
+ * Do not reorder these properties: replicas hash the settings in this order to compare their state.
+ */
 export const settingRules: SettingRules = {
   entriesMax: {
     key: 'cache.capacity',
@@ -112,7 +115,7 @@ export const settingRules: SettingRules = {
     max: 9,
     about: 'Target number of voting replicas per group.',
   },
-  // All other size limits are derived from this one.
+  // The size limits of ops, batches, log entries and messages are derived from this setting.
   valueBytesMax: {
     key: undefined,
     field: 4,
@@ -122,7 +125,7 @@ export const settingRules: SettingRules = {
     max: VALUE_BYTES_MAX_LIMIT,
     about: 'Maximum size of a value; fixed at bootstrap.',
   },
-  // The minimum leaves space for the proxy sessions that nodes open for sessionless requests.
+  // `requestMin` leaves space for the sessions that nodes open on behalf of clients that have none.
   sessionsMax: {
     key: 'sessions.max',
     field: 5,
@@ -142,7 +145,8 @@ export const settingRules: SettingRules = {
     max: SESSION_WINDOW_MAX,
     about: 'Maximum number of unacknowledged batches per session.',
   },
-  // The minimum holds a full session window of responses in which every op is rejected.
+  // `requestMin` fits the responses to a session's maximum number of unacknowledged batches, even
+  // if every op in them is rejected.
   sessionBytesMax: {
     key: 'sessions.bytes_max',
     field: 7,
@@ -153,8 +157,8 @@ export const settingRules: SettingRules = {
     requestMin: MIB,
     about: 'Maximum bytes of responses that a group caches to deduplicate retries.',
   },
-  // Long enough that no client is still waiting for a response, short enough that the sessions of
-  // dead clients can be evicted.
+  // The timeout must be long enough that no client is still waiting for a response, and short
+  // enough that the sessions of dead clients can be evicted.
   sessionIdleMs: {
     key: 'sessions.idle_ms',
     field: 8,
@@ -186,7 +190,8 @@ export const settingRules: SettingRules = {
     none: true,
     about: 'Time to live of entries that are set without one; 0: none.',
   },
-  // The default is measured; `store/test/engine/memory.long.test.ts` checks it against real use.
+  // The default is the measured overhead per entry. `store/test/engine/memory.long.test.ts`
+  // compares it with actual memory use.
   entryBytes: {
     key: 'cache.entry_bytes',
     field: 10,
@@ -218,7 +223,8 @@ export const settingRules: SettingRules = {
     isOwn: true,
     about: 'Number of shards that share the capacity of one node; 0: all shards.',
   },
-  // The minimum exceeds the time that a node needs to restart and catch up.
+  // `requestMin` is longer than a node needs to restart and catch up, so a restart does not remove
+  // it.
   repairAfterMs: {
     key: 'cluster.repair_after_ms',
     field: 13,
@@ -262,7 +268,8 @@ export const settingRules: SettingRules = {
     isOwn: true,
     about: 'Bit set of the reasons to hold automatic splits; set by the cluster.',
   },
-  // Clusters that an older release created have the first choice, which is how they behaved.
+  // A cluster created before this setting existed reads it as `reset`, which keeps its old
+  // behaviour.
   ttlAfterRestart: {
     key: 'cache.ttl_after_restart',
     field: 23,
@@ -288,7 +295,10 @@ export type SettingsChanges = {
 };
 
 export const settingNames: readonly SettingName[] = Object.keys(settingRules) as SettingName[];
-/** Sorted by field number, which is the order both on the wire and in CLI output. */
+/**
+ * The settings that can be changed at runtime, in the order of their protobuf field numbers.
+ * Messages and CLI output list them in this order.
+ */
 export const changeableSettings: readonly ChangeableSetting[] = settingNames
   .filter((name): name is ChangeableSetting => settingRules[name].key !== undefined)
   .toSorted((a, b) => settingRules[a].field - settingRules[b].field);
@@ -336,7 +346,10 @@ export function changesWithin(format: number, settings: Settings): SettingsChang
   return Object.fromEntries(known.map((name) => [name, settings[name]]));
 }
 
-/** Returns the settings to hash and store: all except later additions that are still inactive. */
+/**
+ * Returns the settings to store in snapshots and to hash. A setting added after format 1 is left
+ * out while it is 0 or its first choice, so that older releases get the same result.
+ */
 export function settingsInUse(settings: Settings): readonly SettingName[] {
   return settingNames.filter((name) => {
     const { kind, format = 1 } = settingRules[name];

@@ -117,7 +117,10 @@ export function keyGroupCount(groupCount: number): number {
   return Math.max(1, groupCount - 1);
 }
 
-/** The slot's owner at bootstrap: groups get contiguous ranges that differ by at most one slot. */
+/**
+ * Returns the group that owns the slot at bootstrap. Each shard gets a contiguous range of slots,
+ * and the ranges' sizes differ by at most one.
+ */
 export function groupOfSlot(slot: number, groupCount: number): number {
   if (groupCount === 1) return 0;
   return 1 + Math.floor((slot * keyGroupCount(groupCount)) / SLOT_COUNT);

@@ -1,15 +1,15 @@
 /**
- * Reasons to hold automatic splits. A split cannot be undone, so a cluster with one shard stays
- * whole while splitting would break a client. The meta group stores the reasons as a bit set in the
- * `splitHolds` setting; a new reason takes the next bit.
+ * A hold is a reason to block automatic shard splits. A split cannot be undone, so a cluster with
+ * one shard is not split while that would break a client. The metadata group stores the holds as a
+ * bit set in the `splitHolds` setting; a new kind of hold takes the next free bit.
  */
 import { type Settings, settingRules } from './settings.js';
 
-/** The log format that has `cluster.auto_split`, holds, and splits marked as automatic. */
+/** The log format version that added `cluster.auto_split` and the commands for automatic splits. */
 export const AUTO_SPLIT_FORMAT: number = settingRules.autoSplit.format ?? 1;
 
 export const SplitHold = {
-  /** A client that routes every key to group 0 has connected. */
+  /** An old client has connected that sends every key to group 0 and would break after a split. */
   OLD_CLIENT: 1,
   /** The cluster was bootstrapped by a release whose SDK cannot follow a split. */
   OLD_CLUSTER: 2,
@@ -20,7 +20,10 @@ const descriptions: ReadonlyMap<number, string> = new Map([
   [SplitHold.OLD_CLUSTER, 'the cluster was created by a release whose SDK cannot follow a split'],
 ]);
 
-/** One phrase per reason. Bits that a newer release has set still hold splits. */
+/**
+ * Describes each reason in the bit set that blocks automatic splits. Bits that only a newer release
+ * knows block splits too, and share one generic description.
+ */
 export function describeSplitHolds(holds: number): string[] {
   const known = [...descriptions].filter(([bit]) => (holds & bit) !== 0);
   const phrases = known.map(([, phrase]) => phrase);
@@ -28,7 +31,10 @@ export function describeSplitHolds(holds: number): string[] {
   return unknown === 0 ? phrases : [...phrases, 'a newer release has recorded a reason'];
 }
 
-/** `groupCount` includes the meta group. Holds have no effect once the cluster is sharded. */
+/**
+ * Whether shards may split automatically. In `auto` mode, any bit in `splitHolds` blocks a
+ * cluster's first split. `groupCount` includes the metadata group.
+ */
 export function allowsAutoSplit(
   { autoSplit, splitHolds }: Pick<Settings, 'autoSplit' | 'splitHolds'>,
   groupCount: number,

@@ -29,7 +29,10 @@ export const FORMAT_VERSION: number = Math.max(
   opsFormat,
 );
 
-/** Several groups need the placement format: older releases put every group on every node. */
+/**
+ * Returns the oldest log format for this number of groups. Several groups need the format that
+ * records replica placement, because older releases put every group on every node.
+ */
 export function formatOfGroups(groupCount: number): number {
   return groupCount === 1 ? 1 : PLACES_FORMAT;
 }

@@ -21,14 +21,16 @@ export interface MovedKey extends KeyPlace {
   readonly version: number;
   /** The full TTL that the key was given; 0 if it does not expire. */
   readonly ttlMs: number;
-  /** In the source group's cluster time. */
+  /** When the key expires, on the source group's replicated clock; 0 if it does not expire. */
   readonly expireAtMs: number;
   readonly tags: readonly string[];
   readonly lock: boolean;
 }
 
 export interface MovedKeys {
-  /** The source group's cluster time. */
+  /**
+   * The time on the source group's replicated clock, from which the target computes remaining TTLs.
+   */
   readonly nowMs: number;
   /** Keys that the source has removed. They are deleted before `keys` are inserted. */
   readonly gone: readonly KeyPlace[];
@@ -77,7 +79,10 @@ export class MovedKeysWriter {
   }
 }
 
-/** Decodes strictly, as all log contents must be. Throws a CodecError. */
+/**
+ * Throws a CodecError for an unknown field or an invalid key. Log contents are decoded strictly, so
+ * that all replicas read them identically.
+ */
 export function decodeMovedKeys(bytes: Uint8Array): MovedKeys {
   const reader = createReader(bytes);
   const gone: KeyPlace[] = [];
@@ -126,7 +131,7 @@ function readKey(reader: WireReader): MovedKey {
   if (!isWhole || (lock && ttlMs === 0) || tagsError(tags) !== undefined)
     throw new CodecError('MovedKey: invalid revision, version, TTL or tags');
   const { bytes } = reader;
-  // This runs for every key, and an object spread would dominate the cost.
+  // The fields are listed one by one: this runs for every key, and an object spread is much slower.
   return checked({
     bytes,
     keyStart,

@@ -1,15 +1,19 @@
 /**
- * Request and response of a clear. A clear runs in pages, each returning a cursor for the next.
- * Keys written after the clear began are kept; they are recognized by each group's own revision.
+ * Request and response of a clear, which deletes all keys with a prefix. It runs in pages, each
+ * returning a cursor for the next. Keys written after the clear began are kept: their revision is
+ * at or above the cutoff that is recorded for their group.
  */
 import { createReader, createWriter } from '../wire/wire.js';
 
 export interface ClearRange {
   /** The key to resume from; empty for the first page. */
   readonly start: Uint8Array;
-  /** Per group: only keys with a lower revision are removed. 0 or absent means all current keys. */
+  /**
+   * Each group's revision cutoff: only keys with a lower revision are removed. 0 or absent means
+   * all current keys.
+   */
   readonly before: readonly number[];
-  /** The packed slot map when the clear began; empty if it was the initial map. */
+  /** The run-length encoded slot map when the clear began; empty if no shard had been split. */
   readonly slots: readonly number[];
   /** Maximum keys to examine per group; 0 means the server's maximum. */
   readonly limit: number;

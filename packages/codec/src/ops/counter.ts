@@ -1,6 +1,6 @@
 /** Signed 64-bit counters for increments, represented as numbers while those are exact. */
 
-/** The functions here return a bigint only if the magnitude exceeds 2^53 - 1. */
+/** A counter value. The functions here use a bigint only if its magnitude exceeds 2^53 - 1. */
 export type Count = number | bigint;
 
 export const COUNT_MIN: bigint = -(2n ** 63n);

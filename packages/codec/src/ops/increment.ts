@@ -22,7 +22,7 @@ export type Step = {
   readonly [Field in keyof IncrementInput]-?: NonNullable<IncrementInput[Field]>;
 };
 
-/** In the order of their field numbers, from 1; `renewTtl` follows them. */
+/** The numeric arguments, which have protobuf field numbers 1 to 4 in this order. */
 const numbers = ['by', 'initial', 'min', 'max'] as const;
 const RENEW_TTL = 5;
 /** Minimum encoded size, with its tag, of a number that is negative or above 2^53 - 1. */

@@ -25,7 +25,7 @@ import {
 import { type Transaction, transactionError } from './transaction.js';
 import { readTransaction } from './transaction-reader.js';
 
-/** Protobuf tag of each name in the message that lists a key's invalidation tags. */
+/** The protobuf tag byte that precedes each name in a key's list of invalidation tags. */
 const TAG_NAME = 0x0a;
 
 /** The fields that an op kind accepts, as bit sets indexed by field number. */
@@ -81,7 +81,9 @@ export class OpParser implements Cursor {
   /** True while the ops nested in a transaction are being parsed. */
   #isInside = false;
 
-  /** `nodeId` appears in errors about unknown ops and fields, since other nodes may be newer. */
+  /**
+   * `nodeId` is named in errors about unknown ops and fields, to show which node needs an upgrade.
+   */
   constructor(bytes: Uint8Array, valueBytesMax: number, nodeId?: string) {
     this.bytes = bytes;
     this.#valueBytesMax = valueBytesMax;

@@ -25,7 +25,9 @@ export type DecodedOps =
       readonly verdicts: readonly RejectedOp[];
       /** The oldest log format that supports all of the ops. */
       readonly format: number;
-      /** The sum of `opWeight` over the ops. */
+      /**
+       * How much the ops count against the limit on ops per batch (the sum of their `opWeight`).
+       */
       readonly weight: number;
     }
   | ({ readonly kind: 'refused' } & Refusal);
@@ -115,9 +117,10 @@ export function decodeOpsForApply(
 }
 
 /**
- * Routing and slot ownership go by the transaction's own key, so the keys inside must be in its
- * slot; the parser has checked that they share one. `apply` does not repeat this check, because old
- * logs may hold such transactions and must replay to the same state.
+ * Rejects a transaction whose routing key (`op.key`) is in a different slot than the keys it uses.
+ * The parser has checked that those keys share one slot, so only the first is compared. `apply`
+ * does not repeat this check, because old logs may hold such transactions and must replay
+ * unchanged.
  */
 function routingRejection(op: DecodedOp): Refusal | undefined {
   const { conditions, ops, elseOps } = decodeTransaction(op);
@@ -135,7 +138,10 @@ function parseWrite(parser: OpParser, start: number, end: number, index: number)
   return op;
 }
 
-/** An unknown op kind returns false, so that the parser rejects only that op and not the batch. */
+/**
+ * Whether the op is a read in a write batch, or the reverse. Returns false for an unknown op kind,
+ * so that the parser rejects only that op and not the whole batch.
+ */
 function isOtherKind(tag: number, does: OpsKind): boolean {
   const kind = kindOfTag(tag);
   return kind !== undefined && opRule(kind).does !== does;

@@ -60,7 +60,7 @@ interface FieldRule {
   readonly format?: number;
 }
 
-/** The format that added conditional writes and cached CONDITION_FAILED responses. */
+/** The log format that added conditional writes and their cached CONDITION_FAILED responses. */
 export const CONDITIONS_FORMAT = 8;
 
 /** The format that added increments and their cached responses. */
@@ -115,9 +115,9 @@ export interface OpRule {
   readonly needsKey?: true;
   /** The op requires either `ttlMs` or `noTtl`. */
   readonly needsTtl?: true;
-  /** The write returns a counter, which its session caches. Its value is an encoded `Step`. */
+  /** The op is an increment: its value holds the encoded arguments, and it returns the counter. */
   readonly isCount?: true;
-  /** The write is broadcast to every shard, because its key field holds a tag and not a key. */
+  /** The write is broadcast to every shard. Its key field holds an invalidation tag, not a key. */
   readonly isForAll?: true;
   /** The op is allowed inside a transaction. */
   readonly isStep?: true;
@@ -268,8 +268,9 @@ export function ofClear(op: Op): Op {
 }
 
 /**
- * An internal option of the SDK's `set` that applies `asLock`, for its locks and for restores. It
- * is a symbol, so that no property of an application's options can be mistaken for it.
+ * The key of an internal option of the SDK's `set`, which marks the entry as a lock. The SDK uses
+ * it for its locks and for restoring backups. It is a symbol so that applications cannot set it by
+ * accident.
  */
 export const lockFlag: unique symbol = Symbol.for('cashe.lock');
 
@@ -277,12 +278,12 @@ export interface LockFlagged {
   readonly [lockFlag]?: boolean;
 }
 
-/** Returns a copy of the set with the flag that exempts its key from eviction. */
+/** Returns a copy of the `set` op that marks its key as a lock, which is never evicted. */
 export function asLock(op: Op): Op {
   return { ...op, lock: true };
 }
 
-/** Returns a copy of the set with these invalidation tags. */
+/** Returns a copy of the `set` op with these invalidation tags. */
 export function tagged(op: Op, tags: readonly string[]): Op {
   return { ...op, tags };
 }

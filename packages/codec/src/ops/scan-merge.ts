@@ -3,12 +3,15 @@ import protobuf from 'protobufjs/minimal.js';
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 import type { ScannedKey, ScanPage } from './scan.js';
 
-/** Limit on the keys and values in a merged page. Only a single larger item may exceed it. */
+/**
+ * Limit on the bytes of keys and values in a merged page. Only a page with one item may exceed it.
+ */
 const MERGED_BYTES_MAX: number = 1024 * 1024;
 
 /**
- * Returns the keys below the smallest cursor, which every shard has scanned past, up to `limit`
- * keys (0: no limit). Keys that are left out are fetched again for the next page.
+ * Merges one page from each shard into a page of up to `limit` keys (0: no limit). It includes only
+ * keys below the smallest cursor, since some shard has not yet scanned beyond that. The keys that
+ * are left out are fetched again for the next page.
  */
 export function mergeScanPages(pages: readonly ScanPage[], limit: number): ScanPage {
   const cursor = firstOf(pages.flatMap((page) => page.cursor ?? []));
@@ -18,7 +21,7 @@ export function mergeScanPages(pages: readonly ScanPage[], limit: number): ScanP
   for (const shown of found) {
     if (cursor !== undefined && compareBytes(shown.key, cursor) >= 0) break;
     const before = keys.at(-1);
-    // Several shards can return the same folder.
+    // Skip duplicates: several shards can return the same folder (common key prefix).
     if (before !== undefined && compareBytes(before.key, shown.key) === 0) continue;
     bytes += shown.key.length + shown.value.length;
     const isFull = bytes > MERGED_BYTES_MAX || keys.length === limit;

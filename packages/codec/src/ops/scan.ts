@@ -31,7 +31,10 @@ export interface ScanRange {
 export interface ScannedKey {
   /** For a folder, the common prefix of its keys. */
   readonly key: Uint8Array;
-  /** A folder contains at least one live key. The fields below are unused for folders. */
+  /**
+   * The item is a folder: a prefix, ending in the delimiter, that at least one live key has. The
+   * fields below are unused for folders.
+   */
   readonly isFolder: boolean;
   /** Empty in a keys-only scan. */
   readonly value: Uint8Array;
@@ -45,7 +48,9 @@ export interface ScanPage {
   readonly keys: readonly ScannedKey[];
   /** The key at which the next page starts, valid on any replica; undefined on the last page. */
   readonly cursor: Uint8Array | undefined;
-  /** The responding group's packed slot map; absent if it is still the initial map. */
+  /**
+   * The responding group's run-length encoded slot map; absent if no split has affected the group.
+   */
   readonly slots?: readonly number[];
 }
 

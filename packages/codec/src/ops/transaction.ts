@@ -152,9 +152,9 @@ function writeCondition(writer: WireWriter, condition: KeyCondition): void {
 }
 
 /**
- * Returns how much an op counts against the per-batch and per-entry op limits. A transaction counts
- * its conditions and ops. An op that returns values counts enough extra that the batch's response
- * always fits in one message.
+ * Returns how much an op counts against the limits on ops per batch and per log entry. A
+ * transaction counts as the number of its conditions and ops. An op that returns values counts as
+ * many ops, so that the batch's response always fits in one message.
  */
 export function opWeight({ kind, returnPrevious, value }: Op): number {
   if (returnPrevious) return BATCH_OPS_MAX / PREVIOUS_OPS_MAX;
@@ -170,7 +170,9 @@ export function opWeight({ kind, returnPrevious, value }: Op): number {
   return hasGet ? Math.max(steps, GETTING_WEIGHT) : steps;
 }
 
-/** The result gets its own buffer, because the session caches it. */
+/**
+ * Returns a buffer that pins no larger one, because the result is cached to deduplicate retries.
+ */
 export function encodeTransactionResult(result: TransactionResult): Uint8Array {
   const writer = new WireWriter(256);
   writer.bool(1, result.succeeded);

@@ -22,7 +22,7 @@ export type ChangeKind = 'set' | 'delete' | 'expire' | 'evict' | 'clear' | 'inva
 export interface Change extends ChangePosition {
   readonly kind: ChangeKind;
   readonly key: Uint8Array;
-  /** The new value. Except for a set, it is empty and `version` is 0. */
+  /** The new value. If the change is not a set, this is empty and `version` is 0. */
   readonly value: Uint8Array;
   readonly version: number;
   /** Undefined if the key does not expire. */
@@ -68,12 +68,15 @@ export interface ChangesQuery extends WatchedRange {
   readonly after?: ChangePosition | undefined;
   /** How long to wait for a change. */
   readonly waitMs?: number | undefined;
-  /** Only start recording the range's changes; do not return any. */
+  /**
+   * Return nothing, but have the replica record the range's changes from now on, so that a watch
+   * can resume there.
+   */
   readonly keep?: boolean | undefined;
 }
 
 export interface WatchQuery extends WatchedRange {
-  /** With `isKey`, the exact key. */
+  /** The prefix to watch or, if `isKey` is set, the exact key. */
   readonly prefix: string;
   readonly previousValues: boolean;
   /** The positions to resume from. In groups that are not listed, the watch starts now. */
@@ -277,12 +280,15 @@ export function positionsText(positions: Iterable<GroupPosition>): string {
 }
 
 /**
- * A resume token names its cluster in one extra position, for a group that cannot exist. Older
- * releases parse such a token and ignore that position, so tokens work during a rolling upgrade.
+ * A resume token identifies its cluster with one extra position, which has this unused group id.
+ * Older releases ignore that position, so tokens keep working during a rolling upgrade.
  */
 const CLUSTER_MARKER_GROUP = 0xffff_ffff;
 
-/** The first 48 bits of the cluster id, plus 1 because revisions start at 1. */
+/**
+ * Encodes the cluster id as a position. Its revision is the id's first 48 bits plus 1, because 0 is
+ * not a valid revision.
+ */
 function clusterMarker(clusterId: string): GroupPosition {
   const revision = (Number.parseInt(clusterId.slice(0, 12), 16) || 0) + 1;
   return { group: CLUSTER_MARKER_GROUP, revision, ordinal: 0 };

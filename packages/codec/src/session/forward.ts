@@ -46,7 +46,10 @@ export interface Origin {
   readonly address: string;
   /** Id of the forwarding node. It is set by the receiver and is not part of the message. */
   readonly via?: string;
-  /** The part of `address` that identifies an anonymous client. The receiver computes it once. */
+  /**
+   * The network part of `address`, by which quotas tell anonymous clients apart. Set by the
+   * receiver.
+   */
   readonly network?: string;
 }
 

@@ -132,7 +132,8 @@ export function telling(
 }
 
 /**
- * Returns a ReadResult's exact encoded size, so that its value never has to be moved afterwards.
+ * Returns a ReadResult's exact encoded size. With it the writer reserves the right length prefix
+ * and does not have to shift the value afterwards.
  */
 function resultBytes(result: ReadResult): number {
   const { value, revision, version, ttlMs, code, message } = result;

@@ -12,7 +12,8 @@ export function misspelledOption(name: string, options: Iterable<string>): strin
   for (const option of options) {
     const other = normalized(option);
     if (isTypo(word, other)) return option;
-    // The right name with another unit or with none: `timeout`, `timeoutSeconds`.
+    // Also match a duration with the wrong unit or none: `timeoutSeconds` or `timeout` for
+    // `timeoutMs`.
     if (option.endsWith('Ms') && isTypo(stem, other.slice(0, -2))) return option;
   }
   return undefined;
@@ -26,7 +27,8 @@ function isTypo(word: string, option: string): boolean {
   if (word === option) return true;
   const editsMax = option.length >= 10 && word[0] === option[0] ? 2 : 1;
   if (Math.abs(word.length - option.length) > editsMax) return false;
-  // Short words are often one edit apart by chance: `block` and `lock`, `mix` and `max`.
+  // Be stricter with short names, which are often one edit apart by chance: `block` and `lock`,
+  // `mix` and `max`.
   if (option.length < 7 && word[0] !== option[0]) return false;
   if (option.length < 4 && word !== `${option}s` && sorted(word) !== sorted(option)) return false;
   return editDistance(word, option) <= editsMax;

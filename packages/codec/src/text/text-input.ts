@@ -4,10 +4,13 @@
  */
 import { isUtf8, isWellFormed, textAt } from '../wire/utf8.js';
 
-/** Input that cannot be read. The message is a predicate ("is not JSON: …") and quotes no input. */
+/**
+ * Thrown for input that cannot be read. The message is meant to follow the input's name ("is not
+ * JSON: …"). It never quotes the input, which may hold secrets.
+ */
 export class TextInputError extends Error {
   override readonly name = 'TextInputError';
-  /** From 1; undefined if the error concerns the whole input. */
+  /** The 1-based line number; undefined if the error concerns the whole input. */
   readonly line: number | undefined;
 
   constructor(message: string, line?: number) {
@@ -15,7 +18,7 @@ export class TextInputError extends Error {
     this.line = line;
   }
 
-  /** The full message for an input with this name. */
+  /** Returns the full message, starting with the input's name (`source`) and the line number. */
   describe(source: string): string {
     return `${source}${this.line === undefined ? '' : `, line ${this.line},`} ${this.message}`;
   }
@@ -51,14 +54,16 @@ export function decodeText(bytes: Uint8Array): string {
 export function decodePem(bytes: Uint8Array): string {
   const eightBit = fromCodeUnits(bytes);
   if (eightBit.includes('-----BEGIN') && !isUtf8(bytes, 0, bytes.length)) return eightBit;
-  // An ASN.1 sequence with a long length.
+  // DER starts with an ASN.1 SEQUENCE tag (0x30), followed here by a multi-byte length.
   if (bytes[0] === 0x30 && (bytes[1] ?? 0) >= 0x80) {
     throw new TextInputError('is DER or PKCS #12; convert it to PEM');
   }
   return decodeText(bytes);
 }
 
-/** The line, from 1, of an offset. LF, CRLF and CR each end a line. */
+/**
+ * Returns the 1-based number of the line that contains `offset`. LF, CRLF and CR each end a line.
+ */
 export function lineAt(text: string, offset: number): number {
   let line = 1;
   for (let at = 0; at < offset; at += 1) {
@@ -75,7 +80,8 @@ function decodeUnicode(bytes: Uint8Array): string {
   const [first, second, third, fourth] = bytes;
   if (first === 0xff && second === 0xfe) return decodeUtf16(bytes, true);
   if (first === 0xfe && second === 0xff) return decodeUtf16(bytes, false);
-  // Every supported format starts with an ASCII character, so the zero bytes show the encoding.
+  // There is no byte order mark. Input is expected to start with an ASCII character, so the
+  // positions of zero bytes reveal UTF-16 and UTF-32.
   if (second === 0 && third === 0 && (first === 0) !== (fourth === 0)) {
     throw new TextInputError(`is UTF-32; ${advice} text`);
   }

@@ -1,10 +1,14 @@
 /**
- * Syntax checks for JSON and YAML input. The parsers' own errors are not shown as they are: they
- * quote the input, which may hold secrets, and those of JSON.parse often have no position.
+ * Syntax checks for JSON and YAML input. The parsers' own error messages are not passed on
+ * unchanged, because they quote the input, which may hold secrets. Errors from JSON.parse also
+ * often lack a position.
  */
 import { lineAt, TextInputError } from './text-input.js';
 
-/** Far above what any input needs. Parsers use memory and stack for every level. */
+/**
+ * Maximum nesting depth, far above what real input needs. It bounds the parsers' memory and stack
+ * use.
+ */
 const DEPTH_MAX = 64;
 const tooDeep = `is nested more than ${DEPTH_MAX} levels deep`;
 
@@ -34,7 +38,7 @@ export function checkYamlDepth(text: string, { Lexer, Parser }: YamlLibrary): vo
   }
 }
 
-/** An error message of the `yaml` package without the input that it quotes. */
+/** Strips the quoted input, which may hold secrets, from an error message of the `yaml` package. */
 export function yamlError(message: string): string {
   if (message.startsWith('Source contains multiple documents')) {
     return 'it has more than one document';

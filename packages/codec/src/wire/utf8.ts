@@ -1,6 +1,7 @@
 /**
- * UTF-8 helpers that avoid TextEncoder, TextDecoder and Buffer, which a pure package cannot use.
- * Keys are short and mostly ASCII, and these loops beat the native calls up to about 60 bytes.
+ * UTF-8 helpers. They avoid TextEncoder, TextDecoder and Buffer, because this package uses no
+ * platform APIs. Keys are short and mostly ASCII, and these loops beat the native calls up to about
+ * 60 bytes.
  */
 import protobuf from 'protobufjs/minimal.js';
 

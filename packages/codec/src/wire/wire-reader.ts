@@ -131,7 +131,7 @@ export class WireReader implements Cursor {
     }
   }
 
-  /** An unknown field may hold any 64-bit number, also one above 2^53 - 1. */
+  /** Does not decode the value, because an unknown field may hold a number above 2^53 - 1. */
   #skipVarint(): void {
     const last = Math.min(this.#end, this.pos + 10);
     while (this.pos < last) {

@@ -15,7 +15,7 @@ import * as fc from 'fast-check';
 import { holds } from '../support/holds.js';
 
 describe('murmur3', () => {
-  // Vectors published with the reference implementation's ports.
+  // Test vectors published with ports of the MurmurHash3 reference implementation.
   it.each([
     ['', 0, 0],
     ['', 1, 0x514e28b7],

@@ -23,7 +23,7 @@ import { generatedOp, generatedOpBytes } from '../support/generated.js';
 import { holds } from '../support/holds.js';
 import { framesOf, hex, readBatchOf, tag, writeBatchOf } from '../support/raw.js';
 
-/** Raised, because some ops have a weight above 1. */
+/** The limit on ops per batch is raised, because some ops count as many against it. */
 const limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), batchOpsMax: 8192 };
 
 function encode(ops: readonly Op[], withTag: Uint8Array | undefined): Uint8Array {

@@ -61,7 +61,7 @@ const response: fc.Arbitrary<ForwardResponse> = fc.oneof(
   fc.record({ kind: kind('admin'), admin: adminResponse }),
 );
 
-/** On the wire, the origin's fields are siblings of the body. */
+/** Moves the fields of `origin` to the top level of the message, where they are on the wire. */
 function flat<T extends { readonly origin: Origin }>({ origin, ...rest }: T) {
   return { ...rest, ...origin };
 }

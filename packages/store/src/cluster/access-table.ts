@@ -34,7 +34,7 @@ export class AccessTable {
     return commandDone;
   }
 
-  /** Also used when restoring a snapshot. */
+  /** Replaces the policy without any checks. Used by `apply` and when restoring a snapshot. */
   replace(policy: AccessPolicy, revision: number): void {
     this.policy = policy;
     this.revision = revision;

@@ -1,7 +1,7 @@
 /**
  * Divides the cache and session limits among shards. The configured limits apply per node, so each
- * shard gets a fraction based on the most shards or slots that one node hosts. A shard's budget
- * always fits at least one entry of the maximum size.
+ * shard's fraction is chosen to fit on the node that hosts the most shards or slots. The division
+ * never shrinks a shard's budget below one entry of the maximum size.
  */
 import { deriveLimits, keyGroupCount, type Settings, SLOT_COUNT, settingRules } from '@cashe/codec';
 

@@ -1,7 +1,7 @@
 /**
- * Group 0's table of the cluster's groups, both initial ones and those created by splits, with the
- * slot map. The map here changes only when a whole split has finished; migrations in progress are
- * recorded in the logs of the groups involved. `state` is immutable and is replaced.
+ * The metadata group's table of the cluster's groups and their slots. Its slot map changes only
+ * when a whole split has finished; migrations in progress are recorded in the logs of the groups
+ * involved. `state` is immutable, and every change replaces it.
  */
 import { Code, type EntryCommand, initialSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
 import { type CommandResponse, commandDone } from '../command-response.js';

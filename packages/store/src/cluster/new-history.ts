@@ -14,7 +14,7 @@ interface HistoryStart {
   readonly revision: number;
   /** The slot map for a group that restarts empty in a cluster that has been split. */
   readonly slots?: SlotMap | undefined;
-  /** Group 0 only. */
+  /** The cluster metadata to install. Set only when recovering group 0. */
   readonly cluster?: ClusterStart | undefined;
 }
 
@@ -25,8 +25,9 @@ export interface ClusterStart {
   /** The replicas of all shards. */
   readonly placement: readonly PlacedReplica[];
   /**
-   * Must exceed the revision in every group. A shard may have applied a change that group 0 has
-   * lost, and would ignore a new change that reused its revision.
+   * The revisions of the access policy and the settings. Each must exceed its value in every group:
+   * a shard may have applied a change that group 0 has lost, and would ignore a new one with that
+   * revision.
    */
   readonly accessRevision: number;
   readonly settingsRevision: number;

@@ -72,12 +72,12 @@ export class NodeTable {
       hash.text(node.raftAddress);
       hash.integer(node.replicaId);
       hash.integer(node.formatVersionMax);
-      // Zone and cordon add nothing while unset, so older logs keep their digests.
+      // An unset zone or cordon does not change the hash, so it matches that of older releases.
       const { cordoned, leaving, zone } = node;
       hash.word((leaving ? 1 : 0) + (cordoned ? 2 : 0) + (zone === '' ? 0 : 4));
       if (zone !== '') hash.text(zone);
     }
-    // An empty ban list adds nothing, so older logs keep their digests.
+    // An empty ban list does not change the hash, so it matches that of older releases.
     for (const nodeId of this.barred) hash.text(nodeId);
     this.placement.addTo(hash);
     this.groups.addTo(hash);
@@ -85,7 +85,10 @@ export class NodeTable {
     return hash;
   }
 
-  /** A known nodeUid means a retry, or a node whose addresses have changed. */
+  /**
+   * Adds a node. If its uid is already a member (a retry, or changed addresses), updates its
+   * record.
+   */
   private add(command: AddNode, index: number, formatVersion: number): CommandResponse {
     const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, zone } = command;
     if (formatVersionMax < formatVersion) return tooOld(nodeId, formatVersionMax, formatVersion);
@@ -109,7 +112,10 @@ export class NodeTable {
     return commandDone;
   }
 
-  /** Absent, empty and zero fields keep their current value. Leaving cannot be undone. */
+  /**
+   * Updates a node's record. Fields that are undefined, empty addresses and a format of 0 keep
+   * their current value. `leaving` cannot be undone.
+   */
   private update(command: UpdateNode): CommandResponse {
     const known = this.find(command.nodeUid);
     if (known === undefined) return unknownNode(command.nodeUid);
@@ -158,8 +164,8 @@ export class NodeTable {
 }
 
 /**
- * Replica ids are log indexes, and the initial members have ids 1 to n. The leader pads a short log
- * to avoid this collision.
+ * A new replica's id is the log index of the command, which early in the log can collide with the
+ * initial members' ids 1 to n. The leader normally avoids this by padding the log.
  */
 function indexTaken(index: number): CommandResponse {
   return { code: Code.BUSY, message: `${index} is already a replica id: retry` };

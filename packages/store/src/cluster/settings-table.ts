@@ -41,7 +41,9 @@ export class SettingsTable {
   }
 }
 
-/** Equal settings hash equally on every node, even on releases that lack the inactive settings. */
+/**
+ * Skips newer settings that are not in use, so that releases without them compute the same hash.
+ */
 function hashSettings(settings: Settings): Hash64 {
   const hash = new Hash64();
   hash.start(0);

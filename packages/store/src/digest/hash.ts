@@ -1,6 +1,6 @@
 /**
  * A non-cryptographic 64-bit hash, used to detect divergence between replicas. It has two
- * independently mixed 32-bit lanes, kept as signed integers so that V8 stores them unboxed. Each
+ * independently mixed 32-bit halves, kept as signed integers so that V8 stores them unboxed. Each
  * owner reuses one instance, so hashing a record allocates nothing.
  *
  * Two idioms here and in the engine halve the cost of a loop in V8. A loop counter initialized from
@@ -59,7 +59,7 @@ export class Hash64 {
     let { high, low } = this;
     let at = start | 0;
     let to = into | 0;
-    // Unrolled to four words, because V8 checks both views once per iteration.
+    // Unrolled to four words, because V8 repeats its checks of both DataViews on every iteration.
     for (; at + 16 <= end; at += 16, to += 16) {
       const first = source.getInt32(at, true);
       const second = source.getInt32(at + 4, true);

@@ -21,8 +21,8 @@ export class Capacity {
   /** Bytes charged for invalidation tags and their links to records. */
   tagBytes = 0;
   /**
-   * What locks take of the limits: half at most. Locks above that, after a limit was lowered or a
-   * shard was split, are held in addition to the limits, so other entries always have room.
+   * The part of each limit that locks occupy, capped at half. Locks can exceed that after a limit
+   * was lowered or a shard was split. The excess is not counted, so other entries always have room.
    */
   reservedEntries = 0;
   reservedBytes = 0;
@@ -30,7 +30,10 @@ export class Capacity {
   private excessBytes = 0;
   private locks: LockUsage = { entries: 0, dataBytes: 0 };
   private current: Settings;
-  /** The targets that ops evict down to: the limits, or current usage while that exceeds them. */
+  /**
+   * Ops evict until usage is within these targets. They equal the configured limits, or the current
+   * usage while that is higher (after a limit was lowered).
+   */
   private entriesLimit: number;
   private bytesLimit: number;
 
@@ -45,7 +48,8 @@ export class Capacity {
   }
 
   /**
-   * A higher per-entry overhead is treated like a lowered limit: no single op evicts the excess.
+   * A higher per-entry overhead can push usage over the limit. The eviction target is raised to
+   * match, so that the excess is evicted gradually and not by the next op.
    */
   set settings(settings: Settings) {
     this.current = settings;
@@ -62,7 +66,10 @@ export class Capacity {
     this.reserveForLocks();
   }
 
-  /** What all locks may take. Without eviction they displace nothing, so only the count applies. */
+  /**
+   * The limit on all locks together: half of the cache, and at most LOCKS_MAX. Under `noeviction`,
+   * locks cannot displace other entries, so only LOCKS_MAX applies.
+   */
   get lockQuota(): { readonly entries: number; readonly bytes: number } {
     if (!this.isEvicting) return { entries: LOCKS_MAX, bytes: Number.POSITIVE_INFINITY };
     const entries = Math.min(LOCKS_MAX, Math.max(1, half(entriesMaxOf(this.current))));
@@ -110,7 +117,10 @@ export class Capacity {
     return this.chargedBytes > this.bytesLimit || this.chargedEntries > this.entriesLimit;
   }
 
-  /** Resets the eviction targets, so that an op evicts no more than it adds. */
+  /**
+   * Sets the eviction targets to the limits, or to current usage if that is higher. An op then
+   * evicts only enough to make room for what it adds.
+   */
   settle(): void {
     this.entriesLimit = Math.max(entriesMaxOf(this.current), this.chargedEntries);
     this.bytesLimit = Math.max(this.current.bytesMax, this.chargedBytes);
@@ -132,7 +142,10 @@ export class Capacity {
     return this.current.eviction === 'lru';
   }
 
-  /** Whether the entry fits once everything but the locks is evicted. */
+  /**
+   * Whether the entry would fit if everything except locks were evicted. Always true under
+   * `noeviction`.
+   */
   keeps(dataBytes: number, hasTtl: boolean): boolean {
     const roomBytes = this.current.bytesMax - this.reservedBytes;
     return !this.isEvicting || recordBytes(this.current, dataBytes, hasTtl) <= roomBytes;

@@ -49,7 +49,8 @@ export class Changes {
   removed(kind: ChangeKind, record: number): void {
     const ordinal = this.next();
     const key = this.engine.pages.peek(record);
-    // Only the migration itself deletes keys of foreign slots.
+    // The key left a slot that this group does not serve, so no event is emitted and watchers may
+    // need a gap. Deletes are exempt: in such slots they are only the migration's own bookkeeping.
     if (kind !== 'delete' && this.engine.isForeign?.(key)) this.lostCopies.removed(key);
     const wanted = this.wants(key);
     if (wanted === 'nothing') return;
@@ -90,7 +91,7 @@ export class Changes {
   }
 }
 
-/** Events are copied, so that the watch history pins neither a log entry nor a page. */
+/** Copies the bytes, so that retained watch events pin neither a log entry nor a storage page. */
 function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(bytes.subarray(start, end));
 }

@@ -18,7 +18,7 @@ export class ChunkedInts {
     this.chunks[chunk]![at & CHUNK_MASK] = value;
   }
 
-  /** Removes the last element, and frees a chunk once there is more than one spare. */
+  /** Removes the last element. One empty chunk is kept for reuse, and any other is freed. */
   pop(): void {
     this.length--;
     if (this.length >>> CHUNK_BITS < this.chunks.length - 2) this.chunks.pop();

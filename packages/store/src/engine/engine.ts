@@ -1,8 +1,8 @@
 /**
- * The storage engine of one group: hash index, LRU order, expiry, eviction, running digest and
+ * The storage engine of one group: hash index, LRU order, expiry, eviction, state digest and
  * copy-on-write snapshots. It knows nothing about log entries or the session table, and its
- * decisions depend only on the calls made to it. Record numbers, memory addresses, heap layout,
- * pre-images and hash tables are local details and not replicated state.
+ * decisions depend only on the calls made to it. Record numbers, memory addresses and the layout of
+ * heaps and hash tables may differ between replicas.
  */
 import { type ChangeKind, Code, type KeySpan, type Settings } from '@cashe/codec';
 import type { DigestSum } from '../digest/digest-sum.js';
@@ -29,7 +29,9 @@ import { Victims } from './victims.js';
 import type { RestoredRecord, Write } from './written.js';
 
 export class Engine {
-  /** Cluster time of the entry being applied, or of the last one. */
+  /**
+   * The group's replicated clock: the timestamp of the log entry being applied, or of the last one.
+   */
   nowMs = 0;
   /**
    * The session whose batch is being applied. It becomes the holder of any lock the batch writes.
@@ -58,9 +60,11 @@ export class Engine {
   /** True during a transaction, whose changes share one revision. */
   private inTransaction = false;
   walk: KeyWatcher | undefined = undefined;
-  /** Whether another group owns the key's slot. Undefined until the cluster is split. */
+  /** Whether another group owns the key's slot. Undefined until a split affects this group. */
   isForeign: ((key: KeySpan) => boolean) | undefined = undefined;
-  /** Whether freed pages are being retained for a snapshot's pre-images. */
+  /**
+   * Whether freed pages are being retained, because a snapshot may still read old values from them.
+   */
   private isHolding = false;
 
   constructor(settings: Settings, seed: number) {
@@ -111,7 +115,11 @@ export class Engine {
     return record === NONE || this.isExpired(record, atMs) ? NONE : record;
   }
 
-  /** Returns the current time while incremental work is pending, as only new entries advance it. */
+  /**
+   * Returns the time at which a log entry is next needed to expire keys, or Infinity. Returns the
+   * current time while background cleanup is pending, because that only runs when an entry is
+   * applied.
+   */
   nextExpiryMs(): number {
     const isShrinking = this.capacity.isShrinking || this.tags.areInvalid;
     if (this.restart.isInProgress || isShrinking) return this.nowMs;
@@ -152,7 +160,9 @@ export class Engine {
     return Code.OK;
   }
 
-  /** Returns why the lock quota rejects the write of a lock, if it does. */
+  /**
+   * Returns an error message if writing this lock would exceed the lock quota, otherwise undefined.
+   */
   lockError(write: Write): string | undefined {
     const { keyStart, keyEnd, valueStart, valueEnd } = write;
     const tagBytes = this.tagBytes(this.find(write, this.nowMs), write);
@@ -228,8 +238,8 @@ export class Engine {
   }
 
   /**
-   * Called once per log entry, before its ops. Evicts up to `recordsMax` records towards a lowered
-   * limit, under one new revision, so that no single entry or op has unbounded work.
+   * After a limit was lowered, evicts up to `recordsMax` records under one new revision. It is
+   * called once per log entry, before its ops, which spreads the evictions over many entries.
    */
   shrinkBatch(recordsMax: number): void {
     let removed = 0;
@@ -240,7 +250,9 @@ export class Engine {
     this.capacity.settle();
   }
 
-  /** Imports a migrated key, replacing any existing copy. Limits are enforced by later entries. */
+  /**
+   * Imports a migrated key, replacing any existing copy. Any eviction is left to later log entries.
+   */
   take(key: RestoredRecord): void {
     this.forget(key);
     this.restore(key);
@@ -255,8 +267,9 @@ export class Engine {
   }
 
   /**
-   * After a restart of all nodes the entry's time rests on a wall clock, which may be wrong. Locks
-   * must never expire early, so their TTLs start again; the setting decides for other keys.
+   * Resets TTLs to their full length after all nodes have restarted, when the downtime is known
+   * only from a wall clock that may be wrong. Locks must never expire early, so theirs are always
+   * reset. Other keys follow the `ttlAfterRestart` setting.
    */
   restartLeases(): void {
     if (this.capacity.settings.ttlAfterRestart === 'continue') {
@@ -272,13 +285,16 @@ export class Engine {
     const { ttlTable, records } = this;
     const stampOf = (record: number): number => records.counter(record, Counter.stamp);
     const locks = this.locks.records().filter((record) => !this.tags.isInvalid(record));
-    // In recency order, which unlike record numbers is the same on every replica.
+    // Renew the locks in LRU order, which is the same on every replica. Record numbers are not.
     for (const record of locks.sort((a, b) => stampOf(a) - stampOf(b))) {
       this.renew(record, ttlTable.ttlMs(records.ttlIdOf(record)));
     }
   }
 
-  /** Incremental housekeeping, of which every log entry does a bounded amount. */
+  /**
+   * Does a bounded amount of housekeeping per log entry: resetting TTLs after a restart, freeing
+   * what snapshots retained, and compacting pages.
+   */
   maintain(): void {
     if (this.restart.isInProgress) this.restart.walk();
     this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
@@ -301,7 +317,8 @@ export class Engine {
   }
 
   /**
-   * Adds a record from a snapshot. Returns false if its key is a duplicate or its stamp invalid.
+   * Adds a record from a snapshot or a slot migration. Returns false if its key already exists or
+   * its LRU sequence number (stamp) is out of order.
    */
   restore(restored: RestoredRecord): boolean {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = restored;
@@ -337,7 +354,7 @@ export class Engine {
     this.tags.moved(record);
     if (ttlMs !== undefined) {
       this.discount(record);
-      // A lock that never expired would use the quota permanently.
+      // Without a TTL the key stops being a lock, or it would occupy the lock quota forever.
       if (ttlMs === 0) this.locks.remove(record);
       this.setTtl(record, ttlMs, 0);
       this.capacity.add(this.pages.dataBytes(record), ttlMs > 0);
@@ -392,7 +409,8 @@ export class Engine {
   }
 
   /**
-   * Fills a record that is detached from the LRU list. Its TTL starts now unless an expiry is kept.
+   * Stores a write in a record that is not in the LRU list, and links the record at the most
+   * recently used end. Its TTL starts now unless `keptExpireAtMs` is set.
    */
   private write(record: number, write: Write, ttlMs: number, keptExpireAtMs: number): void {
     const { hash } = this;
@@ -433,9 +451,9 @@ export class Engine {
 
   /**
    * Reclaims an expired record if there is one, otherwise evicts the least recently used record
-   * that is not a lock. The record just written is the newest and fits in addition to the locks
-   * (`Capacity.keeps`), so it is never evicted. An op evicts no more than it adds, so the size
-   * limit of a log entry also bounds this work.
+   * that is not a lock. The record just written is never evicted: it is the newest, and
+   * `Capacity.keeps` has checked that it fits. An op evicts only to make room for what it adds, so
+   * the size limit of a log entry also bounds this work.
    */
   private evictOne(): void {
     const gone = this.nextExpired();
@@ -476,8 +494,8 @@ export class Engine {
   }
 
   /**
-   * Copies key and value into a page and hashes them. The key must be the last one passed to
-   * `hashes`, whose state this continues.
+   * Copies key and value into a page and computes their hash. The hash continues from the state in
+   * `hashes`, so this key must be the last one that was hashed there.
    */
   private place(record: number, item: Item): void {
     this.hash.startFrom(this.hashes.high, this.hashes.low);

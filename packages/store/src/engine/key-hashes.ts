@@ -18,7 +18,10 @@ export class KeyHashes {
   private readonly hash: Hash64 = new Hash64();
   /** The cached index hashes, as returned by `of`. */
   readonly cached: Int32Array = new Int32Array(CACHED_MAX);
-  /** The caller's array, cached from `first` on. A copy would cost a V8 write barrier per key. */
+  /**
+   * The keys whose hashes are cached, starting at index `first`. This is the caller's own array,
+   * because copying it would cost a V8 write barrier per key.
+   */
   private keys: readonly (KeySpan | undefined)[] = noKeys;
   private first = 0;
   private readonly highs: Int32Array = new Int32Array(CACHED_MAX);

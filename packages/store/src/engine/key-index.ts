@@ -14,7 +14,10 @@ import { NONE } from './records.js';
 const TABLES = 512;
 const TABLE_SHIFT = 23;
 const PLACES = 8;
-/** Byte offsets within a bucket. A mark is 0x80 plus hash bits 0-6, or 0 for a free position. */
+/**
+ * Byte offset of a bucket's eight fingerprints (marks). Each is 0x80 plus bits 0-6 of the key's
+ * hash, or 0 for a free position. The constants below are the offsets of the bucket's other fields.
+ */
 const MARKS = 0;
 /** Overflow counter: the number of keys that probed past this bucket. */
 const PASSED = 8;
@@ -26,7 +29,10 @@ const MARK_BITS = 7;
 const TAKEN = 0x80;
 const HOME_MASK = 0xffff;
 
-/** Maximum load factors of the first and last table. They differ so that tables grow one by one. */
+/**
+ * Maximum load factors of the first and last table; the others lie in between. They differ so that
+ * the tables do not all grow at the same time.
+ */
 const FILLED_PART_FIRST = 0.73;
 const FILLED_PART_LAST = 0.8;
 /**
@@ -40,7 +46,7 @@ const RESERVED_PER_STEP_MAX = 8192;
 
 interface Table {
   readonly shelf: DataView;
-  /** Byte offset of the table within its shelf. */
+  /** Byte offset of the table within `shelf`, the buffer that it shares with other tables. */
   readonly start: number;
   /** The number of buckets, a power of two, minus 1. */
   readonly mask: number;
@@ -62,7 +68,10 @@ export class KeyIndex {
   private readonly tables: Table[] = Array.from({ length: TABLES }, () => noTable);
   /** Number of tables that `reserve` has allocated. */
   private reserved = 0;
-  /** By bucket count: the last table on a shelf that still has space for another table. */
+  /**
+   * For each table size (in buckets): the last table allocated in a shared buffer that has space
+   * left.
+   */
   private readonly open: Map<number, Table> = new Map();
 
   constructor(pages: Pages) {
@@ -172,7 +181,8 @@ export class KeyIndex {
     const before = this.open.get(buckets);
     const shelf = before?.shelf ?? newShelf(buckets);
     const start = before === undefined ? 0 : before.start + bytes;
-    // Write first: reading untouched memory before writing it causes two page faults.
+    // Zero the memory although it is already zero: a read before the first write would cause two
+    // page faults instead of one.
     new Uint8Array(shelf.buffer, start, bytes).fill(0);
     const room = (buckets * PLACES * filledPartMax(number)) | 0;
     const table = { shelf, start, mask: buckets - 1, room };
@@ -213,7 +223,10 @@ const homeOf = (hash: number): number => (hash >>> MARK_BITS) & HOME_MASK;
 
 const markOf = (hash: number): number => (hash & 0xff) | TAKEN;
 
-/** Returns the positions with this mark as a bit set: bit 8n is position n, 8n + 4 is n + 4. */
+/**
+ * Returns the bucket's positions that have this fingerprint, as a bit set. For n from 0 to 3, bit
+ * 8n stands for position n, and bit 8n + 4 for position n + 4.
+ */
 const marked = (shelf: DataView, bucket: number, mark: number): number => {
   const four = Math.imul(mark, 0x01010101);
   const first = zeroBytes(shelf.getInt32(bucket + MARKS, true) ^ four);
@@ -225,7 +238,7 @@ const marked = (shelf: DataView, bucket: number, mark: number): number => {
 const zeroBytes = (word: number): number =>
   ~(((word & 0x7f7f7f7f) + 0x7f7f7f7f) | word | 0x7f7f7f7f);
 
-/** Returns the position of the lowest set bit in a result of `marked`. */
+/** Returns the bucket position (0 to 7) for the lowest set bit in a result of `marked`. */
 const firstOf = (places: number): number => {
   const bit = 31 - Math.clz32(places & -places);
   return (bit >>> 3) | (bit & 4);

@@ -1,17 +1,21 @@
 /**
- * The records that are locks: keys written with the `lock` flag, which eviction skips. Every lock
- * has a TTL, and a holder: the session that wrote it last. A quota limits what all locks take, and
- * what one holder takes of that, so that locks leave room for other entries and other holders.
+ * Tracks locks: keys written with the `lock` flag, which are never evicted. Every lock has a TTL
+ * and a holder, the session that wrote it last. A quota limits the space that all locks may use,
+ * which leaves room for other entries. Each holder may use only part of it, which leaves room for
+ * other holders.
  */
 import { LOCKS_FORMAT } from '@cashe/codec';
 import { countedBytes } from '../record-bytes.js';
 import type { Capacity, LockUsage } from './capacity.js';
 import { NONE } from './records.js';
 
-/** The holder of a lock that came from another shard, until it is renewed: no session has id 0. */
+/**
+ * The holder of a lock that migrated from another shard and has not been renewed. No session has id
+ * 0.
+ */
 export const UNKNOWN_HOLDER = 0;
 
-/** A holder may take this fraction of the quota that the other holders leave free. */
+/** One holder may use at most this fraction of the lock quota that other holders are not using. */
 const HOLDER_FRACTION = 3 / 4;
 
 const QUOTA_FULL =
@@ -32,7 +36,9 @@ export class Locks {
   private readonly capacity: Capacity;
   private readonly byRecord: Map<number, HeldLock> = new Map();
   private readonly byHolder: Map<number, LockUsage> = new Map();
-  /** The holders recorded in pre-images of locks, for a snapshot in progress. */
+  /**
+   * Lock holders as of the start of the snapshot in progress, by the record's copy-on-write copy.
+   */
   private readonly preImages: Map<number, number> = new Map();
 
   constructor(capacity: Capacity) {
@@ -52,20 +58,24 @@ export class Locks {
     return this.size > 0 && this.byRecord.has(record);
   }
 
-  /** In no particular order: replicas may differ. */
+  /** Returns the records that are locks. Their order may differ between replicas. */
   records(): number[] {
     return [...this.byRecord.keys()];
   }
 
-  /** Returns undefined if the record, which may be a pre-image, is not a lock. */
+  /**
+   * Returns the session that holds the lock, or undefined if the record is not a lock. Also works
+   * for a snapshot's copy of a record.
+   */
   holderOf(record: number): number | undefined {
     if (this.size === 0 && this.preImages.size === 0) return undefined;
     return this.byRecord.get(record)?.holder ?? this.preImages.get(record);
   }
 
   /**
-   * Returns why the quota rejects a lock of this size in place of the record `old`, if it does. A
-   * renewal is always accepted, so that a lowered limit takes no lock from its holder.
+   * Returns an error message if a lock of this size, replacing the record `old`, would exceed the
+   * quota. Overwriting a lock without growing it is always allowed, so it can be renewed after a
+   * limit is lowered.
    */
   quotaError(holder: number, dataBytes: number, old: number): string | undefined {
     const replaced = old === NONE ? undefined : this.byRecord.get(old);

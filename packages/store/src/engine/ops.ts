@@ -50,7 +50,10 @@ export function executeWrite(engine: Engine, op: DecodedOp): Code {
   }
 }
 
-/** Applies recency hints: marks the keys as used, in order. */
+/**
+ * Marks the keys that the leader has read as recently used, in order, so that replicas share its
+ * LRU order.
+ */
 export function useAll(engine: Engine, keys: readonly KeySpan[]): void {
   for (let at = 0, prefetched = 0; at < keys.length; at++) {
     if (at === prefetched) prefetched = engine.prefetch.next(keys, at, true);
@@ -100,7 +103,9 @@ export function sumOf(engine: Engine, op: DecodedOp): Count | 'outOfBounds' | un
 }
 
 /**
- * Returns undefined if the value is not an integer, or needs 64 bits and the op has not opted in.
+ * Returns the record's counter, or the initial value for a missing key. Returns undefined if the
+ * value is not an integer, or if it exceeds 2^53 - 1 and the op has not opted in to 64-bit
+ * counters.
  */
 function countIn(engine: Engine, record: number, step: Step): Count | undefined {
   const count = record === NONE ? step.initial : countOf(engine.pages.valueOf(record));
@@ -152,7 +157,8 @@ export function serveRead(
     case 'ttl': {
       const record = engine.find(op, atMs);
       if (record === NONE) return miss;
-      // With the revision a lock holder can check its lock without counting as a cache hit.
+      // The revision lets a lock's holder check that it still has the lock, without a get that
+      // would count as a cache hit.
       const revision = engine.records.counter(record, Counter.revision);
       return { ...present, revision, ttlMs: ttlOf(engine, record, atMs) };
     }
@@ -204,7 +210,9 @@ function counted(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   return page === undefined ? notInOrder : { ...present, value: encodeCountPage(page) };
 }
 
-/** Serves one page of a clear: lists the keys written before it began, with their revisions. */
+/**
+ * Serves one page of a clear: lists the keys written before the clear began, with their revisions.
+ */
 function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   const range = decoded(() => decodeClearRange(op.value));
   if (range === undefined) return notARange;
@@ -218,7 +226,10 @@ function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   return { ...present, revision: before, value: encodeScanPage({ ...page, keys }) };
 }
 
-/** Reads are never logged, so a malformed range is a client error and not corruption. */
+/**
+ * Returns undefined for a malformed range. Reads are never logged, so that is a client error and
+ * not corruption.
+ */
 function decoded<Range>(decode: () => Range): Range | undefined {
   try {
     return decode();

@@ -1,11 +1,11 @@
 /**
- * A log-structured allocator that stores keys and values in large pages. Fresh memory costs more
- * than the rest of a write, so an item of unchanged size is overwritten in place and empty pages
- * are reused. Readers never observe either: small values are returned as copies, a page that has
- * handed out a view is never overwritten or reused, and nothing is overwritten while a snapshot has
- * pre-images. When too much of the memory is dead, `clean` compacts the sparsest page incrementally
- * by moving its live items to the current page. Addresses are not replicated state. See
- * docs/internals.md#memory-layout.
+ * A log-structured allocator that stores keys and values in large pages. Touching fresh memory
+ * costs more than the rest of a write, so an item of unchanged size is overwritten in place and
+ * empty pages are reused. Readers never see their bytes change: small values are returned as
+ * copies, a page that has handed out a view is never overwritten or reused, and nothing is
+ * overwritten while a snapshot may need it. When too much of the memory is dead, `clean` compacts
+ * the sparsest page incrementally by moving its live items to the current page. Addresses are not
+ * replicated state. See docs/internals.md#memory-layout.
  *
  * Item layout: two header words with the record number (0 once released) and both lengths, then the
  * key, then the value. Key and value are each padded to a multiple of four bytes.
@@ -28,7 +28,8 @@ const LINE_WORDS = 16;
  */
 const LIVE_PART_MIN = 0.8;
 /**
- * Dead or empty bytes that never trigger compaction: the current page and soon-to-be-empty ones.
+ * Unused page memory that is tolerated without compaction. It allows for the page being filled and
+ * for one that is nearly empty.
  */
 const SPARE_BYTES: number = 2 * PAGE_BYTES;
 /** Maximum number of empty pages kept for reuse; the rest are left to the GC. */
@@ -39,12 +40,15 @@ const COPIED_BYTES_MAX = 1024;
 const LOOP_COPY_BYTES_MAX = 256;
 /** Moving an item costs one unit of compaction work, plus one per this many bytes. */
 const BYTES_PER_UNIT = 256;
-/** Compaction work earned per unit released; enough to keep up with fragmentation. */
+/**
+ * Each unit of freed items allows this many units of compaction work, enough to keep up with
+ * fragmentation.
+ */
 const UNITS_PER_RELEASED = 4;
 
 /**
- * A bump allocator for copies of small values returned by reads; a separate ArrayBuffer for each
- * would cost more than the copy. Blocks are never reused and are freed by the GC.
+ * Size of the blocks in which reads allocate their copies of small values. A separate ArrayBuffer
+ * for each value would cost more than the copy. Blocks are never reused and are freed by the GC.
  */
 const COPY_BLOCK_BYTES: number = 64 * 1024;
 
@@ -79,9 +83,9 @@ export class Pages {
   /** The page being compacted (0 if none), and the byte offset reached in it. */
   private cleaning = 0;
   private cleanedTo = 0;
-  /** Number of snapshots whose pre-images may still point into freed pages. */
+  /** Number of snapshots that may still read old values from freed pages. */
   private holders = 0;
-  /** Work units of the items released since the last call of `clean`. */
+  /** Size of the items freed since the last call of `clean`, in units of compaction work. */
   private released = 0;
   private readonly held: number[] = [];
   private readonly empty: Page[] = [];
@@ -107,7 +111,8 @@ export class Pages {
     const old = this.rewritable(record, size);
     const page = old ?? this.reserve(record, size);
     const at = old === undefined ? (page.used - size) >>> 2 : this.records.offsetOf(record);
-    // Key length needs 10 bits and value length 24, so two key bits go into the record's word.
+    // The key length needs 10 bits and the value length 24, which is two more than one word holds.
+    // Two bits of the key length therefore share the first word with the record number.
     const keyBits = keyEnd - keyStart - 1;
     const { view, words } = page;
     words[at] = (record << 2) | (keyBits & 3);
@@ -151,7 +156,10 @@ export class Pages {
     return sizeAt(words, this.records.offsetOf(record));
   }
 
-  /** Returns the location of the record's key and value, which stays valid indefinitely. */
+  /**
+   * Returns the location of the record's key and value. It stays valid indefinitely, because the
+   * page is marked never to be overwritten or reused.
+   */
   itemOf(record: number): Item {
     this.page(this.records.pageOf(record)).hasViews = true;
     return this.peek(record);
@@ -233,7 +241,10 @@ export class Pages {
     return end - at - (keyEnd - from);
   }
 
-  /** Retains freed pages until `unhold`, because a snapshot's pre-images may point into them. */
+  /**
+   * Retains freed pages and disables in-place overwrites until `unhold`, because a snapshot may
+   * still read old values.
+   */
   hold(): void {
     this.holders++;
   }
@@ -332,7 +343,8 @@ export class Pages {
 
   private open(size: number): number {
     const number = this.freeNumbers.pop() ?? this.pages.length;
-    // Reached at 128 GiB at the earliest, if every value is just large enough for a dedicated page.
+    // Page numbers run out at 128 GiB at the earliest, if every value is just large enough to get
+    // its own page.
     if (number > PAGE_NUMBER_MAX) throw new StateMachineError('a group has too many large values');
     this.pages[number] = (size === PAGE_BYTES ? this.empty.pop() : undefined) ?? newPage(size);
     this.allocated += size;
@@ -349,7 +361,7 @@ export class Pages {
     let live = PAGE_BYTES;
     for (let number = 1; number < this.pages.length; number++) {
       const page = this.pages[number];
-      // A page without live items is only being retained for a snapshot.
+      // Skip pages without live items: they are only being retained for a snapshot.
       if (page === undefined || page.live === 0 || page.live >= live) continue;
       if (number === this.current || page.bytes.length !== PAGE_BYTES) continue;
       sparsest = number;

@@ -14,9 +14,12 @@ import type { Records } from './records.js';
 const PREFETCHED_MAX = CACHED_MAX;
 /** Prefetching fewer keys costs more than it saves. */
 const PREFETCHED_MIN = 4;
-/** A smaller group stays in the CPU caches anyway, even with a dozen other groups on the node. */
+/** Prefetching is skipped below this many keys: so small a group stays in the CPU caches anyway. */
 const ENTRIES_MIN = 64;
-/** After a round of mostly new keys, which have no records, skip records for this many rounds. */
+/**
+ * After a round in which most keys were new, only index buckets are prefetched for this many
+ * rounds, since new keys have no records to load.
+ */
 const UNKNOWN_ROUNDS = 7;
 
 export class Prefetch {
@@ -48,7 +51,8 @@ export class Prefetch {
     if (end - first < PREFETCHED_MIN || index.size < ENTRIES_MIN) return end;
     const count = this.hashes.cache(keys, first, end);
     const hashes = this.hashes.cached;
-    // One loop per level: branching on a pending load would stall the loads for later keys.
+    // Each level of the lookup has its own loop, since branching on a pending load would stall the
+    // loads for later keys.
     this.read ^= index.read(hashes, count);
     if (isMoved && this.unknownRounds > 0) {
       this.unknownRounds--;

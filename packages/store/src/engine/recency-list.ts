@@ -24,7 +24,7 @@ const IDLE = -1;
 const { prev: PREV, next: NEXT } = Word;
 
 export class RecencyList {
-  /** The most recently assigned stamp. */
+  /** The most recently assigned stamp, the sequence number that a record gets when it is used. */
   moves = 0;
   preImageCount = 0;
   private readonly records: Records;
@@ -34,8 +34,9 @@ export class RecencyList {
   private head: number = NONE;
   private tail: number = NONE;
   /**
-   * Invariant: every colder live record is a lock. A record stops being a lock only when it moves
-   * to the hot end, so the cursor passes each lock once.
+   * Where the search for an eviction victim starts. Every live record before it is a lock. A record
+   * stops being a lock only when it moves to the most recently used end, so no lock is skipped
+   * twice.
    */
   private coldestCursor: number = NONE;
   private sealing = false;
@@ -43,9 +44,11 @@ export class RecencyList {
   private sealNumber = 0;
   private boundary = 0;
   private scanned = 0;
-  /** The next record of the scan, or of the sweep after `unseal`. */
+  /**
+   * The next record for the snapshot to write or, after an aborted snapshot, for `sweep` to visit.
+   */
   private scanCursor: number = NONE;
-  /** The pre-image that the scan returned last, if any. The next call drops it. */
+  /** The copy-on-write copy that `nextSealed` returned last, if any. The next call frees it. */
   private returnedPreImage: number = NONE;
   private walkCursor: number = NONE;
   /** The slot migration's cursor. At the end of the list it picks up the next appended record. */
@@ -79,13 +82,14 @@ export class RecencyList {
     return this.coldestCursor;
   }
 
-  /** Links a record at the hot end with a new stamp. */
+  /** Links a record at the most recently used end, with a new sequence number (stamp). */
   append(record: number): void {
     this.link(record, ++this.moves);
   }
 
   /**
-   * Links a record from a snapshot with its original stamp. Returns false if that is out of order.
+   * Appends a restored record with its original LRU sequence number. Returns false if that is out
+   * of order.
    */
   appendRestored(record: number, stamp: number): boolean {
     if (stamp > this.moves) return false;
@@ -101,13 +105,18 @@ export class RecencyList {
     return stamp <= this.boundary && stamp > this.scanned;
   }
 
-  /** Unlinks a record before it changes, leaving a pre-image if the snapshot still needs it. */
+  /**
+   * Unlinks a record before it changes. If the snapshot in progress has yet to write the record, a
+   * copy (pre-image) takes its place.
+   */
   detach(record: number): void {
     if (this.needsPreImage(record)) this.leavePreImage(record);
     else this.unlink(record);
   }
 
-  /** Reinserts a record directly after its pre-image, keeping its stamp. */
+  /**
+   * Reinserts a record directly after the copy left for a snapshot, so it keeps its LRU position.
+   */
   insertAfter(preImage: number, record: number): void {
     const { records } = this;
     const next = records.word(preImage, NEXT);
@@ -116,17 +125,23 @@ export class RecencyList {
     records.join(record, next);
   }
 
-  /** Starts the cursor with which a TTL restart walks the list from the cold end. */
+  /** Starts the walk that resets all TTLs after a restart, at the least recently used record. */
   startWalk(): void {
     this.walkCursor = this.head;
   }
 
-  /** After a restore, resumes the walk at the first record that this is called with. */
+  /**
+   * Resumes the walk that resets TTLs after a snapshot restore. Only the first call sets the
+   * cursor.
+   */
   continueWalk(record: number): void {
     if (this.walkCursor === NONE) this.walkCursor = record;
   }
 
-  /** Returns the walk's next live record with a stamp up to `stampMax`, or NONE. */
+  /**
+   * Returns the next live record whose TTL is to be reset, or NONE once the stamps exceed
+   * `stampMax`.
+   */
   nextWalk(stampMax: number): number {
     const record = this.liveFrom(this.walkCursor);
     const isFound = record !== NONE && this.stampOf(record) <= stampMax;
@@ -155,7 +170,8 @@ export class RecencyList {
   }
 
   seal(): void {
-    // So many aborted snapshots left pre-images that the numbers have run out: drop them all now.
+    // Aborted snapshots have used up all snapshot numbers. Drop the record copies they left behind,
+    // so that numbering can restart.
     if (this.sealNumber === SEAL_NUMBER_MAX) this.sweep(Number.POSITIVE_INFINITY);
     this.sealNumber = this.preImageCount === 0 ? 1 : this.sealNumber + 1;
     this.sealing = true;
@@ -164,7 +180,10 @@ export class RecencyList {
     this.scanCursor = this.head;
   }
 
-  /** Returns the snapshot's next record, coldest first, or NONE. Valid until the next call. */
+  /**
+   * Returns the snapshot's next record in LRU order, or NONE. The record is valid until the next
+   * call.
+   */
   nextSealed(): number {
     this.dropReturned();
     let record = this.scanCursor;
@@ -191,7 +210,10 @@ export class RecencyList {
     this.sealing = false;
   }
 
-  /** Drops the pre-images of an aborted snapshot, visiting at most `visitsMax` records. */
+  /**
+   * Frees the record copies (pre-images) of an aborted snapshot, visiting at most `visitsMax`
+   * records.
+   */
   sweep(visitsMax: number): void {
     if (this.sealing || this.scanCursor === NONE) return;
     let record = this.scanCursor;
@@ -217,7 +239,9 @@ export class RecencyList {
     return record;
   }
 
-  /** Replaces the record in the list with a pre-image, and returns the pre-image. */
+  /**
+   * Replaces the record in the list with an immutable copy for the snapshot, and returns the copy.
+   */
   leavePreImage(record: number): number {
     const { records } = this;
     const preImage = records.allocate();
@@ -252,7 +276,7 @@ export class RecencyList {
     if (ttlId !== NONE) this.ttlTable.release(ttlId);
     this.tags.forget(preImage);
     this.locks.forgetPreImage(preImage);
-    // The record keeps its seal number until it is reused, so that `isLive` stays false.
+    // The freed record keeps its snapshot number until it is reused, so that `isLive` stays false.
     this.records.release(preImage);
     this.preImageCount--;
   }

@@ -28,7 +28,10 @@ type Word = (typeof Word)[keyof typeof Word];
 
 /** Word offsets of the low 32 bits of the 48-bit counters. See UPPERS for the high 16 bits. */
 export const Counter = {
-  /** Sequence number of the last use; strictly increasing from the cold end of the LRU list. */
+  /**
+   * Sequence number of the last use. It increases along the LRU list, from least to most recently
+   * used.
+   */
   stamp: 5,
   revision: 6,
   version: 7,
@@ -41,14 +44,18 @@ const { contentHigh: CONTENT_HIGH, contentLow: CONTENT_LOW } = Word;
 const { stamp: STAMP, revision: REVISION, version: VERSION } = Counter;
 
 /**
- * UPPERS holds the high 16 bits of stamp and revision. LAST holds those of the version in bits
- * 0-15, the seal number in bits 16-23 and the high page bits in 24-31.
+ * Word UPPERS holds the high 16 bits of stamp and revision. Word LAST holds the version's high 16
+ * bits in bits 0-15, the snapshot number in bits 16-23 and the high bits of the page number in bits
+ * 24-31.
  */
 const UPPERS = 8;
 const LAST = 9;
 const UPPER_MASK = 0xffff;
 
-/** The item's address. Bits 0-18: word offset in the page. Bits 19-31: low page number bits. */
+/**
+ * The word with the address of the key and value. Bits 0-18: word offset in the page. Bits 19-31:
+ * low bits of the page number.
+ */
 const PLACE = 4;
 const OFFSET_BITS = 19;
 const OFFSET_MASK: number = (1 << OFFSET_BITS) - 1;
@@ -66,7 +73,10 @@ export const PAGE_BYTES_MAX: number = 4 << OFFSET_BITS;
 export class Records {
   /** Records in use. */
   count = 0;
-  /** True until any record gets a TTL or a tag, which enables fast paths. */
+  /**
+   * True until any record gets a TTL or a tag. While it is true, the engine skips TTL and tag
+   * handling.
+   */
   arePlain = true;
   private readonly words: Int32Array[] = [];
   /** Each record's TTL id. A chunk's array is allocated on first use. */
@@ -96,7 +106,10 @@ export class Records {
     this.tags.push(undefined);
   }
 
-  /** Allocates a record with no item, no TTL and version 0. Its other fields are uninitialized. */
+  /**
+   * Allocates a record with no key or value, no TTL and version 0. Its other fields are
+   * uninitialized.
+   */
   create(): number {
     const record = this.allocate();
     const words = this.words[record >>> CHUNK_BITS]!;
@@ -120,7 +133,7 @@ export class Records {
     return this.fresh;
   }
 
-  /** Whether the record holds a current key: it is neither released nor a pre-image. */
+  /** Whether the record holds a current key: it is neither freed nor a copy kept for a snapshot. */
   isLive(record: number): boolean {
     return this.pageOf(record) !== 0 && this.sealOf(record) === 0;
   }
@@ -142,7 +155,8 @@ export class Records {
   }
 
   /**
-   * Links a record after the list's tail `last`, which may be NONE, and gives it a higher stamp.
+   * Links a record after the LRU list's tail `last`, which may be NONE. `stamp` must exceed the
+   * record's previous one.
    */
   append(last: number, record: number, stamp: number): void {
     const words = this.words[record >>> CHUNK_BITS]!;
@@ -154,7 +168,10 @@ export class Records {
     this.setWord(last, NEXT, record);
   }
 
-  /** Links two records as neighbours. Either may be NONE, whose links are never read. */
+  /**
+   * Links two records as neighbours. Either may be NONE: record 0 is a dummy, so writing to it is
+   * harmless.
+   */
   join(prev: number, next: number): void {
     this.words[prev >>> CHUNK_BITS]![(prev & CHUNK_MASK) * WORDS + NEXT] = next;
     this.words[next >>> CHUNK_BITS]![(next & CHUNK_MASK) * WORDS + PREV] = prev;
@@ -232,7 +249,7 @@ export class Records {
     this.arePlain = false;
   }
 
-  /** Returns 0 for a live record, or for a pre-image the number of the snapshot it belongs to. */
+  /** Returns 0 for a live record. For a copy-on-write copy, returns the number of its snapshot. */
   sealOf(record: number): number {
     const last = this.words[record >>> CHUNK_BITS]![(record & CHUNK_MASK) * WORDS + LAST]!;
     return (last >>> SEAL_SHIFT) & SEAL_MASK;
@@ -244,7 +261,7 @@ export class Records {
     words[at] = (words[at]! & ~(SEAL_MASK << SEAL_SHIFT)) | (seal << SEAL_SHIFT);
   }
 
-  /** Returns the page that holds the record's item, or 0 if it has no item. */
+  /** Returns the page that holds the record's key and value, or 0 if it has none. */
   pageOf(record: number): number {
     const words = this.words[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS;
@@ -252,7 +269,7 @@ export class Records {
     return (upper << PAGE_BITS) | (words[at + PLACE]! >>> OFFSET_BITS);
   }
 
-  /** Returns the word offset of the record's item within its page. */
+  /** Returns the word offset of the record's key and value within their page. */
   offsetOf(record: number): number {
     return this.words[record >>> CHUNK_BITS]![(record & CHUNK_MASK) * WORDS + PLACE]! & OFFSET_MASK;
   }

@@ -21,7 +21,10 @@ const SIBLING = 2;
 const PREV = 3;
 const NEXT = 4;
 
-/** Bytes charged per link: its five words, plus the record's pointer to its first link. */
+/**
+ * Bytes charged per (record, tag) pair: the five words of its link, plus the record's pointer to
+ * it.
+ */
 export const LINK_BYTES = 24;
 /** Measured overhead per tag, excluding its name and links. */
 const TAG_BYTES = 150;
@@ -56,7 +59,9 @@ export class Tags {
   private released: number = NONE;
   /** Invalidated tags, in the order in which their records are reclaimed (insertion order). */
   private readonly invalid: Set<Tag> = new Set();
-  /** The tags of pre-images, which are not linked into the tags' lists. */
+  /**
+   * The tags of the record copies kept for a snapshot. These copies are not in the per-tag lists.
+   */
   private readonly preImages: Map<number, readonly string[]> = new Map();
   private readonly hash: Hash64 = new Hash64();
 
@@ -161,7 +166,10 @@ export class Tags {
     return names;
   }
 
-  /** Copies the record's current tags to its pre-image. */
+  /**
+   * Saves the record's current tags for `preImage`, the copy of the record that a snapshot will
+   * write.
+   */
   leave(record: number, preImage: number): void {
     if (this.records.tagOf(record) !== NONE) this.preImages.set(preImage, this.namesOf(record));
   }

@@ -40,7 +40,8 @@ export function executeTransaction(engine: Engine, op: DecodedOp): OpResponse {
   const ops = succeeded ? transaction.ops : transaction.elseOps;
   const refusal = rejectionIn(engine, ops);
   if (refusal !== undefined) return rejected(succeeded, refusal);
-  // Touch the keys that are read first, so that eviction cannot pick a written key before them.
+  // Mark the keys that are read as used before writing, so that the written keys are the last to be
+  // evicted.
   for (const step of ops) if (step.kind === 'get') engine.use(step);
   const results: StepResult[] = [];
   engine.atomically(() => {
@@ -152,7 +153,7 @@ export function valueBytesOf(engine: Engine, key: KeySpan): number {
   return record === NONE ? 0 : engine.pages.dataBytes(record) - (key.keyEnd - key.keyStart);
 }
 
-/** The dry run has passed, so the op cannot fail. */
+/** Executes one op of a transaction. The dry run has passed, so the op cannot fail. */
 function execute(engine: Engine, op: DecodedOp): StepResult {
   if (op.kind === 'get') return { ...serveRead(engine, op, engine.nowMs), count: undefined };
   const code = executeWrite(engine, op);

@@ -1,13 +1,14 @@
 /**
- * Restarts every TTL at its full length in O(1), after a restart of all nodes has made cluster time
- * unreliable. A record with a TTL and a stamp in (walked, boundary] expires at atMs + ttlMs,
- * regardless of its stored expiry. Using such a record stores the new expiry and moves its stamp
- * above the boundary. For the other records, each log entry walks TTL_RESTARTS_PER_ENTRY_MAX
- * records from the cold end, stores their expiry and advances `walked`.
+ * Resets every TTL to its full length in O(1), after a restart of all nodes has made the clock
+ * unreliable. Records are identified by their stamp, their sequence number in the LRU list. A
+ * record with a TTL and a stamp in (walked, boundary] expires at atMs + ttlMs, regardless of its
+ * stored expiry. Using such a record stores the new expiry and moves its stamp above the boundary.
+ * The other records are updated in LRU order, TTL_RESTARTS_PER_ENTRY_MAX per log entry, which
+ * advances `walked`.
  *
- * The three numbers are replicated state, so a replica restored from a snapshot resumes at the same
- * point. The expiry heap is cleared at the start and holds only updated TTLs. See
- * docs/internals.md#cluster-time-and-expiry.
+ * `atMs`, `walked` and `boundary` are replicated state, so a replica restored from a snapshot
+ * resumes at the same point. The expiry heap is cleared at the start and holds only updated TTLs.
+ * See docs/internals.md#cluster-time-and-expiry.
  */
 import { TTL_RESTARTS_PER_ENTRY_MAX } from '../limits.js';
 import type { RecencyList } from './recency-list.js';
@@ -18,7 +19,7 @@ import type { TtlTable } from './ttl-table.js';
 export class TtlRestart {
   atMs = 0;
   walked = 0;
-  /** 0 while no restart is in progress. */
+  /** The newest LRU stamp when the TTL reset began; 0 while no reset is in progress. */
   boundary = 0;
   private readonly records: Records;
   private readonly ttlTable: TtlTable;
@@ -44,7 +45,7 @@ export class TtlRestart {
     this.list.startWalk();
   }
 
-  /** Whether the restart has yet to update the record's stored expiry. */
+  /** Whether a TTL reset is in progress and has yet to update this record's stored expiry. */
   awaits(record: number): boolean {
     if (this.boundary === 0) return false;
     const stamp = this.records.counter(record, Counter.stamp);
@@ -59,7 +60,7 @@ export class TtlRestart {
     return later(this.atMs, this.ttlTable.ttlMs(ttlId));
   }
 
-  /** Stores the restarted expiry, if the record has a TTL. */
+  /** If the record has a TTL, stores its new expiry: the time of the reset plus the full TTL. */
   settle(record: number): void {
     const ttlId = this.records.ttlIdOf(record);
     if (ttlId === NONE) return;
@@ -68,7 +69,10 @@ export class TtlRestart {
     this.ttlTable.put(ttlId);
   }
 
-  /** Does one log entry's share of the restart. */
+  /**
+   * Updates the stored expiry of a bounded number of records. Called once per log entry during a
+   * reset.
+   */
   walk(): void {
     for (let visits = 0; visits < TTL_RESTARTS_PER_ENTRY_MAX; visits++) {
       const record = this.list.nextWalk(this.boundary);

@@ -20,7 +20,10 @@ export class TtlTable {
   private readonly owners: ChunkedInts = new ChunkedInts();
   private readonly places: ChunkedInts = new ChunkedInts();
   private released: number = NONE;
-  /** Excludes TTLs that a restart in progress has not reached yet (see ttl-restart.ts). */
+  /**
+   * The min-heap of TTL ids. While all TTLs are being reset, it holds only those already updated
+   * (see ttl-restart.ts).
+   */
   private heap: ChunkedInts = new ChunkedInts();
 
   constructor(records: Records, pages: Pages) {
@@ -51,7 +54,7 @@ export class TtlTable {
     return ttlId;
   }
 
-  /** Copies a TTL for a pre-image. The copy stays outside the heap. */
+  /** Copies a TTL for the record copy that a snapshot keeps. The copy is not added to the heap. */
   copy(ttlId: number, preImage: number): number {
     return this.create(preImage, this.ttlMs(ttlId), this.expireAtMs(ttlId));
   }

@@ -19,7 +19,10 @@ export class Victims {
   private readonly index: KeyIndex;
   private readonly records: Records;
   private readonly pages: Pages;
-  /** The victims' stamps, coldest first. Stamps are unique, so a match identifies the key. */
+  /**
+   * The LRU sequence numbers of the next victims, in eviction order. They are unique, so each
+   * identifies a key.
+   */
   private readonly stamps: Float64Array = new Float64Array(VICTIMS_MAX);
   private readonly known: Int32Array = new Int32Array(VICTIMS_MAX);
   private count = 0;

@@ -8,7 +8,10 @@ export interface Write extends Item {
   readonly keepTtl: boolean;
   /** Do not apply the default TTL either. */
   readonly noTtl: boolean;
-  /** The record becomes a lock; any other write makes it an ordinary entry. */
+  /**
+   * Makes the key a lock, which is never evicted. A later write without this flag makes it ordinary
+   * again.
+   */
   readonly lock: boolean;
   /** Undefined keeps the key's current tags. */
   readonly tags: readonly string[] | undefined;

@@ -42,7 +42,7 @@ export function envelopeBytesMax(principal: string, verdictCount: number): numbe
   return ENVELOPE_BASE_BYTES_MAX + utf8Bytes(principal) + VERDICT_BYTES_MAX * verdictCount;
 }
 
-/** Returns an upper bound on the bytes that one recency hint adds to an entry. */
+/** Returns an upper bound on the bytes that listing one recently read key adds to an entry. */
 export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
   return STRING_FRAMING_BYTES_MAX + keyEnd - keyStart;
 }
@@ -65,7 +65,10 @@ export function entryBytesMax(payload: EntryPayload): number {
   return bytesWithoutCommand(payload) + (command === undefined ? 0 : encodeCommand(command).length);
 }
 
-/** Copies each batch once. A small entry gets its own buffer, since the log retains it for long. */
+/**
+ * Encodes an entry, copying each batch once. A small entry is then copied out of the shared buffer
+ * pool, which it would otherwise pin while it is in the log.
+ */
 export function encodeEntry(payload: EntryPayload): Uint8Array {
   checkEntry(payload);
   const { header } = payload;

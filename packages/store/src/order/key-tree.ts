@@ -9,7 +9,10 @@ import type { Pages } from '../engine/pages.js';
 import { NONE } from '../engine/records.js';
 import { NO_ROW, placesOf, Rows } from './rows.js';
 
-/** Words per element: a record in a leaf; the child's first record and row in an inner row. */
+/**
+ * Words per element of a tree node. A leaf stores a record number; an inner node stores the child's
+ * first record and the child's row number.
+ */
 const LEAF_WIDTH = 1;
 const UPPER_WIDTH = 2;
 const LEAF_RECORDS_MIN: number = placesOf(LEAF_WIDTH) >> 1;
@@ -106,7 +109,10 @@ export class KeyTree {
     return this.isRowValid(this.top, this.height);
   }
 
-  /** Returns the new right sibling if the row was split, otherwise NO_ROW. */
+  /**
+   * Inserts into the subtree at node `row`. Returns the node's new right sibling if it split, or
+   * NO_ROW.
+   */
   private insertInto(row: number, level: number, record: number, key: KeySpan): number {
     const { rows } = this;
     if (level === 0) return this.insertIntoLeaf(row, record, key);
@@ -213,7 +219,7 @@ export class KeyTree {
     return Math.max(0, this.countBefore(row, UPPER_WIDTH, key) - 1);
   }
 
-  /** Binary search: returns how many of the row's records have a smaller key. */
+  /** Binary search: returns how many records in the tree node `row` have a smaller key. */
   private countBefore(row: number, width: number, key: KeySpan): number {
     const { pages, rows } = this;
     let low = 0;

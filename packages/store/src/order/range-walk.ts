@@ -19,7 +19,9 @@ export class RangeWalk {
   private place: Place;
   /** Keys left to examine under the client's `limit`. */
   private left: number;
-  /** Work left for this page, in keys. Skipping a folder costs KEYS_PER_JUMP. */
+  /**
+   * Work left for this page, in keys. Skipping all keys with a prefix counts as KEYS_PER_JUMP keys.
+   */
   private budget: number;
 
   constructor(
@@ -86,9 +88,12 @@ export class RangeWalk {
   }
 }
 
-/** Returns the exclusive upper bound of a prefix. UTF-8 has no 0xff, so there is never a carry. */
+/**
+ * Returns the exclusive upper bound of the keys with this prefix, by incrementing its last byte.
+ * That cannot overflow, because UTF-8 has no 0xff byte.
+ */
 function beyond(prefix: Uint8Array): Uint8Array {
-  // `slice` would not copy a Buffer.
+  // Copy with the constructor, because `slice` on a Buffer returns a view.
   const end = new Uint8Array(prefix);
   if (end.length > 0) end[end.length - 1]!++;
   return end;

@@ -54,7 +54,10 @@ function shownKey(engine: Engine, record: number, atMs: number, keysOnly: boolea
   };
 }
 
-/** Returns the folder that the key collapses into, or undefined if it has no delimiter. */
+/**
+ * Returns the key's folder: the key up to and including the first delimiter after the prefix.
+ * Returns undefined if there is no such delimiter.
+ */
 function folderOf(key: KeySpan, { delimiter, prefix }: ScanQuery): ScannedKey | undefined {
   if (delimiter.length === 0) return undefined;
   const { bytes, keyEnd, keyStart } = key;

@@ -20,7 +20,10 @@ export function responseBytes(answer: BatchResponse): number {
   return bytes;
 }
 
-/** Returns the cache usage from which writes that return the previous value are rejected. */
+/**
+ * Returns the size of the response cache at which writes that return the previous value are
+ * rejected. The rest of the limit is left for other writes.
+ */
 export function mostWithPrevious(sessionBytesMax: number): number {
   return sessionBytesMax * 0.75;
 }

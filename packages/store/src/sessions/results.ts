@@ -1,7 +1,9 @@
 import { Code, type OpException } from '@cashe/codec';
 import type { BatchResponse } from '../types.js';
 
-/** Shared by all batches in which every op succeeded without a payload. */
+/**
+ * The empty list of per-op results, shared by all batches whose ops all succeed and return no data.
+ */
 export const noExceptions: readonly OpException[] = Object.freeze([]);
 
 export const noRoom = 'the cache has no room for it';

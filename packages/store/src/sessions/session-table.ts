@@ -59,7 +59,10 @@ export class SessionTable {
   readonly list: SealableList<Session> = new SealableList(0);
   private readonly sessions = new Map<number, Session>();
   settings: Settings;
-  /** Counts of cached results that need a newer snapshot format, by feature. */
+  /**
+   * Numbers of cached results that use each newer feature. They decide which format a snapshot
+   * needs.
+   */
   private conditional = 0;
   private counted = 0;
   private wideCounts = 0;
@@ -165,15 +168,18 @@ export class SessionTable {
   }
 
   /**
-   * Returns the batch's cached response, or the error if this session can never execute it. Returns
-   * undefined if the outcome is still open.
+   * Returns the batch's cached response, or an error if its session can never execute it. Returns
+   * undefined if the batch has not been executed but still could be.
    */
   settled(envelope: NumberedBatch): BatchResponse | undefined {
     const session = this.sessions.get(envelope.session);
     return session === undefined ? rejectionOf(Code.SESSION_UNKNOWN) : settledIn(session, envelope);
   }
 
-  /** Returns a cached response or a rejection. If undefined, execute the batch, then `remember`. */
+  /**
+   * Returns the cached response of a retried batch, or a rejection. Returns undefined if the caller
+   * should execute the batch and pass the response to `remember`.
+   */
   admit(envelope: BatchEnvelope, nowMs: number): BatchResponse | undefined {
     const { sequence, firstOutstanding } = envelope;
     const session = this.sessions.get(envelope.session);
@@ -213,7 +219,10 @@ export class SessionTable {
     this.sum.add(termOf(batch));
   }
 
-  /** Adds a session from a snapshot, without its batches. False if duplicate or out of order. */
+  /**
+   * Adds a session from a snapshot, without its cached responses. Returns false if the session is a
+   * duplicate or out of LRU order.
+   */
   restore(session: Session): boolean {
     if (this.sessions.has(session.id) || !this.list.appendRestored(session)) return false;
     this.sessions.set(session.id, session);
@@ -261,7 +270,10 @@ export class SessionTable {
     return true;
   }
 
-  /** The list is in LRU order, so only its coldest session needs to be checked. */
+  /**
+   * Evicts the least recently used session other than `spared`, if it is idle. Returns whether it
+   * did.
+   */
   private evictIdle(nowMs: number, spared: Session | undefined): boolean {
     const coldest = this.list.coldest();
     const isSpared = coldest !== undefined && coldest === spared;
@@ -287,8 +299,8 @@ export class SessionTable {
   }
 
   /**
-   * Removes a session from the list and the digest before it is modified. If a snapshot still needs
-   * it, leaves it as a pre-image and returns a clone.
+   * Removes a session from the LRU list and the digest so that it can be modified. If a snapshot
+   * has yet to write the session, leaves the original in the list and returns a clone.
    */
   private take(session: Session): Session {
     this.sum.subtract(this.digestOf(session));
@@ -363,7 +375,10 @@ export class SessionTable {
   }
 }
 
-/** Applies the rules in the file header from the owner check to the CRC comparison. */
+/**
+ * Rejects a batch that is stale or conflicts with its session, and returns the cached response of a
+ * retried one. Returns undefined for a new batch.
+ */
 function settledIn(session: Session, envelope: NumberedBatch): BatchResponse | undefined {
   const { sequence, firstOutstanding, crc, principal } = envelope;
   if (session.owner !== principal) return rejectionOf(Code.SESSION_CONFLICT);

@@ -38,7 +38,10 @@ export class Session implements Linked<Session> {
     this.ownerBytes = ownerBytes;
   }
 
-  /** Returns an unlinked copy, which replaces this session when it becomes a pre-image. */
+  /**
+   * Returns an unlinked copy, which is modified instead of this session while a snapshot needs the
+   * original.
+   */
   clone(): Session {
     const clone = new Session(this.id, this.owner, this.ownerBytes);
     clone.firstOutstanding = this.firstOutstanding;

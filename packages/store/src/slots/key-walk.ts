@@ -1,7 +1,7 @@
 /**
  * Reads the keys of migrating slots in LRU order while writes continue. A key that is written or
- * used moves to the hot end and is visited again, and deletions are recorded, so the walk ends with
- * every key's final state. The walk is local to this replica and is not replicated.
+ * used moves to the end of the list and is visited again, and deletions are recorded, so the walk
+ * ends with every key's final state. The walk is local to this replica and is not replicated.
  */
 import { type KeyPlace, MovedKeysWriter, slotOfKeyAt } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
@@ -35,7 +35,10 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     return this.#gone.length === 0 && !this.#awaitsTags && this.#engine.list.isCopied;
   }
 
-  /** Keys deleted by a tag invalidation are reported only when reclaimed, so the walk must wait. */
+  /**
+   * Whether keys deleted by a tag invalidation have yet to be reclaimed. The walk learns of their
+   * deletion only then, so it cannot finish earlier.
+   */
   get #awaitsTags(): boolean {
     return this.#engine.tags.areInvalid && !this.#options.keysOnly;
   }
@@ -61,8 +64,10 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   /**
-   * Does one bounded step. New deletions end the current chunk and start the next one, so a key
-   * that was recreated always follows its deletion. `nowMs` is cluster time.
+   * Does a bounded amount of work. Returns a finished chunk, 'more' if it should be called again,
+   * or 'end' if it has caught up. The target applies a chunk's deletions before its keys, so a new
+   * deletion ends the current chunk and goes into the next one. `nowMs` is the group's replicated
+   * clock.
    */
   next(nowMs: number, visitsMax: number = VISITS_PER_STEP_MAX): Uint8Array | 'more' | 'end' {
     if (this.#gone.length > 0 && this.#writer !== undefined)

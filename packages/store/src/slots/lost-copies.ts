@@ -1,19 +1,23 @@
 /**
- * Detects removals that watchers would miss during a slot migration. A key that expires, is evicted
- * or is invalidated while neither group serves its slot appears in neither group's changes, so its
- * watchers get a gap. This state is local to a replica and is not replicated.
+ * Detects removals that watchers would miss during a slot migration. If a key expires, is evicted
+ * or is invalidated in a group that does not serve its slot at that moment, that group emits no
+ * change event. The key's watchers are then told that they missed changes. This state is not
+ * replicated.
  */
 import { decodeMovedKeys, type KeySpan } from '@cashe/codec';
 import type { ChangeObserver } from '../types.js';
 import type { SlotTable } from './slot-table.js';
 
-/** Beyond this many, every watched range gets a gap. */
+/** Maximum removed keys to track. Beyond that, all watchers are told that they missed changes. */
 const KEYS_MAX = 4096;
 
 export class LostCopies {
   readonly #slots: SlotTable;
   readonly #observer: ChangeObserver;
-  /** Imported copies that were removed here, and that the source has not mentioned since. */
+  /**
+   * Imported keys that this group has removed, and that the source group has not resent or deleted
+   * since.
+   */
   readonly #keys = new Map<string, KeySpan>();
   #hasOverflowed = false;
 
@@ -22,7 +26,10 @@ export class LostCopies {
     this.#observer = observer;
   }
 
-  /** A key of a slot that this group does not serve has expired, or was evicted or invalidated. */
+  /**
+   * Called when a key in a slot that this group does not serve expires, is evicted or is
+   * invalidated.
+   */
   removed(key: KeySpan): void {
     if (this.#slots.gives(key)) this.#observer.missed?.(key);
     if (!this.#slots.takes(key)) return;
@@ -34,14 +41,20 @@ export class LostCopies {
     this.#keys.set(idOf(key), { bytes, keyStart: 0, keyEnd: bytes.length });
   }
 
-  /** A batch of keys is about to be imported. The source has rewritten or removed these itself. */
+  /**
+   * Called before a chunk is imported. Stops tracking its keys, because the source group has
+   * rewritten or removed them and has reported that to watchers.
+   */
   importing(encoded: Uint8Array): void {
     if (this.#keys.size === 0) return;
     const { gone, keys } = decodeMovedKeys(encoded);
     for (const key of [...gone, ...keys]) this.#keys.delete(idOf(key));
   }
 
-  /** The import is over; `isOpen`: this group serves the slots now. */
+  /**
+   * Called when the import ends. If it was committed (`isOpen`), reports the tracked keys as missed
+   * changes.
+   */
   ended(isOpen: boolean): void {
     if (isOpen && this.#hasOverflowed) this.#observer.missed?.(undefined);
     else if (isOpen) for (const key of this.#keys.values()) this.#observer.missed?.(key);

@@ -22,7 +22,8 @@ import type { SlotTable } from './slot-table.js';
 type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
 
 /**
- * Imports the next chunk of the current attempt. With attempt 0, deletes keys of disowned slots.
+ * Imports the next chunk of a slot migration. If `attempt` is 0, instead deletes the listed keys,
+ * whose slots this group does not own.
  */
 export function moveKeys(
   { engine, slots }: { readonly engine: Engine; readonly slots: SlotTable },
@@ -44,14 +45,15 @@ export function moveKeys(
 function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecord {
   const { bytes, keyEnd, keyStart, tags, ttlMs, valueEnd, valueStart, version } = key;
   const leftMs = Math.max(1, key.expireAtMs - sourceMs);
-  // This runs for every key, and an object spread would dominate the cost.
+  // The fields are listed one by one: this runs for every key, and an object spread is much slower.
   return {
     bytes,
     keyStart,
     keyEnd,
     valueStart,
     valueEnd,
-    // Revisions are per group, so raise this one above earlier local invalidations of its tags.
+    // Revisions are per group. Raise the key's revision if needed, so that an earlier invalidation
+    // of its tags in this group does not delete it.
     revision: Math.max(key.revision, engine.tags.invalidBefore(tags)),
     version,
     stamp: ++engine.list.moves,
@@ -72,7 +74,10 @@ export function elsewhere(group: number): ReadResult {
   return { ...nothing, code: Code.WRONG_GROUP, message: '', revision: group };
 }
 
-/** Builds the result of a broadcast write: an empty scan page that carries the slot map. */
+/**
+ * Encodes the slot map as an empty scan page. A write that is sent to every shard returns it, to
+ * show which slots this group covered.
+ */
 export function slotsPayload({ state }: Pick<SlotTable, 'state'>): Uint8Array {
   return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(state.map) });
 }

@@ -46,7 +46,10 @@ export class SlotTable implements SlotsView {
     return this.#state;
   }
 
-  /** Whether ops may arrive for slots of other groups. Until then, ownership checks are skipped. */
+  /**
+   * Whether a split created this group or has moved its slots. If not, ops skip the slot ownership
+   * check.
+   */
   get isPartial(): boolean {
     return !this.isInitial || this.#isNew;
   }
@@ -70,7 +73,10 @@ export class SlotTable implements SlotsView {
     return taking !== undefined && slot >= taking.first && slot < taking.end;
   }
 
-  /** Whether the key's slot was given away in a migration that has not finished. */
+  /**
+   * Whether this group has stopped serving the key's slot for an outgoing migration that is
+   * unfinished.
+   */
   gives({ bytes, keyStart, keyEnd }: KeyPlace): boolean {
     const { giving } = this.#state;
     const slot = slotOfKeyAt(bytes, keyStart, keyEnd);
@@ -82,7 +88,10 @@ export class SlotTable implements SlotsView {
     this.#state = state;
   }
 
-  /** Counts an imported chunk. Returns false unless it is the next one of the current attempt. */
+  /**
+   * Counts an imported chunk. Returns false unless it is the next chunk of the migration in
+   * progress.
+   */
   countChunk(attempt: number, portion: number): boolean {
     const { taking } = this.#state;
     if (taking?.attempt !== attempt || taking.portions !== portion) return false;

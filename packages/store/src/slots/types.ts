@@ -10,13 +10,18 @@ export interface SlotMove {
 }
 
 export interface SlotState {
-  /** For slots of other groups, this is the last owner known to this group and may be stale. */
+  /**
+   * The owner of each slot. For slots of other groups, it is the last known owner and may be stale.
+   */
   readonly map: SlotMap;
   readonly taking: (SlotMove & { readonly portions: number }) | undefined;
   readonly giving: SlotMove | undefined;
   /** The group may still hold keys in slots that it does not own. */
   readonly hasStrays: boolean;
-  /** The number of slots for which the group is given a share of the node's capacity. */
+  /**
+   * The number of slots that the group's share of the cache limits is based on. During a migration
+   * it includes the slots that are moving in or out.
+   */
   readonly room: number;
 }
 
@@ -24,7 +29,10 @@ export interface SlotState {
 export interface SlotsView {
   readonly state: SlotState;
   readonly count: number;
-  /** Whether ops may arrive for slots of other groups. */
+  /**
+   * Whether a split created this group or has moved its slots, so ops may arrive for slots it does
+   * not own.
+   */
   readonly isPartial: boolean;
 }
 
@@ -36,16 +44,22 @@ export interface KeyWalkOptions {
 
 /** Reads the keys of some slots for a migration while writes continue. */
 export interface KeyWalk {
-  /** The walk has missed changes and must be restarted. */
+  /** True if the walk has missed changes and must be restarted. */
   readonly isBroken: boolean;
   /** Whether the walk has caught up with all writes so far. */
   readonly isAtEnd: boolean;
-  /** Returns the next full chunk, 'more' if another step is needed, or 'end' if caught up. */
+  /**
+   * Returns the next encoded chunk of keys, 'more' if it should be called again, or 'end' if caught
+   * up.
+   */
   next(nowMs: number, visitsMax?: number): Uint8Array | 'more' | 'end';
   stop(): void;
 }
 
-/** The engine reports removed keys here, and sets `isBroken` when all TTLs restart. */
+/**
+ * How the engine notifies a slot migration: it reports removed keys, and sets `isBroken` when it
+ * resets all TTLs, which makes the migration start over.
+ */
 export interface KeyWatcher {
   isBroken: boolean;
   removed(key: KeyPlace): void;
@@ -71,7 +85,7 @@ export interface Split {
 }
 
 export interface GroupsState {
-  /** Includes group 0. */
+  /** The number of groups, including group 0. */
   readonly count: number;
   readonly slots: SlotMap;
   readonly later: readonly NewGroup[];

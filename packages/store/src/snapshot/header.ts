@@ -23,7 +23,7 @@ export interface SnapshotHeader {
   readonly revision: number;
   readonly evictions: number;
   readonly expiries: number;
-  /** The most recently assigned LRU stamps of records and of sessions. */
+  /** The most recently assigned sequence numbers in the LRU lists of records and of sessions. */
   readonly moves: number;
   readonly sessionMoves: number;
   readonly restartAtMs: number;
@@ -43,7 +43,7 @@ export interface SnapshotHeader {
 
 type Scalar = Exclude<keyof SnapshotHeader, 'settings'>;
 
-/** In order of their field numbers, from 1. */
+/** The header's numeric fields, in the order of their protobuf field numbers, starting at 1. */
 const scalars: readonly Scalar[] = [
   'formatVersion',
   'groupId',
@@ -111,7 +111,10 @@ export function readHeader(body: Uint8Array): SnapshotHeader {
   return { ...values, settings: settingsFrom(numbers) };
 }
 
-/** Choices are numbered from 0 in snapshots but from 1 in wire messages. */
+/**
+ * Returns the offset between a setting's wire value and its snapshot value: the choices of an enum
+ * setting are numbered from 1 in wire messages but from 0 in snapshots.
+ */
 function firstNumber(name: SettingName): number {
   return settingRules[name].kind === 'choice' ? 1 : 0;
 }

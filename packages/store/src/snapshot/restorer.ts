@@ -143,7 +143,8 @@ class SnapshotRestorer implements Restorer {
     if (this.header !== undefined) throw damaged('it has two headers');
     const header = readHeader(body);
     const genesis = genesisOf(header);
-    // Such a snapshot has no placement table, so restoring it would delete every shard replica.
+    // Older snapshots of a multi-group cluster do not record replica placement. Restoring one would
+    // make the nodes delete every shard replica.
     if (header.groupId === 0 && header.formatVersion < formatOfGroups(genesis.groupCount)) {
       throw damaged(
         'it is from a release that had every group on every node: keep using that release',
@@ -204,7 +205,10 @@ class SnapshotRestorer implements Restorer {
     store.sessions.addBatch(session, sequence, crc, answer);
   }
 
-  /** A session's cached responses must all directly follow it. */
+  /**
+   * Throws unless all of the previous session's cached responses have been read; they directly
+   * follow it.
+   */
   private checkBatches(): void {
     if (this.session === undefined) return;
     const { session, batchCount } = this.session;

@@ -18,7 +18,7 @@ export interface SavedEntry {
 
 export interface SavedState {
   readonly revision: number;
-  /** Includes expired entries. */
+  /** The number of entries in the snapshot, including expired ones. */
   readonly entries: number;
 }
 
@@ -32,7 +32,10 @@ export class SavedEntries {
 
   private readonly atMs: number;
 
-  /** TTLs are as of cluster time `atMs`: the snapshot of an idle shard has an older time. */
+  /**
+   * Remaining TTLs are computed as of `atMs`, or the snapshot's own time if that is later. The
+   * snapshot's time can lag, because an idle shard's clock advances only with log entries.
+   */
   constructor(atMs = 0) {
     this.atMs = atMs;
   }
@@ -78,7 +81,7 @@ export class SavedEntries {
   }
 }
 
-/** Returns the record's effective expiry, allowing for a TTL restart in progress. */
+/** Returns the record's expiry. If all TTLs were being reset, the stored expiry may be outdated. */
 function expiryOf(header: SnapshotHeader, record: RestoredRecord): number {
   const { restartAtMs, restartWalked, restartBoundary } = header;
   const { expireAtMs, stamp, ttlMs } = record;

@@ -33,7 +33,10 @@ import { writeGroups, writeSlots } from './slots-format.js';
 
 const FRAMING_BYTES = 4096;
 
-/** The parts of the store that a snapshot reads. Engine and sessions must already be sealed. */
+/**
+ * The parts of the store that a snapshot reads. The engine and the session list must already be in
+ * copy-on-write mode (`seal`).
+ */
 interface SealSource {
   readonly genesis: StoreGenesis;
   readonly appliedIndex: number;
@@ -58,7 +61,9 @@ export class SealedScan {
   private readonly barred: readonly string[];
   private readonly placement: readonly PlacedReplica[];
   private readonly invalidTags: readonly InvalidTag[];
-  /** Undefined if no split has changed them since bootstrap. */
+  /**
+   * The table of groups and this group's slot state. Each is undefined if no split has changed it.
+   */
   private readonly groups: GroupsState | undefined;
   private readonly slots: SlotState | undefined;
   private readonly access: AccessPolicy;

@@ -37,7 +37,7 @@ describe('banned node ids', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1'));
     expect(driver.entry({ command: bar('n1') })).toMatchObject({ metaChanged: true });
-    // A current member stays a member and may change its address.
+    // A ban does not affect a current member, which can still change its address.
     expect(driver.command(add('n1', 'u1', { raftAddress: 'x:2' })).code).toBe(Code.OK);
     driver.command({ kind: 'removeNode', nodeUid: 'u1' });
     expect(driver.command(add('n1', 'u1'))).toEqual({

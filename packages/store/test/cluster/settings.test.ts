@@ -174,7 +174,7 @@ describe('a lowered limit', () => {
     const bytesMax = count * 64 + count * 'k0000v'.length;
     const driver = filled(count, new Driver({ bytesMax, entryBytes: 0 }));
     expect(driver.machine.stats()).toMatchObject({ entries: count, evictions: 0 });
-    // The same log entry continues with a write, which must not evict the whole excess.
+    // The write that follows the settings change must not evict the whole excess at once.
     driver.command({ kind: 'changeSettings', changes: { entryBytes: 1024 }, revision: 0 });
     driver.set('new', 'v');
     expect(driver.machine.stats().entries).toBe(count - EVICTIONS_PER_ENTRY_MAX);

@@ -1,4 +1,4 @@
-/** Tests the engine directly: snapshot pre-images, page management and prefetching. */
+/** Tests the engine directly: copy-on-write snapshots, page management and prefetching. */
 import { DecodedOp, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Engine } from '../../src/engine/engine.js';
@@ -195,7 +195,7 @@ describe('pages', () => {
       if (sets % perEntry === 0) engine.maintain();
     }
     const live = [...engine.pages.liveBytes().values()].reduce((sum, bytes) => sum + bytes);
-    // One page is being filled, one is being compacted, and two may be spare.
+    // The margin allows for four pages: one being filled, one being compacted and two mostly empty.
     expect(engine.pages.allocated).toBeLessThan(live / 0.8 + 8 * 1024 * 1024);
   });
 });

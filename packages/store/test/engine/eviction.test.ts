@@ -70,7 +70,8 @@ describe('lru', () => {
       driver.write(Array.from({ length: 1000 }, (_, k) => setOp(`k${1000 + at + k}`, 'v', 10)));
     }
     driver.clusterTimeMs = 10;
-    // The entry first removes one batch of expired keys; this value needs ten more to go.
+    // Applying the log entry first removes one batch of expired keys. This value needs the space of
+    // ten more.
     driver.set('large', 'x'.repeat((EXPIRE_PER_ENTRY_MAX + 10) * counted(5, 1, true)));
     expect(driver.get('cold')).toBe('1');
     expect(driver.machine.stats()).toMatchObject({
@@ -141,7 +142,7 @@ describe('LRU order', () => {
     let random = 12345;
     for (let at = 0; at < 20_000; at++) {
       random = (Math.imul(random, 1103515245) + 12345) >>> 0;
-      // Zipf with exponent 1 over 1..400, by inversion.
+      // Draws from 1 to 400 with a Zipf distribution (exponent 1), by inverse transform sampling.
       const key = `k${Math.floor(400 ** (random / 2 ** 32))}`;
       const value = model.get(key);
       if (value !== undefined) {

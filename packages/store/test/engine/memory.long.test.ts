@@ -52,7 +52,7 @@ describe('the charged bytes', () => {
     const filled = new Filled(valueBytes, ttlMs);
     const parts: number[] = [];
     let set = 0;
-    // The tables of the index are nearly full at 410,000 and have just grown at 430,000.
+    // The hash index is nearly full at 410,000 keys and has just grown at 430,000.
     for (const count of [260_000, 410_000, 430_000]) {
       filled.set(set, count);
       set = count;

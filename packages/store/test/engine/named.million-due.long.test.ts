@@ -28,7 +28,9 @@ describe('a million keys expiring at once', () => {
     expect(driver.read(`due-${count - 1}`)).toMatchObject({ found: true, version: 1 });
 
     const portions = new Set<number>();
-    let entries = 2; // The clock entry and the set have each removed one batch.
+    // Two log entries so far, the clock advance and the set, have each removed one batch of expired
+    // keys.
+    let entries = 2;
     for (let before = -1; before !== driver.machine.stats().expiries; entries += 1) {
       before = driver.machine.stats().expiries;
       driver.entry({});

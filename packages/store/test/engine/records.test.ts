@@ -1,4 +1,7 @@
-/** The high bits of counters share words with other fields, and no other test reaches them. */
+/**
+ * Tests the high bits of the 48-bit counters, which share words with other fields and stay 0 in
+ * most tests.
+ */
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Hash64 } from '../../src/digest/hash.js';

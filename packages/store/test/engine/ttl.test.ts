@@ -96,7 +96,8 @@ describe('expiry', () => {
     const count = EXPIRE_PER_ENTRY_MAX + 1;
     fill(driver, count, 100);
     driver.clusterTimeMs = 100;
-    // The entry removes one batch first; the last key has expired but is still stored.
+    // This log entry first removes one batch of expired keys. The last key has expired too but is
+    // still stored.
     const answer = driver.write([opFor.touch(`k${count - 1}`, 100), opFor.touch('none', 0)]);
     expect(driver.machine.stats().entries).toBe(1);
     expect(answer).toMatchObject({
@@ -213,7 +214,10 @@ describe('an expired key that has not been reclaimed', () => {
 
 describe('a TTL restart', () => {
   const count = 2 * TTL_RESTARTS_PER_ENTRY_MAX + 500;
-  /** The walk's position after the entry that restarts the TTLs, and after the next entry. */
+  /**
+   * The first keys whose TTL has yet to be updated after the log entry that resets all TTLs, and
+   * after the entry that follows it.
+   */
   const next = `k${TTL_RESTARTS_PER_ENTRY_MAX}`;
   const afterNext = `k${2 * TTL_RESTARTS_PER_ENTRY_MAX}`;
 

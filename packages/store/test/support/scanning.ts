@@ -36,7 +36,10 @@ export function once<Page>(step: () => Page | undefined): Page {
   throw new Error('the order is never complete');
 }
 
-/** Fetches all pages, each from the current machine. `between` runs between pages. */
+/**
+ * Fetches all pages of a scan. `between` runs between pages, and each page is read from the state
+ * machine that is current by then.
+ */
 export function scanAllPages(
   machineNow: () => StateMachine,
   query: ScanQuery,
