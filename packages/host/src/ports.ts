@@ -48,7 +48,7 @@ export interface Scheduler {
   after(ms: number, run: () => void): TimerHandle;
 }
 
-/** A structured log; levels are winston's. Never called per request at info or above. */
+/** A structured logger with winston's levels. Per-request events are logged only at debug level. */
 export interface Logger {
   error(message: string, fields?: Readonly<Record<string, unknown>>): void;
   warn(message: string, fields?: Readonly<Record<string, unknown>>): void;
@@ -77,7 +77,10 @@ export interface DigestVerdict {
   readonly to: ReplicaId;
   readonly term: number;
   readonly digest: Digest;
-  /** False if no quorum agrees on any digest. */
+  /**
+   * Whether a majority of voters agrees on `digest`. If false, no digest has a majority and all
+   * replicas stop.
+   */
   readonly agreed: boolean;
 }
 /**
@@ -286,7 +289,7 @@ export type AdminCall =
       readonly zone: string;
     }
   /**
-   * With `replace`, one new data directory may join under the same id. Otherwise the id is banned.
+   * With `replace`, a replacement node may then join under the same id. Otherwise the id is banned.
    */
   | { readonly kind: 'removeMember'; readonly nodeId: string; readonly replace: boolean }
   | { readonly kind: 'readmitMember'; readonly nodeId: string }
@@ -301,7 +304,10 @@ export type AdminCall =
     }
   /** `into` is the number of shards to split into, or 0 for the default. */
   | { readonly kind: 'splitGroup'; readonly group: number; readonly into: number }
-  /** From a node that has observed a reason to hold automatic splits; bits of `SplitHold`. */
+  /**
+   * Sent by a node that has observed a reason to block automatic splits. `holds` is a bit set of
+   * `SplitHold`.
+   */
   | { readonly kind: 'holdSplits'; readonly holds: number }
   | { readonly kind: 'transferLeadership'; readonly group: number; readonly nodeId: string }
   | { readonly kind: 'getAccess' }

@@ -65,9 +65,11 @@ export interface GroupLog {
   readonly group: number;
   /** 0 if the WAL has only tombstones of earlier replicas. */
   readonly replicaId: ReplicaId;
-  /** Highest replica id of this group that has a tombstone here; 0: none. */
+  /** The highest replica id of this group that has a tombstone in the WAL, or 0 if none has. */
   readonly tombstonedReplicaId: ReplicaId;
-  /** `commitIndex` may lag, and is never above `lastIndex`. */
+  /**
+   * The stored hard state. Its `commitIndex` may be out of date, and is never above `lastIndex`.
+   */
   readonly hardState: HardState;
   readonly snapshot: SnapshotMarker | undefined;
   /** The range of durable, readable entries. Empty if `lastIndex` is below `firstIndex`. */
@@ -146,7 +148,10 @@ export interface SnapshotWriter {
   readonly bytes: number;
   /** `chunk` is at most `chunkBytesMax` long. The caller may reuse it after `done`. */
   write(chunk: Uint8Array, done: StorageDone): void;
-  /** Trailer, fsync, rename, directory fsync; then the marker may be appended to the WAL. */
+  /**
+   * Makes the file durable (trailer, fsync, rename, directory fsync). Only then may a WAL record
+   * refer to it.
+   */
   commit(done: (error: WalError | undefined, file: string) => void): void;
   /** Discards the file. A failure to delete it is harmless, because `retain` removes it later. */
   abort(done: StorageDone): void;
@@ -185,7 +190,10 @@ export interface SnapshotStore {
   retain(group: number, files: readonly string[], done: StorageDone): void;
 }
 
-/** Small files that are replaced as a whole, checksummed; opaque to storage. */
+/**
+ * The data directory's small metadata files. Each is checksummed and replaced as a whole, and
+ * storage does not interpret it.
+ */
 export type DirectoryRecord = 'genesis' | 'identity' | 'tombstone';
 
 export interface DataDirectory {

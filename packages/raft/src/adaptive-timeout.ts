@@ -17,8 +17,8 @@ const TOLERATED_HEARTBEATS = 3;
 /** Ticks added to the timeouts for each tick of lateness beyond the tolerated amount. */
 const WEIGHT = 4;
 /**
- * Time constant of the decay of lateness: the half-life is 14 s, and the maximum lateness decays in
- * 30 s.
+ * Time constant for the decay of accumulated lateness. With default settings, the half-life is 14 s
+ * and the largest timeout extension is gone in 30 s.
  */
 const MEMORY_TICKS = 2_000;
 

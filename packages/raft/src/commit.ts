@@ -32,7 +32,8 @@ function settleConfiguration(state: RaftState): void {
   if (log.configurationIndex > log.commitIndex || !ownTermCommitted(state)) return;
   const { configuration } = log;
   if (isJoint(configuration)) {
-    // Every leader does this, so a group cannot stay joint after the proposing leader crashes.
+    // Any leader finishes the joint change, so a group cannot stay joint after the proposing leader
+    // crashes.
     appendConfiguration(state, leaveJoint(configuration));
     maybeCommit(state);
   } else if (!isVoter(configuration, state.config.replicaId)) {

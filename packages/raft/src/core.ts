@@ -88,8 +88,8 @@ export interface RaftCore {
    */
   askWhetherGone(members: readonly ReplicaId[]): void;
   /**
-   * Enables lease reads, which the applied entry at `index` allowed. Pass undefined to disable
-   * them, including when an unapplied entry may forbid them.
+   * Enables lease reads. `index` is the applied index at which the settings allow them. Pass
+   * undefined to disable them, including when an unapplied entry may forbid them.
    */
   allowLeases(index: LogIndex | undefined): void;
   /** While false, election timeouts do not start a campaign and TimeoutNow is ignored. */

@@ -52,9 +52,9 @@ export function tickElection(state: RaftState): void {
 /**
  * Asks `members` whether this replica was removed. A learner would otherwise never find out: it
  * does not campaign, and the leader stops contacting it once the removal is appended. The probe is
- * a pre-vote for term 0, which cannot win. A member that has committed the removal responds GONE.
- * Learners are asked too, because all the voters this replica knew may have been replaced by former
- * learners.
+ * a pre-vote for term 0, which cannot win. A member that has committed the removal responds with a
+ * GoneNotice. Learners are asked too, because all the voters this replica knew may have been
+ * replaced by former learners.
  */
 export function askWhetherGone(state: RaftState, members: readonly ReplicaId[]): void {
   if (state.leaderId !== 0 || state.gone) return;
@@ -113,7 +113,7 @@ function hasRivals({ log }: RaftState): boolean {
   return log.configuration.voters.length > 3;
 }
 
-/** A member reported that the committed configuration has removed this replica. */
+/** Handles a member's notice that the committed configuration has removed this replica. */
 export function handleGone(state: RaftState): void {
   state.gone = true;
   if (state.role !== 'follower') becomeFollower(state, state.currentTerm, 0);
@@ -171,8 +171,8 @@ export function handlePreVote(state: RaftState, message: RequestVoteRequest): vo
 }
 
 /**
- * Campaigns on the next tick if the pre-candidate's log is behind (typical of a spare follower), no
- * other replica can win, and this replica's election timeout is about to fire anyway.
+ * Called after denying a pre-vote. Campaigns on the next tick if the pre-candidate's log is behind,
+ * no other replica can win, and this replica's election timeout is about to fire anyway.
  */
 function campaignInstead(state: RaftState, message: RequestVoteRequest): void {
   const { config, electionElapsed, electionTimeout, log } = state;
@@ -201,7 +201,10 @@ export function handleRequestVote(state: RaftState, message: RequestVoteRequest)
   sendVoteResponse(state, message, granted);
 }
 
-/** The candidate may know that this replica was rolled back, which ends its own campaign. */
+/**
+ * A vote request may show that this replica has lost entries it once stored. If so, it abandons its
+ * own campaign.
+ */
 function checkVoteRequest(state: RaftState, { heldIndex }: RequestVoteRequest): void {
   if (heldIndex === undefined || state.role === 'leader') return;
   checkHeldIndex(state, heldIndex);
@@ -209,7 +212,8 @@ function checkVoteRequest(state: RaftState, { heldIndex }: RequestVoteRequest): 
 }
 
 /**
- * Whether the candidate's log is shorter than it is known to have been, which proves a rollback.
+ * Whether the candidate's log is shorter than it is known to have been, which proves that its
+ * storage was rolled back.
  */
 function lostEntries(state: RaftState, message: RequestVoteRequest): boolean {
   return message.lastLogIndex < heldIndexOf(state, message.from);
@@ -264,7 +268,8 @@ function lead(state: RaftState): void {
 function preCampaign(state: RaftState): void {
   becomePreCandidate(state);
   requestVotes(state, true, false);
-  // The previous round was undecided. Its voters may all have been removed, and this replica too.
+  // The previous round was undecided, perhaps because its voters and this replica have all been
+  // removed. Ask the learners, which may have been promoted since.
   if (state.preVoteRound > 1) askWhetherGone(state, state.log.configuration.learners);
   decideElection(state);
 }

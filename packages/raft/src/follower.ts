@@ -69,8 +69,8 @@ export function handleHeartbeat(state: RaftState, message: HeartbeatRequest): vo
   const isPrefix = log.lastTerm === state.currentTerm;
   const verifiedIndex = isPrefix ? log.lastIndex : Math.max(state.verifiedIndex, log.commitIndex);
   checkHeartbeat(state, message, verifiedIndex);
-  // The leader sends at most what this replica acknowledged, but after a rollback other entries
-  // may stand at those indexes.
+  // Commit only entries known to match the leader's. `leaderCommit` never exceeds what this replica
+  // acknowledged, but if its storage was rolled back it may now have different entries there.
   if (message.leaderCommit <= verifiedIndex) log.commitTo(message.leaderCommit);
   send(state, {
     kind: 'heartbeatResponse',
@@ -89,8 +89,9 @@ function rolledBackFlag({ lostIndex }: RaftState): true | undefined {
 }
 
 /**
- * The first index at which the message contradicts a committed entry; 0 if none. Only a leader
- * elected after an undetected rollback can send one. Following it would mix two histories.
+ * The first index at which the message contradicts a committed entry, or 0 if none. That can happen
+ * only if the leader was elected after a replica lost stored entries unnoticed. Following it would
+ * mix two histories.
  */
 function committedConflict({ log }: RaftState, message: AppendEntriesRequest): LogIndex {
   const { prevLogIndex, prevLogTerm, entries } = message;
@@ -192,7 +193,9 @@ function rejectAppend(state: RaftState, message: AppendEntriesRequest): void {
   });
 }
 
-/** The entries follow prevLogIndex without a gap, and no term is newer than the sender's. */
+/**
+ * Whether the entries follow prevLogIndex without a gap, and no term is newer than the sender's.
+ */
 function isWellFormed(message: AppendEntriesRequest): boolean {
   let { prevLogIndex: index, prevLogTerm: term } = message;
   for (const entry of message.entries) {
@@ -204,9 +207,9 @@ function isWellFormed(message: AppendEntriesRequest): boolean {
 }
 
 /**
- * Whether the in-memory log will shrink without a further append. Uncommitted entries need one, at
- * least a new leader's no-op (Raft paper, section 5.4.2), so rejecting appends could deadlock. The
- * leader limits how much can be uncommitted.
+ * Whether the in-memory log will shrink without a further append. Uncommitted entries may need
+ * another append before they can commit, such as a new leader's no-op (Raft paper, section 5.4.2),
+ * so dropping appends could deadlock. The leader limits how much can be uncommitted.
  */
 function shrinksWithoutAppend({ log }: RaftState): boolean {
   return Math.min(log.appliedIndex, log.persistedIndex) < log.commitIndex;

@@ -6,7 +6,7 @@
  */
 export class Inflights {
   readonly #countMax: number;
-  /** May be changed while messages are in flight. */
+  /** Limit on the entry bytes in flight. May be changed at any time. */
   bytesMax: number;
   /** Per message: the index of its last entry, and the bytes of its entries. */
   readonly #lastIndexes: number[];

@@ -1,7 +1,8 @@
 /**
- * Executable checks of the invariants documented on RaftState. `checkCheap` runs after every call,
- * also in production. The simulator runs `checkStateBounded` and `checkTransition` after every
- * turn. `checkState` scans the in-memory log, so it runs only occasionally and in tests.
+ * Executable checks of the invariants documented on RaftState. `checkCheap` runs after most API
+ * calls, also in production. The simulator runs `checkStateBounded` and `checkTransition` after
+ * every iteration of a host's loop. `checkState` scans the in-memory log, so it runs only
+ * occasionally and in tests.
  */
 import { memberIds } from './configuration.js';
 import { assert } from './errors.js';

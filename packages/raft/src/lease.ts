@@ -3,14 +3,12 @@
  * grants a lease: it will not vote for a while. While a quorum's grants last, no other replica can
  * become leader, so the leader can serve reads without a heartbeat round.
  *
- * - The voter counts its grant in ticks and reports it shorter by the ticks that may fire in a
- *   burst.
- *   The grant survives changes of term, role and leader. Only a leader transfer overrides it, and a
- *   leader that sends TimeoutNow stops using its lease.
+ * - The voter counts its grant in ticks. It reports a shorter time, to allow for late ticks that
+ *   fire in a burst. The grant survives changes of term, role and leader. Only a leader transfer
+ *   overrides it, and a leader that sends TimeoutNow stops using its lease.
  * - The leader counts from when it sent the round, on its host's clock, which may run slower.
  * - A voter forgets its grant when it restarts, and only its log shows that it may have made one.
- *   So
- *   a grant counts only if the voter has durably stored the entry that enabled leases.
+ *   So a grant counts only if the voter has durably stored the entry that enabled leases.
  *
  * See docs/internals.md#leader-leases.
  */
@@ -70,7 +68,10 @@ export function hasLeaseGrant(
 
 // ---- the leader ----
 
-/** Records `nowMs` as the earliest send time of the latest round. Its grants count from then. */
+/**
+ * Records `nowMs` as the earliest send time of the latest heartbeat round. Leases granted in
+ * response count from then.
+ */
 export function stampRound({ lease, reads, config }: RaftState, nowMs: number): void {
   const { rounds } = lease;
   if (reads.round === lease.stampedRound) return;

@@ -4,15 +4,15 @@ import type { Entry, LogIndex, ProgressState, RaftConfig, ReplicaId, Term } from
 
 const LEARNER_MESSAGES = 4;
 
-/** The leader's repair of a follower whose storage was rolled back (rollback.ts). */
+/** Tracks the leader's repair of a follower that lost acknowledged entries (see rollback.ts). */
 interface Repair {
   /** The end of the leader's log when the repair began. */
   readonly targetIndex: LogIndex;
   /** The first round of heartbeats sent after the repair began. */
   readonly round: number;
-  /** The follower itself has responded to that round or a later one. */
+  /** Whether the follower itself has responded to heartbeat `round` or a later one. */
   hasResponded: boolean;
-  /** That round has shown that no newer leader exists. */
+  /** Whether the responses to heartbeat `round` have shown that no newer leader exists. */
   isConfirmed: boolean;
 }
 
@@ -31,16 +31,25 @@ export class Progress {
   hasVote = false;
   /** Ticks for which this leader has tracked the member, excluding time in the `snapshot` state. */
   ticks = 0;
-  /** The current catch-up round: its target index and age. The previous round took `#lagTicks`. */
+  /**
+   * Catch-up is measured in rounds (thesis section 4.2.1). These hold the current round's target
+   * index and age, and the duration of the previous round.
+   */
   #markIndex: LogIndex;
   #markTicks = 0;
   #lagTicks = Number.POSITIVE_INFINITY;
-  /** Invariant: matchIndex < nextIndex; matchIndex decreases only when a repair begins. */
+  /**
+   * Invariant: matchIndex < nextIndex. matchIndex decreases only if the follower is found to have
+   * lost entries.
+   */
   matchIndex: LogIndex = 0;
   nextIndex: LogIndex;
   /** Probe only: a probe is in flight, and no append or heartbeat response has arrived since. */
   probePaused = false;
-  /** Snapshot only: the lowest snapshot that would let the follower catch up; otherwise 0. */
+  /**
+   * In the `snapshot` state, the lowest snapshot index that would let the follower catch up.
+   * Otherwise 0.
+   */
   pendingSnapshotIndex: LogIndex = 0;
   /** The host had no snapshot for this follower and could not take one. */
   lacksSnapshot = false;
@@ -60,7 +69,7 @@ export class Progress {
   verifyDue = false;
   /** The number of the in-flight disk read for this follower (at most one), or 0. */
   fetchNumber = 0;
-  /** The last entry read from disk for this follower. The next append needs it as prevLogTerm. */
+  /** The last entry read from disk for this follower. Its term is the next append's prevLogTerm. */
   storedIndex: LogIndex = 0;
   storedTerm: Term = 0;
   /** Highest read round this member confirmed in this term. */
@@ -76,10 +85,16 @@ export class Progress {
   /** Messages sent to this member since the last tick. */
   appendsInTick = 0;
   roundsInTick = 0;
-  /** Whether entries, or the latest read round, are being held back until the next tick. */
+  /**
+   * Whether entries, or the latest ReadIndex heartbeat, are delayed until the next tick because the
+   * quorum does not need this member.
+   */
   hasHeldEntries = false;
   hasHeldRound = false;
-  /** Set while the follower is rolled back: it then counts towards no quorum. */
+  /**
+   * Set while the follower is recovering entries that it acknowledged and then lost. Meanwhile it
+   * counts towards no quorum.
+   */
   repair: Repair | undefined;
   /** The follower has committed beyond the end of the leader's log: their histories differ. */
   isAhead = false;
@@ -192,7 +207,8 @@ export class Progress {
 
   /** Records a response of any kind. */
   recordResponse(): void {
-    // A rolled-back follower must not keep a leader in office that may have been deposed.
+    // Ignore a follower that lost data until a quorum has confirmed this leader. It may have
+    // forgotten a newer term, and must not keep a deposed leader in office.
     if (this.repair?.isConfirmed === false) return;
     this.silentTicks = 0;
     this.hasResponded = true;

@@ -34,7 +34,7 @@ export function releaseWaitingReads(state: RaftState): void {
 
 /**
  * Sends heartbeats to all members. They start a new numbered round if reads, leases, a membership
- * change or a repair need one.
+ * change or the repair of a rolled-back follower need one.
  */
 export function broadcastHeartbeats(state: RaftState): void {
   state.heartbeatElapsed = 0;
@@ -65,7 +65,10 @@ export function flushReads(state: RaftState): void {
   confirmReads(state);
 }
 
-/** Called once per tick. Sends the held-back round, with the commit index, to spare voters. */
+/**
+ * Called once per tick. Sends the latest heartbeat round to the voters that were skipped because
+ * the quorum did not need them.
+ */
 export function releaseHeldRound(state: RaftState): void {
   const { reads } = state;
   for (const progress of state.progress.values()) {

@@ -39,7 +39,10 @@ export function replicate(state: RaftState): void {
   }
 }
 
-/** Called once per tick. Releases the entries held back from spare followers. */
+/**
+ * Called once per tick. Schedules sending the entries that were delayed for followers the quorum
+ * does not need.
+ */
 export function releaseHeldEntries(state: RaftState): void {
   for (const progress of state.progress.values()) {
     if (progress.hasHeldEntries) state.replicationDue = true;
@@ -58,8 +61,8 @@ export function handleAppendEntriesResponse(
   progress.appliedIndex = message.appliedIndex;
   const { log } = state;
   if (!message.success) {
-    // The follower rejects entries it acknowledged during the repair: it may have been rolled back
-    // again.
+    // The follower rejected entries that it acknowledged during its repair, so it may have lost
+    // data again. Start over.
     if (progress.repair !== undefined && message.prevLogIndex <= progress.matchIndex) {
       beginRepair(state, progress);
       return;

@@ -3,12 +3,12 @@
  * older volume snapshot. Such a replica may have forgotten entries it acknowledged, votes it cast
  * and terms it entered, so the quorum intersection that Raft relies on no longer holds for it.
  *
- * A replica cannot tell from its own storage. Its peers are the witnesses: periodic heartbeats
- * carry the highest committed index that each voter has held durably, and a candidate repeats that
- * index in its vote requests. A correct replica never loses such an entry, in any term.
+ * A replica cannot tell from its own storage, so its peers tell it. Periodic heartbeats carry each
+ * voter's "held index": the highest committed index that it has stored durably. A candidate repeats
+ * that index in its vote requests. A correct replica never loses such an entry, in any term.
  *
- * A replica that finds its log shorter marks its responses. It does not campaign, and its votes,
- * acknowledgements, read confirmations and lease grants count for nothing until the leader
+ * A replica whose log is shorter than that flags its responses. It does not campaign, and its
+ * votes, acknowledgements, read confirmations and lease grants are not counted until the leader
  *
  * 1. has been confirmed by a quorum without it, which rules out a newer term that it forgot, and
  * 2. has replicated its whole log to it, which includes every committed entry that it forgot.
@@ -16,7 +16,7 @@
  * One exception keeps a group alive when too few intact voters exist to form a quorum: if every
  * voter agrees, no better log can turn up, so rolled-back voters count.
  *
- * The evidence is kept in memory. A rollback goes unnoticed if no witness is running.
+ * Held indexes are kept only in memory, so a rollback goes unnoticed if no running peer has them.
  */
 import { isVoter } from './configuration.js';
 import type { Progress } from './progress.js';
@@ -30,7 +30,9 @@ import type {
   ReplicaId,
 } from './types.js';
 
-/** The highest committed index that `replicaId` is known to have held durably; 0 if unknown. */
+/**
+ * The highest committed index that `replicaId` is known to have stored durably, or 0 if unknown.
+ */
 export function heldIndexOf(state: RaftState, replicaId: ReplicaId): LogIndex {
   return state.heldIndexes.find((held) => held.replicaId === replicaId)?.index ?? 0;
 }
@@ -43,13 +45,19 @@ export function isUnanimous(state: RaftState, agrees: (id: ReplicaId) => boolean
 
 // ---- the rolled-back replica ----
 
-/** A peer reports that this replica once held the log up to `index`. */
+/**
+ * Handles a peer's report that this replica once stored the log up to `index`. A shorter log proves
+ * a rollback.
+ */
 export function checkHeldIndex(state: RaftState, index: LogIndex): void {
   state.ownHeldIndex = index;
   if (index > state.log.lastIndex) markRolledBack(state);
 }
 
-/** This replica rejects an append. Entries up to its held index should match any leader's. */
+/**
+ * Called when this replica rejects an append. Committed entries that it once stored match any
+ * leader's, so a mismatch among them proves a rollback.
+ */
 export function checkRejectedAppend(state: RaftState, prevLogIndex: LogIndex): void {
   if (prevLogIndex <= state.ownHeldIndex) markRolledBack(state);
 }
@@ -68,19 +76,24 @@ export function checkHeartbeat(
   const heldIndex = heldIndexOf(state, state.config.replicaId);
   checkHeldIndex(state, Math.max(heldIndex, message.leaderCommit));
   if (state.lostIndex === 0) return;
-  // A leader of an older release sends no caughtUpIndex: accept a commit beyond what was lost.
+  // Leaders on older releases send no caughtUpIndex. Use their commit index instead, once it is
+  // beyond the lost entries.
   const fallback = message.leaderCommit > state.lostIndex ? message.leaderCommit : 0;
   const caughtUpIndex = message.caughtUpIndex ?? fallback;
   const durableIndex = Math.min(verifiedIndex, state.log.persistedIndex);
   if (caughtUpIndex === 0 || durableIndex < Math.max(caughtUpIndex, state.ownHeldIndex)) return;
   state.lostIndex = 0;
-  // It may have forgotten a vote in this term, and must not cast a second one.
+  // This replica may have forgotten a vote in this term. Record one for the leader, so that it
+  // cannot cast a second.
   if (state.votedFor === 0) state.votedFor = message.from;
 }
 
 // ---- the leader ----
 
-/** Updates the held indexes of all voters, for the next periodic heartbeat. */
+/**
+ * Updates the highest committed index that each voter has stored durably, for the next periodic
+ * heartbeat.
+ */
 export function refreshHeldIndexes(state: RaftState): readonly HeldIndex[] {
   const { log, config, progress } = state;
   const held: HeldIndex[] = [];
@@ -95,7 +108,10 @@ export function refreshHeldIndexes(state: RaftState): readonly HeldIndex[] {
   return held;
 }
 
-/** Discards everything that the follower acknowledged, and probes its log again. */
+/**
+ * Starts repairing a follower that lost entries: discards everything it acknowledged, and probes
+ * its log again.
+ */
 export function beginRepair(state: RaftState, progress: Progress): void {
   const { log, reads } = state;
   progress.repair = {
@@ -109,11 +125,14 @@ export function beginRepair(state: RaftState, progress: Progress): void {
   progress.leaseExpiresMs = Number.NEGATIVE_INFINITY;
   if (progress.state !== 'snapshot') progress.becomeProbe(log.lastIndex + 1, false);
   state.replicationDue = true;
-  // The confirming round leaves with the next tick.
+  // Send heartbeats on the next tick, to confirm that this replica is still the leader.
   state.heartbeatElapsed = state.config.heartbeatTicks;
 }
 
-/** Begins, advances or ends the sender's repair. Returns true if the sender counts again now. */
+/**
+ * Begins, advances or ends the repair of a follower that lost entries. Returns true if the repair
+ * has just ended, so that the follower counts towards quorums again.
+ */
 export function trackRepair(state: RaftState, message: HeartbeatResponse): boolean {
   const progress = state.progress.get(message.from);
   if (progress === undefined) return false;
@@ -128,7 +147,10 @@ export function trackRepair(state: RaftState, message: HeartbeatResponse): boole
   return true;
 }
 
-/** Marks the repairs whose round has confirmed this leader. Returns whether any is in progress. */
+/**
+ * Marks each follower repair as confirmed once a heartbeat round since it began shows that this
+ * replica still leads. Returns whether any repair is in progress.
+ */
 export function confirmRepairs(state: RaftState): boolean {
   const { log, config, progress, reads } = state;
   const roundOf = (id: ReplicaId): number =>
@@ -147,7 +169,10 @@ export function confirmRepairs(state: RaftState): boolean {
   return isRepairing;
 }
 
-/** The heartbeat's `caughtUpIndex` for this follower. */
+/**
+ * The index that a rolled-back follower must store before it may vote again. 0 while its repair is
+ * incomplete, and undefined if it is not being repaired.
+ */
 export function caughtUpIndexOf({ repair, matchIndex }: Progress): LogIndex | undefined {
   if (repair === undefined) return undefined;
   return repair.isConfirmed && matchIndex >= repair.targetIndex ? repair.targetIndex : 0;

@@ -12,7 +12,7 @@ import type { Progress } from './progress.js';
 import type { RaftState } from './state.js';
 
 /**
- * Entries are sent to a spare follower immediately once it lacks more committed bytes than this.
+ * A follower's entries are not delayed if it lacks more than this many bytes of committed entries.
  */
 const HELD_BYTES_MAX = 64 * 1024;
 
@@ -21,12 +21,16 @@ export function holdsEntries(state: RaftState, progress: Progress): boolean {
   const { config, log } = state;
   if (progress.appendsInTick < config.spareMessagesMax || !progress.isSpareForCommits) return false;
   if (progress.replicaId === state.transferTarget) return false;
-  // The quorum is changing, and this follower may be chosen as the next leader.
+  // Do not delay entries during a membership change: the quorum is changing, and this follower may
+  // become the next leader.
   if (log.configurationIndex > log.commitIndex) return false;
   return log.bytesToCommit(progress.nextIndex - 1, HELD_BYTES_MAX) <= HELD_BYTES_MAX;
 }
 
-/** Whether to hold back this read round from the voter until the next tick. */
+/**
+ * Whether to delay this ReadIndex heartbeat to the voter until the next tick, because the quorum
+ * does not need it.
+ */
 export function holdsRound({ config }: RaftState, progress: Progress): boolean {
   return progress.roundsInTick >= config.spareMessagesMax && progress.isSpareForReads;
 }

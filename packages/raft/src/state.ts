@@ -23,7 +23,10 @@ interface PendingRead {
   readonly context: number;
   /** commitIndex when the read was accepted, or when the own-term no-op committed if later. */
   readonly index: LogIndex;
-  /** The round that was sent after the read arrived; this or a later one confirms it. */
+  /**
+   * The first heartbeat round sent after the read arrived. A quorum's response to it or a later one
+   * confirms the read.
+   */
   readonly round: number;
 }
 
@@ -145,13 +148,22 @@ export interface RaftState {
 
   /** Appends have shown that the log matches the current leader's up to this index. */
   verifiedIndex: LogIndex;
-  /** What each voter is known to have held: the evidence of rollbacks (rollback.ts). */
+  /**
+   * The highest committed index that each voter is known to have stored. Used to detect lost
+   * entries (rollback.ts).
+   */
   heldIndexes: readonly HeldIndex[];
-  /** The index that a peer last reported this replica to have held. */
+  /** The highest committed index that this replica has stored, as last reported by a peer. */
   ownHeldIndex: LogIndex;
-  /** Positive while this replica is rolled back: an index that it acknowledged and then lost. */
+  /**
+   * An index that this replica acknowledged and then lost because its storage was rolled back.
+   * Otherwise 0.
+   */
   lostIndex: LogIndex;
-  /** Rolled-back voters that support the latest campaign; they count only if all voters do. */
+  /**
+   * Voters that support the latest campaign but have lost entries. Their votes count only if all
+   * voters agree.
+   */
   readonly rolledBackVotes: Set<ReplicaId>;
   /** Positive if a leader's log contradicts the entry committed here at this index. */
   conflictIndex: LogIndex;
@@ -172,7 +184,9 @@ export interface RaftState {
   /** The index the target must reach before proposals are blocked. 0 once it has. */
   transferIndex: LogIndex;
   timeoutNowSent: boolean;
-  /** Invariant: undefined unless this replica leads. */
+  /**
+   * A change of voters awaiting its liveness check. Invariant: undefined unless this replica leads.
+   */
   pendingChange: PendingChange | undefined;
   readonly reads: Reads;
   lease: Lease;

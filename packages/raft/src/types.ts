@@ -33,10 +33,7 @@ export interface Configuration {
   readonly voters: readonly ReplicaId[];
   readonly votersOutgoing: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
-  /**
-   * The highest id that was ever a member. A non-member at or below it is treated as removed
-   * (GONE).
-   */
+  /** The highest id that was ever a member. A non-member at or below it is treated as removed. */
   readonly replicaIdMax: ReplicaId;
 }
 
@@ -72,7 +69,10 @@ interface MessageBase {
   readonly term: Term;
 }
 
-/** A committed index that a replica has held durably. A shorter log proves a rollback. */
+/**
+ * The highest committed index that a replica is known to have stored durably. If its log is later
+ * shorter, its storage was rolled back.
+ */
 export interface HeldIndex {
   readonly replicaId: ReplicaId;
   readonly index: LogIndex;
@@ -86,7 +86,10 @@ export interface RequestVoteRequest extends MessageBase {
   readonly lastLogTerm: Term;
   /** Set when TimeoutNow asked for the campaign: voters skip stickiness (thesis section 3.10). */
   readonly leadershipTransfer: boolean;
-  /** The receiver's held index, if the candidate knows it. */
+  /**
+   * The highest committed index that the receiver is known to have stored, so that it can detect
+   * lost entries.
+   */
   readonly heldIndex?: LogIndex | undefined;
 }
 
@@ -94,7 +97,10 @@ export interface RequestVoteResponse extends MessageBase {
   readonly kind: 'requestVoteResponse';
   readonly preVote: boolean;
   readonly voteGranted: boolean;
-  /** Replaces `voteGranted` for a rolled-back voter: it counts only if all voters agree. */
+  /**
+   * Set instead of `voteGranted` by a voter that has lost entries. Such a vote counts only if all
+   * voters agree.
+   */
   readonly grantedAfterRollback?: boolean | undefined;
   /** The term of the request being responded to. Responses to other campaigns are ignored. */
   readonly requestTerm: Term;
@@ -139,9 +145,15 @@ export interface HeartbeatRequest extends MessageBase {
   readonly commitIndex: LogIndex;
   /** The read round of this heartbeat, or 0 for none. Rounds strictly increase within a term. */
   readonly readRound: number;
-  /** The held index of every voter; in periodic heartbeats only. */
+  /**
+   * The highest committed index that each voter has stored, for detecting lost entries. Sent only
+   * in periodic heartbeats.
+   */
   readonly heldIndexes?: readonly HeldIndex[] | undefined;
-  /** For a rolled-back receiver: it may vote again once it holds this index; 0 = not yet. */
+  /**
+   * Only for a receiver that has lost entries: it may vote again once it has stored this index. 0
+   * means not yet.
+   */
   readonly caughtUpIndex?: LogIndex | undefined;
   /** Cluster time in ms. Filled in by the host. */
   clusterTime: number;
@@ -242,11 +254,13 @@ export interface RaftConfig {
   readonly learnerBytesMax: number;
   readonly learnerTicksMax: number;
   /**
-   * Appends, and read rounds, sent per tick to a follower that the quorum does not need. At least
-   * 1.
+   * Limit on the appends, and on the ReadIndex heartbeats, sent per tick to a follower that the
+   * quorum does not need. At least 1.
    */
   readonly spareMessagesMax: number;
-  /** Bytes of committed entries handed to the host and not yet reported by `applied()`. */
+  /**
+   * Limit on the bytes of committed entries given to the host and not yet reported by `applied()`.
+   */
   readonly applyingBytesMax: number;
   /** The largest apply backlog, in bytes, with which a replica still counts as ready to lead. */
   readonly applyLagBytesMax: number;
@@ -409,9 +423,15 @@ export interface ProgressStatus {
   /** Ticks since the member last acknowledged an append. */
   readonly appendSilentTicks: number;
   readonly learner: boolean;
-  /** It has lost entries that it acknowledged, and counts towards no quorum until it catches up. */
+  /**
+   * Whether the member has lost entries that it acknowledged. It counts towards no quorum until it
+   * catches up.
+   */
   readonly rolledBack: boolean;
-  /** It has committed entries beyond the end of the leader's log: their histories differ. */
+  /**
+   * Whether the member has committed entries beyond the end of the leader's log, which means that
+   * their logs have diverged.
+   */
   readonly ahead: boolean;
 }
 
@@ -448,9 +468,15 @@ export interface RaftStatus {
   readonly transferTarget: ReplicaId;
   /** The transfer target has caught up, and proposals are rejected until the transfer ends. */
   readonly handingOver: boolean;
-  /** Positive while this replica is rolled back: an index that it acknowledged and then lost. */
+  /**
+   * An index that this replica acknowledged and then lost because its storage was rolled back.
+   * Otherwise 0.
+   */
   readonly lostIndex: LogIndex;
-  /** Replicas known to be rolled back: this one, and those that responded to its last campaign. */
+  /**
+   * Replicas known to have lost entries: this one if it has, and otherwise such voters that
+   * supported its last campaign.
+   */
   readonly rolledBackVoters: readonly ReplicaId[];
   /** Positive if a leader's log contradicts the entry that is committed here at this index. */
   readonly conflictIndex: LogIndex;

@@ -28,7 +28,10 @@ export interface AuditEvent {
   readonly origin: Origin;
   /** `read`, `write`, `session`, `forward`, or the name of a call. */
   readonly action: string;
-  /** The first key, or the node that the call concerns. The audit log truncates it. */
+  /**
+   * The first key of the batch, or the id of the node that an admin call concerns. The audit log
+   * truncates it.
+   */
   readonly target: string;
   /** How many ops of the batch this event covers. */
   readonly ops: number;
@@ -45,7 +48,9 @@ export interface AccessAudit {
 
 export const noAudit: AccessAudit = { withDataOps: false, record: () => undefined };
 
-/** The access control dependencies that exist before the node belongs to a cluster. */
+/**
+ * The dependencies of access control that are available even before the node has joined a cluster.
+ */
 export interface AccessPorts {
   /** Whether clients and peers can authenticate with a TLS certificate. */
   readonly tlsOn: boolean;
@@ -54,9 +59,9 @@ export interface AccessPorts {
 
 /** The ops of a batch that passed validation, and the errors of those that were rejected. */
 interface CheckedOps {
-  /** A rejected op is undefined here. */
+  /** The batch's ops in order, with undefined in place of each rejected op. */
   readonly ops: readonly (DecodedOp | undefined)[];
-  /** Ascending by index. */
+  /** The errors of the rejected ops, in ascending order of op index. */
   readonly verdicts: readonly RejectedOp[];
 }
 
@@ -95,7 +100,10 @@ export class AccessGuard {
     return checked;
   }
 
-  /** Checks a batch of writes that is about to be proposed. */
+  /**
+   * Checks write permission for a batch about to be proposed. Returns it with forbidden ops
+   * rejected.
+   */
   permit<Write extends CheckedOps & { readonly origin: Origin }>(write: Write): Write {
     const checked = this.checkOps(write.origin, 'write', write);
     return checked === write ? write : { ...write, ...checked };
@@ -138,7 +146,10 @@ export class AccessGuard {
     return { code: Code.PERMISSION_DENIED, message };
   }
 
-  /** Like `checkView`, but not audited. For information that the caller did not request. */
+  /**
+   * Whether the caller may see the cluster's members and status. Unlike `checkView`, it does not
+   * audit a denial, so it suits optional details that the caller did not request.
+   */
   mayView({ principal }: Origin): boolean {
     if (principal !== 'anonymous') return true;
     const permissions = this.#permissionsOf(principal);
@@ -223,7 +234,9 @@ export class AccessGuard {
   }
 }
 
-/** Reads, and reports that nodes repeat periodically; they are audited only when denied. */
+/**
+ * Admin calls that are audited only when denied: reads, and reports that nodes repeat periodically.
+ */
 const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
   'listMembers',
   'getSettings',
@@ -232,7 +245,10 @@ const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
 
 const VIEWING: readonly AccessPermission[] = ['node', 'read', 'write', 'admin'];
 
-/** The client chooses a transaction's routing key, which need not be a key that it touches. */
+/**
+ * The key to record in the audit log. For a transaction this is the first key inside it, because
+ * its own `key` is only for routing and can be anything the client chooses.
+ */
 function firstKeyOf(op: DecodedOp): string {
   if (op.kind !== 'transaction') return op.key;
   const { conditions, ops, elseOps } = decodeTransaction(op);
@@ -273,7 +289,8 @@ function missingFor(
   const { isRange, isRemoval } = opRule(op.kind);
   const kind = isRange ? 'prefix' : 'key';
   if (!permissions.allows(permission, key)) return missingPermission(permission, kind, key);
-  // Check before deleting anything: a caller that may not delete the whole range deletes nothing.
+  // A deleting op also needs write permission on its whole key or prefix. Without it, nothing is
+  // deleted.
   if (isRemoval && !permissions.allows('write', key)) return missingPermission('write', kind, key);
   // Returning the previous value needs read permission.
   if (returnPrevious && !permissions.allows('read', key))
@@ -304,7 +321,8 @@ function adminDenial(principal: string): AccessRejection {
 }
 
 /**
- * The calls a node may make without admin permission: read settings, hold splits, join and leave.
+ * Whether a node may make this call without admin permission: read settings, block automatic
+ * splits, or add or remove itself.
  */
 function isNodeCall(principal: string, call: AdminCall, tlsOn: boolean): boolean {
   if (call.kind === 'getSettings' || call.kind === 'holdSplits') return true;

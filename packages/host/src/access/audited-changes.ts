@@ -24,7 +24,10 @@ interface StateBefore {
 const CHANGES_MAX = 32;
 const VALUE_CHARACTERS_MAX = 256;
 
-/** Must be called before the call is applied, so that it captures the old values. */
+/**
+ * Describes what an admin call will change. Call it before the change is applied, to capture the
+ * old values.
+ */
 export function changesOf(call: AdminCall, state: StateBefore): Changes | undefined {
   switch (call.kind) {
     case 'changeSettings':
@@ -57,7 +60,10 @@ export function changesOf(call: AdminCall, state: StateBefore): Changes | undefi
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** With `whole`, a name that appears only in `before` is reported as removed. */
+/**
+ * The values that differ between `before` and `after`. A name missing from `after` is reported as
+ * removed if `whole` is set, and is ignored otherwise.
+ */
 export function differences(before: Values, after: Values, whole = false): Changes {
   const names = new Set([...(whole ? Object.keys(before) : []), ...Object.keys(after)]);
   const changes: Record<string, Change> = {};

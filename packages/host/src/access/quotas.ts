@@ -2,13 +2,13 @@
  * Fair-share quotas on a limit that clients share. Usage is charged before it is incurred, both to
  * the principal and to its connection. Anonymous clients are told apart by network address.
  *
- * The algorithm is dynamic thresholds (Choudhury and Hahne, 1998): a client may hold up to FAVOUR
- * times the capacity that is still free, and each of its connections may hold as much as the client
- * has left of that. So a single connection can use four fifths, competing clients get equal shares,
- * and a light user always finds capacity. The heaviest user is rejected first, and nothing granted
- * is revoked. A client at its quota may still give each connection a small part of the free
- * capacity, so a light connection is not starved by greedy ones from the same address. See
- * docs/internals.md#quotas.
+ * The algorithm is dynamic thresholds (Choudhury and Hahne, 1998). A client's threshold is
+ * THRESHOLD_FACTOR times the capacity that is still free. Each of its connections may use up to
+ * that threshold minus the client's total usage. So a single connection can use four fifths of the
+ * limit, competing clients get equal shares, and a light user always finds capacity. The heaviest
+ * user is rejected first, and nothing granted is revoked. Even when a client is at its quota, each
+ * of its connections may use a small part of the free capacity, so a light connection is not
+ * starved by greedy ones from the same address. See docs/internals.md#quotas.
  */
 import type { Origin } from '@cashe/codec';
 import { type SharedLimit, sharedLimits } from './shared-limits.js';
@@ -99,8 +99,8 @@ export class Quotas {
 }
 
 /**
- * `grown` is the connection's usage after the request, `held` the client's usage before it, and
- * `free` the capacity left after it.
+ * Whether a request fits the quota. `grown` is the connection's usage after the request, `held` the
+ * client's usage before it, and `free` the capacity left after it.
  */
 function mayGrow(grown: number, held: number, free: number, connections: number): boolean {
   if (free < 0) return false;
@@ -117,8 +117,9 @@ export function callerName({ principal, address, network }: Origin): string {
 }
 
 /**
- * Builds an Origin, precomputing the network because a call is charged many times. `via` is the
- * forwarding node. Its anonymous unary calls share one proxy session and are charged to it.
+ * Builds an Origin. An anonymous client's network is precomputed, because one call is charged to
+ * many quotas. `via` is the node that forwarded the call, if any. Anonymous calls without an
+ * address (unary calls, which share that node's proxy session) are charged to that node.
  */
 export function originAt(principal: string, address: string, via?: string): Origin {
   const origin = via === undefined ? { principal, address } : { principal, address, via };

@@ -41,7 +41,8 @@ interface Held {
   origin: Origin;
   bytes: number;
   /**
-   * Response bytes of in-flight batches that were admitted only because they free older responses.
+   * Response bytes of in-flight batches that were admitted over quota, because they acknowledge
+   * (and so free) at least as many bytes of older cached responses.
    */
   settling: number;
 }
@@ -122,8 +123,8 @@ export class SessionQuotas implements SessionWatcher {
   /**
    * Reserves quota for a batch's cached response and returns the function that releases it. Two
    * kinds of batch are never rejected: a duplicate, which costs nothing, and one that frees at
-   * least as many cached bytes as it adds. A batch that returns previous values gets BUSY while the
-   * budget for such responses is used up.
+   * least as many cached bytes as it adds. Batches that return previous values have a lower limit,
+   * and get BUSY beyond it.
    */
   write(
     batch: WriteBatch,
@@ -156,7 +157,8 @@ export class SessionQuotas implements SessionWatcher {
    */
   #learn(id: number, origin: Origin): Held | undefined {
     const held = this.#held.get(id);
-    // The session table will reject a client that names another's session, so move no charge to it.
+    // The session table will reject a request that uses another principal's session, so do not
+    // charge that session to this caller.
     if (held === undefined || held.origin.principal !== origin.principal) return undefined;
     if (held.origin.address === origin.address) return held;
     this.#sessions.give(held.origin, 1);
@@ -167,7 +169,10 @@ export class SessionQuotas implements SessionWatcher {
     return held;
   }
 
-  /** Starts evicting idle sessions. Returns the retryable BUSY if there are any. */
+  /**
+   * Builds the over-quota error and starts evicting idle sessions. The code is the retryable BUSY
+   * while evictions are in flight, and RESOURCE_EXHAUSTED if no session is idle.
+   */
   #rejection(quotas: Quotas): QuotaRejection {
     if (this.#evicted.size === 0) {
       const idle = this.#store.idleSessions(this.#clusterTimeMs(), EVICTED_MAX);
@@ -185,7 +190,10 @@ export class SessionQuotas implements SessionWatcher {
   }
 }
 
-/** Anonymous sessions with an unknown address count against every anonymous client. */
+/**
+ * Charges the quota. Anonymous sessions whose address is not yet known count against every
+ * anonymous client.
+ */
 function take(quotas: Quotas, origin: Origin, amount: number): boolean {
   const isAnonymous = origin.principal === ANONYMOUS;
   return quotas.take(origin, amount, isAnonymous ? quotas.heldBy(leftBehind) : 0);
@@ -205,8 +213,8 @@ function exceptionBytesMax({ kind, ifAbsent, ifPresent, ifRevision, returnPrevio
 }
 
 /**
- * Estimates from the current value sizes. The actual size is charged when the transaction is
- * applied.
+ * Estimates the size of a transaction's response from the current value sizes. The actual size is
+ * charged when it is applied.
  */
 function transactionBytes(op: DecodedOp, store: Pick<StateMachine, 'valueBytes'>): number {
   const { ops, elseOps } = decodeTransaction(op);
@@ -232,7 +240,8 @@ export function responseBytesMax(
   for (const op of ops) {
     if (op?.kind === 'transaction') bytes += transactionBytes(op, store);
     else if (op !== undefined) bytes += Math.max(setBytes, exceptionBytesMax(op));
-    // Use the value's current size. It may grow before the op runs, so apply makes the final check.
+    // Estimate the returned previous value from its current size. It may grow before the op runs,
+    // so the state machine checks again.
     if (op?.returnPrevious) bytes += store.valueBytes(op);
   }
   return bytes;

@@ -78,8 +78,8 @@ export function retryAdminCall(
 }
 
 /**
- * Wraps `done` so that it is called once, at the latest when the caller cancels. A quorum may take
- * arbitrarily long.
+ * Wraps `done` so that it is called only once, and immediately if the caller cancels. Waiting for a
+ * quorum could otherwise take arbitrarily long.
  */
 export function untilCancelled(signal: CancelSignal | undefined, done: Done): Done {
   if (signal === undefined) return done;
@@ -105,12 +105,13 @@ function isRepeatable(call: AdminCall, response: AdminRejection): boolean {
 }
 
 /**
- * Adjusts the response when an earlier attempt may have succeeded. NOT_FOUND then means that it
- * did.
+ * Adjusts the response when an earlier attempt may have succeeded. For example, NOT_FOUND on a
+ * retried removal is reported as success.
  */
 function afterUnknown(call: AdminCall, response: AdminResponse): AdminResponse {
   if (response.result !== 'refused') return response;
-  // The revision has changed, but the earlier attempt may have set the requested policy in between.
+  // The revision conflict may have been caused by our own earlier attempt, so the outcome is
+  // unknown.
   if (call.kind === 'setAccess' && response.code === Code.ABORTED) {
     return { ...response, outcome: Outcome.UNKNOWN };
   }

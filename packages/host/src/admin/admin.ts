@@ -46,7 +46,7 @@ interface Wait {
   readonly check: () => AdminResponse | undefined;
   /** Describes the remaining work, for the timeout error. */
   readonly missing?: () => string;
-  /** Whether losing leadership leaves the outcome open. */
+  /** If true, the call ends with UNKNOWN_OUTCOME when this node stops leading the meta group. */
   readonly leaderOnly: boolean;
 }
 
@@ -129,7 +129,8 @@ export class Admin {
   }
 
   /**
-   * Responds NOT_LEADER unless this node leads the meta group or, for a transfer, the given group.
+   * Executes an admin call. Responds NOT_LEADER unless this node leads the meta group or, for a
+   * leader transfer, the group being transferred.
    */
   execute(call: AdminCall, caller: Caller, respond: Done): void {
     const { deadlineMs } = caller;
@@ -161,7 +162,10 @@ export class Admin {
     }
   }
 
-  /** Once per host tick. */
+  /**
+   * Called once per host tick. Completes waiting calls, and advances cluster changes every
+   * `membershipMs`.
+   */
   tick(): void {
     this.checkWaits();
     const nowMs = this.#parts.clock.nowMs();
@@ -229,7 +233,8 @@ export class Admin {
   }
 
   /**
-   * Drops one removed node's record at a time. A duplicate command could hit a node that has
+   * Deletes the record of a node that has been removed from every group. Only one such command is
+   * in flight at a time, because a duplicate could delete the record of a node that has since
    * rejoined.
    */
   #dropNode(): void {

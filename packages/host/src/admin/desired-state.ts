@@ -106,8 +106,8 @@ export class DesiredState {
   }
 
   /**
-   * Runs on the meta group's leader, after a read barrier, so reads and updates see the latest
-   * state.
+   * Executes the call on the meta group's leader after a ReadIndex check, so that it sees the
+   * latest state.
    */
   execute(call: DesiredStateCall, caller: Caller, done: Done): void {
     const confirmed: BarrierDone = (code, message) => {
@@ -118,7 +118,10 @@ export class DesiredState {
     done(rejection(Code.BUSY, this.#meta.readQuotaMessage));
   }
 
-  /** Copies the meta group's policy and settings to a shard that this node leads. */
+  /**
+   * Called periodically. If this node leads the shard, proposes the next policy or settings update
+   * that it lacks.
+   */
   step(replica: StateReplica): void {
     const { group } = replica;
     if (replica === this.#meta) this.#checkFit();
@@ -178,8 +181,8 @@ export class DesiredState {
   }
 
   /**
-   * Warns if the settings exceed this node's memory. They may predate a memory reduction or this
-   * node's report of its budget.
+   * Warns if the cache limits exceed this node's memory. That can happen if they were set before
+   * the node's memory was reduced, or before it reported its budget.
    */
   #checkFit(): void {
     const { store } = this.#meta;

@@ -1,6 +1,6 @@
 /**
- * Checks that the cache limits fit in every node's memory. The limits apply per node, so the
- * smallest node decides.
+ * Checks that the cache limits fit in every node's memory. The same limits apply to each node, so
+ * the node with the least memory is the constraint.
  */
 import { initialSettings, type Settings } from '@cashe/codec';
 import { recordBytes } from '@cashe/store';

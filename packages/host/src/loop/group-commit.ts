@@ -1,7 +1,7 @@
 /**
- * Group commit: combines the WAL writes of all replicas, with one write in flight at a time. Readys
- * that arrive during a write join the next one. When a write is durable, each replica is notified
- * of the highest Ready it covers.
+ * Group commit: combines the WAL writes of all replicas, with one write in flight at a time. Raft
+ * Readys that arrive during a write join the next one. When a write is durable, each replica is
+ * notified of its Readys in that write.
  */
 import type { Entry } from '@cashe/raft';
 import type { GroupRecords, Wal } from '../storage-ports.js';
@@ -17,12 +17,15 @@ interface Pending {
   /** Undefined if the records belong to no running replica. */
   readonly client: CommitClient | undefined;
   readonly records: GroupRecords;
-  /** The number of the Ready that these records complete, or 0. */
+  /**
+   * The sequence number of the Raft Ready that becomes durable with these records, or 0 if none
+   * does.
+   */
   readonly number: number;
   readonly done: RecordsDone | undefined;
 }
 
-/** `counts` is false if the replica stopped before the records were reported durable. */
+/** Called when the records are durable, or with `counts` false if their replica stopped first. */
 type RecordsDone = (counts: boolean) => void;
 
 export class GroupCommit {
@@ -45,7 +48,7 @@ export class GroupCommit {
   constructor(options: {
     readonly wal: Wal;
     readonly nowMs: () => number;
-    /** Called when a write has become durable, to schedule a turn. */
+    /** Called when a write has become durable, to wake the main loop. */
     readonly onDurable: () => void;
     /** Called when a write or fsync has failed. The node must stop. */
     readonly onFailed: (error: Error) => void;
@@ -120,7 +123,8 @@ export class GroupCommit {
   }
 
   /**
-   * Notifies replicas of completed writes at the start of a turn. `notify` runs each notification.
+   * Notifies replicas of completed writes, at the start of a main loop iteration. `notify` runs
+   * each notification.
    */
   deliver(notify: (group: number, step: () => void) => void): void {
     const completed = this.#completed;

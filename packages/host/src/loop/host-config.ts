@@ -5,25 +5,33 @@ type CoreConfig = Omit<Required<RaftConfig>, 'replicaId' | 'configurationCodec' 
 
 /** The host's limits and timers. `hostConfig` has the defaults. */
 export interface HostConfig extends CoreConfig {
-  /** Peer messages queued for the next turn, per replica. Further messages are dropped. */
+  /** Limit on queued peer messages, per replica. Further messages are dropped. */
   readonly inboxMax: number;
-  /** Messages processed per replica and turn. */
+  /** Limit on messages that a replica processes in one main loop iteration. */
   readonly inboxPerStepMax: number;
-  /** Write batches and commands waiting to be proposed, per replica. Further ones get BUSY. */
+  /**
+   * Limit on write batches and commands waiting to be proposed, per replica. Further ones get BUSY.
+   */
   readonly proposalsMax: number;
   readonly proposalBytesMax: number;
-  /** Sessions being opened or closed, per replica. Each needs its own log entry. */
+  /** Limit on sessions being opened or closed, per replica. Each needs its own log entry. */
   readonly sessionCallsMax: number;
-  /** Ops per log entry. An entry is applied without yielding. */
+  /** Limit on ops per log entry, because an entry is applied without yielding to the event loop. */
   readonly entryOpsMax: number;
-  /** Entries proposed and ops applied per replica and turn. */
+  /**
+   * Limits on the entries that a replica proposes, and the ops it applies, in one main loop
+   * iteration.
+   */
   readonly entriesPerStepMax: number;
   readonly appliedOpsPerStepMax: number;
-  /** Time budget for applying entries, per replica and turn. The last entry may overrun it. */
+  /**
+   * A replica's time budget for applying entries in one main loop iteration. The last entry may
+   * overrun it.
+   */
   readonly applyStepMs: number;
-  /** Read batches waiting, per replica. Further ones get BUSY. */
+  /** Limit on waiting read batches, per replica. Further ones get BUSY. */
   readonly readBatchesMax: number;
-  /** Read ops served per replica and turn. */
+  /** Limit on read ops that a replica serves in one main loop iteration. */
   readonly readOpsPerStepMax: number;
   /** Value bytes in one read response. Ops beyond the limit get RETRY. */
   readonly readAnswerBytesMax: number;
@@ -33,7 +41,10 @@ export interface HostConfig extends CoreConfig {
   readonly changeBytesMax: number;
   /** The disk counts as stalled once a WAL write has waited this long for its fsync. */
   readonly slowSyncMs: number;
-  /** Longest interval between log entries while expiry needs cluster time to advance. */
+  /**
+   * Longest interval between log entries while TTLs or sessions exist, so that the cluster time in
+   * the log stays recent.
+   */
   readonly clockEntryMs: number;
   /** Entries between two state digests, which replicas compare to detect divergence. */
   readonly digestEntries: number;
@@ -63,7 +74,10 @@ export interface HostConfig extends CoreConfig {
 
 const MIB = 1024 * 1024;
 
-/** After missing more ticks than this, a node reads its sockets before it may campaign. */
+/**
+ * A node that has missed more ticks than this reads its sockets before it may campaign, because the
+ * leader's heartbeats may be waiting there.
+ */
 export const STALL_TICKS = 2;
 
 export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
@@ -71,21 +85,24 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     tickMs: 10,
     heartbeatTicks: 4,
     stickinessTicks: 16,
-    // The first tick after a stall, the catch-up ticks, and the tick that falls due meanwhile.
+    // Ticks that can run in a burst after a stall: the first one, STALL_TICKS to catch up, and one
+    // that falls due meanwhile.
     lateTicksMax: STALL_TICKS + 2,
     electionTicksMin: 20,
     electionTicksMax: 32,
     electionTicksLimit: 200,
     appendBytesMax: MIB / 4,
-    // One append is sent per turn, so this must cover the turns in a wide-area round trip.
+    // The leader sends one append per main loop iteration, so this must cover the iterations in a
+    // wide-area round trip.
     inflightAppendsMax: 256,
     inflightBytesMax: 16 * MIB,
     learnerBytesMax: MIB / 4,
     learnerTicksMax: 6000,
-    // One message for the held-back entries, and one that lets the follower prove it is the faster.
+    // When a follower that is not needed for the quorum is updated, one message carries its delayed
+    // entries, and a second lets it show that it is now faster than the others.
     spareMessagesMax: 2,
     applyingBytesMax: 16 * MIB,
-    // Roughly the amount of small ops that a node applies within one election timeout.
+    // About as many bytes of small ops as a node can apply within one election timeout.
     applyLagBytesMax: 8 * MIB,
     tailBytesMax: 64 * MIB,
     pendingReadsMax: 4096,

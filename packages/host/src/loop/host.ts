@@ -1,7 +1,8 @@
 /**
  * The host's main loop: one thread drives every replica on this node. I/O callbacks only enqueue
- * work and wake the loop. Each turn steps all replicas, sends one frame per peer, starts one WAL
- * write and fsync for all groups, then applies committed entries and responds to clients.
+ * work and wake the loop. Each iteration (a "turn") steps all replicas, sends one frame per peer,
+ * starts one WAL write and fsync for all groups, then applies committed entries and responds to
+ * clients.
  */
 import type { InstallSnapshotRequest, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
@@ -50,11 +51,14 @@ interface HostPorts {
   readonly tracer?: HostTracer;
   /** Called once per tick, after the replicas have ticked. */
   readonly onTick: () => void;
-  /** Called at the end of each turn. Returning true schedules another turn immediately. */
+  /** Called at the end of each loop iteration. Returning true schedules another one immediately. */
   readonly onTurn: () => boolean;
 }
 
-/** Turns spent reading sockets after a stall, during which no replica may campaign. */
+/**
+ * After a stall, no replica may campaign for this many loop iterations, so that queued heartbeats
+ * are read first.
+ */
 const QUIET_TURNS = 2;
 
 export class Host {
@@ -73,8 +77,8 @@ export class Host {
   #quietTurns = 0;
   #stalled = false;
   /**
-   * The disk is too slow or full for this node to campaign. Unlike `#stalled`, excludes the WAL
-   * size limit.
+   * Whether the disk is too slow or too full for this node to campaign. Unlike `#stalled`, it is
+   * not set by reaching the WAL size limit.
    */
   #cannotLead = false;
   #stopped = false;
@@ -148,7 +152,7 @@ export class Host {
     this.wake();
   }
 
-  /** No turn runs after this. */
+  /** Stops the main loop permanently. */
   stop(): void {
     this.#stopped = true;
     this.#ticker?.cancel();
@@ -164,9 +168,10 @@ export class Host {
   }
 
   /**
-   * Whether a turn may run before the other sockets have been read. Not directly after another turn
-   * (it would starve I/O), not when a tick is due (unread heartbeats would look like silence), and
-   * not with several groups (they gain more from sharing frames and fsyncs).
+   * Whether a loop iteration may run at once, without first letting the event loop read other
+   * sockets. It may not directly after another iteration (that would starve I/O), when a tick is
+   * due (unread heartbeats would look like silence), or with several groups (waiting lets them
+   * share frames and fsyncs).
    */
   #mayRunImmediately(): boolean {
     if (this.#isTurning || this.#quietTurns > 0 || this.replicas.size > 1) return false;
@@ -200,8 +205,8 @@ export class Host {
   #receiver(group: number, message: PeerMessage): Replica | undefined {
     const replica = this.replicas.get(group);
     if (replica === undefined) return undefined;
-    // A GONE notice removes the node permanently, so accept it only from a known replica. It is
-    // always a response to a message from this node.
+    // A `goneNotice` tells a replica that it was removed from its group. That is permanent, so
+    // accept it only from a known replica.
     if (message.kind === 'goneNotice') {
       if (!this.#ports.isKnown({ group, replicaId: message.from })) return undefined;
     }
@@ -219,13 +224,16 @@ export class Host {
     this.#replicas.one(group, ({ raft }) => raft.reportUnreachable(replicaId));
   }
 
-  /** The peer's process is dead, so replicas that follow it may start an election early. */
+  /**
+   * Called when a peer refuses a connection. Its process is dead, so replicas that follow it may
+   * start an election early.
+   */
   refused({ group, replicaId }: ReplicaAddress): void {
     this.#replicas.one(group, ({ raft }) => raft.forgetLeader(replicaId));
     this.wake();
   }
 
-  // ---- the turn ----
+  // ---- one loop iteration ----
 
   #turn(isImmediate: boolean): void {
     this.#scheduled = false;
@@ -252,12 +260,13 @@ export class Host {
       replica.propose(this.#stalled);
       return replica.takeReady();
     });
-    // The host stopped during this turn. Send nothing, and leave the WAL to its next owner.
+    // The host stopped during this iteration. Send and write nothing, because the WAL may be about
+    // to be closed or reopened.
     if (this.#stopped) return;
     this.#replicas.release();
     this.#ports.transport.flush();
     // Sockets are flushed only after this callback returns, and the followers' fsync is the
-    // critical path. So yield to let the entries go out before finishing the turn.
+    // critical path. So yield to let the entries go out before finishing the iteration.
     if (sentEntries) this.#ports.scheduler.defer(() => this.#guarded(() => this.#finish(more)));
     else this.#finish(more);
   }
@@ -271,8 +280,9 @@ export class Host {
   }
 
   /**
-   * Runs at most one tick per turn, after received messages. A few missed ticks are made up in
-   * later turns and the rest are dropped, so that a local stall is not mistaken for leader silence.
+   * Runs at most one tick per loop iteration, after received messages. A few missed ticks are made
+   * up in later iterations and the rest are dropped, so that a local stall is not mistaken for
+   * leader silence.
    */
   #maybeTick(): boolean {
     const { tickMs } = this.#ports.config;
@@ -319,8 +329,8 @@ export class Host {
       return;
     }
     const waitingMs = Math.round(this.commit.waitingMs());
-    // A node at its WAL size limit may still campaign: it may have the newest log, which only it
-    // can commit.
+    // A node at its WAL size limit may still campaign, because it may have the newest log and so be
+    // the only node that can win.
     const unfit = waitingMs > this.#ports.config.slowSyncMs || state === 'waitingForSpace';
     const stalled = unfit || state !== 'ready';
     for (const replica of this.replicas.values()) replica.setLogFull(state === 'full');
@@ -336,8 +346,8 @@ export class Host {
   }
 
   /**
-   * Transfers leadership away from a stalled disk, only to a voter that recently acknowledged an
-   * append.
+   * Moves leadership off this node because its disk has stalled. The target must be a voter that
+   * recently acknowledged an append.
    */
   #transferLeaderships(): void {
     const ticks = this.#ports.config.slowSyncMs / this.#ports.config.tickMs;

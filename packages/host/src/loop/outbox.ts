@@ -15,7 +15,10 @@ export class Outbox {
   readonly #context: ReplicaContext;
   readonly #snapshots: ReplicaSnapshots;
   #held: HeldMessages[] = [];
-  /** The highest Ready received, passed to group commit, and made durable. */
+  /**
+   * The numbers of the latest Raft Ready that was received, that was queued for the WAL, and that
+   * is durable.
+   */
   #lastNumber = 0;
   #commitNumber = 0;
   #durableNumber = 0;
@@ -38,7 +41,8 @@ export class Outbox {
     if (ready.messagesAfterPersist.length > 0) {
       this.#held.push({ number: ready.number, messages: ready.messagesAfterPersist });
     }
-    // This replica has no write pending, so the Ready is already durable.
+    // If no WAL write is pending for this replica, nothing needs to be waited for: release the
+    // messages now.
     if (this.#commitNumber <= this.#durableNumber) this.release(this.#commitNumber);
   }
 

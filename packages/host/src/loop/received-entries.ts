@@ -13,8 +13,8 @@ export interface ReceivedEntry extends Entry {
 }
 
 /**
- * Cache limit, where each op and each 64 bytes of data count 1. About 10 MB, or 250 ms at full
- * load.
+ * Size limit of the cache, in cost units: each op and each 64 bytes of data cost 1. That is about
+ * 10 MB, or 250 ms of entries at full load.
  */
 const KEPT_MAX = 65_536;
 /** The array is compacted after this many entries have been evicted. */

@@ -76,8 +76,8 @@ export class Admission {
   }
 
   /**
-   * Before a removal: bans the node's id or, with `replace`, frees it for one new data directory. A
-   * node that removes itself cannot lift an admin's ban.
+   * Runs before a node is removed. Bans its id or, with `replace`, leaves the id free for a
+   * replacement node. A node that removes itself cannot lift an admin's ban.
    */
   updateBan({ nodeId, replace }: RemoveMember, caller: Caller, done: Done, next: () => void): void {
     const isOwnCall = caller.origin.principal === `node/${nodeId}`;
@@ -132,7 +132,8 @@ export class Admission {
       return rejection(Code.CLUSTER_MISMATCH, message);
     }
     const same = this.#node((node) => node.nodeUid === call.nodeUid);
-    // Only new nodes must be on the current format. An existing member may be updating its address.
+    // Only a new node must support the current log format. An existing member on an older release
+    // may be calling to update its address.
     if (same === undefined && call.formatVersionMax < FORMAT_VERSION) {
       const formats = `the node supports log formats up to ${call.formatVersionMax}`;
       const message = `${formats}, this cluster writes ${FORMAT_VERSION}: use a newer release`;
@@ -147,7 +148,8 @@ export class Admission {
       const message = `this data directory is member ${same.nodeId}: use --id=${same.nodeId}`;
       return rejection(Code.INVALID_ARGUMENT, message);
     }
-    // Only new nodes are checked. An existing member keeps serving and logs a warning instead.
+    // Only a new node is rejected for having too little memory. An existing member keeps serving
+    // and logs a warning.
     const small = same === undefined ? this.#memoryBudgetError(call) : undefined;
     if (small !== undefined) return rejection(Code.INVALID_ARGUMENT, small);
     const other = this.#node((node) => node.nodeId === call.nodeId);

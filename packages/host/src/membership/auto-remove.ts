@@ -57,7 +57,7 @@ export class AutoRemove {
     const { repairAfterMs, replicationFactor } = store.settings();
     if (repairAfterMs === 0 || this.#isBusy || !this.#meta.isSettled) return;
     const { clock, log, membershipMs, tickMs } = this.#parts;
-    // Silence is counted from when this node became leader.
+    // A peer's silence is counted at most from when this node became leader.
     const silentMs = new Map(
       raft.status().progress.map((peer) => [peer.replicaId, peer.silentTicks * tickMs]),
     );

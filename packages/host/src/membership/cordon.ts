@@ -11,7 +11,8 @@ interface Cordon {
 }
 
 /**
- * Records the flag on the meta group's leader. Each group's leader then acts on it independently.
+ * Commits the node's cordon flag in the meta group. Each group's leader then acts on it
+ * independently.
  */
 export function setCordon(
   { nodeId, cordoned }: Cordon,

@@ -40,7 +40,10 @@ export class JoinWait {
     return this.#isOn;
   }
 
-  /** `isSplitComing` is true if the meta group is being split or is about to be. */
+  /**
+   * Updates whether joining nodes must wait. `isSplitComing` is true if the meta group is being
+   * split or is about to be.
+   */
   step(isSplitComing: boolean, nowMs: number): void {
     const { count, state } = this.#meta.store.slots;
     const isWorthIt = isSplitComing && (count > 0 || isMoving(state));

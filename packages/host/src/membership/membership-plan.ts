@@ -4,9 +4,9 @@
  * node never causes a change by itself.
  *
  * A member is removed only if its record is marked as leaving, never because a record is missing.
- * That mark is permanent, so a stale node table can delay a removal but not cause one. A record is
- * dropped only after the removal commits. A member without a record is therefore not known here
- * yet, and stays. See docs/internals.md#membership.
+ * The leaving flag is permanent, so a stale node table can delay a removal but not cause one. A
+ * record is dropped only after the removal commits. So if a member has no record, the record has
+ * not reached this node yet, and the member stays. See docs/internals.md#membership.
  */
 import { type Configuration, isGone, type MembershipChange, type ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
@@ -185,8 +185,8 @@ function planPromotion(input: MembershipInput): MembershipAction | undefined {
 }
 
 /**
- * Swaps a cordoned voter with a spare learner, so the voter count never drops. A cordoned leader is
- * swapped only if it is the sole voter. Otherwise it transfers leadership first
+ * Swaps a cordoned voter with a caught-up learner, so the voter count never drops. A cordoned
+ * leader is swapped only if it is the sole voter. Otherwise it transfers leadership first
  * (`leader-rebalance.ts`).
  */
 function planRelief(input: MembershipInput): MembershipAction | undefined {

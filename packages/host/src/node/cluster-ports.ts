@@ -1,4 +1,4 @@
-/** The inputs of a Cluster: the node's identity and its ports. */
+/** The inputs of a Cluster: the node's identity and its injected dependencies (ports). */
 import type { ConfigurationCodec, ReplicaId } from '@cashe/raft';
 import type { NodeRecord, StoreGenesis } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
@@ -16,7 +16,10 @@ export interface ClusterIdentity {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly nodeUid: string;
-  /** The peer address that this process advertises, which may differ from its record. */
+  /**
+   * The peer address that this process advertises. It may differ from the one in the node's
+   * membership record.
+   */
   readonly raftAddress?: string;
   readonly replicaId: ReplicaId;
   readonly groupCount: number;

@@ -38,9 +38,15 @@ import { Peers } from './peers.js';
 
 /** Interval between leader rebalance checks, long enough for the previous transfer to settle. */
 const LEADER_REBALANCE_TICKS = 200;
-/** A shard's leader reports to every node once a second. */
+/**
+ * A shard's leader counts as lost after this long without a report. It normally reports once a
+ * second.
+ */
 const LEADER_SILENCE_MS_MAX = 3_000;
-/** Shorter than a heartbeat interval, the least that the repair of a rollback takes. */
+/**
+ * Interval between checks for a replica that has lost log entries. It is shorter than a heartbeat
+ * interval, so the loss is noticed before the leader can repair it.
+ */
 const HISTORY_CHECK_TICKS = 2;
 
 export class Cluster {
@@ -57,7 +63,9 @@ export class Cluster {
   readonly #holds: HoldReporter;
   readonly #hellos: HelloCache;
   readonly #rebalancer: LeaderRebalancer;
-  /** The node has joined, but its meta group state still predates its own admission. */
+  /**
+   * True while this node has joined but has not yet applied the meta group entry that admitted it.
+   */
   #isNew = true;
   #serving = false;
   #ticks = 0;
@@ -149,7 +157,7 @@ export class Cluster {
     return cluster;
   }
 
-  /** The transport must be attached. */
+  /** Starts the node's main loop. The transport must already be attached. */
   start(): void {
     const { calls, clock, transport } = this.#ports;
     const groupCount = (): number => this.#knownGroupCount;
@@ -194,7 +202,10 @@ export class Cluster {
     return this.#peers.all();
   }
 
-  /** Set while a replica here is rolled back or has diverged; completes "this node waits for". */
+  /**
+   * Set while a local replica has lost log entries or has diverged. The text is worded to follow
+   * "this node waits for".
+   */
   get historyError(): string | undefined {
     return this.#history.waitingFor;
   }
@@ -207,7 +218,7 @@ export class Cluster {
     return this.#admin.delaysJoiningNodes;
   }
 
-  /** Whether this node listens at another peer address than its record says. */
+  /** Whether this node's peer address differs from the one in its membership record. */
   #hasMoved(): boolean {
     const { nodeUid, raftAddress } = this.#identity;
     const record = this.#peers.all().find((node) => node.nodeUid === nodeUid);
@@ -260,7 +271,10 @@ export class Cluster {
     return replicaPlaces(this.#meta().store, groups);
   }
 
-  /** 0 if the last known leader has gone silent. Only a successor would announce its loss. */
+  /**
+   * The group's leader, or 0 if the last known leader is disconnected or silent. A dead leader
+   * would otherwise be listed until a successor reports.
+   */
   #liveLeaderId(group: number): ReplicaId {
     const { leaderId, address } = this.#leadership(group);
     const reported = this.#groupHeartbeats.of(group);
@@ -345,7 +359,8 @@ export class Cluster {
   }
 
   /**
-   * Accepts reports only from other members, because replicas are placed and deleted based on them.
+   * Handles a shard leader's status report. Only reports from other members are accepted, because
+   * replicas are placed and deleted based on them.
    */
   onNotice(notice: GroupNotice): void {
     const { from, about } = notice;
@@ -442,15 +457,18 @@ export class Cluster {
     }
   }
 
-  /** Returns true if there is more work to do immediately. */
+  /**
+   * Advances slot migration at the end of each loop iteration. Returns true if there is more to do
+   * immediately.
+   */
   onTurn(): boolean {
     return this.#groupCount > 1 && this.#migration.step();
   }
 
   /**
-   * Leaderless replicas ask all known peers whether they were removed, because every member in
-   * their own configuration may be gone too. Further peers are known from admission, or from node
-   * records that preceded their addition to the configuration.
+   * Makes each leaderless replica ask its peers whether it has been removed from its group. It asks
+   * all peers that this node knows, because the members in its own configuration may all have been
+   * removed too.
    */
   #askWhetherGone(): void {
     const others = this.#peers.others().flatMap(({ replicas }) => replicas);

@@ -86,8 +86,8 @@ export class LocalReplicas {
   }
 
   /**
-   * For the meta group, only the node's current replica id is live. Admission tombstones those of
-   * earlier memberships.
+   * Whether the log belongs to a replica that should run. In the meta group that is only the node's
+   * current replica id, because a node that rejoins gets a new one.
    */
   #isLive({ group, replicaId, tombstonedReplicaId }: GroupLog): boolean {
     return group === 0 ? replicaId === this.#identity.replicaId : replicaId > tombstonedReplicaId;
@@ -100,8 +100,8 @@ export class LocalReplicas {
       const isHere = group > 0 && replicaId > tombstonedReplicaId;
       if (!isHere || this.#changing.has(group)) continue;
       const isPlaced = placed.some((one) => one.group === group && one.replicaId === replicaId);
-      // A replica id is the index of the entry that placed it. Before that index, a missing record
-      // means nothing.
+      // A replica's id is the index of the meta group entry that placed it. So a missing record
+      // means removal only once that entry has been applied here.
       const isDropped = !isPlaced && meta.appliedIndex >= replicaId;
       const isRemoved = this.#host.replicas.get(group)?.raft.status().removed === true;
       if (isDropped || isRemoved) this.#delete(group, replicaId);
@@ -179,7 +179,9 @@ export class LocalReplicas {
     }
   }
 
-  /** Shards created by splits share the buffer limits of the groups that existed at bootstrap. */
+  /**
+   * The group's config. Shards created by splits divide the node's buffer limits among themselves.
+   */
   #configOf(group: number): HostConfig {
     const { config } = this.#ports;
     const { genesis, groupCount } = this.#identity;

@@ -19,7 +19,7 @@ export class Peers {
   readonly #selfUid: string;
   /** The shard replicas, as last applied. */
   #placement: readonly PlacedReplica[];
-  /** By nodeUid, with the newest addresses known. */
+  /** The known nodes by nodeUid, each with its latest known addresses. */
   readonly #byUid: Map<string, NodeRecord> = new Map();
   /** The meta group's node records as last applied. Empty before the first update. */
   #records: ReadonlyMap<string, NodeRecord> = new Map();

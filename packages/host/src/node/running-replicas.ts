@@ -25,8 +25,8 @@ export class RunningReplicas {
   readonly #running: Map<number, Replica> = new Map();
   readonly #failures: Map<number, string> = new Map();
   /**
-   * Messages of the current turn. They are held so that a replica that fails during the turn sends
-   * nothing.
+   * Messages queued until the end of this loop iteration's Raft step, so that a replica that fails
+   * meanwhile sends nothing.
    */
   #outgoing: Outgoing[] = [];
 

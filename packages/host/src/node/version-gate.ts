@@ -53,7 +53,10 @@ function formatOfCall(call: AdminCall): number {
   return isNew ? PLACES_FORMAT : 1;
 }
 
-/** Whether all nodes can apply a record that has a zone. Until then zones are omitted. */
+/**
+ * Whether every node's release supports zones in node records. Until they all do, zones are
+ * omitted.
+ */
 export function knowZones(nodes: readonly Release[]): boolean {
   return olderThan(nodes, PLACES_FORMAT) === undefined;
 }
@@ -62,7 +65,7 @@ export function upgradeFirst({ nodeId }: NodeRecord): string {
   return `node ${nodeId} runs a release that does not know this: upgrade it first`;
 }
 
-/** Returns the batch with every op rejected that some member could not apply. */
+/** Returns the batch with those ops rejected that some member's release is too old to apply. */
 export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
   if (olderThan(nodes, batch.format) === undefined) return batch;
   const verdicts = [...batch.verdicts];

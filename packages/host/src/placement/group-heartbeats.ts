@@ -2,8 +2,8 @@
  * Shard heartbeats. Each node reports the state of the shards it leads to all other nodes:
  * immediately on a change, and once a second in case a report is lost. Nodes use the reports to
  * route requests for shards they do not host, and the meta group's leader uses them to plan
- * placement. Leadership, liveness and fullness in a report are hints. Its committed configuration
- * is a fact.
+ * placement. The leadership, liveness and memory use in a report are only hints. Its configuration
+ * is committed, so it can be relied on.
  */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { SlotState } from '@cashe/store';
@@ -22,8 +22,8 @@ export interface Leadership {
   /** 0 if no leader is known. */
   readonly leaderId: ReplicaId;
   /**
-   * Any replica on the leader's node. The leader replica itself may not be in the local placement
-   * table yet.
+   * The address of some replica on the leader's node. It may be the node's meta group replica,
+   * because the leader replica may not be in the local placement table yet.
    */
   readonly address: ReplicaAddress;
 }

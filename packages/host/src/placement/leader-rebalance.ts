@@ -1,8 +1,8 @@
 /**
- * Plans leader rebalancing. The node that leads the most transfers a shard to a voter whose load is
- * lower by more than that shard's weight. Load is counted in shards, or in slots after a split.
- * Each transfer lowers the sum of squared loads, so the process terminates. An unsharded cluster
- * moves its leader only if that node is cordoned.
+ * Plans leader rebalancing. The most loaded node transfers a shard's leadership to a voter whose
+ * load is lower by more than that shard's weight. A node's load is the number of shards it leads
+ * or, after a split, their slots. Each transfer lowers the sum of squared loads, so the process
+ * terminates. An unsharded cluster moves its leader only if that node is cordoned.
  */
 import { evensOut } from './placement-view.js';
 
@@ -22,11 +22,13 @@ interface LeaderMove {
 }
 
 /**
- * Rebalance checks to skip a node after a failed transfer. A node with a slow disk may never accept
- * one.
+ * After a failed transfer, its target is skipped for this many rebalance checks. A node with a slow
+ * disk may never accept leadership.
  */
 const BACKOFF_CHECKS = 30;
-/** A cordoned node retries sooner, because it should not lead at all. */
+/**
+ * The shorter backoff used when this node is cordoned, because it should give up leadership soon.
+ */
 const CORDONED_BACKOFF_CHECKS = 5;
 
 /**
@@ -37,7 +39,10 @@ export class TransferBackoff {
   readonly #checksLeft: Map<string, number> = new Map();
   #last: LeaderMove | undefined;
 
-  /** Called on every rebalance check. `leads` reports whether this node still leads a group. */
+  /**
+   * Counts down the backoffs, once per rebalance check. If `leads` says that this node still leads
+   * the group it last tried to transfer, that transfer failed and its target is backed off.
+   */
   evaluate(leads: (group: number) => boolean): void {
     for (const [node, looks] of this.#checksLeft) {
       if (looks > 1) this.#checksLeft.set(node, looks - 1);
@@ -76,8 +81,8 @@ export function nextLeaderMove(
     return own(node).reduce((sum, { slots = 1 }) => sum + slots, 0);
   };
   const most = Math.max(...groups.map(({ nodeUid }) => led(nodeUid)));
-  // The node with the most slots may have them all in one shard, so the node with the most shards
-  // may act too.
+  // The node that leads the most shards may also transfer one, because the node with the most slots
+  // may have a single shard that is too large to move.
   const mostGroups = Math.max(...groups.map(({ nodeUid }) => own(nodeUid).length));
   let best: LeaderMove | undefined;
   for (const { group, nodeUid, able, slots = 1 } of groups) {

@@ -8,7 +8,7 @@ import type { PlacementInput } from './placement-view.js';
 
 export interface ReplicaMove {
   readonly group: number;
-  /** Node ids. */
+  /** The ids of the source and target nodes. */
   readonly from: string;
   readonly to: string;
 }
@@ -67,8 +67,8 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
 }
 
 /**
- * Whether the shard fits on the node. Allows one extra slot per shard, since equal shards can
- * differ by a slot. The limits are lowered afterwards.
+ * Whether the shard fits on the node. Allows one extra slot per shard, since evenly split shards
+ * can differ by a slot. The per-shard cache limits are lowered after the move to make up for it.
  */
 function hasCapacity(input: PlacementInput, group: number, nodeUid: string): boolean {
   const { groupsPerNode, replicas, slots } = input;

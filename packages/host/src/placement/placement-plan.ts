@@ -20,7 +20,7 @@ export type PlacementStep =
     }
   /** Removes a replica without a replacement. */
   | { readonly kind: 'withdraw'; readonly group: number; readonly replicaId: ReplicaId }
-  /** Sets the number of shards per node that the per-shard cache limits assume. */
+  /** Sets the number of shards (or slots) that a node's cache limits are divided among. */
   | { readonly kind: 'share'; readonly groupsPerNode: number };
 
 export interface Plan {
@@ -52,8 +52,8 @@ export function planPlacement(input: PlacementInput): Plan {
   if (!isStuck || view.groups.every(({ observed }) => observed?.isWithinLimits !== false)) {
     return plan;
   }
-  // A shard that is over its limits and cannot evict may fit once the limits are raised as far as
-  // is safe.
+  // Moves are blocked by a shard that exceeds its cache limits and cannot evict. Raise the
+  // per-shard limits as far as is safe, so that it may fit.
   const groupsPerNode = Math.max(...view.hosted, highestLoad(new PlannedPlacement(view)));
   if (groupsPerNode >= view.groupsPerNode) return plan;
   return { step: { kind: 'share', groupsPerNode }, waitsFor: plan.waitsFor };
@@ -84,7 +84,8 @@ function planMove(view: PlacementView): Plan {
     const held = planned.has(move.group) ? 'before' : holdUp(view, future, move);
     if (held === undefined) return { step: toStep(view, move), waitsFor: [...waits] };
     if (held === 'room') {
-      // Lower the limits once for all upcoming moves, because each change of the limits takes time.
+      // Lower the per-shard cache limits once for all upcoming moves, because each change takes
+      // time.
       const groupsPerNode = highestLoad(future);
       return { step: { kind: 'share', groupsPerNode }, waitsFor: [...waits] };
     }
@@ -165,7 +166,8 @@ function finish(view: PlacementView, future: PlannedPlacement, waits: Set<string
   });
   const groupsPerNode = Math.max(1, ...view.hosted);
   const isSettled = waits.size === 0 && view.splitting === undefined;
-  // The limits are normally raised here. They are lowered only by a few slots, after a manual move.
+  // With all moves done, match the per-shard cache limits to the fullest node. This normally raises
+  // them, but can lower them slightly after a manual move.
   return isSettled && groupsPerNode !== view.groupsPerNode
     ? { step: { kind: 'share', groupsPerNode }, waitsFor: [] }
     : { waitsFor: [...waits] };

@@ -36,7 +36,10 @@ interface ObservedGroup {
 }
 
 export interface PlacementInput {
-  /** All nodes that have a record. A record outlives the node's replicas. */
+  /**
+   * All nodes that have a membership record, including leaving nodes whose replicas are already
+   * gone.
+   */
   readonly hosts: readonly PlannedHost[];
   readonly replicas: readonly PlacedReplica[];
   readonly groups: ReadonlyMap<number, ObservedGroup>;

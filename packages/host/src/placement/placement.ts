@@ -24,7 +24,7 @@ interface PlacementParts {
 
 type Observed = PlacementInput['groups'] extends ReadonlyMap<number, infer Group> ? Group : never;
 
-/** Older shard reports are ignored as stale. Leaders report once a second. */
+/** Shard reports older than this are ignored as stale. Leaders report once a second. */
 const FRESH_MS = 5000;
 const MOVING: AdminResponse = { kind: 'admin', result: 'replicaMoving' };
 const NOT_PLANNED = 'the leader of group 0 has not checked the replica placement yet';
@@ -47,7 +47,10 @@ export class Placement {
     return this.#waitsFor;
   }
 
-  /** Undefined if there is nothing to do or this node cannot plan yet. */
+  /**
+   * The progress of replica moves. Undefined if there is nothing to do or this node cannot plan
+   * yet.
+   */
   get progress(): Pick<MoveProgress, 'replicasInPlace' | 'replicasWanted'> | undefined {
     const isMoving = this.#waitsFor.length > 0 && this.#meta.isSettled;
     return isMoving ? replicaProgress(this.#input()) : undefined;
@@ -190,7 +193,8 @@ export class Placement {
 
   #take(step: PlacementStep, done?: (result: CommandResult) => void): void {
     const command = commandOf(step, this.#unit);
-    // A replica's id is the index of its entry.
+    // A new replica's id is the index of this entry, so first pad the log until that index exceeds
+    // the ids in use.
     if (command.kind === 'placeReplica' && !this.#meta.padLogForIds()) return;
     // No deadline: a command that timed out could still commit, concurrently with the next step.
     this.#isBusy = this.#meta.command(command, Infinity, (result) => {

@@ -208,8 +208,8 @@ export class PlannedPlacement {
 
   /**
    * Plans the removal of surplus replicas. Each shard keeps replicas in as many zones as possible,
-   * on the nodes that have kept the least so far. Nothing else is considered, so replanning after
-   * some removals gives the same result.
+   * preferring the nodes with the least load kept from earlier shards. Nothing else is considered,
+   * so replanning after some removals gives the same result.
    */
   #trims(): Move[] {
     const { groups, hosts, wanted } = this.#view;
@@ -348,8 +348,8 @@ export class PlannedPlacement {
   }
 
   /**
-   * Sorts nodes emptiest first. On a tie a cordoned node sorts later, so that it gives rather than
-   * receives.
+   * Sorts nodes emptiest first. On a tie a cordoned node sorts later, so that replicas are moved
+   * off it first.
    */
   #sort(places: number[], load: readonly number[]): void {
     const { hosts } = this.#view;

@@ -73,7 +73,10 @@ export class SlotMigration {
     this.#parts = parts;
   }
 
-  /** Called once per turn. Returns true if it can continue immediately. */
+  /**
+   * Advances the migration, once per main loop iteration. Returns true if it can continue
+   * immediately.
+   */
   step(): boolean {
     const job = this.#job();
     if (this.#walk !== undefined && (job === undefined || !isGoingOn(this.#walk))) this.#stop();
@@ -108,8 +111,8 @@ export class SlotMigration {
     if (this.#isBehind(target)) return false;
     const first = map.indexOf(source.group, part.first);
     if (theirs[first] === target.group) {
-      // Single-node recovery truncated the entry that gave this slot away. The target's state is
-      // newer.
+      // The target already owns this slot, but single-node recovery truncated the source's entry
+      // that gave it away. Give it away again, because the target's data is newer.
       return this.#take(source, 'give', { group: target.group, first, end: first + 1, attempt: 0 });
     }
     const last = theirs.indexOf(target.group, first);
@@ -176,8 +179,8 @@ export class SlotMigration {
         walk.givenAtMs = this.#parts.clock.nowMs();
       });
     }
-    // Open the slots in the same turn as the last chunk, so that they share one message and one
-    // fsync.
+    // Let the target start serving the slots without waiting for the last chunk to commit, so that
+    // both entries share one message and one fsync.
     return this.#take(target, 'open', { group: source.group, first, end, attempt }, () => {
       const [from, to] = [source.group, target.group];
       const outOfServiceMs = Math.ceil(this.#parts.clock.nowMs() - walk.givenAtMs);
@@ -208,8 +211,8 @@ export class SlotMigration {
   ): boolean {
     const { attempt, end, first, group } = move;
     const walk = this.#walk;
-    // Opening uses a new revision, so that a watch gap at that point is after every watcher's
-    // position.
+    // The target continues above both groups' revisions. So a key's revision never decreases, and a
+    // watch gap reported at this point lies after every watcher's position.
     const latest = Math.max(walk?.store.stats().revision ?? 0, replica.store.stats().revision);
     const [portions, revision] = step === 'open' ? [walk?.portions ?? 0, latest + 1] : [0, 0];
     const slots = { group, first, end, attempt, portions, revision };

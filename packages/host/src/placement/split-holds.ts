@@ -1,7 +1,8 @@
 /**
- * Gets reasons to hold automatic splits into the meta group's log. The node that observes a reason
- * reports it to the leader until it has applied the entry itself, so a lost message or a leader
- * change does not lose the hold.
+ * Records split holds in the meta group's log. A hold is a reason to block automatic splits, such
+ * as a client that is too old for them. The node that observes one keeps reporting it to the leader
+ * until it has applied the entry itself, so a lost message or a leader change does not lose the
+ * hold.
  */
 import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
 import { outdatedMember } from '../node/version-gate.js';
@@ -13,7 +14,10 @@ type Meta = Pick<Replica, 'store' | 'isSettled' | 'command'>;
 /** Interval between reports, and the time that one report may take. */
 export const HOLD_REPORT_MS = 1_000;
 
-/** Runs on every node. */
+/**
+ * Runs on every node. Reports observed reasons to block automatic splits until they are in the meta
+ * group's log.
+ */
 export class HoldReporter {
   readonly #meta: Meta;
   readonly #clock: Clock;
@@ -40,11 +44,14 @@ export class HoldReporter {
   }
 }
 
-/** Runs on the meta group's leader. */
+/** Runs on the meta group's leader. Commits the reported reasons to block automatic splits. */
 export class HoldRecorder {
   readonly #meta: Meta;
   readonly #log: Logger;
-  /** In force before they are in the log, which during a rolling upgrade cannot take them. */
+  /**
+   * Bit set of the reported reasons to block splits. They take effect before they are committed,
+   * because they cannot be logged until a rolling upgrade has finished.
+   */
   #reported = 0;
   #isRecording = false;
 
@@ -71,7 +78,10 @@ export class HoldRecorder {
     this.step();
   }
 
-  /** One entry at a time, because each replaces the whole bit set. */
+  /**
+   * Proposes the reported reasons that are not in the log yet. Only one entry is in flight, because
+   * each replaces the whole bit set.
+   */
   step(): void {
     const { isSettled, store } = this.#meta;
     const holds = unrecorded(this.#meta, this.#reported);
@@ -86,7 +96,10 @@ export class HoldRecorder {
   }
 }
 
-/** The given holds that are not in the log yet and could still prevent a split. */
+/**
+ * Filters `holds`, a bit set of reasons to block automatic splits, to those that are not in the log
+ * yet and still matter.
+ */
 function unrecorded({ store }: Meta, holds: number): number {
   if (holds === 0) return 0;
   const { autoSplit, splitHolds } = store.settings();

@@ -26,7 +26,7 @@ interface LeaderTransfer {
   readonly to: ReplicaId;
 }
 
-/** The next unfinished part of the split, or undefined if all are done. */
+/** The split's next slot range that has not finished migrating, or undefined if all have. */
 export function currentPart(split: Split, slots: SlotState): SlotPart | undefined {
   const { giving, hasStrays, map } = slots;
   return split.parts.find(({ end, first, group }) => {
@@ -36,9 +36,10 @@ export function currentPart(split: Split, slots: SlotState): SlotPart | undefine
 }
 
 /**
- * The transfers that this node should make, for groups that it leads. The new shards' leaders move
- * to the source's leader. The source's leader moves to a node where the next new shard has a voter.
- * A learner is not enough, because it may never be promoted (as the second of two replicas is not).
+ * The leader transfers that this node should make to bring a split's leaders onto one node. The new
+ * shards' leadership moves to the node that leads the source shard. The source's leadership moves
+ * to a node where the next new shard has a voter. A learner is not enough, because it may never be
+ * promoted: a group of two replicas has only one voter.
  */
 export function splitLeaderTransfers(input: Leadership): readonly LeaderTransfer[] {
   const { leaderUid, placement, selfUid, source, split, votersOf } = input;

@@ -61,7 +61,7 @@ export class Splits {
     this.#holds = new HoldRecorder(meta, parts.log);
   }
 
-  /** `holds`: bits of `SplitHold`. */
+  /** Blocks automatic splits. `holds` is a bit set of `SplitHold` reasons. */
   hold(holds: number): void {
     this.#holds.add(holds);
   }
@@ -82,7 +82,7 @@ export class Splits {
     return [`group ${split.group} is being split: ${moved} of ${all} slots have moved`];
   }
 
-  /** Undefined if no split is in progress. */
+  /** The slot counts of the split in progress, or undefined if there is none. */
   get progress(): Pick<MoveProgress, 'slotsMoved' | 'slotsToMove'> | undefined {
     const { split } = this.#meta.store.groups();
     if (split === undefined) return undefined;
@@ -90,7 +90,7 @@ export class Splits {
     return { slotsMoved: moved, slotsToMove: all };
   }
 
-  /** `isMoving` is true while replica moves are pending. */
+  /** Starts or ends a split if one is due. `isMoving` is true while replica moves are pending. */
   step(isMoving: boolean): void {
     if (!this.#parts.supportsAutoSplit && this.#wantedGroup() !== undefined) {
       this.hold(SplitHold.OLD_CLUSTER);
@@ -140,7 +140,7 @@ export class Splits {
     return this.#holds.allowsAutoSplit ? this.#wantedGroup() : undefined;
   }
 
-  /** The group that would be split next if nothing held it. */
+  /** The group that would be split next if automatic splits were not blocked. */
   #wantedGroup(): number | undefined {
     const { isSettled, store } = this.#meta;
     if (!isSettled || this.#parts.splitAfterMs === Infinity) return undefined;
@@ -187,7 +187,9 @@ export class Splits {
     const into = call.into || (group === 0 ? Math.max(2, this.#ableNodes().length) : 2);
     const plain = { kind: 'splitGroup', group, into, nodeUids } as const;
     const marked = { ...plain, isAutomatic: true } as const;
-    // While a member cannot read the mark, the log has no holds to check it against.
+    // The `isAutomatic` flag lets the state machine reject the split if automatic splits are
+    // blocked. Omit it while a member is too old to decode it: no such block can be in the log
+    // then.
     const command = call.isAutomatic && !outdatedMember(store.nodes(), marked) ? marked : plain;
     runCommand(this.#meta, command, deadlineMs, done, () => {
       const { split } = store.groups();

@@ -44,8 +44,8 @@ interface BootParts {
 }
 
 /**
- * Recording changes slows replay, so the watch history is rebuilt only from this many final
- * entries.
+ * Recording changes slows replay, so the watch history is rebuilt from at most this many entries at
+ * the end of the log.
  */
 const RECALLED_ENTRIES_MAX = 4096;
 const SAMPLED_ENTRIES_MAX = 16;
@@ -100,9 +100,10 @@ export async function bootReplica(log: GroupLog, parts: BootParts): Promise<Boot
 }
 
 /**
- * The wall time from which downtime is measured; 0 if unknown. A snapshot from the leader is newer
- * than the entries it replaced, so measuring from those would expire keys early. The snapshot that
- * `cashe recover` writes for an only voter is as old as they are.
+ * The wall time from which downtime is measured, normally that of the last entry. Returns 0
+ * (unknown) if the log ends in a snapshot from the leader: it is newer than that entry, so
+ * measuring from the entry would expire keys early. A snapshot that `cashe recover` wrote for a
+ * sole voter is no newer, so the entry's time still applies.
  */
 function stampWallMs({ lastEntryWallTimeMs, lastIndex, replicaId, snapshot }: GroupLog): number {
   if (!snapshot?.replacesLog || lastIndex > snapshot.meta.lastIncludedIndex) {
@@ -188,8 +189,8 @@ class BootTail {
 }
 
 /**
- * Whether the entry enables leases. It may have been committed and applied before the restart, even
- * if the stored commit index does not show that.
+ * Whether the entry enables lease reads. It may have been committed and applied before the restart,
+ * even if the stored commit index does not show that.
  */
 function allowsLeases({ kind, data }: Entry): boolean {
   if (kind !== 'normal') return false;

@@ -17,8 +17,8 @@ type Context = Pick<ReplicaContext, 'clock' | 'config'>;
  */
 export const SLEEP_PER_WORK = 7;
 /**
- * Throttled steps are short, because another group's request spans several turns and waits for a
- * step in each.
+ * Throttled steps are short, because a request to another group spans several loop iterations and
+ * is delayed by one such step in each.
  */
 const THROTTLED_STEP_MS = 1;
 const THROTTLED_STEP_BYTES = 32 * 1024;
@@ -39,7 +39,8 @@ export class CatchUp {
   tick(mayThrottle: boolean, appliedIndex: LogIndex, { clock, config }: Context): void {
     const nowMs = clock.nowMs();
     const throttledMs = config.learnerTicksMax * config.tickMs;
-    // Time spent waiting for the first snapshot does not count. That wait has its own limits.
+    // Time spent waiting for the first snapshot does not count towards the time limit on
+    // throttling.
     if (appliedIndex === 0) this.#sinceMs = undefined;
     this.#sinceMs = mayThrottle ? (this.#sinceMs ?? nowMs) : undefined;
     this.#isThrottled = this.#sinceMs !== undefined && nowMs - this.#sinceMs < throttledMs;
@@ -69,7 +70,7 @@ export class CatchUp {
     return count;
   }
 
-  /** Removes and returns the inbox messages to process in this turn. */
+  /** Removes and returns the inbox messages to process in this loop iteration. */
   take(inbox: PeerMessage[], { bytes }: CommittedEntries, context: Context): PeerMessage[] {
     const { inboxPerStepMax: countMax, learnerBytesMax } = context.config;
     const isBehind = this.#isThrottled && bytes > learnerBytesMax;
@@ -79,7 +80,8 @@ export class CatchUp {
         this.#isThrottled ? Math.min(countMax, throttledCount(inbox)) : countMax,
       );
     }
-    // Hold back all appends, in order. Even an empty one checks that the earlier ones have arrived.
+    // Leave all appends in the inbox, in order. Even an empty append must wait, because it would
+    // fail the log consistency check if it overtook earlier ones.
     const waiting = inbox.filter(isAppend);
     const others = inbox.filter((message) => !isAppend(message));
     inbox.splice(0, inbox.length, ...waiting, ...others.slice(countMax));

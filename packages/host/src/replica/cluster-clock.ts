@@ -27,7 +27,10 @@ export interface LastStamp {
   readonly term: number;
   /** Wall time since that entry was written. Used only if no replica has an estimate. */
   readonly wallGapMs: number;
-  /** TTLs keep running through the gap, so it counts in full. */
+  /**
+   * Whether TTLs keep running while the cluster is down. If so, `wallGapMs` is not capped at one
+   * hour.
+   */
   readonly countsDowntime?: boolean;
 }
 
@@ -43,8 +46,8 @@ export class ClusterClock {
   #estimate: Estimate | undefined;
   #vote: ObservedTime | undefined;
   /**
-   * The estimate from before this replica led, restored if it steps down before committing an
-   * entry. Undefined otherwise.
+   * Set while this replica leads but has committed no entry of its term. Holds its previous
+   * estimate, which is restored if it steps down in that period.
    */
   #beforeLeading: { readonly estimate: Estimate | undefined } | undefined;
   /**
@@ -67,7 +70,10 @@ export class ClusterClock {
     return this.#beforeLeading !== undefined || this.#provisional ? 0 : this.stamp(nowMs);
   }
 
-  /** The time by which stale reads judge expiry. 0 while all TTLs are about to restart. */
+  /**
+   * The time against which stale reads check expiry. It is 0, so that nothing counts as expired,
+   * while TTLs are about to be reset to their full length.
+   */
   hiddenUntil(nowMs: number): number {
     return this.#provisional ? 0 : this.stamp(nowMs);
   }
@@ -98,9 +104,9 @@ export class ClusterClock {
 
   /**
    * Starts the clock as leader of `term`. The wall clock is used only if neither this replica nor a
-   * voter has a valid estimate. In that case TTLs must restart at full length (only those of locks,
-   * if downtime counts), and the time is not published until the entry that restarts them is
-   * applied.
+   * voter has a valid estimate. In that case TTLs must restart at full length (only lock TTLs, if
+   * `last.countsDowntime` is set), and the time is not sent to peers until the entry that restarts
+   * them is applied.
    */
   lead(last: LastStamp, term: number, nowMs: number): void {
     const before = this.#estimate;
@@ -164,5 +170,8 @@ const FOLLOWER_RATE = 1 - 0.002;
 
 /** The largest jump in cluster time when it is derived from the wall clock and all TTLs restart. */
 const WALL_GAP_MS_MAX = 3_600_000;
-/** Ten years: even absurd wall clocks leave cluster time far below 2^53. */
+/**
+ * The longest downtime added to cluster time. Ten years keeps it far below 2^53, even with an
+ * absurd wall clock.
+ */
 const DOWNTIME_MS_MAX = 10 * 365 * 86_400_000;

@@ -1,6 +1,7 @@
 /**
- * Reports replicas whose log comes from another point in time or another history than their
- * group's. The consensus core detects them; this logs each finding once and keeps it for status.
+ * Reports replicas whose log has lost acknowledged entries or has diverged from their group's,
+ * typically because a data directory was restored from an old copy. The Raft core detects this.
+ * This module logs each finding once and keeps it for the node's status.
  */
 import type { RaftStatus } from '@cashe/raft';
 import type { Logger, ReplicaAddress } from '../ports.js';
@@ -16,7 +17,10 @@ interface Finding {
   readonly fields: Readonly<Record<string, unknown>>;
   /** Logged when the finding no longer applies. */
   readonly resolved?: string;
-  /** Completes "this node waits for"; absent if another node reports the problem as its own. */
+  /**
+   * Status text, worded to follow "this node waits for". Absent if the affected node reports the
+   * problem itself.
+   */
   readonly waitingFor?: string;
 }
 

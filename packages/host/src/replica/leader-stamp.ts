@@ -73,7 +73,7 @@ export class LeaderStamp {
     this.#digests.clear();
   }
 
-  /** The stamp for the next entry, with as many recency hints as fit in `roomBytes`. */
+  /** The header fields for the next entry, with as many LRU recency hints as fit in `roomBytes`. */
   next(roomBytes: number): EntryStamp {
     const { clusterClock, store } = this.#replica;
     return {

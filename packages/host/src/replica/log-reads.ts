@@ -1,6 +1,7 @@
 /**
  * Reads entries from the WAL for followers that need entries no longer in memory. Each replica has
- * one asynchronous read in flight at a time. A later turn passes the result to the Raft core.
+ * one asynchronous read in flight at a time. A later main loop iteration passes the result to the
+ * Raft core.
  */
 import type { Entry, Fetch, LogIndex, StoredEntries, Term } from '@cashe/raft';
 import type { Wal } from '../storage-ports.js';
@@ -15,7 +16,7 @@ export class StoredReads {
   readonly #replica: ReplicaView;
   readonly #context: ReplicaContext;
   readonly #wal: Wal;
-  /** At most one per follower, which the Raft core guarantees. */
+  /** Queued fetches. The Raft core requests at most one per follower. */
   #waiting: Fetch[] = [];
   #reading: Fetch | undefined;
   #results: Reply[] = [];
@@ -37,7 +38,7 @@ export class StoredReads {
     this.#waiting = [];
   }
 
-  /** Passes the reads completed since the last turn to the Raft core. */
+  /** Passes the reads completed since the last call to the Raft core. */
   deliver(): void {
     if (this.#results.length === 0) return;
     const answers = this.#results;

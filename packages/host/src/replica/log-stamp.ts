@@ -7,7 +7,10 @@ import type { Entry, Term } from '@cashe/raft';
 import { decodeEntry } from '@cashe/store';
 
 export class LogStamp {
-  /** The last appended entry carries no time: a leader's no-op, or a configuration. */
+  /**
+   * Whether the last appended entry has no timestamp, because it is a leader's no-op or a
+   * configuration entry.
+   */
   endsUnstamped = false;
   #entry: Entry | undefined;
   /**
@@ -23,7 +26,7 @@ export class LogStamp {
     this.#snapshotTerm = snapshotTerm;
   }
 
-  /** A snapshot replaces the log. */
+  /** Called when a snapshot from the leader has replaced the log. */
   installed(snapshotTerm: Term): void {
     this.#wallMs = 0;
     this.#snapshotTerm = snapshotTerm;

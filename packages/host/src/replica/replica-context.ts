@@ -33,7 +33,7 @@ export interface ReplicaView {
   readonly isSettled: boolean;
   readonly leaderId: ReplicaId;
   readonly term: number;
-  /** Group commit made every Ready up to `number` durable. */
+  /** Called when every Raft Ready up to `number` is durable in the WAL. */
   durable(number: number): void;
 }
 
@@ -59,17 +59,19 @@ export interface ReplicaContext {
   delaysNewReplicas(group: number): boolean;
   /** The watched ranges of this node's replica of another group. */
   watchedIn(group: number): readonly ChangeFeed[];
-  /** Schedules a turn of the host's loop. */
+  /** Schedules an iteration of the host's main loop. */
   wake(): void;
-  /** Sends a message to another replica of the group at the end of the turn. */
+  /**
+   * Queues a message for another replica of the group. The main loop sends it with its next batch.
+   */
   send(group: number, message: PeerMessage): void;
   /** Stops the group's replica, because its state cannot be trusted. */
   fail(group: number, error: Error): void;
   /** Stops the node, because the WAL has failed. */
   fatal(error: Error): void;
-  /** The known leader or this replica's role changed. */
+  /** Called when the known leader or this replica's role has changed. */
   onLeadership(replica: ReplicaView, state: SoftState): void;
-  /** Nodes, settings or the configuration changed. */
+  /** Called when the node records, the settings or the Raft configuration have changed. */
   onMembership(replica: ReplicaView): void;
   readonly onApplied: ApplyObserver | undefined;
   readonly observer?: HostObserver | undefined;
@@ -78,7 +80,7 @@ export interface ReplicaContext {
 
 /** The replica's snapshots: taking, sending, receiving. */
 export interface ReplicaSnapshots {
-  /** Index of the newest durable snapshot; 0: none. */
+  /** The index of the newest durable snapshot, or 0 if there is none. */
   readonly index: number;
   tick(): void;
   /** Sends `message.to` a snapshot at or above the index that the message names. */

@@ -57,7 +57,7 @@ export class ReplicaDigests {
     if (this.#replica.leads) this.#count(message.from, message.digest);
   }
 
-  /** Accepts a verdict only from the current leader. */
+  /** Handles the result of a digest comparison, which is accepted only from the current leader. */
   onVerdict({ from, digest, agreed }: DigestVerdict): void {
     if (from === this.#replica.leaderId) this.#enforceVerdict(digest, agreed);
   }

@@ -1,6 +1,7 @@
 /**
  * One replica of a group on this node: the Raft core, the state machine, and the queues between
- * them. It has no timers of its own. The host calls its steps in order during each turn.
+ * them. It has no timers of its own. The host calls its steps in order in each iteration of the
+ * main loop.
  */
 import {
   Code,
@@ -212,15 +213,15 @@ export class Replica implements ReplicaView {
     this.#logFull = full;
   }
 
-  // ---- the steps of a turn, in order ----
+  // ---- the steps of a main loop iteration, in order ----
 
-  /** Group commit made every Ready up to `number` durable. */
+  /** Called when every Raft Ready up to `number` is durable in the WAL. */
   durable(number: number): void {
     this.#outbox.release(number);
     this.#reporter.persisted(() => this.raft.status().persistedIndex);
   }
 
-  /** Handles received messages; true when some are left for the next turn. */
+  /** Handles received messages. Returns true if more can be handled in the next loop iteration. */
   stepInbox(): boolean {
     this.#storedReads.deliver();
     if (this.#inbox.length === 0) return false;
@@ -234,8 +235,8 @@ export class Replica implements ReplicaView {
     const isAccepted = message.to === this.replicaId && this.raft.listensTo(message.from);
     if (isAccepted) this.#observe(message, nowMs);
     this.#reporter.stepped(message);
-    // Step even a message meant for another replica id: the core may respond that its sender was
-    // removed.
+    // Pass on even a message that was not accepted above: the Raft core may reply that its sender
+    // was removed.
     const { tickMs } = this.#context.config;
     if (isForCore(message, this.clusterClock.messageDelay, nowMs, tickMs)) this.raft.step(message);
   }
@@ -280,7 +281,10 @@ export class Replica implements ReplicaView {
     return this.#freshness.ageMs(this.#context.clock.nowMs());
   }
 
-  /** `isNeeded` is true if this node votes in some group, so that commits may wait for it. */
+  /**
+   * Advances the replica by one tick. `isNeeded` is true if this node votes in some group, so that
+   * commits may wait for it.
+   */
   tick(isBeat: boolean = false, isNeeded: boolean = true): void {
     const nowMs = this.#context.clock.nowMs();
     this.#writes.expire(nowMs, this.#held);

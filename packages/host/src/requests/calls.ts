@@ -106,7 +106,10 @@ export interface Calls {
   /** The groups that may currently own `key`, or any key if it is undefined. */
   groupsWith(key: string | undefined): readonly number[];
   lineageOf(group: number): Lineage;
-  /** A client that may be unable to follow a split has connected: holds automatic splits. */
+  /**
+   * Reports that a client too old to handle shard splits may have connected. This blocks automatic
+   * splits.
+   */
   oldClientConnected(origin: Origin): void;
   /** Executes locally if this node leads the group, and otherwise forwards to the leader once. */
   write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void;

@@ -2,7 +2,10 @@
 import { type Code, Outcome } from '@cashe/codec';
 import type { ForwardedCall, ForwardedResponse } from '../ports.js';
 
-/** The caller's own transmission number; admin calls have none. */
+/**
+ * The number that the caller uses to match a response to this request. Admin calls have none and
+ * return 0.
+ */
 export function transmissionOf(call: ForwardedCall): number {
   switch (call.kind) {
     case 'write':

@@ -10,9 +10,9 @@ interface LeaderlessPorts {
   nowMs(): number;
   placesOf(group: number): readonly ReplicaPlace[];
   isConnected(place: ReplicaPlace): boolean;
-  /** Whether this node listens at another peer address than the cluster has recorded. */
+  /** Whether this node's peer address differs from the one that the cluster has recorded. */
   hasMoved(): boolean;
-  /** The group's replicas that are known to be rolled back. */
+  /** The group's replicas that are known to have lost acknowledged log entries. */
   rolledBack(group: number): readonly number[];
   /** Whether the caller may see node names, as it could through WatchTopology. */
   mayView(origin: Origin): boolean;
@@ -69,7 +69,8 @@ export class Leaderless {
     const { isConnected, nodeId, placesOf } = this.#ports;
     const places = placesOf(group);
     const voters = places.filter(({ role }) => role === 'voter');
-    // Only a leader reports the voters, and there may have been none since this node started.
+    // If the voters are unknown, list all replicas. Only a leader reports them, and there may have
+    // been none since this node started.
     const candidates = voters.length > 0 ? voters : places;
     const missing = candidates.filter((place) => place.nodeId !== nodeId && !isConnected(place));
     const rolledBackIds = this.#ports.rolledBack(group);
@@ -91,7 +92,10 @@ export class Leaderless {
     return { lacksMajority, message };
   }
 
-  /** A node whose own address has changed suggests that the others are not lost but have moved. */
+  /**
+   * The advice for a lost majority. If this node's own address has changed, the others have
+   * probably moved too, so `cashe recover` is not suggested.
+   */
   #remedy(): string {
     if (this.#ports.hasMoved()) return `bring them back; ${NEW_ADDRESSES}`;
     const recover = 'see `cashe recover` if a majority is permanently lost';

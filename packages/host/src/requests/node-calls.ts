@@ -104,7 +104,7 @@ export class NodeCalls implements Calls {
     return groups === undefined ? { sources: [], isReceiving: false } : lineageOf(groups, group);
   }
   oldClientConnected(origin: Origin): void {
-    // A caller without any permission must not be able to hold splits.
+    // A caller without any permission must not be able to block automatic splits.
     if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.holdSplits(SplitHold.OLD_CLIENT);
   }
   access(): AccessPolicy | undefined {
@@ -360,7 +360,8 @@ export class NodeCalls implements Calls {
   }
 
   /**
-   * The leader checks the principal's permission. On any other node the call is rejected anyway.
+   * Executes an admin call locally. Permissions are checked only on the leader, because any other
+   * node responds NOT_LEADER anyway.
    */
   #executeAdmin(
     call: AdminCall,
@@ -413,8 +414,8 @@ export class NodeCalls implements Calls {
   }
 
   /**
-   * `unknown` is the error code for a group unknown to this node, which may simply not have applied
-   * a split yet.
+   * Decides whether to serve a request locally, forward it or reject it. `unknown` is the error
+   * code for a group that this node does not know, perhaps because it has not applied a split yet.
    */
   #route(group: number, origin: Origin, hop: number, unknown: Code = Code.NOT_LEADER): Target {
     const cluster = this.#cluster;
@@ -476,7 +477,7 @@ interface ClusterParts {
   readonly leaderless: Leaderless;
   hello(): HelloView;
   groupsWith(key: string | undefined): readonly number[];
-  /** `holds`: bits of `SplitHold`. */
+  /** Blocks automatic splits. `holds` is a bit set of `SplitHold` reasons. */
   holdSplits(holds: number): void;
   topology(): TopologyView;
   leaders(): readonly GroupLeader[];

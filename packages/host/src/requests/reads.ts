@@ -73,7 +73,7 @@ function waitingFor(read: QueuedRead, index: LogIndex): WaitingRead {
 interface ReadView {
   readonly store: StateMachine;
   readonly access: AccessGuard;
-  /** Leader's cluster time now, ms. */
+  /** The current cluster time in ms, against which expiry is checked. */
   readonly clusterTimeMs: number;
   readonly nowMs: number;
   /** Leader only: collects the keys that get and getMany find, as LRU recency hints. */
@@ -84,7 +84,8 @@ interface ReadView {
 
 interface Served {
   /**
-   * A read waits for the log to record a key's expiry, so the leader should propose a clock entry.
+   * Whether a read is waiting for the log to record a key's expiry. The leader should then propose
+   * an entry that advances cluster time.
    */
   readonly due: boolean;
   /** The step's work budget ran out, and the next step can serve more reads. */
@@ -239,8 +240,8 @@ const TOO_LATE = 'deadline passed before the read was served';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Whether the session's writes that precede this read are applied. For an unknown session there is
- * no telling: the client may yet resend those writes in a new session.
+ * Whether the session's writes that precede this read are applied. If the session is unknown, that
+ * cannot be decided: the client may still resend those writes in a new session.
  */
 function sessionState({ batch }: QueuedRead, store: StateMachine): 'ready' | 'behind' | 'unknown' {
   const { afterSequence, session } = batch;

@@ -66,13 +66,17 @@ export function submitWrite(
   const deniedCount = replica.access.countDenied(origin, ops);
   const rejectedCount = verdicts.length + deniedCount;
   const isForbidden = deniedCount > 0 && rejectedCount === ops.length;
-  // Skip this shortcut for proxy sessions. A rejected batch would leave a gap in the shared
-  // sequence numbers and stall the other callers until the gap is skipped.
+  // Reject a fully forbidden batch without a log entry, unless it uses a proxy session (empty
+  // address). Many callers share that session, and a gap in its sequence numbers would stall them
+  // all.
   if (isForbidden && origin.address !== '') rejectForbidden(replica, quotas, write);
   else queueWrite(replica, quotas, write, rejectedCount);
 }
 
-/** `write.released` releases the quota that the write has been charged so far. */
+/**
+ * Reserves quota for the write's cached response and queues it. `write.released` releases the quota
+ * charged so far.
+ */
 function queueWrite(
   replica: Replica,
   { sessions }: GroupQuotas,
@@ -99,9 +103,9 @@ function queueWrite(
 
 /**
  * Rejects a batch whose ops are all forbidden, without a log entry, at about the cost of a read. A
- * read barrier first confirms leadership, so that a deposed leader's stale policy cannot decide.
- * The rejection covers only this transmission. If an earlier one was executed, its cached response
- * is returned instead.
+ * read barrier first confirms leadership, so that a deposed leader's stale policy cannot decide. If
+ * the batch is a retry and an earlier attempt was executed, that attempt's cached response is
+ * returned instead.
  */
 function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWrite): void {
   const { batch, origin, deadlineMs } = write;

@@ -183,7 +183,8 @@ export class Writes {
     permit: (write: QueuedWrite) => QueuedWrite,
   ): BuiltEntry[] {
     const built: BuiltEntry[] = [];
-    // Commands take at most half of a step, so that they cannot starve batches.
+    // Commands get at most half of the entries built in one call, so that they cannot starve
+    // batches.
     while (built.length < this.#config.entriesPerStepMax / 2) {
       const command = this.#commands.shift();
       if (command === undefined) break;
@@ -222,7 +223,10 @@ export class Writes {
     return writes;
   }
 
-  /** The entries were appended from `firstIndex` on. */
+  /**
+   * Called when the entries have been appended at `firstIndex`. Their requests then wait for them
+   * to be applied.
+   */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
     for (const [i, { data, decoded, writes, command }] of built.entries()) {
       this.#waiters.set(firstIndex + i, { data, decoded, writes, command, term });
@@ -350,7 +354,9 @@ function envelopeOf(write: QueuedWrite): EntryPayload['header']['envelopes'][num
   };
 }
 
-/** An entry that only carries the clock (and hints, digest). */
+/**
+ * Builds an entry without ops. It carries only the cluster time, and any recency hints or digest.
+ */
 export function clockEntry(stamp: EntryStamp): BuiltEntry {
   return buildEntry([], undefined, stamp);
 }
@@ -372,7 +378,7 @@ function writeResponse(
   };
 }
 
-/** The response for a batch that this transmission did not execute and never will. */
+/** The response for a batch that this attempt did not execute and never will. */
 export function rejectedWrite(
   write: { readonly batch: WriteBatch },
   code: Code,
@@ -413,7 +419,7 @@ export function responseOf(
 
 /**
  * Adds the leader's detailed messages to the ops it rejected. The codes must match, because the
- * cached result may come from an earlier transmission in which other ops, or none, were rejected.
+ * cached result may come from an earlier attempt in which other ops, or none, were rejected.
  */
 function explained(
   exceptions: readonly OpException[],

@@ -9,7 +9,8 @@ import type { Replica } from '../replica/replica.js';
 import type { SnapshotReader } from '../storage-ports.js';
 
 /**
- * Read in chunks, one read at a time. `close` may be called at any time, including after the end.
+ * An open backup. Read it in chunks, one read at a time. `close` may be called at any time,
+ * including after the end.
  */
 export interface Backup {
   readonly group: number;
@@ -26,8 +27,8 @@ export type BackupResult =
   | { readonly kind: 'backup'; readonly backup: Backup };
 
 /**
- * Leader only, since the leader has all acknowledged writes. Returns a function that cancels the
- * request.
+ * Opens a backup of the group. It must run on the leader, which has all acknowledged writes.
+ * Returns a function that cancels the request.
  */
 export function openBackup(
   replica: Replica,

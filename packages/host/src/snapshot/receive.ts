@@ -73,7 +73,7 @@ class Sink implements Arrival {
   abort(): void {
     if (this.#isOver) return;
     this.#end(undefined);
-    // A leftover file is collected by `retain`.
+    // Ignore errors: a leftover file is deleted later, together with old snapshots.
     this.#writer?.abort(() => undefined);
   }
 

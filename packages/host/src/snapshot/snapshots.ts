@@ -76,7 +76,7 @@ export class Snapshots implements ReplicaSnapshots {
   #taking = false;
   /** The replica's first snapshot was received throttled and is not verified yet. */
   #receivedThrottled = false;
-  /** Whether the log tail is being rewritten (see `#moveTail`). */
+  /** Whether the unapplied entries are being rewritten to a newer WAL segment (see `#moveTail`). */
   #moving = false;
   #receiving: Arrival | undefined;
   #received: Received | undefined;
@@ -195,9 +195,9 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /**
-   * Rewrites the unapplied entries at the head of the WAL to unpin old segments. Otherwise a group
-   * that has lost its quorum would block the node's other groups. They must fit one block, or a
-   * crash could lose some.
+   * Appends the unapplied entries to the WAL again, so that the old segments that hold them can be
+   * deleted. Otherwise a group that has lost its quorum would block the node's other groups. They
+   * must fit one block, or a crash could lose some.
    */
   #moveTail(): void {
     const { group, replicaId, raft } = this.#replica;
@@ -241,8 +241,8 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /**
-   * Whether the snapshot may be throttled: only new replicas wait for it, not a member, a backup or
-   * a filling WAL.
+   * Whether snapshot work may be throttled. That is so if only new replicas wait for it, and no
+   * existing member, backup or filling WAL does.
    */
   get #mayThrottle(): boolean {
     const { diskBytes, diskBytesMax } = this.#ports.wal.status();
@@ -273,7 +273,7 @@ export class Snapshots implements ReplicaSnapshots {
     const snapshot = { meta, file, replacesLog: false };
     const marker = { hardState: undefined, entries: [], snapshot, tombstone: false };
     this.#context.commit.addRecords(this.#replica, { group, replicaId, ...marker }, (counts) => {
-      // Release the node's snapshot slot first, even if this replica has stopped.
+      // Release the node-wide snapshot lock first, even if this replica has stopped.
       this.#endTaking();
       // Skip if a newer snapshot was installed while this marker was being written.
       if (!counts || meta.lastIncludedIndex <= this.#index) return;
@@ -345,7 +345,10 @@ export class Snapshots implements ReplicaSnapshots {
 
   // ---- receiving ----
 
-  /** `isThrottled` is true for a new replica, which yields to the other groups on its node. */
+  /**
+   * Starts receiving a snapshot, or returns undefined if busy. `isThrottled` is true for a new
+   * replica, which yields to the other groups on its node.
+   */
   receive(
     message: InstallSnapshotRequest,
     { sizeBytes, isThrottled }: { readonly sizeBytes: number; readonly isThrottled: boolean },

@@ -9,7 +9,7 @@ import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js'
 import type { SnapshotReader, Wal } from '../storage-ports.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 
-/** The newest snapshot of a replica; index 0: it has none. */
+/** A replica's newest snapshot. `index` is 0 if it has none. */
 export interface TakenSnapshot {
   readonly index: LogIndex;
   readonly file: string;
@@ -44,8 +44,8 @@ interface Transfer {
 const FRESH_LOG_FRACTION = 1 / 8;
 
 /**
- * Membership intervals to wait before taking a snapshot for a new replica. A leader that is about
- * to leave has transferred leadership by then, and avoids the wasted work.
+ * How many `membershipMs` intervals to wait before taking a snapshot for a new replica. A leader
+ * that is about to leave has transferred leadership by then, and avoids the wasted work.
  */
 const INTERVALS_BEFORE_FIRST = 3;
 
@@ -81,8 +81,8 @@ export class SnapshotTransfers {
   }
 
   /**
-   * Whether transfers may be throttled: all go to new replicas, and all voters are healthy without
-   * them.
+   * Whether transfers may be throttled: they all go to new replicas, and every voter is responsive
+   * and caught up.
    */
   get mayThrottle(): boolean {
     const { raft } = this.#replica;

@@ -1,6 +1,6 @@
 /**
- * Writes a state machine's sealed (copy-on-write) state to a snapshot file, one bounded chunk at a
- * time.
+ * Writes a state machine's point-in-time (copy-on-write) view to a snapshot file, one bounded chunk
+ * at a time.
  */
 import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
@@ -9,7 +9,10 @@ import type { SnapshotFiles } from './throttle.js';
 
 type WriteDone = (error: Error | undefined, file: string, bytes: number) => void;
 
-/** The store must be sealed at `meta.lastIncludedIndex`; it is unsealed when `done` is called. */
+/**
+ * Writes a snapshot. The caller must have frozen a view at `meta.lastIncludedIndex` with
+ * `store.seal()`. The view is released by the time `done` is called.
+ */
 export function writeSnapshot(
   snapshots: SnapshotFiles,
   store: StateMachine,
@@ -48,7 +51,10 @@ function writeNext(
   });
 }
 
-/** A single large record can exceed a chunk. */
+/**
+ * Writes `bytes` in chunks of at most `chunkBytesMax`, because a single large record can exceed
+ * that size.
+ */
 export function writeChunks(
   writer: SnapshotWriter,
   bytes: Uint8Array,

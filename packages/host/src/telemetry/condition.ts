@@ -29,7 +29,10 @@ export interface HostCondition {
   readonly failures: ReadonlyMap<number, string>;
   /** Whether the node has joined but not yet received the meta group's state. */
   readonly isNew: boolean;
-  /** Set while a replica here is rolled back or has diverged; completes "this node waits for". */
+  /**
+   * Set while a local replica has lost log entries or has diverged. The text is worded to follow
+   * "this node waits for".
+   */
   readonly historyError?: string | undefined;
   /** The number of pending rebalancing tasks. Always 0 except on the meta group's leader. */
   readonly placementWaits: number;

@@ -22,7 +22,7 @@ interface LogWindow {
 }
 
 const WINDOW_MS = 10_000;
-/** A normal election logs fewer than ten lines. */
+/** Limit on lines per group and window. A normal election logs fewer than ten. */
 export const LEADERSHIP_LINES_MAX = 20;
 
 export class LeadershipLog {
@@ -40,7 +40,8 @@ export class LeadershipLog {
 
   note(line: LeadershipLine): void {
     const { group, term, leader } = line;
-    // Without a quorum, a replica alternates between follower and pre-candidate indefinitely.
+    // Log the lack of a leader once per term. Without a quorum, a replica alternates between
+    // follower and pre-candidate indefinitely.
     if (leader === '' && this.#leaderlessTerms.get(group) === term) return;
     if (leader === '') this.#leaderlessTerms.set(group, term);
     else this.#leaderlessTerms.delete(group);

@@ -13,7 +13,7 @@ import type { HostTracer, WriteTrace } from './tracer.js';
 
 interface Followed {
   readonly trace: WriteTrace;
-  /** 0 until it is appended. */
+  /** The index of the batch's log entry, or 0 until it is appended. */
   index: LogIndex;
   isSynced: boolean;
   isCommitted: boolean;
@@ -91,7 +91,7 @@ export class ReplicaReporter {
     }
   }
 
-  /** Everything up to `index` is durable here. */
+  /** Records that the traced batches up to `index()` are durable on this node. */
   persisted(index: () => LogIndex): void {
     if (this.#followed.size === 0) return;
     const persisted = index();

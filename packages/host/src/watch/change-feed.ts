@@ -18,7 +18,7 @@ export interface FeedRange extends WatchedRange {
   readonly previousValues: boolean;
 }
 
-/** Before the first change of any group. */
+/** The position before the first change of any group. */
 export const FIRST_POSITION: ChangePosition = { revision: 1, ordinal: 0 };
 
 /** The measured memory overhead of a change, mostly for its three typed arrays. */
@@ -39,7 +39,10 @@ export class ChangeFeed {
    */
   bytes = 0;
   grantedBytes = 0;
-  /** When the feed was last read on this replica, and last registered by another replica. */
+  /**
+   * When the feed was last read on this replica, and when another replica last asked this one to
+   * keep recording it.
+   */
   readAtMs: number = -Infinity;
   keptAtMs: number = -Infinity;
   /**

@@ -46,9 +46,15 @@ export class ChangeHistory implements ChangeObserver {
   /** The feeds that match the change being applied. */
   readonly #found: ChangeFeed[] = [];
   #changed = new Set<ChangeFeed>();
-  /** Feeds that lack a removal; they restart once the current entries are applied. */
+  /**
+   * Feeds that missed a key's removal. They are restarted, with a gap, once the current entries are
+   * applied.
+   */
   readonly #incomplete = new Set<ChangeFeed>();
-  /** The catch-all feed kept after a restart, unless a client watches that same range. */
+  /**
+   * The temporary feed that records all changes after a restart. Undefined once it ends or a client
+   * watches that same range.
+   */
   #recall: ChangeFeed | undefined;
   #recallsLeft: number = RECALLED_CHANGES_MAX;
   #hasStarted = false;
@@ -102,12 +108,16 @@ export class ChangeHistory implements ChangeObserver {
     return this.#create(range, owner, head);
   }
 
-  /** Without the feed of all changes that a restarted replica keeps for a few seconds. */
+  /**
+   * All feeds except the temporary one that records every change for a few seconds after a restart.
+   */
   get watchedFeeds(): ChangeFeed[] {
     return [...this.#feeds.values()].filter((feed) => feed !== this.#recall);
   }
 
-  /** Starts to record a range that another group records, on the same owner's quota. */
+  /**
+   * Starts recording a range that is watched in another group, charged to the same client's quota.
+   */
   inherit(other: ChangeFeed, head: ChangePosition): void {
     const feed = this.#feeds.get(idOf(other.range)) ?? this.#create(other.range, other.owner, head);
     if (feed !== undefined) feed.keptAtMs = Math.max(feed.keptAtMs, other.keptAtMs, other.readAtMs);
@@ -177,7 +187,9 @@ export class ChangeHistory implements ChangeObserver {
     return this.#incomplete.size > 0;
   }
 
-  /** Watchers of a range that lacks a removal get a gap up to `head`. */
+  /**
+   * Restarts the feeds that missed a key's removal. Their watchers are told of a gap up to `head`.
+   */
   restartIncomplete(head: ChangePosition): void {
     for (const feed of this.#incomplete) this.#restart(feed, head);
   }

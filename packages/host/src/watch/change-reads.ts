@@ -154,11 +154,13 @@ export class ChangeReads {
     this.#ticks += 1;
     if (this.#history.isEmpty || this.#ticks % CHECK_TICKS !== 0) return;
     const nowMs = this.#context.clock.nowMs();
-    // A new replica has no changes from before it joined: watchers get the current position now,
-    // while the replicas that can vouch for the time before are still there.
+    // After a membership change, end the waiting polls early so that watchers advance to the
+    // current position. A new replica has no history from before it joined, so resuming there from
+    // an older position would report a gap.
     const isReconfigured = this.#registrations.noteConfiguration(nowMs);
     for (const [feed, all] of this.#waiting) {
-      // A copy, because a local watcher sends its next query from within the response.
+      // Iterate over a copy, because a local watcher sends its next query from within the response
+      // callback.
       for (const one of [...all]) this.#checkWaiting(feed, one, nowMs, isReconfigured);
       if (all.size === 0) this.#waiting.delete(feed);
     }
@@ -168,8 +170,8 @@ export class ChangeReads {
   }
 
   /**
-   * Resends all registrations. A peer may have just restarted, and under load it records all
-   * changes only briefly.
+   * Tells the other replicas again which ranges are watched here. A peer may have just restarted,
+   * and under load it records all changes only briefly.
    */
   remind(): void {
     this.#registrations.tick(this.#history.feeds, this.#context.clock.nowMs(), 0);
@@ -184,7 +186,10 @@ export class ChangeReads {
     this.applied();
   }
 
-  /** A group that imports slots records what their source records, before it serves them. */
+  /**
+   * Called when the group's slots have changed. A group that imports slots starts recording the
+   * ranges watched in the source group, before it serves those slots.
+   */
   #slotsMoved(): void {
     const source = (this.#replica.store.slots.state.taking ?? this.#slots.taking)?.group;
     this.#slots = this.#replica.store.slots.state;
@@ -193,7 +198,10 @@ export class ChangeReads {
     for (const feed of this.#context.watchedIn(source)) this.#history.inherit(feed, from);
   }
 
-  /** From where a feed that starts now is complete. A shard without slots has had no changes. */
+  /**
+   * The position from which a feed created now misses no change. For a shard that owns no slots
+   * yet, that is the very beginning.
+   */
   #recordedFrom(): ChangePosition {
     const { group, store } = this.#replica;
     return group > 0 && !store.slots.state.map.includes(group) ? FIRST_POSITION : this.#head();
@@ -297,7 +305,10 @@ export class ChangeReads {
     }
   }
 
-  /** A leader that joined the group recently lacks changes that older replicas still have. */
+  /**
+   * Fetches the changes from another replica, because a leader that joined the group recently lacks
+   * history that older replicas still have. Reports a gap if none has them.
+   */
   #respondFromPeers({ range }: ChangeFeed, { after, read }: Waiting): void {
     this.#registrations.fetch(range, after, read.origin.principal, (part) => {
       this.#history.leave(read.origin);

@@ -104,7 +104,10 @@ export class GroupWatch {
     this.#isOver = true;
   }
 
-  /** Stops after the group's last change of the watched keys was taken. */
+  /**
+   * Stops, and completes all pending `catchUp` calls. Called once the watcher has received this
+   * group's last change to the watched keys.
+   */
   finish(): void {
     this.stop();
     const waiting = [...this.#catchingUp];
@@ -112,7 +115,7 @@ export class GroupWatch {
     for (const caughtUp of waiting) caughtUp();
   }
 
-  /** Calls back once the watcher has taken every change that was committed before this call. */
+  /** Calls back once the watcher has accepted every change that was committed before this call. */
   catchUp(caughtUp: () => void): void {
     this.#catchingUp.add(caughtUp);
     const done = (): void => {
@@ -124,7 +127,10 @@ export class GroupWatch {
     });
   }
 
-  /** The regular query waits for a change, so a second one checks whether there is none. */
+  /**
+   * Calls `done` once the watcher has every change before `head`. The regular long poll does not
+   * return while nothing changes, so a separate query checks for that case.
+   */
   #reach(head: ChangePosition, done: () => void): void {
     const after = this.#position;
     const again = (): void => this.#reach(head, done);
@@ -219,9 +225,13 @@ export class GroupWatch {
     });
   }
 
-  /** Ends the watch if retrying is pointless, or if nobody has responded since `sinceMs`. */
+  /**
+   * Fails the watch and returns true if the error is permanent, or if queries have been failing for
+   * too long since `sinceMs`.
+   */
   #givesUp({ code, message }: Failure, sinceMs: number): boolean {
-    // A new group has the cluster's initial access policy until it receives the current one.
+    // Retry a denial from a newly split group, which has the cluster's initial access policy until
+    // it receives the current one.
     const lacksPolicy = code === Code.PERMISSION_DENIED && this.#ports.isReceiving();
     const isLasting = LASTING.has(code) && !lacksPolicy;
     if (!isLasting && this.#ports.clock.nowMs() - sinceMs <= NO_RESPONSE_MS_MAX) return false;

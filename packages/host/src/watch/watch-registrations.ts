@@ -29,7 +29,10 @@ const KEEP_MS = 5_000;
 export const KEPT_MS: number = 2 * KEEP_MS;
 /** Deadline for a request to another replica. */
 const REMAINING_MS = 500;
-/** For this long after a membership change, ranges are resent often: a new replica is starting. */
+/**
+ * For this long after a membership change, registrations are resent more often, so that a new
+ * replica gets them soon after it starts.
+ */
 const RECONFIGURING_MS = 2_000;
 const RECONFIGURING_KEEP_MS = 200;
 
@@ -86,7 +89,10 @@ export class WatchRegistrations {
     return [...members].filter((replicaId) => replicaId !== this.#replica.replicaId);
   }
 
-  /** Calls back with the first part after `after` that a peer has without a gap, if any has. */
+  /**
+   * Asks the other replicas for the range's changes after `after`. Calls `done` with the first
+   * response that has no gap, or with undefined if there is none.
+   */
   fetch(
     { prefix, ...range }: FeedRange,
     after: ChangePosition,

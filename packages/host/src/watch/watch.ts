@@ -53,7 +53,10 @@ interface WatchPorts {
   onGap?(reason: GapReason): void;
 }
 
-/** The position of a group that has given away all watched keys; a resumed watch skips it. */
+/**
+ * A special position for a group that no longer owns any watched key. A resumed watch skips that
+ * group.
+ */
 const DRAINED: ChangePosition = { revision: INTEGER_MAX, ordinal: 0 };
 /** Position updates within this time are coalesced into one response. */
 const COALESCE_MS = 200;
@@ -66,11 +69,14 @@ export class Watch {
   readonly #origin: Origin;
   readonly #sink: WatchSink;
   readonly #groups = new Map<number, GroupWatch>();
-  /** Groups whose changes can no longer overtake those of their sources. */
+  /**
+   * Groups whose changes can be sent at once, because all earlier changes from the groups they were
+   * split from have been sent.
+   */
   readonly #inOrder = new Set<number>();
   readonly #draining = new Set<number>();
   readonly #drained = new Set<number>();
-  /** The positions of groups without changes that have not been sent to the watcher yet. */
+  /** By group: position updates without changes that have not been sent to the watcher yet. */
   readonly #pendingPositions = new Map<number, ChangePosition>();
   #isCoalescing = false;
   /** Groups that have not reported their starting position yet. */
@@ -117,13 +123,17 @@ export class Watch {
     return this.#query.positions.find((one) => one.group === group);
   }
 
-  /** Adds the group, and each group that has had its keys since the watch began. */
+  /**
+   * Starts watching the group, and each group it was split from that has owned its keys since the
+   * watch began.
+   */
   #addWithSources(group: number): void {
     const path = [group, ...this.#ports.lineageOf(group).sources];
     const oldest = path.findLastIndex((one) => {
       return this.#groups.has(one) || this.#drained.has(one) || this.#resumedAt(one) !== undefined;
     });
-    // No position says what the watcher has seen of these keys.
+    // The watcher has no position in this group or in any that it was split from, so start now and
+    // report a gap.
     if (oldest < 0) this.#add(group, undefined, 'compacted');
     for (const one of path.slice(0, oldest + 1)) {
       if (this.#groups.has(one) || this.#drained.has(one)) continue;
@@ -131,7 +141,10 @@ export class Watch {
     }
   }
 
-  /** Starts on groups that have received watched keys, and drains those that have none left. */
+  /**
+   * Follows a topology change: starts watching groups that have received watched keys, and reads
+   * groups that have none left to their end.
+   */
   #follow(): void {
     if (this.#isOver || this.#awaited.size > 0) return;
     const current = this.#groupsNow();
@@ -152,7 +165,10 @@ export class Watch {
     this.#queuePosition(group, DRAINED);
   }
 
-  /** Calls `done` once the watcher has all that the sources had committed before this call. */
+  /**
+   * Calls `done` once the watcher has every change that the `sources` groups committed before this
+   * call.
+   */
   #afterSources(sources: readonly number[], done: () => void): void {
     const watched = sources.flatMap((source) => this.#groups.get(source) ?? []);
     let awaited = watched.length;
@@ -181,7 +197,8 @@ export class Watch {
     const lineage = this.#inOrder.has(group) ? undefined : this.#ports.lineageOf(group);
     if (lineage?.isReceiving) this.#afterSources(lineage.sources, send);
     else if (lineage?.sources.some((source) => this.#groups.has(source))) {
-      // No more slots arrive, so one wait is enough. The part is read again instead of being held.
+      // The split has ended, so waiting for the source groups once is enough. Drop this response
+      // and read it again afterwards, instead of keeping it in memory.
       this.#afterSources(lineage.sources, () => {
         this.#inOrder.add(group);
         next(false);
@@ -192,7 +209,10 @@ export class Watch {
     }
   }
 
-  /** `position`: undefined to begin now. `gap`: reported when the group has begun. */
+  /**
+   * Adds a group to the watch, starting at `position`, or at its latest if undefined. If `gap` is
+   * set, it is reported once the group has started.
+   */
   #add(group: number, position: ChangePosition | undefined, gap: GapReason | undefined): void {
     const { clock, scheduler } = this.#ports;
     const events = {
@@ -247,8 +267,8 @@ export class Watch {
   }
 
   /**
-   * Sends the pending position updates. Only one is in flight at a time, since a later one
-   * supersedes it.
+   * Sends the pending position updates. Only one such response is in flight, and newer updates
+   * replace older ones meanwhile.
    */
   #sendPositions(): void {
     if (this.#isOver || this.#pendingPositions.size === 0) {
@@ -256,7 +276,8 @@ export class Watch {
       return;
     }
     this.#isCoalescing = true;
-    // Repeated, because the SDK ignores a group's position while its changes wait to be taken.
+    // Resend the final positions of dropped groups every time, because the SDK ignores a group's
+    // position while it still has undelivered changes from that group.
     for (const group of this.#drained) this.#pendingPositions.set(group, DRAINED);
     const positions = Array.from(this.#pendingPositions, ([group, position]) => ({
       group,

@@ -81,8 +81,8 @@ export class WatchedRanges<W extends RangeWatcher> {
   }
 
   /**
-   * Changes the parent from `from` to `to` for the places at or after `at` that start with
-   * `prefix`.
+   * Changes the parent from `from` to `to` for the indexed prefixes, from index `at` on, that start
+   * with `prefix`.
    */
   #adopt(
     at: number,
