@@ -49,9 +49,12 @@ export type Reads = (typeof Reads)[keyof typeof Reads];
 export const AutoSplit = {
   /** Not specified; same as AUTO_SPLIT_AUTO. */
   UNSPECIFIED: 0,
-  /** Shards split, unless the cluster has one shard and a split would break a client. */
+  /**
+   * Shards split automatically, except that a one-shard cluster stays whole while a split could
+   * break an old client (see CacheSettings.split_holds).
+   */
   AUTO: 1,
-  /** Shards split regardless of holds. */
+  /** Shards split automatically, even if that breaks old clients. */
   ON: 2,
   /** Only SplitGroup splits a shard. */
   OFF: 3,
@@ -284,22 +287,23 @@ export interface CacheSettings {
   /** How a leader confirms its leadership before it serves a read. */
   reads: Reads;
   /**
-   * Number of shards among which a node's limits are divided; 0 means all shards. Set by the
-   * cluster.
+   * Each shard gets a node's cache limits divided by this number; 0 divides by the total number of
+   * shards. Set by the cluster.
    */
   groupsPerNode: number;
   /** A node that is unreachable for this many ms is removed permanently; 0 disables this. */
   repairAfterMs: number;
   /**
-   * After a split, the number of slots among which a node's limits are divided; 0 before any split.
-   * Set by the cluster.
+   * After a split, a shard gets a node's cache limits multiplied by its slot count and divided by
+   * this number. 0 before any split. Set by the cluster.
    */
   slotsPerNode: number;
   /** Whether shards split automatically as nodes join. */
   autoSplit?: AutoSplit | undefined;
   /**
-   * Bit set of the reasons to hold automatic splits, set by the cluster. 1: a client that cannot
-   * follow a split has connected. 2: a release with such an SDK created the cluster.
+   * Why a one-shard cluster with AUTO_SPLIT_AUTO does not split automatically; 0 if nothing blocks
+   * it. A bit set that the cluster maintains. Value 1: an SDK too old to handle shards has
+   * connected. Value 2: the cluster was created by a release that shipped such an SDK.
    */
   splitHolds?: number | undefined;
   /** What happens to TTLs when all nodes restart. */
@@ -384,8 +388,8 @@ export interface AddMemberRequest {
   /** True when the node was removed before and is started with --rejoin. */
   rejoin: boolean;
   /**
-   * The largest bytes_max that fits in the node's memory; 0 if not reported. The node is rejected
-   * if the cluster's bytes_max is larger.
+   * The largest cache.max_bytes that fits in the node's memory; 0 if not reported. The node is
+   * rejected if the cluster's setting is larger.
    */
   roomBytes: number;
   /** The node's zone, at most 64 characters, or empty. */
@@ -454,8 +458,8 @@ export interface SplitGroupRequest {
   /** Group 0 holds keys only until the first split, which migrates all of them to new groups. */
   group: number;
   /**
-   * Number of groups that share the keys afterwards, at least 2. 0 means two, or for group 0, one
-   * per node.
+   * Number of groups among which the keys are divided, at least 2. If 0, a shard is split in two,
+   * and group 0 is split into one shard per node.
    */
   into: number;
 }
@@ -667,8 +671,8 @@ export interface ConfigureNodeRequest {
   /** Maximum Session streams; 1 to 1,000,000. Further streams are rejected with RESOURCE_EXHAUSTED. */
   sessionStreamsMax?: number | undefined;
   /**
-   * Maximum streams each of WatchTopology, health Watch and each reflection version; 1 to
-   * 1,000,000.
+   * Maximum open streams, counted separately for WatchTopology, health Watch and each version of
+   * reflection; 1 to 1,000,000.
    */
   watchStreamsMax?: number | undefined;
   /**
@@ -677,8 +681,8 @@ export interface ConfigureNodeRequest {
    */
   totalBytesMax?: number | undefined;
   /**
-   * Maximum principals with sessionless calls running on this node; 1 to 1,000,000. Calls of
-   * further principals are rejected with RESOURCE_EXHAUSTED.
+   * Maximum number of distinct principals with unary gRPC or REST calls running on this node; 1 to
+   * 1,000,000. Calls of further principals are rejected with RESOURCE_EXHAUSTED.
    */
   principalsMax?: number | undefined;
 }
@@ -697,7 +701,7 @@ export interface ConfigureNodeResponse {
 
 /** BackupRequest names the group to back up. */
 export interface BackupRequest {
-  /** Status lists the existing groups. */
+  /** The group to back up. Status lists the existing groups. */
   group: number;
 }
 
@@ -717,9 +721,9 @@ export interface BackupStart {
   group: number;
   /** The group's revision at that time. */
   revision: number;
-  /** Number of entries at that time. It includes expired entries, which are not sent. */
+  /** Number of entries when the backup was taken. It includes expired entries, which are not sent. */
   held: number;
-  /** That time, in ms since 1970 by the responding node's clock. */
+  /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
 }
 

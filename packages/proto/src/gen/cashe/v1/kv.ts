@@ -975,7 +975,7 @@ export interface ClearResponse {
 
 /**
  * ClearOp lists the keys of one group that a clear must delete. Its result is a ScanResponse
- * without values, whose revision becomes `before` in the next ClearOp.
+ * without values. The client passes the revision of that read as `before` in the next ClearOp.
  */
 export interface ClearOp {
   /** Empty matches all keys. */
@@ -988,7 +988,10 @@ export interface ClearOp {
 export interface ClearRange {
   /** First key, inclusive. Empty starts at the beginning. */
   start: Uint8Array;
-  /** Only values with a lower revision are removed. 0 or absent means all current values. */
+  /**
+   * Per group: only keys with a lower revision are removed, which spares keys written after the
+   * clear started. 0 or absent means all current keys.
+   */
   before: number[];
   /** The slot map when the clear started, packed as in ServerHello.slots. */
   slots: number[];
@@ -1167,8 +1170,8 @@ export interface Op {
     { $case: "invalidateTag"; value: InvalidateTagRequest }
     | //
     /**
-     * Run several ops atomically. For batch limits it counts as the ops inside it, and as at least
-     * 128 if it reads values.
+     * Run several ops atomically. Towards the limit of ops per batch, it counts as the number of
+     * ops inside it, or as at least 128 if it reads values.
      */
     { $case: "transaction"; value: TransactionOp }
     | //
@@ -1205,15 +1208,18 @@ export interface ChangesRange {
   end: string;
   /** As WatchRequest.previous_values. */
   previousValues: boolean;
-  /** As WatchPosition.revision. 0 only returns the group's current position. */
+  /**
+   * The revision to continue from, as in WatchPosition. If 0, the response has no changes, only the
+   * group's current position.
+   */
   revision: number;
   /** As WatchPosition.ordinal. */
   ordinal: number;
   /** How long to wait for a change before returning an empty result, in ms. */
   waitMs: number;
   /**
-   * Returns nothing, but makes the replica record the range's changes from now on, so that the
-   * watch can resume here. A batch may hold many such ops.
+   * If set, the op returns no changes. It only makes the replica record the range's changes from
+   * now on, so that a watch can later resume on this replica. A batch may hold many such ops.
    */
   keep: boolean;
 }
@@ -1234,7 +1240,7 @@ export interface SessionRequest {
   { $case: "read"; value: ReadBatch } | //
   /** Opens a session in a group. */
   { $case: "open"; value: OpenSession } | //
-  /** Closes a session; nothing of it may be outstanding. */
+  /** Closes a session. None of its batches may still await a response. */
   { $case: "close"; value: CloseSession } | undefined;
 }
 
@@ -1450,7 +1456,7 @@ export interface OpException {
     | undefined;
   /** Revision of the previous value. */
   previousRevision: number;
-  /** Transaction: its result. It took the next revision. */
+  /** The result of a transaction op, which always takes the next revision. */
   result: TransactionResponse | undefined;
 }
 

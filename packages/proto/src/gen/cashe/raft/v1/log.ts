@@ -116,15 +116,16 @@ export interface EntryHeader {
   /** Cluster time in ms since bootstrap. It never decreases along the log. */
   clusterTimeMs: number;
   /**
-   * No voter knew the cluster time: restart every TTL at its full length, or only those of locks if
-   * cache.ttl_after_restart is continue.
+   * Set when no voter knew the cluster time, as after a restart of all nodes. Every TTL then
+   * restarts at its full length. If cache.ttl_after_restart is `continue`, only the TTLs of locks
+   * do.
    */
   restartLeases: boolean;
   /** One per batch. */
   envelopes: BatchEnvelope[];
   /**
-   * Keys read since the previous hints, least recent first, so that all replicas keep the same LRU
-   * order. At most 1,024.
+   * Keys that the leader has read since it last logged this list, least recent first. Replicas use
+   * it to keep the same LRU order. At most 1,024.
    */
   recencyHints: string[];
   /** A digest of the leader's state, included periodically to detect diverged replicas. */
@@ -192,7 +193,10 @@ export interface BatchEnvelope {
   principal: string;
   /** Number of ops in the batch. */
   opCount: number;
-  /** Ops that the leader rejected, by ascending index. Replicas skip them without decoding. */
+  /**
+   * Ops that the leader rejected, by ascending index. Replicas skip these ops without decoding
+   * them.
+   */
   verdicts: Verdict[];
 }
 
@@ -286,16 +290,19 @@ export interface SplitGroupCommand {
   /** The group to split. */
   group: number;
   /**
-   * Number of groups that share the slots afterwards. Group 0 is never one of them: it gives up all
-   * its slots.
+   * Number of groups among which the slots are divided. Group 0 is not counted, because it gives up
+   * all its slots when it is split.
    */
   into: number;
   /**
-   * Nodes that host the first replicas of the new groups. The n-th gets the replica id: this
-   * entry's index + n - 1.
+   * Nodes that host the first replicas of the new groups. Their replica ids are consecutive,
+   * starting at this entry's index.
    */
   nodeUids: string[];
-  /** True when no operator requested the split; it is rejected while splits are held. Format 15. */
+  /**
+   * True if the cluster started the split by itself. Such a split is rejected while automatic
+   * splits are blocked (see CacheSettings.split_holds). Format 15.
+   */
   isAutomatic?: boolean | undefined;
 }
 
@@ -313,7 +320,10 @@ export interface MoveSlotsCommand {
   first: number;
   /** End of the range, exclusive. */
   end: number;
-  /** The attempt that the step belongs to. */
+  /**
+   * Identifies the migration attempt: the log index of its SLOT_STEP_TAKE entry in the target
+   * group.
+   */
   attempt: number;
   /** For SLOT_STEP_OPEN: the number of key chunks that the attempt consists of. */
   portions: number;
@@ -323,7 +333,10 @@ export interface MoveSlotsCommand {
 
 /** MoveKeysCommand carries one chunk of migrating keys. */
 export interface MoveKeysCommand {
-  /** The attempt. 0 means that the group deletes keys of slots that it does not own. */
+  /**
+   * The migration attempt, as in MoveSlotsCommand. 0 marks a cleanup instead: the group deletes
+   * keys of slots that it does not own.
+   */
   attempt: number;
   /** 0-based number of this chunk within the attempt. */
   portion: number;
@@ -374,8 +387,9 @@ export interface ChangeSettingsCommand {
     | SettingsChanges
     | undefined;
   /**
-   * 0 in group 0, which numbers the revisions. In other groups, the revision being copied from
-   * group 0; the command is ignored unless it is newer than the group's own.
+   * In a shard, the revision of the settings that are being copied from group 0; the command is
+   * ignored unless that is newer than the shard's. Always 0 in group 0, which assigns the
+   * revisions.
    */
   revision: number;
 }

@@ -150,7 +150,7 @@ export interface PeerHello {
   toNodeId: string;
   /** Highest log format that the node can apply. */
   formatVersionMax: number;
-  /** The largest bytes_max that fits in the node's memory; 0 if not reported. */
+  /** The largest cache.max_bytes that fits in the node's memory; 0 if not reported. */
   roomBytes: number;
   /** Random per process: distinguishes two processes that run on copies of one data directory. */
   processId?: string | undefined;
@@ -274,15 +274,21 @@ export interface HeartbeatRequest {
    * staleness.
    */
   commitIndex: number;
-  /** The held index of every voter; in periodic heartbeats only. */
+  /**
+   * For each voter, the highest committed index that it is known to have stored durably. Used to
+   * detect rolled-back storage. Sent in periodic heartbeats only.
+   */
   heldIndexes: HeldIndex[];
-  /** For a rolled-back receiver: it may vote again once it holds this index; 0: not yet. */
+  /**
+   * Set if the receiver's storage was rolled back. It may vote again once its log reaches this
+   * index. 0 means that the leader cannot name the index yet.
+   */
   caughtUpIndex?: number | undefined;
 }
 
 /**
- * HeldIndex is a committed index that a replica has held durably. A shorter log proves that the
- * replica's storage was rolled back.
+ * HeldIndex is the highest committed index that a replica is known to have stored durably. If its
+ * log is now shorter, its storage was rolled back.
  */
 export interface HeldIndex {
   replicaId: number;
@@ -373,7 +379,10 @@ export interface RequestVoteRequest {
   lastLogTerm: number;
   /** The leader requested this election as part of a leader transfer. */
   leadershipTransfer: boolean;
-  /** The voter's held index, if the candidate knows it. */
+  /**
+   * The highest committed index that the voter is known to have stored durably. A voter with a
+   * shorter log learns from this that its storage was rolled back.
+   */
   heldIndex?: number | undefined;
 }
 
@@ -387,9 +396,12 @@ export interface RequestVoteResponse {
   clusterTimeMs: number;
   /** The candidate is no longer in the committed configuration. */
   gone: boolean;
-  /** Term of the leader that the estimate comes from; 0 with no estimate. */
+  /** Term of the leader from which cluster_time_ms was derived; 0 if there is no estimate. */
   clusterTimeTerm: number;
-  /** Replaces vote_granted for a rolled-back voter: it counts only if all voters agree. */
+  /**
+   * Replaces vote_granted if the voter's storage was rolled back. Such a vote counts only if every
+   * voter supports the candidate.
+   */
   grantedAfterRollback?: boolean | undefined;
 }
 
@@ -472,8 +484,8 @@ export interface ForwardRequest {
     | { $case: "hello"; value: PeerHello }
     | //
     /**
-     * A write batch with its op bytes unchanged. `transmission` is numbered by the forwarding
-     * stream.
+     * A write batch with its op bytes unchanged. The forwarding node assigns its own `transmission`
+     * number.
      */
     { $case: "write"; value: ForwardedWrite }
     | { $case: "read"; value: ForwardedRead }
@@ -552,7 +564,10 @@ export interface ForwardedAdmin {
     | { $case: "moveReplica"; value: MoveReplicaRequest }
     | { $case: "splitGroup"; value: SplitGroupRequest }
     | //
-    /** Record reasons to hold automatic splits: bits as in CacheSettings.split_holds. Format 15. */
+    /**
+     * Asks the leader to block automatic splits. The value is a bit set of reasons, as in
+     * CacheSettings.split_holds. Format 15.
+     */
     { $case: "holdSplits"; value: number }
     | undefined;
   /**
@@ -617,7 +632,7 @@ export interface FoundRequest {
   genesis?:
     | GenesisRecord
     | undefined;
-  /** Set by a node that was recovered, when it contacts a former member. */
+  /** Set when a node that was restored by `cashe recover` contacts a former member. */
   recovery?: RecoveryNotice | undefined;
 }
 
@@ -646,7 +661,7 @@ export interface FoundResponse {
     | undefined;
   /** True if the node is not an initial member and is waiting to join, or is still starting. */
   joining: boolean;
-  /** The largest bytes_max that fits in the node's memory; 0 if not reported. */
+  /** The largest cache.max_bytes that fits in the node's memory; 0 if not reported. */
   roomBytes: number;
   /** The node's zone, or empty. */
   zone: string;
@@ -679,7 +694,7 @@ export interface IntroduceResponse {
   waiting: boolean;
   /** Why the node cannot join the requesting cluster; empty if it can. */
   problem: string;
-  /** The largest bytes_max that fits in the node's memory; 0 if not reported. */
+  /** The largest cache.max_bytes that fits in the node's memory; 0 if not reported. */
   roomBytes: number;
   /** The node's zone, or empty. */
   zone: string;
@@ -687,7 +702,10 @@ export interface IntroduceResponse {
   processId?: string | undefined;
 }
 
-/** AdmitRequest gives a waiting node what AddMemberResponse gives a node that joins by itself. */
+/**
+ * AdmitRequest gives a node started with --wait-for-join what it needs to participate, like
+ * AddMemberResponse does for a node that joins by itself.
+ */
 export interface AdmitRequest {
   nodeId: string;
   /** Random id of the node's data directory. */
@@ -7088,8 +7106,8 @@ export const RaftService = {
     responseDeserialize: (value: Buffer): ForwardResponse => ForwardResponse.decode(value),
   },
   /**
-   * Found lets the initial members discover each other and agree on the genesis record at
-   * bootstrap.
+   * Found bootstraps (founds) a cluster: the initial members use it to discover each other and
+   * agree on the genesis record.
    */
   found: {
     path: "/cashe.raft.v1.Raft/Found" as const,
@@ -7100,7 +7118,7 @@ export const RaftService = {
     responseSerialize: (value: FoundResponse): Buffer => Buffer.from(FoundResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): FoundResponse => FoundResponse.decode(value),
   },
-  /** Introduce identifies the node at a Raft address, before the cluster admits it. */
+  /** Introduce asks the node at a Raft address to identify itself, before the cluster admits it. */
   introduce: {
     path: "/cashe.raft.v1.Raft/Introduce" as const,
     requestStream: false as const,
@@ -7150,11 +7168,11 @@ export interface RaftServer extends UntypedServiceImplementation {
    */
   forward: handleBidiStreamingCall<ForwardRequest, ForwardResponse>;
   /**
-   * Found lets the initial members discover each other and agree on the genesis record at
-   * bootstrap.
+   * Found bootstraps (founds) a cluster: the initial members use it to discover each other and
+   * agree on the genesis record.
    */
   found: handleUnaryCall<FoundRequest, FoundResponse>;
-  /** Introduce identifies the node at a Raft address, before the cluster admits it. */
+  /** Introduce asks the node at a Raft address to identify itself, before the cluster admits it. */
   introduce: handleUnaryCall<IntroduceRequest, IntroduceResponse>;
   /** Admit notifies a node started with --wait-for-join that it has been admitted. It is idempotent. */
   admit: handleUnaryCall<AdmitRequest, AdmitResponse>;
@@ -7230,8 +7248,8 @@ export interface RaftClient extends Client {
   forward(options: Partial<CallOptions>): ClientDuplexStream<ForwardRequest, ForwardResponse>;
   forward(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<ForwardRequest, ForwardResponse>;
   /**
-   * Found lets the initial members discover each other and agree on the genesis record at
-   * bootstrap.
+   * Found bootstraps (founds) a cluster: the initial members use it to discover each other and
+   * agree on the genesis record.
    */
   found(
     request: FoundRequest,
@@ -7248,7 +7266,7 @@ export interface RaftClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: FoundResponse) => void,
   ): ClientUnaryCall;
-  /** Introduce identifies the node at a Raft address, before the cluster admits it. */
+  /** Introduce asks the node at a Raft address to identify itself, before the cluster admits it. */
   introduce(
     request: IntroduceRequest,
     callback: (error: ServiceError | null, response: IntroduceResponse) => void,
