@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 
 it('has every name in the record, and reports recorded names that are missing', () => {
-  // One run checks both, because collecting the surface takes seconds. The copy has three names
-  // that never existed, and lacks one that does exist: an addition must not be reported.
+  // One run covers both cases, because collecting the public names takes seconds. The edited record
+  // has three names that never existed, which must be reported. It also lacks one real name, which
+  // must not be reported, since additions are allowed.
   const record = readFileSync(join(__dirname, 'public-surface.txt'), 'utf8')
     .replace('values @cashe/server: startCluster ', 'values @cashe/server: neverExported ')
     .replace('flags cashe get: ', 'flags cashe get: --never-a-flag ')

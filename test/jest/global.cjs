@@ -10,7 +10,7 @@ const outerClasses = ['Buffer', 'ArrayBuffer', 'Uint8Array'];
 /** Capturing the stack is most of the cost of a passing `expect`. */
 const STACK_FRAMES_MAX = 25;
 
-/** Node's getters work only on the global object that they were made for. */
+/** Node's global getters work only on their original global object, so forward reads to it. */
 const forwardedGetter = (global, name) => ({
   configurable: true,
   get: () => globalThis[name],
@@ -19,7 +19,7 @@ const forwardedGetter = (global, name) => ({
 });
 
 function newContext() {
-  // Reading a global of a contextified object is about 100 times slower.
+  // Do not contextify: reading a global of a contextified object is about 100 times slower.
   const context = createContext(constants.DONT_CONTEXTIFY);
   const global = runInContext('globalThis', context);
   for (const [name, property] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {

@@ -30,8 +30,8 @@ function startGuard() {
 /** Tracks a child that is about to be spawned. */
 function watch(child) {
   const { spawn: start } = child;
-  // The `spawn` event comes a tick later. If this process were killed before it, the child would
-  // leak.
+  // Register the child as soon as it is spawned. The `spawn` event comes a tick later, and the
+  // child would leak if this process were killed in between.
   child.spawn = (options) => {
     const error = start.call(child, options);
     if (child.pid !== undefined) noteStart(child);

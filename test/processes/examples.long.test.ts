@@ -1,5 +1,5 @@
-// Goal: each example runs as its first lines say, and shows what it is there for.
-// Method: the files as processes of their own, at a node in this one.
+// Each example must run as its header describes and print the expected output. The examples run as
+// child processes, against a node in the test process.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

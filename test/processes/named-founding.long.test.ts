@@ -12,7 +12,7 @@ import type { LogLine, ServerProcess } from './support/server-process.js';
 
 const appearsMs = 100_000;
 const founders = ['n0', 'n1', 'n2'];
-/** Only their ports are used. */
+/** Node ids that are never started. They only reserve extra ports. */
 const spares = ['s0', 's1', 's2', 's3', 's4'];
 let hand: ByHand;
 let opened: Network | undefined;

@@ -23,7 +23,10 @@ afterAll(async () => {
   await cluster?.stop('kill');
 });
 
-/** Writes before, during and after the fault, then compares. */
+/**
+ * Writes before, during and after the fault, then compares the stored values with the acknowledged
+ * writes.
+ */
 async function survive(what: string, fault: () => Promise<void>): Promise<void> {
   writer.run();
   await writer.acknowledges(progress);

@@ -13,7 +13,9 @@ import { report } from './support/report.js';
 import { launcherCommand, ServerProcess } from './support/server-process.js';
 import { Writer } from './support/writer.js';
 
-/** Repeats the signal until the process exits. A second signal counts only after 500 ms. */
+/**
+ * Repeats the signal until the process exits, because it ignores repeats within the first 500 ms.
+ */
 async function insist(signal: () => void, exited: Promise<unknown>): Promise<void> {
   const timer = setInterval(signal, 100);
   await exited;

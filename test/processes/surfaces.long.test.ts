@@ -68,7 +68,10 @@ interface Seen<T> {
   readonly answers: T;
 }
 
-/** Repeats an attempt that returns undefined, which it does if leadership changed while it ran. */
+/**
+ * Repeats `attempt` until it returns a value. An attempt returns undefined if leadership changed
+ * while it ran.
+ */
 async function whileLeadershipStays<T>(attempt: () => Promise<T | undefined>): Promise<T> {
   for (let left = attemptsMax; left > 0; left -= 1) {
     const value = await attempt();

@@ -1,5 +1,6 @@
-// Installs Cashe into empty projects by both documented routes, with engine-strict and the oldest
-// Node.js on the PATH, and uses what arrived. Needs git and the npm registry.
+// Installs Cashe into empty projects from a git URL and from tarballs, and then uses the installed
+// packages. It runs with engine-strict and the oldest Node.js on the PATH. Needs git and the npm
+// registry.
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, lstatSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -10,7 +11,7 @@ import { Project, repository } from './support/projects.js';
 
 const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
 
-/** The directory of the oldest supported Node.js on the PATH; CI has 20 behind 24. */
+/** The directory of the oldest supported Node.js on the PATH. In CI, Node.js 20 comes after 24. */
 function oldestNodeDirectory() {
   const found = (process.env.PATH ?? '')
     .split(delimiter)

@@ -1,5 +1,5 @@
-// Goal: what docs/rest.md shows is what happens. Method: its console blocks are run line by line
-// with curl, against a real node and one that waits to be added; `…` stands for whatever differs.
+// Runs the console blocks of docs/rest.md with curl and compares the output with the page, where
+// `…` matches any text. It uses one real node, and a second one that waits to be added.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -34,7 +34,7 @@ afterAll(async () => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** By a shell, as a reader would. */
+/** Runs the command in a shell, as a reader of the page would. */
 function shell(command: string): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile('sh', ['-c', command], (error, stdout, stderr) => {

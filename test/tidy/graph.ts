@@ -53,7 +53,10 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|server\/simulation|client\/core)$))/],
 ]);
 
-/** The same for the server's folders, with paths inside src/ for relative imports. */
+/**
+ * What each of the server's folders may import. Relative imports are matched by their path inside
+ * src/.
+ */
 const allowedInServer: ReadonlyMap<string, RegExp> = new Map([
   ['wire', /^(?!(wal|rpc|frontends|telemetry|config|node|net)\/)/],
   ['net', /^(?!(wal|rpc|frontends|config|node)\/)/],
@@ -82,8 +85,8 @@ export function forbiddenImports(repository: Repository): string[] {
 }
 
 /**
- * Relative imports that leave the package or reach from src into test, and unexported paths. Only
- * the tests' support files serve other packages' tests, too.
+ * Finds relative imports that leave their package or reach from src into test, and imports of
+ * unexported paths. Tests may import the test support files of other packages.
  */
 export function deepImports(repository: Repository): string[] {
   const isDeep = ({ source, import: { specifier }, target }: Edge): boolean => {

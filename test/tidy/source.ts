@@ -1,6 +1,6 @@
 // A source file as the tidy rules see it: text, syntax tree, imports and exports. The tree comes
-// from swc (TypeScript 7 has no API); its spans count bytes from 1 and its identifiers carry
-// `ctxt` 1 when nothing in the file declares them.
+// from swc, because TypeScript 7 has no API. Its spans are 1-based byte offsets, and an identifier
+// has `ctxt` 1 if the file does not declare it.
 import { parseSync } from '@swc/core';
 
 export interface Node {

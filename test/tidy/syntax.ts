@@ -40,7 +40,10 @@ export function leaningComments(source: Source): string[] {
   });
 }
 
-/** `describe.each` for `describe.each(…)(…)`; '' when the callee is no plain name. */
+/**
+ * Returns the dotted name of the called function, such as `describe.each` for
+ * `describe.each(…)(…)`, or '' if it has no such name.
+ */
 export function calleeName(node: Node): string {
   const callee = child(node, 'callee') ?? child(node, 'tag');
   if (callee?.type === 'CallExpression' || callee?.type === 'TaggedTemplateExpression') {
@@ -76,11 +79,14 @@ function isImpure(name: string): boolean {
 }
 
 function isAsyncMethod(node: Node): boolean {
-  const inner = node['function']; // swc gives a method's function no type.
+  const inner = node['function']; // In swc's tree, a method's function node has no `type` field.
   return typeof inner === 'object' && inner !== null && 'async' in inner && inner.async === true;
 }
 
-/** let or var at module level, a mutable collection there, a static field that is not readonly. */
+/**
+ * Finds mutable module state: a top-level let, var or mutable collection, or a static field that is
+ * not readonly.
+ */
 export function moduleState(source: Source): string[] {
   const declarations = source.items
     .map((item) =>
@@ -97,7 +103,7 @@ export function moduleState(source: Source): string[] {
   return [...declarations, ...fields];
 }
 
-/** const x = new Map() without a ReadonlyMap annotation, and the same for Set. */
+/** Whether the declaration creates a Map or Set without a ReadonlyMap or ReadonlySet annotation. */
 function isCollection(declarator: Node): boolean {
   const init = child(declarator, 'init');
   if (init?.type !== 'NewExpression' || !/^(Map|Set)$/.test(nameOf(child(init, 'callee'))))

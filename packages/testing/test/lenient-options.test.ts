@@ -1,4 +1,5 @@
-// Programs written against the first release pass more than a call needs, and must keep working.
+// Programs written against the first release may pass extra options and arguments, and must keep
+// working.
 import type { Cashe } from '@cashe/client';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';

@@ -1,4 +1,5 @@
-// A client's own writes detach its loads in flight and update its near caches immediately.
+// A client's own write immediately updates its near caches, and keeps its running getOrSet loads of
+// that key from storing outdated values.
 import { nearCache } from '@cashe/client';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';

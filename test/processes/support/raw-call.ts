@@ -3,7 +3,10 @@ import { connect as connectHttp2 } from 'node:http2';
 
 const waitMs = 500;
 
-/** Sends a gRPC call with an arbitrary body, and resolves when the node has responded. */
+/**
+ * Sends a gRPC call with an arbitrary body. Resolves when the stream closes, on any error, or after
+ * `waitMs`.
+ */
 export function sendCall(address: string, path: string, body: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const session = connectHttp2(`http://${address}`);

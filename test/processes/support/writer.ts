@@ -8,7 +8,7 @@ import { type Cashe, CasheError, connect } from '@cashe/client';
 interface Acknowledged {
   /** Number of acknowledged sets of this key. */
   count: number;
-  /** Revision of the latest one. */
+  /** Revision of the latest acknowledged set. */
   revision: number;
   value: string;
 }

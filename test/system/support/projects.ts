@@ -6,7 +6,10 @@ import { dirname, join } from 'node:path';
 
 export const repository = join(__dirname, '../../..');
 
-/** What `npm run` passes down about the checkout; the registry settings are kept. */
+/**
+ * Matches the environment variables in which `npm run` describes the checkout. Registry settings do
+ * not match, so they are kept.
+ */
 const fromCheckout =
   /^npm_(package_|lifecycle_|config_(local_prefix|ignore_scripts|engine_strict)$)|^GIT_/i;
 

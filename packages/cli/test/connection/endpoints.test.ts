@@ -162,7 +162,7 @@ describe('with several endpoints', () => {
     expect(code).toBe(0);
   });
 
-  /** Each endpoint is named after how it behaves. Returns those that got the call. */
+  /** Each endpoint is named after how it behaves. Returns the endpoints that received the call. */
   async function called(...endpoints) {
     const calls = [];
     const fail = (code) => Promise.reject(new CommandError(code, 'failed'));

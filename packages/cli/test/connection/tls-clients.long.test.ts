@@ -32,7 +32,7 @@ beforeAll(async () => {
     dataDir: join(directory, 'tls'),
     tls: { cert, key, ca: caFile },
     log,
-    // The connection age must allow for a handshake on a busy machine.
+    // The maximum connection age must be long enough for a handshake on a busy machine.
     tuning: { certificatePollMs: 10, api: { connectionAgeMs: 800, connectionAgeGraceMs: 10_000 } },
   });
   plainNode = await startNode({ ...ports, dataDir: join(directory, 'plain'), log });

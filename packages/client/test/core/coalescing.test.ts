@@ -36,7 +36,8 @@ function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {
 type Busy = ReturnType<typeof busy>;
 
 /**
- * Returns how many ms new calls wait for a late shard, after responses with the given latencies.
+ * Feeds the client responses with the given latencies. Returns how many ms it then delays new calls
+ * while one shard's response is late.
  */
 function waitAfter(latenciesMs: readonly number[], meanwhile?: (client: Busy) => void): number {
   const client = busy(40);

@@ -11,7 +11,7 @@ let harness: Harness;
 let node: FakeNode;
 let other: FakeNode;
 
-/** One batch per key. */
+/** Sets each key in its own event-loop turn, so that each gets its own batch. */
 function setInTurns(...keys: readonly string[]): ReturnType<Harness['set']>[] {
   return keys.map((key) => {
     const call = harness.set(key, 'v');

@@ -107,12 +107,13 @@ for (const seconds of [20, 600, 16]) {
   assert.equal(isLeading, false);
   const queued = cashe.increment('outages');
   node = await start(`zone-${seconds}`);
-  // Ends the reconnect backoff.
+  // Skip ahead so that the SDK's reconnect backoff ends.
   await skip(2);
 
-  // The session link: a write made during the outage takes effect once.
+  // A write made during the outage takes effect exactly once.
   assert.equal((await queued).count, written.length / 2 + 1);
-  // The watch and the near cache. A restart loses the change history, so wait for the reconnect.
+  // Check the watch and the near cache. A restart loses the change history, so first wait for the
+  // watch to reconnect.
   await until(() => watch.silentMs < 15_000);
   for (const value of [`${seconds}a`, `${seconds}b`]) {
     await other.set('value', value);
@@ -122,16 +123,17 @@ for (const seconds of [20, 600, 16]) {
     async () => events.includes(written.at(-1)) && (await near.get('value')) === written.at(-1),
   );
   assert.deepEqual(events, written);
-  // The lock waiter.
+  // A caller that waited for the lock during the outage gets it once it is free.
   await other.delete('lock');
   await (await waiter).release();
-  // The election. The node's clock did not skip, so the key of the lost term is removed by hand.
+  // The election resumes. Time was skipped only for the SDK, so the old leader's key has not
+  // expired on the node and is deleted here.
   const leadersBefore = leaders.length;
   await other.delete('leader');
   await until(
     () => terms > termsBefore && leaders.length > leadersBefore && leaders.at(-1) === 'me',
   );
-  // The topology stream.
+  // The topology stream reconnects and reports the node's new zone.
   await until(() => cashe.status().topology.members[0].zone === `zone-${seconds}`);
 }
 

@@ -108,7 +108,10 @@ describe('the holder of a lock', () => {
 });
 
 describe('a caller that times out on a held lock', () => {
-  /** Responses take `delayMs()`, and a call that has less time than that fails like a real one. */
+  /**
+   * Waits for the lock. Each response takes `delayMs()`, and a call with a shorter timeout fails as
+   * it would against a real node.
+   */
   function waitFor(timeoutMs: number, delayMs: () => number) {
     const waiter = cluster.caller();
     const { set } = waiter;

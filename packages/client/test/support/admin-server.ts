@@ -3,7 +3,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import { framed } from '../../src/transport/framing.js';
 
-/** `handle` gets each call. Without it, the server accepts no connections. */
+/**
+ * `handle` is called for each gRPC call. Without it, the server closes at once, which gives an
+ * address that refuses connections.
+ */
 export async function adminServer(handle) {
   const calls = [];
   const sessions = [];

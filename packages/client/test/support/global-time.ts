@@ -1,6 +1,6 @@
 import type { Time } from '../../src/platform/time.js';
 
-/** Uses the global timers, so Jest's fake timers control it, unlike the SDK's own. */
+/** A clock on the global timers. Unlike the SDK's default clock, it follows Jest's fake timers. */
 export const globalTime: Time = {
   nowMs: () => performance.now(),
   after: (delayMs, run, isAwaited = false) => {

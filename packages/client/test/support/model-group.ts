@@ -36,8 +36,8 @@ interface ModelEntry {
 }
 
 /**
- * A fault-free model of one shard with exactly-once sessions. Every call acts as an applied log
- * entry.
+ * A fault-free model of one shard with exactly-once sessions. Calls take effect immediately, as if
+ * committed and applied.
  */
 export class ModelGroup {
   readonly applied: AppliedOp[] = [];

@@ -76,7 +76,7 @@ export class ManualTime implements Clock, Scheduler {
   }
 }
 
-/** mulberry32. */
+/** A seeded random number generator (the mulberry32 algorithm). */
 export class SeededRandom implements Random {
   #state: number;
 

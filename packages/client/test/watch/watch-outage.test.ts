@@ -8,7 +8,7 @@ import { GrpcWatchConnector } from '../../src/transport/watch-connector.js';
 import { Watches } from '../../src/watch/watch.js';
 import { ManualTime } from '../support/virtual-time.js';
 
-/** Plays both the client core and the watch connector. */
+/** A fake that stands in for both the client core and the watch's connections. */
 class Cluster {
   time = new ManualTime();
   streams = new Set();

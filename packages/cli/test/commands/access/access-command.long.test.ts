@@ -153,7 +153,8 @@ describe('cashe access', () => {
       );
     expect(await run(['role', 'set', 'ops', '--admin'])).toBe(5);
     expect(io.errorLines.join()).toContain('--restrict');
-    // A file needs no --restrict. Without TLS, it must leave the caller its admin permission.
+    // Setting a policy from a file needs no --restrict. Without TLS, the policy must keep the
+    // caller's admin permission.
     const file = join(directory, 'first.json');
     const first = {
       ...openPolicy,

@@ -1,4 +1,5 @@
-// Generated contents go through `cashe backup` and `cashe restore` between two real nodes.
+// Backs up randomly generated entries from one real node with `cashe backup`, and restores them
+// into another with `cashe restore`.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

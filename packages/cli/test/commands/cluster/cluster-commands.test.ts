@@ -26,7 +26,7 @@ afterEach(() => {
 interface Play {
   readonly status?: () => StatusResponse;
   readonly members?: readonly Member[];
-  /** The error that changes fail with; they succeed if it is undefined. */
+  /** If set, the fake node fails requests that change the cluster with this error. */
   readonly refusal?: { readonly code: status; readonly details: string; readonly outcome?: string };
   readonly removed?: string[];
   readonly readmitted?: string[];

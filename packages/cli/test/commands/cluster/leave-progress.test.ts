@@ -1,4 +1,5 @@
-// `cashe leave` reports its progress and its blockers. The fake cluster advances after each line.
+// `cashe leave` reports its progress and what blocks it. The fake cluster moves to its next state
+// whenever the command prints a line.
 import { ListMembersResponse, Member, MemberRole, ReplicaPlace } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
@@ -8,7 +9,10 @@ import { fakeIo } from '../../support/io.js';
 
 const stuck = 'group 2 needs its replica on a until another can take it, as d is cordoned';
 
-/** The member list after each line on standard error. After the last one, the node has left. */
+/**
+ * The successive member lists. Each line on standard error advances to the next one, and after the
+ * last one the node has left.
+ */
 const listings = [
   { left: [0, 1, 2], waitsFor: ['d is taking in a replica'] },
   { left: [0, 2], waitsFor: [stuck] },

@@ -4,8 +4,8 @@ import { clusterActions } from '../../../src/commands/cluster/cluster-commands.j
 import { fakeIo } from '../../support/io.js';
 
 /**
- * `voters` has the node ids of each group, last leader first. `roles` has, for each responding
- * node, its role in each group.
+ * Builds a fake cluster. `voters` lists the node ids of each group, starting with its most recent
+ * leader. `roles` gives each responding node's role in each group.
  */
 function cluster({ voters, roles, cache = {}, leadersAreHeard = false }) {
   const replicas = voters.flatMap((nodeIds, group) =>

@@ -392,7 +392,8 @@ describe('the exit code of a failed call', () => {
 
 describe('a cluster that refuses all connections', () => {
   it('fails immediately, naming all addresses', async () => {
-    // Longer than the test timeout.
+    // The timeout is very long, so the test passes only if the command fails without waiting for
+    // it.
     const options = { endpoints: ['127.0.0.1:1', '127.0.0.1:2'], timeoutMs: 600_000 };
     await expect(openKv(options)).rejects.toMatchObject({
       exitCode: exitCodes.unavailable,
