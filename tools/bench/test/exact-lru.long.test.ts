@@ -1,5 +1,6 @@
-// With one caller and a stable leader, a cluster behaves as an exact LRU cache. A leader change
-// loses only the recency hints that had not yet been attached to a log entry.
+// With one caller and a stable leader, a cluster behaves as an exact LRU cache. Reads update the
+// LRU order through hints that the leader attaches to later log entries, so a leader change loses
+// the hints that were still pending.
 
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -11,7 +12,9 @@ import { first } from './support/keys.js';
 
 /** Requests before the leader is killed, and again after. */
 const half = 1_000;
-/** Maximum difference in hits or evictions that one leader's lost hints may cause. */
+/**
+ * Maximum difference in hits or evictions that the LRU updates lost in one leader change may cause.
+ */
 const lostMax = 5;
 const capacity = 150;
 const keys = first(2 * half, zipfKeys({ seed: 20_260, keys: 900, exponent: 1.2 }));

@@ -8,7 +8,10 @@ const count = 60;
 const allowed = 12;
 const seeds = fc.integer({ min: 0, max: 2 ** 31 - 1 });
 
-/** `shape` maps a time in [0, 1] to a value. The added noise is up to the full allowance. */
+/**
+ * Builds a noisy series of samples. `shape` maps a time in [0, 1] to a value, and the noise can be
+ * as large as the allowed growth.
+ */
 function series(seed: number, shape: (part: number) => number): number[] {
   const random = new SeededRandom(seed);
   return Array.from(

@@ -1,5 +1,5 @@
-// Checks the fuzzer's REST seeds against the OpenAPI document. For gRPC, the types of `seedsOf` and
-// `casesOf` enforce the same coverage.
+// Checks that the fuzzer has a seed request for every route in the OpenAPI document. For gRPC, the
+// types of `seedsOf` and `casesOf` enforce the same coverage.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';

@@ -118,9 +118,8 @@ async function dispatch(args: readonly string[]): Promise<number> {
 }
 
 /**
- * Identifies the source version, since a seed reproduces a run only on the same code.
- *
- * The git commit, with `-dirty` appended for uncommitted changes, or `unknown` without git.
+ * Returns the git commit, with `-dirty` appended for uncommitted changes, or `unknown` without git.
+ * It is printed with a seed, because a seed reproduces a run only on the same code.
  */
 function commitOf(directory: string): string {
   try {

@@ -13,7 +13,7 @@ export interface MeasuredCalls {
 
 /** An open-loop load: requests start at a fixed rate, regardless of response times. */
 export interface SteadyCalls {
-  /** The ops are used round-robin. */
+  /** The kinds of op to send, in round-robin order. */
   readonly ops: readonly CallerOp[];
   readonly valueBytes: number;
   readonly perSecond: number;

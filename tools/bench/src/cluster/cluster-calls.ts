@@ -36,7 +36,9 @@ export function nodeStatus(
   return call(address, timeoutMs, (client, ...rest) => client.status({}, ...rest), secured);
 }
 
-/** A linearizable call, so success shows that the cluster is serving. */
+/**
+ * Lists the members. The call is linearizable, so success also shows that the cluster is serving.
+ */
 export function listMembers(
   address: string,
   timeoutMs: number,
@@ -55,7 +57,9 @@ export function removeMember(
   return call(address, timeoutMs, (client, ...rest) => client.removeMember(request, ...rest));
 }
 
-/** Resolves once the move has begun. */
+/**
+ * Moves a shard's replica to another node. Resolves when the move has begun, not when it is done.
+ */
 export function moveReplica(
   address: string,
   move: MoveReplicaRequest,
@@ -64,7 +68,10 @@ export function moveReplica(
   return call(address, timeoutMs, (client, ...rest) => client.moveReplica(move, ...rest));
 }
 
-/** Transfers leadership of group 0 to the given voter. */
+/**
+ * Transfers leadership of Raft group 0 to the given voter. An empty `nodeId` lets the leader
+ * choose.
+ */
 export function transferLeadership(
   address: string,
   nodeId: string,

@@ -33,7 +33,7 @@ export interface ClusterProcessOptions {
   readonly routes?: MemberRoutes;
   /** Default `warn`. */
   readonly logLevel?: 'error' | 'warn' | 'info' | 'debug';
-  /** How long to wait for the cluster to serve. Default 120,000. */
+  /** How long to wait for all nodes to be ready for requests. Default 120,000 ms. */
   readonly serveTimeoutMs?: number;
 }
 
@@ -66,7 +66,8 @@ export interface MemberRoutes {
   /** Number of free ports needed in addition to the nodes' own. */
   readonly portCount: (initialNodes: number) => number;
   /**
-   * Called before startup. Returns each initial member's advertised client address and extra flags.
+   * Called before startup with the `portCount` extra ports. Returns the client address that each
+   * initial member advertises, and its extra flags.
    */
   readonly plan: (
     places: readonly NodePlace[],
@@ -122,7 +123,10 @@ export class ClusterProcess {
     return node;
   }
 
-  /** Rejects if the node does not respond within a second. */
+  /**
+   * Requests the status of the node with this index. Rejects if it does not respond within a
+   * second.
+   */
   status(index: number): Promise<StatusResponse> {
     return this.#statusOf(this.node(index));
   }
@@ -273,7 +277,10 @@ export class ClusterProcess {
     return groups.find(({ group }) => group === 0);
   }
 
-  /** Ignores errors from a node that is starting or stopping. The other nodes reveal the leader. */
+  /**
+   * The node's status of group 0, or undefined if the request fails, as it does while the node
+   * starts or stops.
+   */
   #groupIfReachable(node: NodeProcess): Promise<GroupStatus | undefined> {
     return this.#groupOf(node).catch(() => undefined);
   }

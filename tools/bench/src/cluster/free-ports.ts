@@ -5,9 +5,9 @@ import { createServer, type Server } from 'node:net';
 // could otherwise take a node's port while the node is down.
 const portMin = 10_000;
 
-// Each Jest worker gets its own port range, because a port looks free before its node binds it and
-// while the node is down. The gaps between ranges are for the local cluster launcher, whose peer
-// ports are 1000 higher.
+// Jest workers are spread over separate port ranges, because a port looks free to another worker
+// before its node binds it and while the node is down. The gaps between ranges leave space for the
+// local cluster launcher, whose peer ports are its client ports plus 1000.
 const rangeCount = 4;
 const rangeStep = 5_500;
 const rangeSize = 4_400;

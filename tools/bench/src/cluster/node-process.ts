@@ -160,7 +160,8 @@ export class NodeProcess {
   }
 
   #watch(child: ChildProcess): Promise<NodeExit> {
-    // A paused or stuck node would not notice the closed IPC channel, so kill it on exit.
+    // Kill the node when this process exits. A paused or stuck node would not notice that its IPC
+    // channel has closed.
     const killWithMe = (): void => {
       child.kill('SIGKILL');
     };

@@ -5,7 +5,10 @@ const pollMsMax = 250;
  */
 const pollShare = 0.1;
 
-/** Polls until `poll` returns a value. On timeout, rejects with the last error as the cause. */
+/**
+ * Polls until `poll` returns something other than undefined. If `poll` throws, it is retried. On
+ * timeout, rejects with the last such error as the cause.
+ */
 export async function waitUntil<T>(
   what: string,
   timeoutMs: number,

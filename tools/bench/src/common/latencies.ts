@@ -26,7 +26,7 @@ export class Latencies {
   }
 
   percentileMs(percentile: number): number {
-    // The histogram returns a bucket's upper bound, which can exceed the recorded maximum.
+    // The histogram returns a bucket's upper bound, so cap the result at `maxMs`.
     return Math.min(this.#histogram.getValueAtPercentile(percentile) / microsPerMs, this.maxMs);
   }
 }

@@ -9,7 +9,7 @@ interface Machine {
   readonly memoryGiB: number;
   readonly system: string;
   readonly node: string;
-  /** Over 1, 5 and 15 minutes. */
+  /** System load averages over 1, 5 and 15 minutes. */
   readonly loadAverage: readonly number[];
   /** Median time to write 4 KiB to a preallocated file and fdatasync it. */
   readonly syncMs: number;
@@ -18,7 +18,7 @@ interface Machine {
 const syncs = 51;
 const blockBytes = 4_096;
 
-/** Measures sync latency on the disk that holds `dir`. */
+/** Describes this machine. Sync latency is measured on the disk that holds `dir`. */
 export function describeMachine(dir: string): Machine {
   const all = cpus();
   return {

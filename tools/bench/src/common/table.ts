@@ -18,7 +18,7 @@ export function rowText(row: readonly string[], widths: readonly number[]): stri
   return cells.join('  ').trimEnd();
 }
 
-/** 1234567 → 1,234,567 */
+/** Rounds a number and adds thousands separators: 1234567 → 1,234,567. */
 export function grouped(count: number): string {
   return Math.round(count).toLocaleString('en-US');
 }

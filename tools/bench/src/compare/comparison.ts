@@ -13,7 +13,10 @@ import { type CompareCase, type Measured, reportOf } from './report.js';
 import { RivalServer } from './rival-server.js';
 import { type Rival, rivals, type Subject, subjectsOf } from './subjects.js';
 
-/** Keeps the whole comparison under ten minutes. Rounds that would exceed this are skipped. */
+/**
+ * Time budget for all measured rounds. A round that is expected to exceed it is skipped, so that a
+ * default comparison takes under ten minutes.
+ */
 const roundsMsMax = 540_000;
 
 type Loads = ReadonlyMap<Subject, LoadProcess>;
@@ -56,7 +59,7 @@ async function withServers<T>(
   work: (endpoints: (subject: Subject) => readonly string[]) => Promise<T>,
 ): Promise<T> {
   const servers = new Map<Rival, RivalServer>();
-  // Start the other servers first, so that a missing installation is reported immediately.
+  // Cashe is started after Redis and etcd, so that a missing installation is reported immediately.
   let cluster: ClusterProcess | undefined;
   try {
     for (const rival of chosen) servers.set(rival, await RivalServer.start(rival, parentDir));

@@ -9,7 +9,10 @@ import { type Subject, subjectTitles } from './subjects.js';
 
 interface Style {
   readonly color: string;
-  /** Unary clients use dashed lines, so that the pairs can be distinguished without colour. */
+  /**
+   * SVG dash pattern. The two unary gRPC clients are dashed, so that they can be told from the SDK
+   * and Redis without colour.
+   */
   readonly dash: string;
 }
 

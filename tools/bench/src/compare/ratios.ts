@@ -1,4 +1,6 @@
-/** Summary statistics over rounds, and round-by-round ratios between two subjects. */
+/**
+ * Summary statistics over benchmark rounds, and per-round throughput ratios between two systems.
+ */
 
 export interface Spread {
   readonly median: number;

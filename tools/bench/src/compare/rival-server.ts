@@ -48,7 +48,8 @@ export class RivalServer {
   }
 
   /**
-   * Starts a single Redis instance that syncs its AOF before every response, without RDB snapshots.
+   * Starts a single Redis instance that syncs its AOF before acknowledging a write. RDB snapshots
+   * are off.
    */
   async #startRedis(): Promise<string> {
     const [port] = await freePorts(1);

@@ -82,8 +82,8 @@ async function compare(keys: number, rounds: number): Promise<void> {
 }
 
 /**
- * Runs a measurement in a child process and returns its output. Cashe gets a server's runtime
- * flags.
+ * Runs a measurement in a child process and returns its output. Cashe's store runs with the same
+ * Node.js flags as a real server.
  */
 async function apart(name: SubjectName, keys: number, ...more: string[]): Promise<string> {
   const usual = { execArgv: ['--max-old-space-size=8192'], env: process.env };

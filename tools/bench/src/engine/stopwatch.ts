@@ -1,6 +1,9 @@
 type CpuUsage = typeof process.cpuUsage;
 
-/** Per-thread CPU usage where available (Node.js 24). Older versions include all threads. */
+/**
+ * Reads the current thread's CPU usage. Node.js versions without `threadCpuUsage` fall back to the
+ * whole process's usage.
+ */
 const ownUsage: CpuUsage =
   (process as { readonly threadCpuUsage?: CpuUsage }).threadCpuUsage ?? process.cpuUsage;
 

@@ -33,8 +33,8 @@ export function createSubject(name: SubjectName, capacity: number): Subject {
 }
 
 /**
- * Cashe's state machine. Each batch of sets is applied as a log entry, including session and digest
- * work.
+ * Cashe's state machine. Each batch of sets is applied as a log entry, so the measurement includes
+ * write deduplication and updating the state digest.
  */
 export class CasheSubject implements Subject {
   readonly machine: StateMachine;

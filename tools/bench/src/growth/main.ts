@@ -1,8 +1,8 @@
 /**
  * `npm run bench -- growth`: measures how a sharded cluster scales with its size. The nodes share
  * one machine, so the metric is the busiest node's CPU time per op, which would limit throughput on
- * separate machines. It is also reported without idle CPU use, which weighs more at these low
- * rates.
+ * separate machines. The metric is also shown with the node's idle CPU use subtracted, because idle
+ * use is a large part of the total at these low request rates.
  */
 import { tmpdir } from 'node:os';
 import { connect } from '@cashe/client';
@@ -130,7 +130,8 @@ async function measure(
 }
 
 /**
- * Each node's idle CPU use. Takes the lower of two samples, since JIT or GC may inflate the first.
+ * Each node's idle CPU use in µs per second. Takes the lower of two samples, since JIT or GC may
+ * inflate the first.
  */
 async function idleMicrosPerSecond(cluster: ClusterProcess): Promise<readonly number[]> {
   const [, first] = await microsOf(cluster, () => pause(idleMs));

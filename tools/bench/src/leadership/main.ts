@@ -21,7 +21,10 @@ const faultCallers = 64;
 /** Pause between sets in the almost idle mode, which has a single writer. */
 const idlePauseMs = 100;
 const pollMs = 1_000;
-/** Pause between faults, so that the adaptive election timeout returns to its baseline. */
+/**
+ * Pause between faults. Nodes raise their election timeout after delays, and this lets it return to
+ * normal.
+ */
 const restMs = 3_000;
 const callTimeoutMs = 10_000;
 const serveTimeoutMs = 60_000;
@@ -88,7 +91,10 @@ async function steady(cluster: ClusterProcess, sets: SteadySets, minutes: number
   return term - first;
 }
 
-/** Ignores nodes that do not respond in time. A higher term would show up in the next poll. */
+/**
+ * The highest term of group 0 on any node. A node that does not respond in time is skipped until
+ * the next poll.
+ */
 async function highestTerm(cluster: ClusterProcess): Promise<number> {
   const terms = cluster.nodes.map(async (_, index) => {
     const status = await cluster.status(index).catch(() => undefined);

@@ -6,7 +6,9 @@ import { type LoadClient, openClient } from '../clients/load-clients.js';
 import { filled } from './filled.js';
 import { type LoadResult, runLoad } from './load.js';
 import type { ClientKind, LoadOp, LoadRequest } from './load-messages.js';
-// Imported here, not with --import: the probe would listen first and drop early load requests.
+// The resource usage probe is imported here rather than preloaded with --import. If preloaded, it
+// would start reading IPC messages before this module listens, and early load requests would be
+// lost.
 import '../cluster/node-probe.js';
 
 type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
@@ -73,13 +75,14 @@ class LoadWorker {
 
 const worker = new LoadWorker();
 process.on('message', ({ id, request }: { id?: number; request?: LoadRequest }) => {
-  // Messages without a request are for the probe, which shares the IPC channel.
+  // Messages without a `request` are for the resource usage probe, which shares the IPC channel.
   if (id === undefined || request === undefined) return;
   worker.handle(request).then(
     (value) => process.send?.({ id, value }),
     (error: unknown) => process.send?.({ id, error: String(error) }),
   );
 });
-// The probe unrefs the IPC channel, but this process needs the channel to keep it alive.
+// node-probe.ts unrefs the IPC channel. Ref it again, because nothing else keeps this process alive
+// while it waits for requests.
 process.channel?.ref();
 process.once('disconnect', () => process.exit());

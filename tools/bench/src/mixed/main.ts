@@ -68,7 +68,7 @@ async function measure(
     ]),
   ];
   const runs: LoadResult[][] = kinds.map(() => []);
-  // Interleave the cases, so that background load affects all of them equally.
+  // Interleave the cases, so that unrelated load on the machine affects all of them equally.
   for (let round = 0; round < options.rounds; round += 1) {
     for (const [kind, beside] of kinds.entries()) {
       runs[kind]?.push(await measureOnce(small, op, beside, options));

@@ -1,4 +1,7 @@
-/** The skeleton's wire format: a minimal header, and filler bytes in place of keys and values. */
+/**
+ * Wire format of the skeleton, a baseline that does only Cashe's networking and fsyncs. A frame is
+ * a minimal header plus filler bytes in place of keys and values.
+ */
 import { Client, type ClientDuplexStream, credentials, type MethodDefinition } from '@grpc/grpc-js';
 
 interface Frame {

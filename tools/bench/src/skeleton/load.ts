@@ -1,13 +1,15 @@
 /**
- * The skeleton's load generator: `load.js LEADER...`. It sends the minimum number of messages: all
- * calls from one event loop iteration go in a single message per leader.
+ * Load generator for the skeleton (see main.ts), run as `load.js LEADER...`. It sends as few
+ * messages as possible: all calls from one event loop iteration go in a single message per leader.
  */
 import { runLoad } from '../load/load.js';
-// Imported here, not with --import: the probe would listen first and drop early load requests.
+// The resource usage probe is imported here rather than preloaded with --import. If preloaded, it
+// would start reading IPC messages before this module listens, and early load requests would be
+// lost.
 import '../cluster/node-probe.js';
 import { frameOf, openStream } from './frames.js';
 
-/** A request from the launcher. The response is a `LoadResult`. */
+/** An IPC request from the parent process to run one load. The response is a `LoadResult`. */
 export interface SkeletonRun {
   readonly op: 'set' | 'get';
   readonly callers: number;
@@ -62,6 +64,7 @@ process.on('message', ({ id, run }: { readonly id: number; readonly run?: Skelet
     (error: unknown) => process.send?.({ id, error: String(error) }),
   );
 });
-// The probe unrefs the IPC channel, but this process needs the channel to keep it alive.
+// node-probe.ts unrefs the IPC channel. Ref it again, so that this process stays alive while it
+// waits for requests.
 process.channel?.ref();
 process.once('disconnect', () => process.exit());

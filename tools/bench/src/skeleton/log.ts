@@ -1,5 +1,6 @@
 /**
- * The skeleton's WAL: a preallocated file and a thread that writes and syncs one block at a time.
+ * A minimal WAL for the skeleton benchmark: a preallocated file and a thread that writes and syncs
+ * one block at a time.
  */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';

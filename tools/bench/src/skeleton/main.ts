@@ -30,7 +30,10 @@ interface Measurements {
   readonly microsPerOp: readonly number[];
 }
 
-/** Enough for the JIT to finish on both sides. While compiling, it uses about 20 % of the CPU. */
+/**
+ * Enough rounds for JIT compilation to finish in both Cashe and the skeleton. Until then, the
+ * compiler uses about 20 % of the CPU.
+ */
 const warmUpRounds = 3;
 
 const say = (text: string): void => {
@@ -87,7 +90,10 @@ async function skeletonSide(isSpread: boolean, stops: Stop[]): Promise<Side> {
   };
 }
 
-/** `sides` alternates: each Cashe cluster is followed by its skeleton. */
+/**
+ * Measures every case and returns the table rows. In `sides`, each Cashe cluster must be followed
+ * by the skeleton that it is compared with.
+ */
 async function measure(sides: readonly Side[], options: SkeletonOptions): Promise<string[][]> {
   const { callers, valueBytes, seconds, rounds } = options;
   const cpu = ['client', 'leader', 'follower', 'follower'].map((name) => `${name} µs`);

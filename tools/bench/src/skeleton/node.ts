@@ -8,13 +8,16 @@ import { SkeletonLog } from './log.js';
 
 type Incoming = ServerDuplexStream<Buffer, Buffer>;
 
-/** The skeleton always has three nodes. */
+/** A majority of three nodes. The skeleton's size is fixed. */
 const majority = 2;
 
 class SkeletonNode {
   readonly #log: SkeletonLog;
   readonly #peers: readonly string[];
-  /** Opened lazily on the first request, when all peers are listening. */
+  /**
+   * Streams to the peers. They are opened on the first request, by which time all peers are
+   * listening.
+   */
   #followers: readonly ReturnType<typeof openStream>[] | undefined;
   /** Maps a request number to the callback that counts its acknowledgements. */
   readonly #open: Map<number, () => void> = new Map();

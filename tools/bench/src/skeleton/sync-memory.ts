@@ -1,8 +1,8 @@
 /** Layout of the memory shared between the skeleton's log and its writer thread. */
 
 /**
- * Indexes into the control array: the count of posted blocks, and the last block's offset and
- * length.
+ * Indexes into the shared control array. `JOB` counts the blocks handed to the writer thread.
+ * `OFFSET` and `LENGTH` give the file position and size of the latest block.
  */
 export const JOB: number = 0;
 export const OFFSET: number = 1;

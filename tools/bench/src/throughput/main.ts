@@ -18,7 +18,8 @@ import { type BenchOptions, benchUsage, type ProfileTarget, parseBenchOptions } 
 import { tableHead, tableRow } from './report.js';
 
 /**
- * When profiling, this node is made the leader, since profiler flags are set before the election.
+ * Index of the node that is made the leader when profiling. Profiler flags must be chosen at
+ * startup, before the election decides which node leads.
  */
 const profiledLeader = 0;
 const transferTimeoutMs = 10_000;

@@ -43,7 +43,9 @@ export interface CaseResult extends LoadCase {
   readonly runs: readonly Run[];
   /** The run with the median rate. */
   readonly median: Run;
-  /** Each process's maximum over all runs, in the order client, leader, followers. */
+  /**
+   * Each process's longest event loop delay over all runs, in the order client, leader, followers.
+   */
   readonly loopDelaysMaxMs: readonly number[];
   /** Elections during the runs. Any election makes the results unreliable. */
   readonly elections: number;
@@ -98,7 +100,7 @@ async function measureRun(
   return { ...result, opsPerSecond: result.ops / result.seconds, shares };
 }
 
-/** For an even count, returns the lower of the middle two. */
+/** The run with the median throughput. For an even count, the slower of the middle two. */
 export function medianRun<T extends { readonly opsPerSecond: number }>(runs: readonly T[]): T {
   const sorted = runs.toSorted((a, b) => a.opsPerSecond - b.opsPerSecond);
   const median = sorted[Math.floor((sorted.length - 1) / 2)];

@@ -108,7 +108,7 @@ async function replayFile(
   }
 }
 
-/** Reads the count from the leader, which has applied every acknowledged write. */
+/** Reads the eviction count from the leader, which has applied every acknowledged write. */
 async function evictionsOf(cluster: ClusterProcess): Promise<number> {
   const leader = await cluster.leader();
   const { groups } = await cluster.status(cluster.nodes.indexOf(leader));

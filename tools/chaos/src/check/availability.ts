@@ -3,7 +3,10 @@
  */
 export class Availability {
   readonly #longestMs: Map<string, number> = new Map();
-  /** The phases that were active since the last acknowledged write. */
+  /**
+   * The phases that were active since the last acknowledged write. The current gap counts toward
+   * all of them.
+   */
   #since: Set<string>;
   #current: string;
   #lastMs: number;
@@ -19,7 +22,7 @@ export class Availability {
     return this.#longestMs;
   }
 
-  /** Starts a new phase. Gaps are attributed to it until the next call. */
+  /** Starts a new phase. A gap that spans several phases is attributed to each of them. */
   enter(name: string): void {
     this.#current = name;
     this.#since.add(name);

@@ -23,7 +23,8 @@ export interface Counts {
 }
 
 /**
- * A TTL may appear this much shorter, because cluster time is rounded and stamped before execution.
+ * A key may expire this much before its TTL, because the log's timestamps are rounded and are taken
+ * before the write executes.
  */
 const ttlRoundingMs = 5;
 const anomaliesMax = 100;
@@ -37,8 +38,8 @@ export class Recorder {
     codes: new Map(),
   };
   /**
-   * Anomalies that faults do not explain: unexpected error codes and calls that overran their
-   * deadline.
+   * Problems that injected faults do not explain: unexpected error codes and calls that overran
+   * their deadline.
    */
   readonly anomalies: string[] = [];
   readonly keys: Set<string> = new Set();

@@ -11,7 +11,10 @@ export interface TtlRestart {
   readonly toMs: number;
 }
 
-/** Slack for cluster time, which lags by message delays and node pauses. */
+/**
+ * How late a key may expire. TTLs run on a clock kept in the Raft log, which falls behind real time
+ * through message delays and node pauses.
+ */
 export const ttlSlackMs = 2_000;
 
 export function withTtlBounds(
@@ -22,7 +25,8 @@ export function withTtlBounds(
 }
 
 function bounded(op: HistoryOp, ttlMs: number, restarts: readonly TtlRestart[]): HistoryOp {
-  // An op that never returned may execute at any time, and the checker ignores its upper bound.
+  // An op that never returned may execute at any time. The checker ignores its latest expiry, so
+  // any time will do here.
   const returnMs = op.returnMs ?? op.callMs;
   let goneMs = returnMs + ttlMs + ttlSlackMs;
   for (const { fromMs, toMs } of restarts) {

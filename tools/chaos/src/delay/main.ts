@@ -110,9 +110,7 @@ export function main(args: readonly string[]): Promise<void> {
 }
 
 /**
- * Calibration: measures the round-trip time through the delaying proxy to an echo server.
- *
- * Returns the median.
+ * Measures the median round-trip time to an echo server through a proxy with this one-way delay.
  */
 async function roundTripMs(delayMs: number): Promise<number> {
   const [port = 0, targetPort = 0] = await freePorts(2);

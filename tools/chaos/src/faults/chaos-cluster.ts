@@ -15,7 +15,8 @@ interface ChaosClusterOptions {
 
 const mib = 2 ** 20;
 /**
- * Maximum keys: enough that the checked history never evicts, but soon reached under steady load.
+ * The cluster's key limit. It is high enough that nothing is evicted during the fault phase, but
+ * low enough that the steady load soon causes evictions.
  */
 const capacity = 20_000;
 /** Small sizes, so that snapshots and log compaction happen many times per run. */
@@ -26,7 +27,8 @@ const raft = {
   tail_bytes_max: 16 * mib,
 };
 /**
- * Small enough for a client that never acknowledges responses to exhaust. Part of every snapshot.
+ * Memory limit for cached write responses. It is small, so that a client that never acknowledges
+ * responses can reach it, and because every snapshot includes them.
  */
 const sessionBytesMax = 8 * mib;
 const settingsTimeoutMs = 10_000;
@@ -86,7 +88,7 @@ export class ChaosCluster {
     try {
       return this.processes.nodes.indexOf(await this.processes.leader(timeoutMs));
     } catch {
-      return otherwise; // Another fault is active, so any node will do.
+      return otherwise; // Another active fault probably prevents an election.
     }
   }
 

@@ -22,7 +22,10 @@ export interface StepDone {
  */
 export interface FaultRun {
   readonly steps: StepDone[];
-  /** Periods in which TTLs may have restarted, on the history's clock. */
+  /**
+   * Periods in which the cluster may have reset every TTL to its full length. These times come from
+   * `performance.now()`, like those in the client history.
+   */
   readonly restarts: TtlRestart[];
   /** Cluster behaviour that the injected faults do not explain. */
   readonly problems: string[];
@@ -105,13 +108,19 @@ function isDeadTransfer({ faults }: Step): boolean {
   return faults.some(({ kind }) => kind.startsWith('transferTo'));
 }
 
-/** A transfer to a dead node leaves the quorum intact, so writes must not stall for long. */
+/**
+ * Reports a problem if writes stalled too long during a leader transfer to a dead node. The quorum
+ * is intact, so they must resume quickly.
+ */
 function stoppedWrites(step: Step, { longestMs }: Availability): string[] {
   const ms = Math.round(longestMs.get(nameOf(step)) ?? 0);
   return ms > deadTransferMsMax ? [`no write for ${ms} ms during ${nameOf(step)}`] : [];
 }
 
-/** Whether a majority may have been down at once, which can restart TTLs. */
+/**
+ * Whether a majority may have been down at once. The cluster can then lose track of time and reset
+ * every TTL to its full length.
+ */
 function mayRestartTtls({ faults }: Step): boolean {
   const kills = faults.filter(({ kind }) => kind.startsWith('kill'));
   return kills.length > 0 && (faults.length > 1 || /All|Majority/.test(kills[0]?.kind ?? ''));

@@ -14,13 +14,22 @@ export interface Begun {
 }
 
 const leaderWaitMs = 1_000;
-/** How long a resumed leader stays isolated. It steps down after an election timeout anyway. */
+/**
+ * How long a resumed leader stays isolated. A longer time would test nothing more, because it steps
+ * down after an election timeout.
+ */
 const awakeMs = 400;
 const transferTimeoutMs = 5_000;
 const serveTimeoutMs = 60_000;
-/** A long deadline for transfers to a dead node. The cluster must give up well before it. */
+/**
+ * Request deadline for a leader transfer to a dead node. It is long on purpose: the cluster must
+ * give up by itself well before it.
+ */
 const deadTransferMs = 40_000;
-/** A transfer to a dead node must fail within a few seconds, plus slack for a busy machine. */
+/**
+ * Longest time that a leader transfer to a dead node may take to fail: a few seconds, plus slack
+ * for a busy machine.
+ */
 export const deadTransferMsMax = 10_000;
 
 const nothing = (): Promise<void> => Promise.resolve();
@@ -171,7 +180,10 @@ export class Nemesis {
     return { text: `${delayMs} ms on every peer link`, undo: () => network.heal() };
   }
 
-  /** Holds the leader's responses to clients, then delivers them late or drops the connections. */
+  /**
+   * Blocks the leader's responses to clients. Healing either delivers them late or drops the
+   * connections.
+   */
   async #cutClients({ style }: Fault, leader: number): Promise<Begun> {
     const { network } = this.#cluster;
     network.wire(leader, 'clients').hold();
@@ -199,7 +211,8 @@ export class Nemesis {
   }
 
   /**
-   * Transfers leadership. A transfer is allowed to fail as long as the group still has a leader.
+   * Transfers leadership to another node. A failed transfer is noted in the description but is not
+   * a violation.
    */
   async #transfer({ node }: Fault): Promise<Begun> {
     const leader = await this.#cluster.leader(node, leaderWaitMs);

@@ -33,7 +33,10 @@ export interface Fault {
   readonly kind: FaultKind;
   /** The target node, or the first node for faults that affect several. */
   readonly node: number;
-  /** Partition style: close and refuse connections, or silently hold their traffic. */
+  /**
+   * How a partition works: `refuse` closes and refuses connections, and `hold` silently buffers
+   * their traffic.
+   */
   readonly style: 'refuse' | 'hold';
   /** For a one-way partition: true blocks traffic from the node, false blocks traffic to it. */
   readonly isOutward: boolean;
@@ -50,7 +53,10 @@ export interface Step {
 export interface ScheduleOptions {
   readonly seed: number;
   readonly nodes: number;
-  /** Rounds of all fault kinds in random order are added until they fill this time. */
+  /**
+   * Minimum length of the schedule. Rounds are added until they fill this time, each with every
+   * fault kind in random order.
+   */
   readonly totalMs: number;
   readonly lastsMsMin: number;
   readonly lastsMsMax: number;
@@ -62,7 +68,10 @@ const delayMsMax = 150;
 /** Probability of a second, simultaneous fault in steps after the first round. */
 const doubleShare = 0.3;
 
-/** The first round runs each kind alone, so that even the shortest run covers them all. */
+/**
+ * Builds the schedule. The first round runs each fault kind alone, so that even the shortest run
+ * covers them all.
+ */
 export function makeSchedule(options: ScheduleOptions): Step[] {
   const random = new SeededRandom(options.seed);
   const steps: Step[] = [];

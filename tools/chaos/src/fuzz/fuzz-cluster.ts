@@ -43,7 +43,10 @@ export function tlsFrom(dir: string): FuzzTls {
   return { caFile, filesOf, client: pairOf('client'), node: pairOf('n0') };
 }
 
-/** With several shards, group 0 holds no keys, so a mutated request for group 0 cannot split it. */
+/**
+ * Use two shards, so that group 0 holds only metadata and cannot be split. Otherwise a mutated
+ * split request, whose group defaults to 0, could succeed.
+ */
 const groups = ['--groups=2'];
 
 interface HttpPlace {

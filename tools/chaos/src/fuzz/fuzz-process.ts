@@ -7,7 +7,10 @@ const attemptsMax = 3;
 
 interface FuzzRun {
   readonly output: string;
-  /** The signal that killed the fuzzer process. Node exits are reported in `output`. */
+  /**
+   * The signal that killed the fuzzer process, if any. Crashes of server nodes are reported in
+   * `output`.
+   */
   readonly signal: NodeJS.Signals | null;
 }
 
@@ -31,7 +34,10 @@ function run(cwd: string, args: readonly string[]): Promise<FuzzRun> {
   });
 }
 
-/** Extracts the canary client's write count from the fuzzer's output. */
+/**
+ * Extracts from the fuzzer's output the number of writes by the canary, the well-behaved client
+ * that runs during fuzzing.
+ */
 export function canaryWrites(output: string): number {
   return Number(/^canary: (\d+) writes/m.exec(output)?.[1] ?? 0);
 }

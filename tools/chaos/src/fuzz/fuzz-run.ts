@@ -84,7 +84,7 @@ async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzRes
   const { memory, problems } = await check.settled();
   const figures = await canary.finish();
   const differing = await differences(processes);
-  // Node exits after this point are part of the shutdown.
+  // Stop watching for crashes. Any later exit of a node is part of the shutdown.
   check.close();
   const tooMany = tooManyDefects(check.defects.length, inputs);
   return {

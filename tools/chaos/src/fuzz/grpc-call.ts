@@ -43,7 +43,10 @@ export function callInput(random: SeededRandom, seeds: readonly MethodSeed[]): C
   };
 }
 
-/** Usually mutates a single message, so that the valid ones get the stream past its handshake. */
+/**
+ * Mutates one of a call's messages and leaves the others valid, so that a stream often gets past
+ * its handshake. Sometimes also reorders, repeats or drops messages.
+ */
 function changeMessages(random: SeededRandom, messages: readonly Buffer[]): readonly Buffer[] {
   const target = random.below(messages.length);
   const changed = messages.map((message, index) =>

@@ -23,7 +23,10 @@ export type CallEnd =
   /** Node's HTTP/2 client refused to send the request. */
   | { readonly kind: 'unsent' };
 
-/** Longer than any deadline in the seed requests, with slack for a busy machine. */
+/**
+ * How long to wait for a status. Longer than the deadline of any unmutated request, with slack for
+ * a busy machine.
+ */
 const responseMsMax = 30_000;
 /** Delay before cancelling a call that would never end by itself. */
 const leaveMs = 60;
@@ -31,8 +34,8 @@ const leaveMs = 60;
 const goneMs = 5_000;
 
 /**
- * In MB. Node's client silently drops responses while it has more than this queued for sending, and
- * a repeatedly doubled message can reach 140 MB.
+ * Memory limit of the HTTP/2 session, in MB. Node's client silently drops responses while it has
+ * more than this queued for sending, and a mutated message can reach 140 MB.
  */
 const maxSessionMemory = 1_000;
 
@@ -72,7 +75,7 @@ export class GrpcPort {
     const scheme = this.#tls === undefined ? 'http' : 'https';
     const options = { ...this.#tls, servername, maxSessionMemory };
     const session = connect(`${scheme}://${this.#address}`, options);
-    session.on('error', () => undefined); // Handled when its streams close.
+    session.on('error', () => undefined); // The error is handled when the session's streams close.
     session.on('goaway', () => session.close());
     this.#session = session;
     return session;
@@ -82,7 +85,8 @@ export class GrpcPort {
 function settled(stream: ClientHttp2Stream, input: CallInput): Promise<CallEnd> {
   return new Promise((resolve) => {
     let end: CallEnd | undefined;
-    // Needs a timeout, because Node's client may not emit 'close' if the connection also ends.
+    // Cancels the call. Resolves after a timeout at the latest, because Node's client may not emit
+    // 'close' if the connection ends at the same time.
     const leave = (): void => {
       if (isLost(stream)) end ??= { kind: 'closed' };
       end ??= input.owesStatus ? { kind: 'silent' } : { kind: 'left' };

@@ -21,7 +21,7 @@ async function run(args: readonly string[]): Promise<number> {
     say(fuzzUsage);
     return 0;
   }
-  // Exit normally on a signal, so that the exit handler kills the nodes.
+  // Call `process.exit` on a signal, so that the 'exit' handlers run and kill the nodes.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => process.exit(interruptedCode));
   }

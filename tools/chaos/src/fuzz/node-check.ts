@@ -47,7 +47,7 @@ export class NodeCheck {
 
   /** Records the baseline resource usage. Call after the warm-up. */
   async begin(): Promise<void> {
-    // An unresponsive node is reported later, as a crash or by the final comparison.
+    // Ignore a node that does not respond. It is reported later, either as a crash or by `settled`.
     const request = async (): Promise<true | undefined> => {
       this.#before = await this.#usages().catch(() => []);
       return this.#before.length > 0 || this.#deaths.length > 0 ? true : undefined;
@@ -62,7 +62,7 @@ export class NodeCheck {
     return this.#deaths;
   }
 
-  /** Crashes caused by a known Node.js bug. Those nodes were restarted. */
+  /** Crashes caused by a known Node.js bug (see runtime-defect.ts). Those nodes were restarted. */
   get defects(): readonly RuntimeDefect[] {
     return this.#defects;
   }
@@ -90,7 +90,10 @@ export class NodeCheck {
     return { memory: last, problems };
   }
 
-  /** Log output that no input may cause: errors, floods and anything that Node.js itself prints. */
+  /**
+   * Reports log output that no fuzz input should cause: error-level lines, excessive volume, and
+   * anything that Node.js itself prints.
+   */
   logErrors(): string[] {
     const minutes = (performance.now() - this.#startMs) / minuteMs;
     const bytesMax = logBytesMax + minutes * logBytesPerMinuteMax;

@@ -38,7 +38,10 @@ const remove: DeleteRequest = DeleteRequest.fromPartial({
 });
 const step = { by: 2, initial: -1, min: -9, max: 1_000_000, renewTtl: true };
 const count = IncrementRequest.fromPartial({ key: 'fuzz/count', step, ttlMs: 60_000 });
-/** A 64-bit counter. Powers of two are exact as JavaScript numbers. */
+/**
+ * An increment with 64-bit arguments. They are powers of two, which JavaScript numbers represent
+ * exactly.
+ */
 const wideCount = IncrementRequest.fromPartial({
   key: 'fuzz/wide',
   step: { by: 2 ** 60, initial: -(2 ** 63), min: -(2 ** 63), max: 2 ** 62 },
@@ -46,7 +49,7 @@ const wideCount = IncrementRequest.fromPartial({
 const touch = { key, ttlMs: 60_000 };
 const range = ScanRange.fromPartial({ start, end, delimiter: '/', limit: 9 });
 
-/** All keys of a transaction must share a slot. Without a hash tag, that means a single key. */
+/** A transaction on a single key, because all its keys must be in the same hash slot. */
 const transaction: TransactionRequest = TransactionRequest.fromPartial({
   conditions: [
     { key, exists: true, revision: 7, version: 2 },
@@ -80,7 +83,10 @@ export const ops: Cases<OpKind> = {
 const reads: readonly OpKind['$case'][] = ['get', 'has', 'ttl', 'scan', 'count', 'clear'];
 const all: readonly OpKind[] = casesOf<OpKind>(ops);
 
-/** Encoded batches: the writes, the reads, and `changes`, which needs its own batch. */
+/**
+ * Three encoded batches: all writes, all reads, and the `changes` op (a watch poll), which must be
+ * alone in its batch.
+ */
 export const batches: Readonly<Record<'writes' | 'reads' | 'changes', Uint8Array<ArrayBuffer>>> = {
   writes: batchOf([
     { $case: 'set', value: fullSet },

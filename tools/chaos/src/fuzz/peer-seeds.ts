@@ -53,7 +53,7 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
     installSnapshot: snapshotMessages(place),
     forward: forwardMessages(hello, facts.nodeId),
   };
-  // Also a method that only the client port serves.
+  // Add a client method too, which the peer port must reject.
   return [...seedsOf(RaftService, requests), other('/cashe.v1.KV/Set')];
 }
 

@@ -108,7 +108,8 @@ const hugeNumbers: readonly bigint[] = [
   2n ** 31n,
   2n ** 32n - 1n,
   2n ** 32n,
-  // Stays below 2^53 - 1, because peers are trusted and a node may increment a number they send.
+  // Just below the largest safe integer. Nodes trust their peers and may increment a number that a
+  // peer sends, so leave space for that.
   2n ** 53n - 2n ** 20n,
   2n ** 53n,
   2n ** 63n,

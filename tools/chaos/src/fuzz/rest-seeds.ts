@@ -1,6 +1,9 @@
 /** Valid REST and metrics requests, used as the fuzzer's seed corpus. */
 
-/** A seed request. Seeds must not be destructive (see seeds.ts). */
+/**
+ * A valid request for the fuzzer to mutate. It must not harm the cluster, even after a small
+ * mutation.
+ */
 export interface HttpSeed {
   readonly method: string;
   readonly target: string;

@@ -7,13 +7,13 @@ import type { NodeExit } from '@cashe/bench';
 
 export interface RuntimeDefect {
   readonly node: string;
-  /** Inputs that may have been in flight. */
+  /** The fuzz inputs that may have been in flight when the node crashed. */
   readonly suspects: string;
 }
 
 const assertion = /nghttp2_session_mem_recv2?: Assertion `iframe->state == NGHTTP2_IB_IGN_ALL'/;
 const repairedIn: readonly [number, number, number] = [1, 68, 1];
-/** A run tolerates this many such crashes per `defectsMaxInputs` inputs. */
+/** A run tolerates this many nghttp2 crashes per `defectsMaxInputs` inputs. */
 const defectsMax = 3;
 const defectsMaxInputs = 10_000;
 
@@ -22,7 +22,8 @@ export function isDefectLine(line: string): boolean {
 }
 
 /**
- * Whether this exit was caused by the bug. `earlier` is the node's number of earlier such crashes.
+ * Whether this exit was caused by the nghttp2 bug. `earlier` is how often the bug has crashed this
+ * node before, since its log also covers those runs.
  */
 export function isRuntimeDefect(
   { signal }: NodeExit,
@@ -34,7 +35,7 @@ export function isRuntimeDefect(
   return log.split('\n').filter(isDefectLine).length > earlier;
 }
 
-/** Returns an error message if the run had too many such crashes. */
+/** Returns an error message if the nghttp2 bug caused too many crashes in this run. */
 export function tooManyDefects(count: number, inputs: number): string | undefined {
   const max = defectsMax * Math.max(1, Math.ceil(inputs / defectsMaxInputs));
   return count <= max ? undefined : `${count} nodes ended by nghttp2; at most ${max} may`;

@@ -19,9 +19,9 @@ import { batches, key, ops, value } from './op-seeds.js';
 import { type Cases, casesOf, type MethodSeed, seedsOf } from './service-seeds.js';
 
 /**
- * Cluster facts that the seeds need. No seed is destructive, even after a small mutation:
- * membership requests are invalid for two independent reasons, the replica ids are not members, and
- * peers present an unknown data directory.
+ * The ids that the seed messages need. No seed may harm the cluster, even after a small mutation.
+ * Membership requests are therefore invalid for two independent reasons, and peer messages use a
+ * replica id and a data directory id that the cluster does not know.
  */
 export interface SeedFacts {
   readonly clusterId: string;
@@ -44,7 +44,7 @@ export function clientSeeds(facts: SeedFacts): readonly MethodSeed[] {
       endsByItself: true,
     })),
     other('/cashe.v1.KV/Nothing'),
-    // A method that only the peer port serves.
+    // A peer method, which the client port must reject.
     other('/cashe.raft.v1.Raft/TimeoutNow'),
   ];
 }
@@ -118,7 +118,7 @@ function clusterSeeds({ nodeId }: SeedFacts): readonly MethodSeed[] {
     setAccess,
     getSettings: {},
     changeSettings,
-    // The default value, so the request changes nothing.
+    // 2^29 is the default limit, so the request changes nothing.
     configureNode: ConfigureNodeRequest.fromPartial({ totalBytesMax: 2 ** 29 }),
     backup: { group: 1 },
     watchTopology: {},
@@ -126,7 +126,10 @@ function clusterSeeds({ nodeId }: SeedFacts): readonly MethodSeed[] {
   return seedsOf(ClusterService, requests, ['watchTopology']);
 }
 
-/** Always rejected: wrong cluster id, a node id that is in use, and an obsolete format version. */
+/**
+ * A join request that is always rejected: it has the wrong cluster id, a node id that is in use,
+ * and an obsolete format version.
+ */
 export function addMember(nodeId: string): AddMemberRequest {
   return AddMemberRequest.fromPartial({
     nodeId,
@@ -155,7 +158,8 @@ export const setAccess: SetAccessRequest = SetAccessRequest.fromPartial({
 });
 
 /**
- * Sets the default value. It stays harmless if a mutation shrinks it or moves it to another field.
+ * Sets `sessionBytesMax` to its default. The request stays harmless if a mutation lowers the value
+ * or moves it to another field.
  */
 export const changeSettings: ChangeSettingsRequest = ChangeSettingsRequest.fromPartial({
   changes: { sessionBytesMax: 2 ** 26 },

@@ -1,4 +1,7 @@
-/** Judges the response to an input: it must be a specific status, or the connection must close. */
+/**
+ * Decides whether the response to a fuzz input is acceptable. A specific error or a closed
+ * connection is fine. An internal error or a missing response is not.
+ */
 import type { CallEnd, GrpcStatus } from './grpc-port.js';
 import type { BytesEnd } from './raw-port.js';
 
@@ -39,7 +42,10 @@ function errorOfStatus({ code, message, casheCode }: GrpcStatus): string | undef
 /** Acceptable 5xx statuses: not implemented, unavailable, and HTTP version not supported. */
 const typedStatuses: readonly string[] = ['501', '503', '505'];
 
-/** Checks HTTP/1 responses only. HTTP/2 responses are checked by `errorOfCall`. */
+/**
+ * Describes why the response to raw bytes is unacceptable, or returns undefined. Only HTTP/1
+ * responses are inspected.
+ */
 export function errorOfBytes(end: BytesEnd): string | undefined {
   if (end.isInternal) return `a response was INTERNAL: ${end.answer}`;
   const status = /HTTP\/1\.[01] (5[0-9]{2})/.exec(end.answer)?.[1];

@@ -1,6 +1,6 @@
 /**
- * Runs the greedy client, which tests per-client quotas, in a child process and collects its
- * statistics.
+ * Runs the greedy client in a child process and collects its statistics. The client takes all the
+ * server resources it can get, to test per-client quotas.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';

@@ -6,7 +6,8 @@ export interface GreedyStats {
   readonly calls: number;
   readonly sessions: number;
   /**
-   * Rejected ops whose results stay in the deduplication table because they are never acknowledged.
+   * Number of denied ops that the client never acknowledged. The server must keep their results in
+   * case of a retry.
    */
   readonly rejectedOps: number;
   /** Number of rejected or terminated requests, by gRPC status or error code. */

@@ -8,7 +8,10 @@ import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import type { GreedyStats } from './greedy-stats.js';
 import { SessionStream } from './session-stream.js';
 
-/** These two targets exceed a node's total limits (docs/limits-and-errors.md). */
+/**
+ * How many streams and calls the client tries to keep open. Both exceed a node's total limits
+ * (docs/limits-and-errors.md).
+ */
 const streamsMax = 4_500;
 const callsMax = 10_400;
 const heldPerConnection = 900;
@@ -84,8 +87,9 @@ function holdCall(): void {
 }
 
 /**
- * A small batch of forbidden deletes, each of which adds a cached error on the server. The first op
- * is allowed, because a fully forbidden batch is rejected without being cached.
+ * Encodes a batch of deletes that the client has no permission for. The server caches an error for
+ * each one. The first op is permitted, because a fully forbidden batch is rejected without being
+ * cached.
  */
 function rejectedOps(): Buffer {
   const ops = Array.from({ length: opsPerBatch }, (_, at) => {
@@ -96,7 +100,10 @@ function rejectedOps(): Buffer {
   return Buffer.concat([...ops, Buffer.alloc(tagBytes, 1)]);
 }
 
-/** Opens sessions and never closes them. Some are also filled with cached errors. */
+/**
+ * Opens sessions and never closes them. Some also get batches of forbidden writes, whose errors the
+ * server must cache.
+ */
 async function takeSessions(): Promise<never> {
   const ops = rejectedOps();
   const [client] = connections(1);

@@ -28,7 +28,7 @@ export class SessionStream {
   constructor(client: KVClient, metadata: Metadata, onEnd: (reason: string) => void) {
     this.#stream = client.session(metadata);
     this.#stream.on('data', (response: SessionResponse) => this.#receive(response));
-    // Handled by 'status', which also fires when the stream ends without an error.
+    // Errors are handled by the 'status' listener, which fires however the stream ends.
     this.#stream.on('error', () => undefined);
     this.#stream.once('status', ({ code }: StatusObject) => {
       const reason = status[code] ?? String(code);
@@ -51,7 +51,10 @@ export class SessionStream {
     }));
   }
 
-  /** Never acknowledges earlier responses, so the cluster must keep all of them. */
+  /**
+   * Sends a write batch without acknowledging earlier responses, so the cluster must keep all of
+   * them cached.
+   */
   write(session: number, sequence: number, ops: Buffer): Promise<Reply> {
     return this.#request((transmission) => ({
       $case: 'write',

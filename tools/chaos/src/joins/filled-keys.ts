@@ -6,7 +6,10 @@ import type { Cashe } from '@cashe/client';
 const perCall = 1_000;
 const callsInFlight = 8;
 const valueBytes = 300;
-/** Accounted size per key: key, value and per-entry overhead. */
+/**
+ * Bytes that each key counts toward the memory limit, rounded up: key, value and per-entry
+ * overhead.
+ */
 const bytesPerKey = 512;
 const bytesMin = 256 * 2 ** 20;
 

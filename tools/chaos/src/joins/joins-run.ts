@@ -1,7 +1,7 @@
 /**
- * The `joins` part: two nodes join a single node that holds a lot of data, and leadership is
- * transferred to the most lagging voter as soon as they are promoted. No node may be removed or
- * crash, writes must continue, and none may be lost.
+ * The `joins` scenario: two nodes join a single node that holds a lot of data. As soon as they
+ * become voters, leadership is transferred to the nodes that lag most. No node may be removed or
+ * crash, writes must continue, and no write may be lost.
  */
 import {
   type ClusterProcess,
@@ -90,7 +90,8 @@ async function joinAndTransfer(
     joinedMs = performance.now() - startMs;
     say(`all vote after ${Math.round(joinedMs)} ms; transferring leadership to laggards`);
     availability.enter('leader transfers');
-    // The new nodes are certain to lag. Querying their progress would give them time to catch up.
+    // Transfer to the new nodes first, without checking their progress. They are certain to lag,
+    // and a check would give them time to catch up.
     for (const { id } of cluster.nodes.slice(1)) say(await transferTo(cluster, id));
     for (let count = joiners; count < transferCount; count += 1) {
       say(await transferTo(cluster, await lagging(cluster)));

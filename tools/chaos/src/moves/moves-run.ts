@@ -1,6 +1,7 @@
 /**
- * The `moves` part: a cluster grows, splits automatically and shrinks under load, with nodes killed
- * along the way. Slots and replicas migrate throughout. No data may be lost.
+ * The `moves` scenario: under load, a cluster grows, splits its shards automatically and shrinks,
+ * and nodes are killed along the way. Hash slots and replicas migrate throughout. No data may be
+ * lost.
  */
 import {
   balanced,
@@ -110,7 +111,8 @@ class MovesRun {
     this.#enter('shrinking');
     await this.#leave(cluster.nodes.slice(initialNodes));
     await balanced(cluster, initialNodes);
-    // A node killed during rebalancing restarts with an outdated view of the placement.
+    // Kill nodes during rebalancing, so that they restart with an outdated view of where the
+    // replicas belong.
     this.#enter('growing, with kills');
     const [again] = await cluster.startJoiners(1);
     if (again !== undefined) this.#exits.watch(again);

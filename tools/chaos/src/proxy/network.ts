@@ -21,7 +21,7 @@ interface Path {
 
 export class Network {
   readonly #paths: readonly Path[];
-  /** Keyed by `from>to`. */
+  /** The fault state of each direction of traffic, keyed by `from>to`. */
   readonly #wires: Map<string, Wire> = new Map();
   readonly #down: Set<number> = new Set();
 
@@ -63,7 +63,10 @@ export class Network {
     return `127.0.0.1:${path.port}`;
   }
 
-  /** The wire for all traffic in this direction, regardless of which side opened the connection. */
+  /**
+   * Returns the `Wire` that blocks or delays all traffic in this direction, regardless of which
+   * side opened the connection.
+   */
   wire(from: number | 'clients', to: number | 'clients'): Wire {
     const name = `${from}>${to}`;
     const wire = this.#wires.get(name) ?? new Wire();
@@ -71,7 +74,7 @@ export class Network {
     return wire;
   }
 
-  /** Sets the one-way delay of every wire. */
+  /** Sets the one-way delay of all connections, in both directions. */
   delay(ms: number): void {
     for (const wire of this.#wires.values()) wire.delay(ms);
   }
@@ -106,7 +109,7 @@ export class Network {
     }
   }
 
-  /** Removes all cuts, holds and delays, and delivers any held bytes. */
+  /** Removes all partitions and delays, and delivers the bytes that were held back. */
   async heal(): Promise<void> {
     for (const wire of this.#wires.values()) wire.restore();
     await this.#change(

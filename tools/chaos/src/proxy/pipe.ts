@@ -1,7 +1,7 @@
 /**
- * Forwards one direction of a TCP connection, subject to a Wire's hold and delay. Bytes wait in a
- * bounded queue, with backpressure on the source once it is full. A close is queued like data, so a
- * held wire also hides it.
+ * Forwards one direction of a TCP connection, blocking or delaying it as its `Wire` dictates. Bytes
+ * wait in a bounded queue, with backpressure on the source once it is full. A close is queued like
+ * data, so the receiver does not see it while the direction is blocked.
  */
 import type { Socket } from 'node:net';
 import type { Wire } from './wire.js';
@@ -68,7 +68,7 @@ export class Pipe {
     while (!this.#isOver && !this.#wire.isHeld && !this.#isSinkFull) {
       const parcel = this.#parcels[0];
       if (parcel === undefined) break;
-      // After the wire is restored, previously delayed data is delivered immediately.
+      // Once the delay is removed, data that is still queued is delivered immediately.
       const waitMs = this.#wire.delayMs === 0 ? 0 : parcel.dueMs - performance.now();
       if (waitMs > 0) {
         this.#timer = setTimeout(() => this.#move(), Math.ceil(waitMs));

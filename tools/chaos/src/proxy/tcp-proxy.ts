@@ -1,4 +1,4 @@
-/** A loopback TCP proxy. Two wires, one per direction, decide whether bytes are held or delayed. */
+/** A loopback TCP proxy. One `Wire` per direction decides whether bytes are blocked or delayed. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { Pipe } from './pipe.js';
 import type { Wire } from './wire.js';

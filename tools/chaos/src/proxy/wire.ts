@@ -1,8 +1,9 @@
 /**
- * The fault state (held or delayed) shared by all traffic in one direction between two endpoints.
+ * The fault state shared by all traffic in one direction between two endpoints. Traffic can be held
+ * (buffered until the wire is restored) or delayed.
  */
 interface WireUser {
-  /** Called when the wire's hold or delay changes. */
+  /** Called when the wire is held, delayed or restored. */
   onWireChange(): void;
 }
 
@@ -38,7 +39,7 @@ export class Wire {
     this.#notify();
   }
 
-  /** Clears the hold and the delay. Queued bytes are delivered immediately, in order. */
+  /** Stops holding and delaying traffic. Queued bytes are delivered immediately, in order. */
   restore(): void {
     this.#isHeld = false;
     this.#delayMs = 0;

@@ -141,7 +141,7 @@ async function moveOne(cluster: ClusterProcess): Promise<void> {
   await balanced(cluster, size);
 }
 
-/** Total accounted bytes of the replicas that have appeared since the last call. */
+/** Total data size of the replicas that are not in `seen` yet. Adds them to `seen`. */
 async function newBytes(cluster: ClusterProcess, seen: Set<string>): Promise<number> {
   let sum = 0;
   for (const [at, { isRunning }] of cluster.nodes.entries()) {
@@ -155,7 +155,10 @@ async function newBytes(cluster: ClusterProcess, seen: Set<string>): Promise<num
   return sum;
 }
 
-/** How long each slot migration blocked its slots, according to the node logs. */
+/**
+ * For each migration of hash slots between shards, how long the slots were unavailable according to
+ * the node logs.
+ */
 function outOfServiceMs({ dir, nodes }: ClusterProcess): number[] {
   const logs = nodes.map(({ id }) => readFileSync(join(dir, `${id}.log`), 'utf8')).join();
   return [...logs.matchAll(/"outOfServiceMs":(\d+)/g)].map(([, ms]) => Number(ms));

@@ -1,4 +1,4 @@
-/** Runs the selected parts of a chaos run in sequence and combines their verdicts. */
+/** Runs the selected chaos scenarios in sequence and combines their results. */
 import { join } from 'node:path';
 import type { Verdict } from '../check/verdict.js';
 import { runJoins } from '../joins/joins-run.js';

@@ -1,5 +1,6 @@
 /**
- * The `faults` and `steady` parts: three proxied nodes under load, first with faults, then without.
+ * The `faults` and `steady` scenarios: three nodes behind proxies run under load, first with
+ * faults, then without.
  */
 import { Availability } from '../check/availability.js';
 import { readEverything } from '../check/final-reads.js';
@@ -34,7 +35,7 @@ export async function runCluster(options: ChaosOptions, dir: string): Promise<Cl
   writeJson(dir, 'schedule.json', schedule);
   const cluster = await ChaosCluster.start({ dir, command });
   let greedy: GreedyProcess | undefined;
-  /** Violations found outside the history check. */
+  /** Violations found by checks other than the linearizability and exactly-once checkers. */
   const others: string[] = [];
   try {
     if (parts.includes('greedy'))

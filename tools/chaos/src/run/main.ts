@@ -29,7 +29,7 @@ async function run(args: readonly string[]): Promise<number> {
       return kind === 'survived' ? 0 : 1;
     }
     case 'run': {
-      // Exit normally on a signal, so that the exit handler kills the nodes.
+      // Call `process.exit` on a signal, so that the 'exit' handlers run and kill the nodes.
       for (const signal of ['SIGINT', 'SIGTERM'] as const) {
         process.once(signal, () => process.exit(interruptedCode));
       }

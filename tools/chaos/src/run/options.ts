@@ -3,7 +3,10 @@ import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
 import { parseCommand, UsageError, wholeNumber } from '@cashe/bench';
 
-/** `greedy` is not a phase: it runs concurrently with `faults` and `steady`. */
+/**
+ * The scenarios that `--parts` selects. They run in this order, except for `greedy`, which runs
+ * alongside `faults` and `steady`.
+ */
 const chaosParts = ['joins', 'moves', 'faults', 'steady', 'greedy'] as const;
 type ChaosPart = (typeof chaosParts)[number];
 
@@ -12,14 +15,15 @@ export interface ChaosOptions {
   readonly parts: readonly ChaosPart[];
   /** Number of keys loaded before nodes join. */
   readonly keys: number;
-  /** Longest allowed gap between acknowledged writes in the `joins` part. */
+  /** Longest allowed gap between acknowledged writes in the `joins` scenario. */
   readonly noWriteMsMax: number;
-  /** Number of nodes that the `moves` part adds and then removes. */
+  /** Number of nodes that the `moves` scenario adds and then removes. */
   readonly joiners: number;
-  /** How long the `moves` part stays at each cluster size. */
+  /** How long the `moves` scenario stays at each cluster size. */
   readonly calmMs: number;
   /**
-   * Duration of the `faults` part. Each fault kind runs at least once, even if that takes longer.
+   * Duration of the `faults` scenario. Each fault kind runs at least once, even if that takes
+   * longer.
    */
   readonly totalMs: number;
   /** Maximum duration of one fault. */
@@ -29,7 +33,7 @@ export interface ChaosOptions {
   readonly calmPauses: number;
   /** Interval at which the greedy client opens more streams and calls. */
   readonly greedyEveryMs: number;
-  /** Duration of the `steady` part. */
+  /** Duration of the `steady` scenario, a soak test without faults. */
   readonly steadyMs: number;
   /** Path to another build's `cashe` command. If undefined, this build is tested. */
   readonly command: string | undefined;
@@ -82,7 +86,7 @@ const ciSizes = {
   noWriteMsMax: 15_000,
   joiners: 1,
   calmMs: 500,
-  // Each kind of fault once.
+  // The shortest possible schedule, which runs each kind of fault once.
   totalMs: 1,
   lastsMsMax: 1_200,
   restMsMax: 300,
@@ -92,8 +96,8 @@ const ciSizes = {
 } as const;
 const longSizes = {
   keys: 1_500_000,
-  // Low enough to catch a transfer to a node that cannot serve yet, which stalls writes for 3 to 7
-  // s.
+  // Low enough to catch a leader transfer to a node that is still catching up, which stalls writes
+  // for 3 to 7 s.
   noWriteMsMax: 2_500,
   joiners: 3,
   calmMs: 10_000,

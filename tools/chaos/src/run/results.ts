@@ -17,7 +17,7 @@ export interface ChaosResult {
   readonly verdict: Verdict;
 }
 
-/** Results of the `faults`, `steady` and `greedy` parts. */
+/** Results of the `faults`, `steady` and `greedy` scenarios, which share one cluster. */
 export interface ClusterResult {
   readonly faults: FaultResult | undefined;
   readonly steady: SteadyResult | undefined;

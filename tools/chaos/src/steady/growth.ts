@@ -9,10 +9,14 @@ export interface Growth {
   readonly grew: boolean;
 }
 
-/** Threshold in standard deviations. About 1 in 30,000 flat series exceeds it by chance. */
+/**
+ * Minimum upward trend that counts as growth, in standard deviations. About 1 in 30,000 flat series
+ * exceeds it by chance.
+ */
 const trendMin = 4;
 /**
- * Fraction of the allowed growth that must occur after the middle third, to rule out early warm-up.
+ * The last third of the samples must exceed the middle third by this fraction of the allowed
+ * growth. This rules out a warm-up that has levelled off.
  */
 const laterShare = 0.5;
 

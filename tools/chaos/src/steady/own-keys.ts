@@ -14,7 +14,10 @@ export class OwnKeys {
   readonly #cashe: Cashe<'string'>;
   readonly #random: SeededRandom;
   readonly #name: string;
-  /** Each key's last write number: 0 if the key is absent, undefined if the outcome is unknown. */
+  /**
+   * For each key, the sequence number of its last set. It is 0 if the key is absent, and undefined
+   * if the last write's outcome is unknown.
+   */
   readonly #written: (number | undefined)[] = new Array<number>(keyCount).fill(0);
   #writes = 0;
 
@@ -58,7 +61,10 @@ export class OwnKeys {
   }
 }
 
-/** A miss is always valid, because the key may have expired or been evicted. */
+/**
+ * Describes a read that returned the wrong value. A miss is always valid, because the key may have
+ * expired or been evicted.
+ */
 function wrongRead(
   key: string,
   written: number | undefined,

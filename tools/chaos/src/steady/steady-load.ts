@@ -1,7 +1,7 @@
 /**
- * The `steady` part: a soak test without faults, with reads, writes, TTLs, evictions and
- * short-lived clients. Every call must succeed, even alongside the greedy client, and no node may
- * leak.
+ * The `steady` scenario: a soak test without faults, with reads, writes, TTLs, evictions and
+ * short-lived clients. Every call must succeed, even while the greedy client exhausts its quotas,
+ * and no node may leak resources.
  */
 import { nodeStatus, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
@@ -32,7 +32,10 @@ interface SteadyOptions {
 
 const sdkClients = 4;
 const callersPerClient = 16;
-/** Per-caller interval. The total is 2,000 ops/s, which leaves spare CPU. */
+/**
+ * Interval between one caller's requests. All callers together send 2,000 ops/s, which does not
+ * saturate the CPU.
+ */
 const callEveryMs = 32;
 /** A caller that falls further behind than this skips the missed calls. */
 const behindMsMax = 2_000;

@@ -4,7 +4,10 @@
 import type { SeededRandom } from '@cashe/simulator';
 import type { Call } from '../check/recorder.js';
 
-/** Keys rotate this often, so that each key's history stays short enough to check. */
+/**
+ * The workload switches to new keys this often, so that each key's history stays short enough to
+ * check.
+ */
 const epochMs = 4_000;
 const plainKeys = 8;
 const ttlKeys = 4;
@@ -53,7 +56,7 @@ export function probeOf({ client, random }: Planner, nowMs: number): Call {
 function oneCall(planner: Planner, nowMs: number): Call {
   const { random } = planner;
   const epoch = epochOf(nowMs);
-  // Sometimes read a key from the previous epoch, to expose writes that take effect late.
+  // Sometimes read a key from the previous key set, to expose writes that take effect late.
   if (random.chance(0.05) && epoch > 0) {
     return callOf(planner, 'get', anyKey(random, epoch - 1));
   }

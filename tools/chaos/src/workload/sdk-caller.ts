@@ -88,7 +88,8 @@ async function resultsOf(cashe: Cashe, calls: readonly Call[]): Promise<HistoryR
 }
 
 /**
- * Records a successful op whose result is unavailable. A write took effect, and a read is ignored.
+ * Records an op that succeeded in a multi-key call that failed, so its result is not available. A
+ * write is recorded as executed, and a read is dropped from the check.
  */
 function settleDone(recorder: Recorder, id: number, { kind }: Call): void {
   recorder.settle(id, kind === 'get' ? 'notCommitted' : 'ok', {});
@@ -103,7 +104,10 @@ function fail(recorder: Recorder, id: number, call: Call, error: unknown): void 
   }
 }
 
-/** An error's outcome may be `committed`, meaning that the write took effect anyway. */
+/**
+ * Maps an SDK error to a history outcome. An error can have the outcome `committed`, meaning that
+ * the write took effect anyway.
+ */
 function outcomeOf({ kind }: Call, { outcome }: CasheError): HistoryOutcome {
   const isRead = kind === 'get' || kind === 'has';
   return outcome === 'committed' ? (isRead ? 'notCommitted' : 'ok') : outcome;

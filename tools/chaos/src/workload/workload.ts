@@ -12,14 +12,17 @@ const unaryCallersPerNode = 2;
 const unaryTimeoutMs = 2_000;
 /** Think time between calls. The checkers need interesting interleavings, not high throughput. */
 const thinkMsMax = 30;
-/** Probe reads are sent open-loop, so that a deposed leader finds new reads when it resumes. */
+/**
+ * Each node also gets a read at this interval, without waiting for responses. A paused leader that
+ * was deposed then finds new reads waiting when it resumes.
+ */
 const probeEveryMs = 25;
 const probesInFlightMax = 32;
 const probeTimeoutMs = 500;
 
 interface WorkloadOptions {
   readonly seed: number;
-  /** Multiplier for think time, except while `hurry(true)` is in effect. */
+  /** Multiplier for the clients' think time while no fault is active (see `hurry`). */
   readonly calmPauses: number;
 }
 

@@ -13,7 +13,10 @@ export interface ExactlyOnceViolation {
   readonly text: string;
 }
 
-/** Assumes that nothing outside the history modified its keys. */
+/**
+ * Returns the first violation in the history. Assumes that the history contains every write to its
+ * keys.
+ */
 export function checkExactlyOnce(ops: readonly HistoryOp[]): ExactlyOnceResult {
   for (const keyOps of opsByKey(ops).values()) {
     const spans = spansOf(keyOps);
@@ -125,11 +128,14 @@ function versionBounds(
 
 interface Mark {
   readonly at: number;
-  /** Running maximum of the values up to and including this mark. */
+  /** The largest value among this entry and all earlier ones in the sorted list. */
   readonly highest: number;
 }
 
-/** Sorted history positions of a key's sets and removals, for counting by binary search. */
+/**
+ * The start and end positions of a key's sets, deletes and expiries, sorted so that they can be
+ * counted by binary search.
+ */
 class SetCounts {
   readonly #starts: readonly number[];
   readonly #ends: readonly number[];

@@ -18,7 +18,10 @@ export interface HistoryResult {
   readonly found?: boolean | undefined;
   /** The key's version, as returned by a set or by a read that found the key. */
   readonly version?: number | undefined;
-  /** The shard revision of the write or of the value read. Undefined if the op changed nothing. */
+  /**
+   * The revision of the write, or of the value that was read. Undefined for a miss or a delete that
+   * found nothing.
+   */
   readonly revision?: number | undefined;
 }
 
@@ -27,7 +30,7 @@ export interface HistoryCall {
   readonly key: string;
   readonly kind: HistoryKind;
   readonly ms: number;
-  /** The value of a set. Must be unique among the sets of this key. */
+  /** The value that a set writes. No two sets of a key may write the same value. */
   readonly value?: string | undefined;
   readonly ttl?: TtlBounds | undefined;
 }

@@ -19,7 +19,7 @@ export type LinearizabilityResult =
 export interface LinearizabilityViolation {
   readonly kind: 'violation';
   readonly key: string;
-  /** A small set of ops that cannot be linearized. The last op to return exposes the violation. */
+  /** A small set of ops that cannot be linearized, in call order. */
   readonly ops: readonly HistoryOp[];
   readonly text: string;
 }
@@ -73,7 +73,7 @@ function shortestPrefix(ops: readonly HistoryOp[], isViolation: Predicate): read
     else low = middle + 1;
   }
   const prefix = prefixOf(ops, cuts[low] ?? 0);
-  return isViolation(prefix) ? prefix : ops; // The prefix search may be inconclusive.
+  return isViolation(prefix) ? prefix : ops; // Keep all ops if the search was inconclusive.
 }
 
 /** The history as it was just after event number `cut`. */
@@ -127,7 +127,10 @@ function leaveOut(ops: readonly HistoryOp[], from: number, to: number): HistoryO
   return ops.filter((op, index) => index < from || index >= to || isNeeded(op));
 }
 
-/** Explains reads in the window that returned a value that was never written or never committed. */
+/**
+ * Explains each read in the counterexample (`window`) whose value was never written, or whose write
+ * was reported as not committed.
+ */
 function causes(ops: readonly HistoryOp[], window: readonly HistoryOp[]): string[] {
   const found = window.flatMap(({ kind, outcome, result }) =>
     kind === 'get' && outcome === 'ok' && result?.value !== undefined ? [result.value] : [],

@@ -22,9 +22,9 @@ const absent = -1;
 const unexplained = -2;
 
 interface Step {
-  /** Index into the required moves. */
+  /** Index into `#required` of the op or expiry that this step linearizes. */
   readonly index: number;
-  /** Which alternative list of helpers was chosen. */
+  /** Which of the candidate `helpers` lists was chosen. Backtracking tries the next one. */
   readonly variant: number;
   /** Indexes of the optional moves that take effect, in order, just before this step. */
   readonly helpers: readonly number[];
@@ -33,7 +33,7 @@ interface Step {
   readonly isForced: boolean;
 }
 
-/** A span expressed as an operation on the register. */
+/** An op or expiry, expressed as an operation on the register that models the key. */
 interface Move {
   readonly span: Span;
   readonly kind: 'set' | 'delete' | 'expire' | 'read';
@@ -65,7 +65,7 @@ function movesOf(spans: readonly Span[]): Move[] {
 }
 
 class Search {
-  /** Moves that must take effect. Sorted by start, like `#optional`. */
+  /** Ops and expiries that must appear in the linearization. Like `#optional`, sorted by start. */
   readonly #required: readonly Move[];
   readonly #optional: readonly Move[];
   /** Indexes of the required moves sorted by end. `#endRank` is the inverse permutation. */
@@ -80,7 +80,7 @@ class Search {
   #state: number = absent;
   /** Invariant: every required move before this index is done. */
   #firstOpen = 0;
-  /** Like `#firstOpen`, but an index into `#byEnd`. */
+  /** Invariant: in `#byEnd`, every required move before this index is done. */
   #firstOpenByEnd = 0;
 
   constructor(spans: readonly Span[], configsMax: number) {
@@ -232,7 +232,10 @@ class Search {
     while (this.#done[this.#byEnd[this.#firstOpenByEnd] ?? -1] === 1) this.#firstOpenByEnd += 1;
   }
 
-  /** Undoes steps up to and including the last unforced step, and returns that step, if any. */
+  /**
+   * Undoes steps up to and including the last one that may have alternatives, and returns that
+   * step. Returns undefined if there is none.
+   */
   #backtrack(): Step | undefined {
     for (;;) {
       const step = this.#path.pop();
@@ -284,7 +287,10 @@ function afterOf(move: Move, state: number): number {
   return move.kind === 'expire' && move.value === state ? absent : state;
 }
 
-/** Packs the flags into a string. Stops at `limit`, since no later move can have been taken. */
+/**
+ * Packs the flags into a string. Stops at the first move that starts after `limit`, since it and
+ * all later ones cannot have been taken.
+ */
 function bitsOf(moves: readonly Move[], flags: Uint8Array, from: number, limit: number): string {
   let text = '';
   let word = 1;

@@ -5,9 +5,12 @@ export interface Span {
   readonly op: HistoryOp;
   /** True if this span is the expiry of the value that `op`, a set with a TTL, wrote. */
   readonly isExpiry: boolean;
-  /** The op can take effect only after this event position. */
+  /** The op can take effect only after this position in the key's sorted list of events. */
   readonly start: number;
-  /** The op must take effect before this event position. Infinity if it may never take effect. */
+  /**
+   * The op must take effect before this position. Infinity if it does not have to take effect at
+   * all.
+   */
   readonly end: number;
 }
 

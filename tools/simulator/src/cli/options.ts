@@ -72,8 +72,9 @@ const OPTIONS = {
 type Name = keyof typeof OPTIONS;
 type Values = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'];
 
-/** The options that each mode accepts. Any other option is a usage error. */
+/** The options shared by `--seeds` and `--minutes`. */
 const SEARCH: readonly Name[] = ['jobs', 'keep-going', 'minimise-runs', 'groups'];
+/** The options that each mode accepts. Any other option is a usage error. */
 const TAKES: Readonly<Record<string, readonly Name[]>> = {
   seed: [
     'trace',

@@ -4,9 +4,9 @@ import type { Runner } from '../run/run-report.js';
 import { addStats, noStats } from '../run/run-stats.js';
 
 const SEEDS: readonly number[] = [1, 2, 3, 4, 5];
-/** The first run in a process is slow because the JIT has not compiled the code yet. */
+/** An unmeasured first run, so that the JIT has compiled the code before the measurement. */
 const WARM_UP: RunPlan = { ...planOf(1), steady: true };
-/** More faults than any run injects. Used to skip them all. */
+/** Exceeds the number of faults in any run, so skipping faults 1 to this number skips them all. */
 const FAULTS_MAX = 10_000;
 
 export async function measureSpeed(run: Runner, say: (line: string) => void): Promise<boolean> {

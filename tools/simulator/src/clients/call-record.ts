@@ -1,8 +1,8 @@
 import type { Op } from '@cashe/codec';
 
 /**
- * Single-key ops. Increments are tested in counter.ts, because the ledger identifies writes by
- * their unique values.
+ * The single-key ops of the random workload. Increments are tested separately in counter.ts,
+ * because the checks identify each write by its unique value.
  */
 export type CallKind = Exclude<
   Op['kind'],
@@ -20,7 +20,7 @@ export interface CallSpec {
   readonly ttlMs: number;
   readonly keepTtl: boolean;
   readonly noTtl?: boolean;
-  /** For a set with a TTL: write the key as a lock. */
+  /** For a set with a TTL: write the key as a lock, which is never evicted. */
   readonly lock?: boolean;
   /** For a set: write only if the key does not exist. */
   readonly ifAbsent?: boolean;

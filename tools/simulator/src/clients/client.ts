@@ -1,4 +1,7 @@
-/** A simulated SDK client: the production SDK core over simulated links, with a random workload. */
+/**
+ * A simulated SDK client: the production SDK core over simulated connections, with a random
+ * workload.
+ */
 import {
   type Caller,
   type CasheError,

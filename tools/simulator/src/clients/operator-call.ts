@@ -10,7 +10,8 @@ import { OPERATOR } from './principals.js';
 
 const LEFT_DEADLINE_MS = 600_000;
 /**
- * Short cancellation delays. Most responses arrive quickly, so a cancellation must often be early.
+ * Upper bounds for the random delay before cancelling. They are short because most responses arrive
+ * quickly, and a later cancellation would have no effect.
  */
 const SOON_MS: readonly number[] = [5, 200];
 

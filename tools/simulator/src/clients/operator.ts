@@ -23,8 +23,8 @@ const STEP_MS = 200;
 const RESTART_MS = 4_000;
 const CALL_MS = 4_000;
 /**
- * After this long, assume that a leaving node is blocked by a cordon or a memory limit, and lift
- * it.
+ * If a node is still leaving after this long, assume that a cordoned node or a full shard blocks
+ * it. The operator then uncordons nodes and enables eviction.
  */
 const HELP_AFTER_MS = 10_000;
 
@@ -149,7 +149,10 @@ export class Operator {
     });
   }
 
-  /** Uncordons a node, as the cluster status advises when a removal is blocked. */
+  /**
+   * Uncordons a node, so that it can take over replicas from a leaving node. The cluster status
+   * gives the same advice.
+   */
   #uncordon(leader: SimulatedNode, records: readonly NodeRecord[]): void {
     const nodeId = records.find(({ cordoned }) => cordoned)?.nodeId;
     if (nodeId === undefined) return;
@@ -170,7 +173,8 @@ export class Operator {
   }
 
   /**
-   * Adds a node. The lost node cannot be removed while it is the only member that is not leaving.
+   * Adds one extra node. A node that lost its disk cannot be removed while all other members are
+   * leaving.
    */
   #addSpare(leader: SimulatedNode): void {
     if (this.#hasSpare) return;
@@ -228,8 +232,9 @@ function cordonedError(
 }
 
 /**
- * Whether replicas are balanced: no replica could move to an uncordoned node whose load is lower by
- * more than 9/8 of the replica's weight. The weight is 1, or the slot count after a split.
+ * Whether replicas are balanced. A replica is misplaced if an uncordoned node could take it and has
+ * a load that is lower by more than 9/8 of the replica's weight. A node's load is the sum of its
+ * replicas' weights. Each weighs 1, or its number of hash slots once a shard has split.
  */
 function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boolean {
   if (replica === undefined) return true;
@@ -251,7 +256,10 @@ function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boo
   });
 }
 
-/** The node's data directory is retired and no member record refers to it. */
+/**
+ * Whether the node has stopped, its data directory is marked as removed, and it is no longer in the
+ * member list.
+ */
 function isPermanentlyRemoved(node: SimulatedNode, records: readonly NodeRecord[]): boolean {
   const isKnown = records.some(({ nodeUid }) => nodeUid === node.nodeUid);
   return node.isRetired && !node.isRunning && !isKnown;

@@ -5,10 +5,13 @@ import type { Origin } from '@cashe/codec';
 
 export const OPERATOR: Origin = { principal: 'admin/sim', address: '' };
 
-/** Unary clients share the node's proxy sessions, so they use a single principal. */
+/**
+ * The principal of all unary clients. They share one, because a node runs all their calls in the
+ * same sessions.
+ */
 export const UNARY = 'client/u';
 
-/** The client that counts and clears prefixes. Its deletions do not appear as per-key calls. */
+/** Name of the client that counts, scans and clears key prefixes (see range-client.ts). */
 export const RANGES = 'd0';
 
 export function principalOf(client: string): string {

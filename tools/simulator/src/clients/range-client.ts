@@ -1,7 +1,7 @@
 /**
  * A client that counts, scans and clears key prefixes while other clients read and write. Results
- * are checked against the ledger: a key that exists throughout must be counted once, scanned once
- * or cleared, and a clear must not remove keys written after it began.
+ * are checked against the committed log. A key that exists throughout must be counted once, scanned
+ * once or cleared, and a clear must not remove keys written after it began.
  */
 import {
   type Caller,

@@ -8,7 +8,10 @@ import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 import { type CallKind, type CallRecord, type CallSpec, describe } from './call-record.js';
 
-/** A call must settle by its deadline, plus one timeout sweep and one loop iteration. */
+/**
+ * How long after its deadline a call may settle. The SDK checks deadlines periodically, so it can
+ * be late by one check interval plus one event loop iteration.
+ */
 const SETTLE_SLACK_MS = 30;
 
 /** The result of a call. */
@@ -82,7 +85,8 @@ export class Recorder {
     this.#world.trace(() => describe(record));
     const missed = this.#own?.settled(record, ledger, !groups.isSplit);
     if (missed !== undefined) this.#fail(record, missed, 'safety');
-    // After a split a key's writes span several logs, so rely on the history and ledger checks.
+    // After a split, a key's writes span the logs of several shards, so one call cannot be checked
+    // against a single log. The end-of-run history check still covers it.
     if (groups.isSplit) return;
     try {
       checkCall(record, ledger);
@@ -107,7 +111,8 @@ export class Recorder {
 }
 
 /**
- * The history models values only, so TTL ops become existence checks. The ledger checks the rest.
+ * The history checkers model only values, so ops on TTLs are recorded as existence checks.
+ * `checkCall` verifies the rest of their results.
  */
 function historyKind(kind: CallKind): HistoryKind {
   return kind === 'touch' || kind === 'getAndTouch' || kind === 'ttl' ? 'has' : kind;

@@ -1,6 +1,6 @@
 /**
- * A batch that the rogue client sends any number of times. Derives its outcome from all responses:
- * it is "not committed" only if every transmission was rejected.
+ * A write batch that `RogueClient` sends any number of times. Its outcome is derived from all
+ * responses: it is "not committed" only if every transmission was rejected.
  */
 import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
 import type { CallRecord } from './call-record.js';

@@ -27,7 +27,7 @@ export class RogueClient implements RunClient {
   readonly #sent: Map<number, RogueBatch> = new Map();
   #kept: RogueBatch[] = [];
   #session = 0;
-  /** The session's shard. Most keys are chosen from it. */
+  /** The shard in which the session was opened. Writes prefer keys of this shard. */
   #group = 0;
   #lastSequence = 0;
   #transmission = 0;
@@ -142,7 +142,7 @@ export class RogueClient implements RunClient {
     });
   }
 
-  /** Returns a link to a random node. Followers forward requests to the leader. */
+  /** Returns a connection to a random node. Followers forward requests to the leader. */
   #link(): Link {
     const { nodeId } = this.#random.pick(this.#world.nodes);
     const known = this.#links.get(nodeId);

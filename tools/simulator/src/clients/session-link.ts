@@ -57,7 +57,8 @@ class SessionLink implements Link {
     const { random, swarm } = this.#world;
     this.#fresh.onRequest(request);
     this.#carry('server', () => this.#receive(request));
-    // Sometimes break the link, but deliver this request late, possibly after the client gave up.
+    // Sometimes break the connection but still deliver this request late, possibly after the client
+    // has given up.
     if (request.kind !== 'hello' && random.chance(swarm.cutAfterSend)) this.#cutAfterSend(request);
   }
 
@@ -100,7 +101,7 @@ class SessionLink implements Link {
     const calls = node?.calls;
     if (node === undefined || calls === undefined) return;
     const sink: SessionSink = {
-      // The simulated link applies no backpressure.
+      // The simulated connection applies no backpressure.
       bufferedBytes: 0,
       send: (response) => this.#respond(response),
       end: (failure) => this.#endClient(failure),

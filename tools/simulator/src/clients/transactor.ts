@@ -63,7 +63,8 @@ export class Transactor {
     const { op, values } = isInvalidation
       ? { op: opFor.invalidateTag(TAG), values: [] }
       : this.#transaction();
-    // A split may move the keys to any shard before the transaction completes.
+    // Track all shards, because a split may move the keys to any of them before the transaction
+    // completes.
     const ledgers = groups.all.map(({ ledger }) => ledger);
     const from = new Map(ledgers.map((ledger) => [ledger, ledger.index]));
     for (const ledger of ledgers) {
@@ -110,7 +111,10 @@ export class Transactor {
     return this.#random.chance(ttls) ? this.#random.pick(ttlsMs) : 0;
   }
 
-  /** `from` holds each shard's log index when the call started. */
+  /**
+   * Checks that the result matches the reference model, and that the transaction was applied during
+   * the call. `from` holds each shard's log index when the call started.
+   */
   #check(
     revision: number,
     payload: OpPayload | undefined,
@@ -140,7 +144,8 @@ export class Transactor {
   }
 
   /**
-   * Updates the known revisions. If a condition failed, the result contains a read of every key.
+   * Records the keys' revisions for the conditions of the next transaction. If a condition failed,
+   * the result contains a read of every key.
    */
   #learn(result: Uint8Array, revision: number): void {
     const { results, succeeded } = decodeTransactionResult(result);

@@ -1,6 +1,6 @@
 /**
  * A client that makes plain unary gRPC calls: one node per call and no retries. As in production,
- * the node runs each call in a proxy session.
+ * the node runs each call in a session that it opens on the client's behalf.
  */
 import { type Core, coreDefaults, createCore } from '@cashe/client/core';
 import { isWrite } from '@cashe/codec';
@@ -16,7 +16,7 @@ import { Workload } from './workload.js';
 /** Fraction of the client's deadline that the node uses. The rest is left for the response. */
 const MARGIN = 0.9;
 
-/** The proxy sessions in which unary calls run, one per node process. */
+/** The in-process SDK clients through which nodes execute unary calls, one per node process. */
 export class UnaryFronts {
   readonly #world: World;
   readonly #cores: Map<string, Core> = new Map();

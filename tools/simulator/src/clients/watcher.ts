@@ -50,7 +50,7 @@ export class Watcher {
   isPast(revisions: ReadonlyMap<number, number>): boolean {
     return this.#world.groups.withKeys.every(({ group }) => {
       const [check, revision] = [this.#checks.get(group), revisions.get(group)];
-      // A shard that is being split may send no more events. Its watchers get a gap instead.
+      // Skip shards that a split created after the watch or the `revisions` were set up.
       if (check === undefined || revision === undefined) return true;
       return (check.position?.revision ?? 0) > revision;
     });

@@ -27,7 +27,8 @@ export class Workload {
   readonly #random: SeededRandom;
   readonly #client: WorkloadClient;
   /**
-   * A separate generator for newer features, so that existing seeds keep producing the same runs.
+   * A separate random generator for op variants that were added later, so that their draws do not
+   * shift the main random sequence of existing seeds.
    */
   readonly #choices: SeededRandom = new SeededRandom(1);
   /** The last revision that these callers saw for each key. */

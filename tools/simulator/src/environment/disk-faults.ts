@@ -1,4 +1,7 @@
-/** Pending disk faults of a node. The nemesis arms them and the disk checks them on every call. */
+/**
+ * Pending disk faults of a node. The fault injector arms them, and the simulated disk checks for
+ * them on each operation.
+ */
 import type { SeededRandom } from './random.js';
 
 /** `extend` is a write or file creation that needs more disk space. */
@@ -13,7 +16,7 @@ export class DiskFaults {
   readonly random: SeededRandom;
   /** While true, every `extend` operation fails with ENOSPC. */
   isFull = false;
-  /** Called for every injected I/O error. */
+  /** Called when an armed operation fails with EIO. Not called for ENOSPC. */
   onReport: ((report: DiskReport) => void) | undefined;
   #armed: DiskOperation | undefined;
   #skips = 0;

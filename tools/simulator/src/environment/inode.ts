@@ -17,10 +17,16 @@ export class Inode {
   #currentBytes = 0;
   /** Unsynced pages. Only these may be modified in place. */
   readonly #dirty: Set<number> = new Set();
-  /** Backs all pages after a call of `contents`, until the next change. */
+  /**
+   * The buffer that `contents` last returned. The pages are views into it. Cleared when the file
+   * changes.
+   */
   #contents: Uint8Array | undefined;
 
-  /** The whole file as one live buffer. Modifying it corrupts the file, until the next write. */
+  /**
+   * Returns the whole file as one buffer that shares memory with the pages. A test can modify it to
+   * corrupt the file, but only until the file next changes.
+   */
   contents(): Uint8Array {
     if (this.#contents !== undefined) return this.#contents;
     const count = Math.ceil(this.#currentBytes / PAGE_BYTES);
@@ -103,7 +109,8 @@ export class Inode {
   }
 
   /**
-   * Returns the file as found after a reboot. `survives` decides the fate of each unsynced page.
+   * Returns the file as found after a reboot. `survives` is called for each unsynced page and
+   * returns whether to keep it.
    */
   afterCrash(survives: () => boolean): Inode {
     this.#contents = undefined;

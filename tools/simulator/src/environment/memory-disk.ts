@@ -1,7 +1,7 @@
 /**
  * An in-memory disk that loses unsynced data in a crash. All callbacks run asynchronously through
- * `schedule`. After `crash`, synced pages and directory entries remain, and `survives` decides the
- * fate of each unsynced 4 KiB page and directory entry.
+ * `schedule`. After `crash`, synced pages and directory entries remain, and the `survives` callback
+ * decides whether each unsynced 4 KiB page or directory entry is kept.
  */
 import type { StorageDone } from '@cashe/host';
 import {
@@ -59,17 +59,22 @@ export type DiskStep =
   | 'size'
   | 'close';
 
-/** Applies a step to the files. Returns an error if the step is impossible. */
+/**
+ * Performs a file system call on the in-memory files. Returns an error if the call is impossible.
+ */
 type Effect = () => DiskError | undefined;
 
 /** Schedules the completion of a disk operation. `sync` is true for the slower fsync. */
 type DiskSchedule = (sync: boolean, run: () => void) => void;
 
-/** Timing and faults are the simulator's. A subclass can replace them by overriding the steps. */
+/**
+ * By default, `schedule` controls the timing of operations and `faults` injects errors. A subclass
+ * can override `step`, `write`, `datasync` and `read` to control both itself.
+ */
 export class MemoryDisk {
   readonly root: Directory;
   protected readonly folder: Folder;
-  /** Set by the process that currently uses the disk. */
+  /** Schedules the completion of operations. The simulated node sets it at each start. */
   schedule: DiskSchedule = () => undefined;
   faults: DiskFaults | undefined;
   /** Fraction of reads that are slow and race with concurrent writes. */
@@ -86,12 +91,15 @@ export class MemoryDisk {
     return new MemoryDisk(this.folder.afterCrash(survives));
   }
 
-  /** All files, in order of creation. */
+  /** All files in all directories. */
   files(): { readonly path: string; readonly inode: Inode }[] {
     return filesOf(this.folder, '/data');
   }
 
-  /** Runs a step asynchronously: injects a fault or applies the effect, then calls `done`. */
+  /**
+   * Runs a file system call asynchronously: either injects a fault or applies `effect`, then calls
+   * `done`.
+   */
   step(step: DiskStep, path: string, effect: Effect, done: StorageDone): void {
     this.schedule(step === 'sync', () => {
       const operation = step === 'create' ? 'extend' : step;
@@ -147,7 +155,7 @@ export class MemoryDisk {
     const sectors = Math.ceil(into.length / SECTOR_BYTES);
     const from = random.chance(0.5) ? 0 : random.below(sectors) * SECTOR_BYTES;
     const to = random.pick([from, from + SECTOR_BYTES, into.length]);
-    // Take longer than a write plus its fsync.
+    // Wait for two sync latencies, so that the read outlasts a concurrent write and its fsync.
     this.schedule(true, () => {
       inode.read(into.subarray(from, to), offset + from);
       this.schedule(true, () => {

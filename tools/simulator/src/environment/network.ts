@@ -8,7 +8,9 @@ import type { MessageClass } from './message-class.js';
 import type { SeededRandom } from './random.js';
 import type { VirtualTime } from './virtual-time.js';
 
-/** Messages buffered per clogged direction. Further messages are dropped. */
+/**
+ * Messages buffered per direction while a link is clogged (stalled). Further messages are dropped.
+ */
 const CLOGGED_MAX = 2_000;
 /** Messages kept for late replay. When the buffer is full, a new message replaces a random one. */
 const STALE_MAX = 128;
@@ -50,7 +52,9 @@ export class Network {
     this.#cut.add(`${from}>${to}`);
   }
 
-  /** Removes all partitions, clogs and per-class drops. */
+  /**
+   * Removes all partitions and per-class message loss, and releases the messages on clogged links.
+   */
   heal(): void {
     this.#cut.clear();
     this.dropped.clear();

@@ -1,6 +1,7 @@
 /**
  * A node's clocks: monotonic time, which may drift or pause (a suspended machine), and wall time,
- * which may jump or freeze. Wall time may expire a key early only if TTLs count cluster downtime.
+ * which may jump or freeze. A wrong wall time may expire a key early only with `ttlAfterRestart:
+ * continue`, where TTLs keep running while the cluster is down.
  */
 import type { Clock } from '@cashe/host';
 import type { VirtualTime } from './virtual-time.js';
@@ -17,7 +18,7 @@ export class NodeClock implements Clock {
   #ownRate = 1;
   #rate = 1;
   #errorMs = 0;
-  /** Virtual and local time at the last rate change. */
+  /** The simulation's time and this clock's reading at the last rate change. */
   #sinceMs = 0;
   #localMs = 0;
   #wallOffsetMs = WALL_START_MS;
@@ -33,7 +34,7 @@ export class NodeClock implements Clock {
     return this.#localMs + (this.#time.nowMs - this.#sinceMs) * this.#rate;
   }
 
-  /** The local time after `ms` more milliseconds of virtual time. */
+  /** What this clock will read after `ms` more milliseconds of simulation time. */
   inMs(ms: number): number {
     return this.nowMs() + ms * this.#rate;
   }
@@ -42,7 +43,10 @@ export class NodeClock implements Clock {
     return Math.max(0, this.#frozenWallMs ?? this.#wallOffsetMs + this.nowMs());
   }
 
-  /** Starts a new process with an arbitrary monotonic origin and its own slight drift. */
+  /**
+   * Resets the monotonic clock for a new process: it reads `startMs` and runs at `ownRate`. Wall
+   * time is unaffected.
+   */
   restart(startMs: number, ownRate: number): void {
     const wallMs = this.#wallOffsetMs + this.nowMs();
     this.#turnTo((this.#rate / this.#ownRate) * ownRate);

@@ -1,6 +1,7 @@
 /**
- * A node's simulated event loop. Events queue up while the process is paused (SIGSTOP) or busy with
- * a slow step. As in Node.js, socket, disk and timer callbacks then run before deferred callbacks.
+ * A node's simulated event loop. Callbacks queue up while the process is paused (SIGSTOP) or busy
+ * with a slow callback. When the loop is free again, socket, disk and timer callbacks run before
+ * deferred ones (`setImmediate`), as in Node.js.
  */
 import type { Clock, Scheduler, TimerHandle } from '@cashe/host';
 import type { NodeClock } from './node-clock.js';
@@ -15,16 +16,20 @@ type Step = () => void;
 
 export class NodeLoop {
   /**
-   * The clock as the current step sees it, including the time that the step has consumed so far.
+   * The clock as the running callback sees it, including the time that the callback has consumed so
+   * far.
    */
   readonly clock: Clock;
   readonly #time: VirtualTime;
   readonly #clock: NodeClock;
   #isPaused = false;
   #isBusy = false;
-  /** Process counter, so that a crashed process's work does not keep its successor busy. */
+  /**
+   * Incremented when the process ends, so that its pending end-of-work timer is ignored after a
+   * restart.
+   */
   #process = 0;
-  /** Virtual time consumed by the current step. */
+  /** Virtual time consumed by the running callback. */
   #workMs = 0;
   #brought: Step[] = [];
   #deferred: Step[] = [];
@@ -42,7 +47,7 @@ export class NodeLoop {
     return this.#isPaused;
   }
 
-  /** Whether a slow step is still occupying the loop. */
+  /** Whether a slow callback is still occupying the loop. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
@@ -66,7 +71,7 @@ export class NodeLoop {
     this.#deferred = [];
   }
 
-  /** Adds `ms` to the duration of the current step, or of the next one if none is running. */
+  /** Adds `ms` to the duration of the running callback, or of the next one if none is running. */
   work(ms: number): void {
     this.#workMs += ms;
   }

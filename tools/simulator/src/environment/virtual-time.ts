@@ -53,7 +53,10 @@ export class VirtualTime {
     return this.at(this.nowMs + Math.max(0, ms), run);
   }
 
-  /** An event in the past runs next, without moving time backwards. */
+  /**
+   * Schedules `run` for the time `atMs`. If that is in the past, it runs next, without moving time
+   * backwards.
+   */
   at(atMs: number, run: () => void): Timer {
     this.#order += 1;
     const event: Event = { atMs, order: this.#order, run };

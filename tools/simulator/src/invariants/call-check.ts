@@ -1,6 +1,7 @@
 /**
- * Checks a completed call against the ledger: its result must match what the log did between the
- * call and its return. No search is needed, because the ledger knows the commit order.
+ * Checks a completed call against the `Ledger`, the record of what the committed log did. The
+ * call's result must match what happened between its start and its return. No search is needed,
+ * because the ledger knows the commit order.
  */
 import { Code, opRule } from '@cashe/codec';
 import { type CallRecord, CONDITION_FAILED, describe } from '../clients/call-record.js';
@@ -10,13 +11,19 @@ import type { ReferenceRecord } from '../reference/reference-cache.js';
 import { SimulationFailure } from '../run/failure.js';
 import type { Groups } from './groups.js';
 
-/** The error code as recorded by the SDK client and by the rogue client. */
+/**
+ * The permission error in both recorded forms: SDK clients record its name, and `RogueClient` its
+ * number.
+ */
 const DENIED: ReadonlySet<string> = new Set([
   'PERMISSION_DENIED',
   `code ${Code.PERMISSION_DENIED}`,
 ]);
 
-/** Must be called as soon as the call returns. */
+/**
+ * Checks one call's result. Call it as soon as the call returns, because it uses the current log
+ * index as the end of the call.
+ */
 export function checkCall(record: CallRecord, ledger: Ledger): void {
   if (DENIED.has(record.code)) checkDenied(record, ledger);
   if (record.code === CONDITION_FAILED) checkCondition(record, ledger);
@@ -48,7 +55,8 @@ export function checkCall(record: CallRecord, ledger: Ledger): void {
 }
 
 /**
- * For a failed condition: the reported revision must violate the condition and must have existed.
+ * Checks a conditional write that failed. The revision it reported must violate the condition, and
+ * the key must have had that revision during the call.
  */
 function checkCondition(record: CallRecord, ledger: Ledger): void {
   const { revision, ifAbsent = false, ifPresent = false, ifRevision = 0 } = record;
@@ -82,9 +90,9 @@ export function checkNotCommitted(records: readonly CallRecord[], groups: Groups
 }
 
 /**
- * A denial must be justified by an access policy. For a linearizable read, the policy must have
- * been active during the call. Any earlier policy suffices for a stale read (the replica may lag)
- * and for a write (its session may have been rejected earlier).
+ * Checks that an access policy justifies a permission error. For a linearizable read, the policy
+ * must have been active during the call. Any earlier policy suffices for a stale read, because the
+ * replica may lag, and for a write, because it may repeat an earlier rejection in its session.
  */
 function checkDenied(record: CallRecord, ledger: Ledger): void {
   const { client, key, kind, isStale, fromIndex } = record;
@@ -115,7 +123,8 @@ function checkStates(
   const { key, isStale, fromIndex } = record;
   const from = isStale ? 0 : fromIndex;
   if (ledger.timeline.states(key, from, ledger.index).some(fits)) return;
-  // StaleCheck has already verified that the missing key had expired.
+  // A stale read may miss a key whose TTL has passed before the log removes it. `StaleCheck`
+  // verifies that case.
   if (isStale && !record.found) return;
   const states = ledger.timeline.states(key, from, ledger.index);
   const known = states.map((state) => (state === undefined ? 'none' : state.value)).join(', ');

@@ -14,7 +14,7 @@ import { SimulationFailure } from '../run/failure.js';
 import { DurableStateCheck } from './durable-state-check.js';
 import { leaderFault } from './leader-check.js';
 
-/** Full scans are rare because their cost is linear in each replica's in-memory log. */
+/** Only every this many checks scans each replica's whole in-memory log, because that is slow. */
 const CHECKS_PER_SCAN = 32;
 
 interface StateAt {
@@ -110,7 +110,8 @@ export class CanonicalHistory {
       seen = { generation, status, comparedIndex: 0 };
       this.#seen.set(node, seen);
     }
-    // A false rollback report would strip a healthy voter of its vote.
+    // The node must not report lost log entries unless its disk was really rolled back, because
+    // such a report stops it from voting.
     if (status.lostIndex > 0 && !this.#everRolledBack.has(node)) {
       fail(`${this.#name(node)} reports a rollback that did not happen`);
     }
@@ -149,7 +150,8 @@ export class CanonicalHistory {
   }
 
   /**
-   * Checks that each index commits a single entry, and that a leader commits only in its own term.
+   * Checks that replicas never commit different entries at one index, and that a leader advances
+   * its commit index only to an entry of its own term.
    */
   #checkCommit(
     node: SimulatedNode,

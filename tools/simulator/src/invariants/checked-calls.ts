@@ -4,7 +4,10 @@
  */
 import { type CancelSignal, NodeCalls } from '@cashe/host';
 
-/** Grace period after the deadline, in periodic checks (one per `POLL_MS`) of a running node. */
+/**
+ * How many periodic checks may find a request past its deadline before it counts as overdue.
+ * service-check.ts runs one check every 50 ms while the node is running.
+ */
 const LATE_CHECKS_MAX = 10;
 
 interface Wait {
@@ -30,7 +33,10 @@ export class CheckedCalls extends NodeCalls {
     this.#leads = leads;
   }
 
-  /** Called periodically. Describes a request whose response is past the grace period, if any. */
+  /**
+   * Called periodically. Describes a request that has been past its deadline for too many checks,
+   * if any.
+   */
   overdue(): string | undefined {
     const nowMs = this.#clock.nowMs();
     for (const wait of this.#waits) {

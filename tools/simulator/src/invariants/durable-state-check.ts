@@ -45,8 +45,8 @@ export class DurableStateCheck {
       case 'digestReport':
       case 'digestVerdict':
       case 'groupNotice':
-        // The term in these messages need not be durable. A self-vote counts only once the node
-        // leads.
+        // These messages may be sent before their term is durable. A candidate's vote for itself is
+        // checked only once it becomes leader.
         return;
     }
     durable.term = Math.max(durable.term, message.term);

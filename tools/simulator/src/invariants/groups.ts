@@ -88,7 +88,7 @@ export class Groups {
     return this.count === 1 ? this.meta : random.pick([...this.all]);
   }
 
-  /** The ledger of the key's initial shard, ignoring later splits. */
+  /** The reference history of the shard that initially owns the key. Later splits are ignored. */
   ledgerOf(key: string): Ledger {
     return (this.at(groupOfKey(key, this.initialCount)) ?? this.meta).ledger;
   }

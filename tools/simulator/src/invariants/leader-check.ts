@@ -13,7 +13,8 @@ export function leaderFault(before: RaftStatus, after: RaftStatus): string | und
     const problem = changeFault(before, after);
     if (problem !== undefined) return problem;
   }
-  // Require two observations: after a membership change, the leader notices on its next tick.
+  // The leader must lack a quorum in both observations, with a tick in between. After a membership
+  // change, it notices the loss only on its next tick.
   if (isAlone(before) && isAlone(after) && ticksOf(after) > ticksOf(before)) {
     return `still leads term ${after.currentTerm} without a responsive quorum`;
   }
@@ -27,8 +28,8 @@ function changeFault(before: RaftStatus, after: RaftStatus): string | undefined 
   if (configurationIndex > commitIndex) {
     return `changes membership before the change at ${configurationIndex} is committed`;
   }
-  // Raft thesis, section 4.1, with the published fix: otherwise the leader could miss a change that
-  // an earlier leader committed.
+  // A leader must commit an entry of its own term first. Otherwise it could miss a change that an
+  // earlier leader committed (Raft thesis, section 4.1, with the published fix).
   if (!ownTermCommitted) return 'changes membership before an entry of its term is committed';
   return overlaps(from, to)
     ? undefined
@@ -60,7 +61,10 @@ function hasQuorum(voters: readonly ReplicaId[], { replicaId, progress }: RaftSt
   return voters.length === 0 || answering.length > voters.length / 2;
 }
 
-/** A total that increases on every tick in which no follower responds. */
+/**
+ * The sum of the ticks since each follower last responded. It grows on every tick in which none
+ * responds.
+ */
 function ticksOf({ progress }: RaftStatus): number {
   return progress.reduce((sum, { silentTicks }) => sum + silentTicks, 0);
 }

@@ -11,8 +11,9 @@ import type { World } from '../run/world.js';
 import type { WatchedGroup } from './groups.js';
 
 /**
- * Just above the election timeout of an idle machine. A longer absence would test less, because a
- * follower that misses an entry cannot win an election anyway.
+ * How long the nodes are paused or partitioned: just above the election timeout on an idle machine.
+ * A longer absence would test less, because a follower that misses an entry cannot win an election
+ * anyway.
  */
 const AWAY_MS = 400;
 const BACK_MS = 200;
@@ -26,8 +27,8 @@ interface Disturbance {
 }
 
 /**
- * Whether all voters have acknowledged the whole log. A voter in a slow fsync cannot respond in a
- * new term, which would look like a disruption.
+ * Whether all voters have acknowledged the whole log. The stability check waits for this, because a
+ * voter that is still in a slow fsync may fail to respond, which could cause a legitimate election.
  */
 export function haveAcknowledged(nodes: readonly SimulatedNode[], group: number): boolean {
   const raft = currentLeader(nodes, group)?.replicaOf(group)?.raft;

@@ -10,7 +10,10 @@ export class OwnWrites {
   readonly #sets: Map<string, CallRecord[]> = new Map();
   /** For each pending `get`, the number of earlier sets of its key. */
   readonly #before: Map<CallRecord, number> = new Map();
-  /** Sets that a later `get` overtook. They must never take effect. */
+  /**
+   * Pending sets that had not taken effect when a later `get` returned. They must never take
+   * effect.
+   */
   readonly #passed: Set<CallRecord> = new Set();
 
   called(record: CallRecord): void {
@@ -23,8 +26,8 @@ export class OwnWrites {
   }
 
   /**
-   * Describes a violation, or returns undefined. `isExact` means that the ledger has the key's
-   * complete history, which is not the case after a split.
+   * Called when a call completes. Describes a violation, or returns undefined. `isExact` is true if
+   * `ledger` has the key's complete history, which is not the case after a shard split.
    */
   settled(record: CallRecord, ledger: Ledger, isExact: boolean): string | undefined {
     const { kind, value, outcome } = record;

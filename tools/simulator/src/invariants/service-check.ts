@@ -11,11 +11,17 @@ import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 
 const POLL_MS = 50;
-/** Consecutive checks that may find a leader transfer in progress. An attempt ends after 320 ms. */
+/**
+ * How many consecutive checks may find writes blocked by a leader transfer. One transfer attempt
+ * ends after 320 ms.
+ */
 const TRANSFER_CHECKS_MAX = 30;
-/** Extra checks per tick of the adaptive election timeout, allowing for a clock at half speed. */
+/**
+ * Extra checks allowed for each tick by which the leader has extended its election timeout. This
+ * allows for a clock at half speed.
+ */
 const CHECKS_PER_TICK = 0.4;
-/** Checks within which a new voter or leader must apply all previously committed entries. */
+/** A new voter or leader must apply all previously committed entries within this many checks. */
 const SERVE_CHECKS_MAX = 40;
 const MEMBERS_CHECKS = 10;
 const MEMBERS_MS = 1_000;
@@ -73,7 +79,7 @@ class ServiceCheck {
   }
 
   #checkCalls({ nodeId, isBusy, calls }: SimulatedNode): void {
-    // A node in the middle of a slow step cannot respond.
+    // A node that is busy with slow work, such as applying a large entry, cannot respond.
     const overdue = isBusy ? undefined : calls?.overdue();
     if (overdue !== undefined) this.#fail(`${nodeId} missed the deadline of ${overdue}`);
   }

@@ -27,7 +27,7 @@ interface PendingRequest {
 export class StaleCheck {
   readonly #world: World;
   readonly #node: SimulatedNode | undefined;
-  /** The ops of pending stale reads, by transmission number. */
+  /** Pending stale reads, by the transmission number that matches a response to its request. */
   readonly #pending: Map<number, PendingRequest> = new Map();
 
   constructor(world: World, node: SimulatedNode | undefined) {

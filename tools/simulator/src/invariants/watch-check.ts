@@ -1,7 +1,7 @@
 /**
  * Checks watch events against the log: every change before the watcher's position must be delivered
- * once and in order, unless a gap was reported. Within one revision the store chooses the order, so
- * only the events' ordinals are checked.
+ * once and in order, unless a gap was reported. The store may list the changes of one revision in
+ * any order, so within a revision only their sequence numbers (`ordinal`) must increase.
  */
 import type { Change, GroupPosition, WatchPart } from '@cashe/codec';
 import type { Effect } from '../reference/reference-cache.js';

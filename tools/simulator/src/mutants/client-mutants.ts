@@ -1,4 +1,4 @@
-/** Mutants of the SDK. */
+/** Mutants (deliberate bugs for mutation testing) in the SDK. */
 import type { Mutant } from './mutant.js';
 
 export const clientMutants: readonly Mutant[] = [

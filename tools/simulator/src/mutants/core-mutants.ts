@@ -1,4 +1,4 @@
-/** Mutants of the Raft core. */
+/** Mutants (deliberate bugs for mutation testing) in the Raft core. */
 import type { Mutant } from './mutant.js';
 
 export const coreMutants: readonly Mutant[] = [

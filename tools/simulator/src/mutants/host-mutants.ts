@@ -1,7 +1,13 @@
-/** Mutants of the host: event loop, clocks, reads, forwarding, membership and access control. */
+/**
+ * Mutants of the host, the layer that drives Raft and the store: event loop, clocks, reads,
+ * forwarding, membership and access control.
+ */
 import type { Exchange, Mutant } from './mutant.js';
 
-/** Changes the voters without first checking that a quorum of the new voters is alive. */
+/**
+ * A source edit that makes the leader change the voters without first checking that a quorum of the
+ * new voters is alive.
+ */
 export const skipVoterLivenessCheck: Exchange = {
   find: 'if (changesVoters(change) && !hasResponded(state, configuration, round)) {',
   put: 'if (round < 0) {',

@@ -24,7 +24,9 @@ const HEAP_MIB_MAX = 1_024;
  */
 const SILENCE_MS_MAX = 240_000;
 
-/** `root` is the repository that this code runs from, and `copy` is a copy of it. */
+/**
+ * Runs seeds on `copy`, a possibly mutated copy of the repository `root` that this code runs from.
+ */
 export function hunt(root: string, copy: string, options: HuntOptions): Promise<Verdict> {
   const { firstSeed, lastSeed, cpuMsMax } = options;
   const program = fileURLToPath(new URL('./run-seeds.js', import.meta.url));

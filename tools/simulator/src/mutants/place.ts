@@ -1,4 +1,7 @@
-/** Locates a mutant by searching for its code, so that it survives file moves and reformatting. */
+/**
+ * Finds the code that a mutant replaces by text search, so that mutants keep working when files are
+ * moved or reformatted.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Exchange, Mutant } from './mutant.js';

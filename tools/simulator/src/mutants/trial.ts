@@ -1,4 +1,4 @@
-/** The result of trying one mutant: first against simulator seeds, then against its named test. */
+/** Tests whether a mutant is detected: first by simulator seeds, then by the test that it names. */
 
 import { execFile } from 'node:child_process';
 import {
@@ -24,7 +24,7 @@ const SHARED = ['test', 'certs', 'scripts', 'jest.config.cjs', 'package.json'];
 
 export interface Trial {
   readonly mutant: Mutant;
-  /** Undefined if no seed was run. */
+  /** The result of running simulator seeds on the mutant. Undefined if none were run. */
   readonly seeds: Verdict | undefined;
   /** Whether the named test killed the mutant. Undefined if the test was not run. */
   readonly test: boolean | undefined;

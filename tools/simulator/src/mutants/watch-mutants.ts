@@ -1,4 +1,4 @@
-/** Mutants of watches. */
+/** Mutants (deliberate bugs for mutation testing) in the handling of watches. */
 import type { Mutant } from './mutant.js';
 
 export const watchMutants: readonly Mutant[] = [

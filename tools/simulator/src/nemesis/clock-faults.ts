@@ -1,7 +1,7 @@
 /**
  * Clock faults: wall clock jumps and freezes, drift and suspension. Cashe must tolerate any wall
- * time and use only differences of monotonic time. The seed bounds the drift, so that timing checks
- * can allow for it.
+ * time and use only differences of monotonic time. Each run has a maximum drift rate, and the
+ * timing checks allow for the injected drift.
  */
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { Fault, FaultContext } from './context.js';

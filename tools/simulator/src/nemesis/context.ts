@@ -5,7 +5,7 @@ import type { World } from '../run/world.js';
 /** The targets and helpers available to one injected fault. */
 export interface FaultContext {
   readonly world: World;
-  /** A generator used only by this fault. */
+  /** A random generator used only by this fault. */
   readonly random: SeededRandom;
   /** The clients' network names. */
   readonly clients: readonly string[];

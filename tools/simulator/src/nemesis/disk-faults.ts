@@ -45,7 +45,7 @@ function fail(context: FaultContext, operation: DiskOperation): boolean {
 
 function mustStop({ world }: FaultContext, node: SimulatedNode): void {
   const alive = node.alive();
-  // Go through the node's loop, so that a paused process is checked only after it resumes.
+  // Use `node.enter`, so that a paused process is checked only after it resumes.
   node.enter(() => {
     world.time.after(STOP_WITHIN_MS, () => {
       node.enter(() => {
@@ -58,8 +58,8 @@ function mustStop({ world }: FaultContext, node: SimulatedNode): void {
 }
 
 /**
- * Corrupts durable data, on a minority of nodes at a time. The node must refuse to start. Its data
- * is restored after a delay or when all faults are healed.
+ * Corrupts a node's durable data, unless that would leave half of a multi-node cluster corrupt. The
+ * node must refuse to start. Its data is restored after a delay or when all faults are healed.
  */
 function damageDisk(context: FaultContext, kind: DamageKind): boolean {
   const { world, random, any, later } = context;

@@ -32,9 +32,15 @@ interface Moment {
 export class LeaderTransferNemesis {
   readonly counts: Map<LeaderTransferFault, number> = new Map();
   readonly #world: World;
-  /** Forks one generator per fault, so that skipping a fault does not change the others. */
+  /**
+   * Each fault gets its own random generator, forked from this one, so that skipping a fault does
+   * not change the others.
+   */
   readonly #generators: SeededRandom;
-  /** Pending transfers, each represented by a check that the target process is still alive. */
+  /**
+   * Transfer requests without a response. Each entry reports whether the leader process that got
+   * the request is still alive.
+   */
   readonly #open: Set<() => boolean> = new Set();
   #joiners = 0;
   #isOver = false;

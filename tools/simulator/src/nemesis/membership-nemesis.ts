@@ -13,15 +13,23 @@ import type { World } from '../run/world.js';
 const JOINERS_MAX = 3;
 const CALL_MS_MAX = 4_000;
 const AWAY_MS_MAX = 3_000;
-/** Short enough that a removal (100 ms) completes before a lost node is detected (200 ms). */
+/**
+ * Maximum delay between a disk loss and the removal of another member. It is short enough that the
+ * removal (100 ms) completes before the loss is detected (200 ms).
+ */
 const UNNOTICED_MS = 50;
-/** Most removals are skipped once only this many members would remain. */
+/**
+ * Once the cluster is down to this many members that are not leaving, most removals are skipped.
+ */
 const STAYING_MIN = 2;
 
 export class MembershipNemesis {
   readonly counts: Map<MembershipFault, number> = new Map();
   readonly #world: World;
-  /** Forks one generator per fault, so that skipping a fault does not change the others. */
+  /**
+   * Each fault gets its own random generator, forked from this one, so that skipping a fault does
+   * not change the others.
+   */
   readonly #generators: SeededRandom;
   #random: SeededRandom;
   #joiners = 0;
@@ -65,7 +73,7 @@ export class MembershipNemesis {
     switch (kind) {
       case 'join':
         this.#join(any, false);
-        // Two learners are promoted together, which exercises joint consensus.
+        // Sometimes add a second node. Promoting two learners together exercises joint consensus.
         if (this.#random.chance(0.5)) this.#join(any, false);
         break;
       case 'joinLate':
@@ -124,7 +132,10 @@ export class MembershipNemesis {
     });
   }
 
-  /** Toggles the cordon on a random member. Many stay cordoned until the end of the run. */
+  /**
+   * Cordons a random member (moves its leadership and votes to other nodes), or uncordons it if it
+   * is cordoned. Many stay cordoned until the end of the run.
+   */
   #cordon(through: SimulatedNode): void {
     const records = recordsAt(through);
     if (records.length === 0) return;
@@ -185,7 +196,8 @@ export class MembershipNemesis {
   }
 
   /**
-   * Wipes a node's disk. The node reuses its id, so it is rejected until the old member is removed.
+   * Wipes a node's disk. The node keeps its id, so it cannot rejoin until its old membership is
+   * removed.
    */
   #loseDisk(node: SimulatedNode, leader: SimulatedNode): void {
     if (!this.#canLose()) return;
@@ -208,20 +220,22 @@ export class MembershipNemesis {
   }
 
   /**
-   * Removes another member before the disk loss is detected. The quorum may still need that member.
+   * Removes another member before the disk loss is detected. The cluster must not complete the
+   * removal while its quorum still needs that member.
    */
   #letAnotherLeave(lost: SimulatedNode): void {
     const others = this.#world.nodes.filter((other) => other.isUp && other !== lost);
     if (others.length === 0) return;
     const leaving = this.#random.pick(others);
-    // The leaving node may be the last initial member that knows the cluster.
+    // Give the wiped node an address to join through. Otherwise it could bootstrap a second cluster
+    // if the leaving node is the last initial member with data.
     lost.joinThrough ??= leaving.clientAddress;
     this.#later(UNNOTICED_MS, () => this.#remove(leaving, leaving));
   }
 
   /**
-   * Whether no other initial member knows the cluster. Empty initial members would then bootstrap a
-   * second cluster.
+   * Whether no other initial member still belongs to the cluster with its data. If so, initial
+   * members that start with an empty disk would bootstrap a second cluster.
    */
   #isLastInitialMember({ nodeId }: SimulatedNode, leader: SimulatedNode): boolean {
     const { founders, nodes } = this.#world;
@@ -231,8 +245,9 @@ export class MembershipNemesis {
   }
 
   /**
-   * Whether a quorum is certain to survive a disk loss. All members must be up, so that every
-   * possible configuration is known. Each must have at least three voters, none lost or leaving.
+   * Whether a quorum is certain to survive a disk loss. All members must be up and none may be
+   * leaving, so that every possible Raft configuration is known. Each configuration must have at
+   * least three voters.
    */
   #canLose(): boolean {
     const { nodes, time } = this.#world;
@@ -253,7 +268,7 @@ export class MembershipNemesis {
   }
 
   /**
-   * Partitions the other voters of the outgoing configuration from the leader and the new voters.
+   * During a joint configuration, cuts the old voters, except the leader, off from all other nodes.
    */
   #split({ leader, group, outgoing }: JointChange): void {
     const { network, nodes } = this.#world;
@@ -296,8 +311,8 @@ interface JointChange {
 }
 
 /**
- * Calls `strike` while the first message of the next joint configuration is in flight, to test that
- * one of its two majorities is not enough (Raft thesis, section 4.3).
+ * Calls `strike` when a leader next sends a joint configuration entry, while that message is in
+ * flight. This tests that one of the two majorities is not enough (Raft thesis, section 4.3).
  */
 function onJointChange(world: World, strike: (change: JointChange) => void): void {
   const outgoingOf = (node: SimulatedNode, group: number): readonly number[] => {

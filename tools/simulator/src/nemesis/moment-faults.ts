@@ -21,7 +21,10 @@ const ROUND_MS = 40;
 type When = (event: TrapEvent) => boolean;
 type Spring = (event: TrapEvent) => void;
 
-/** Arms a trap for the first matching event. `strike` runs after the current loop iteration. */
+/**
+ * Runs `strike` once, on the first message event that matches. It runs after the node's current
+ * loop iteration, so it may crash the node.
+ */
 function trap(context: FaultContext, matches: When, strike: Spring): boolean {
   const { world } = context;
   const spring = (event: TrapEvent): void => {
@@ -32,7 +35,7 @@ function trap(context: FaultContext, matches: When, strike: Spring): boolean {
   return true;
 }
 
-/** Arms a trap that matches only events in the fault's group. */
+/** Calls `spring` synchronously on the first matching message event in the fault's Raft group. */
 function arm({ world, group }: FaultContext, matches: When, spring: Spring): void {
   world.traps.arm({ matches: (event) => event.group === group && matches(event), spring });
 }
@@ -42,7 +45,7 @@ function termMax({ world, group }: FaultContext): number {
 }
 
 /**
- * Crashes a node right after it grants a vote and replays old requests. If the vote was not
+ * Crashes a node right after it grants a vote, then redelivers old messages. If the vote was not
  * durable, the node may vote twice.
  */
 function crashAfterVote(context: FaultContext): boolean {
@@ -153,7 +156,8 @@ function lateReadAcks(context: FaultContext): boolean {
     const others = world.nodes.filter((node) => node !== leader);
     leaveWith(context, leader, others);
     leader.pause();
-    // Hold the acknowledgements, and drop later messages that would reveal the new term.
+    // Once the acknowledgements are buffered on the clogged links, drop all later messages, which
+    // would reveal the new term.
     after(ROUND_MS, () => {
       for (const { nodeId } of others) world.network.cut(nodeId, leader.nodeId);
     });
@@ -165,7 +169,8 @@ function lateReadAcks(context: FaultContext): boolean {
 }
 
 /**
- * Blocks the leader's outgoing messages, holds its incoming ones, and confines some clients to it.
+ * Isolates the leader: drops its outgoing messages and buffers its incoming ones. Some clients can
+ * then reach only the leader.
  */
 function leaveWith(
   { world, random, clients }: FaultContext,

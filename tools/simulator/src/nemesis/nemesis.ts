@@ -1,5 +1,6 @@
 /**
- * The fault injector. Injects random faults of the kinds that the seed enabled, until it is healed.
+ * The fault injector. Injects random faults of the kinds that the seed enabled, until `heal` is
+ * called.
  */
 
 import type { SeededRandom } from '../environment/random.js';
@@ -24,7 +25,10 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
 export class Nemesis {
   readonly counts: Map<FaultKind, number> = new Map();
   readonly #world: World;
-  /** Forks one generator per fault, so that skipping a fault does not change the others. */
+  /**
+   * Each fault gets its own random generator, forked from this one, so that skipping a fault does
+   * not change the others.
+   */
   readonly #generators: SeededRandom;
   readonly #clients: readonly string[];
   #isOver = false;
@@ -55,7 +59,8 @@ export class Nemesis {
     network.conditions = { ...swarm.network, loss: 0, duplication: 0, delay: 0 };
     for (const node of nodes) {
       node.slowSyncMs = 0;
-      // A process that saw a disk error might stop later, when nothing would restart it.
+      // A process that saw a disk error might stop later, when nothing would restart it, so restart
+      // it now.
       if (node.diskFaults.hasReported) node.crash(() => true);
       node.diskFaults.heal();
       node.clock.setRate(1);

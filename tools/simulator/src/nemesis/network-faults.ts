@@ -52,7 +52,10 @@ function oneWay({ world, random, any, later }: FaultContext): boolean {
   return true;
 }
 
-/** Clogs several links and releases them at different times ("swizzle-clogging"). */
+/**
+ * Stalls random links and later releases their buffered messages, each link at a different time
+ * (FoundationDB's "swizzle-clogging").
+ */
 function clog({ world, random, later }: FaultContext): boolean {
   const { network, nodes } = world;
   let count = 0;
@@ -94,7 +97,8 @@ export const networkFaults: Readonly<Record<NetworkFaultKind, Fault>> = {
       const middle = 1 + (count - 1) / 2;
       return one === 0 || one < middle === other < middle;
     }),
-  // Each node reaches only its two neighbours, so no two nodes see the same majority.
+  // Each node reaches only its two neighbours in a ring, so the nodes' views of the cluster overlap
+  // but differ.
   ring: (context) =>
     keepOnly(context, (one, other, count) => {
       return other - one === 1 || (one === 0 && other === count - 1);

@@ -83,8 +83,8 @@ export class OperatorNemesis {
   }
 
   /**
-   * Checks that a change has reached every group when its response arrives. A group newly created
-   * by a split is exempt until it gets slots.
+   * Checks that a settings or policy change has reached every group by the time it is acknowledged.
+   * A shard newly created by a split is exempt until it gets hash slots.
    */
   #checkPropagated(response: AdminResponse): void {
     for (const { group, ledger } of this.#world.groups.all) {
@@ -140,7 +140,10 @@ export class OperatorNemesis {
   }
 }
 
-/** Builds a random policy. Probe clients (`p*`) keep full access for the final liveness check. */
+/**
+ * Builds a random access policy. The clients named `p*` keep full access, because they run the
+ * final liveness check.
+ */
 function somePolicy(random: SeededRandom): AccessPolicy {
   const grants = (prefix: string): AccessGrant[] => [
     { verb: 'read', prefix },

@@ -5,7 +5,7 @@ import { crash, type Fault, type FaultContext, shuffled } from './context.js';
 import type { ProcessFaultKind } from './kinds.js';
 
 const PAUSE_MS_MAX = 2_000;
-/** Models a GC pause or a slow step. */
+/** Length of a short stall, such as a GC pause. */
 const STALL_MS_MAX = 150;
 const STALLS_MAX = 6;
 const STALL_GAP_MS_MAX = 200;

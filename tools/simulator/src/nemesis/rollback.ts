@@ -1,9 +1,11 @@
 /**
- * A node restarts from an older copy of its disk, as after the restore of a volume snapshot.
+ * A fault in which a node restarts from an older copy of its disk, as after the restore of a volume
+ * snapshot.
  *
- * Raft cannot survive a rollback that no running peer witnesses. So the copy is restored only once
- * every other voter holds all that the node had: whatever other faults do to the witnesses, no
- * check may then fail. The scripted scenarios cover rollbacks that lose the only other copy.
+ * Raft can survive a rollback only if a peer still has what was lost. The copy is therefore
+ * restored only when every other voter has the node's whole log, so the run must pass whatever
+ * other faults occur. test/named/rollback.test.ts covers rollbacks that destroy one of only two
+ * copies of an entry.
  */
 import type { RaftStatus } from '@cashe/raft';
 import type { SimulatedNode } from '../node/simulated-node.js';
@@ -14,7 +16,8 @@ const COPY_AGE_MS_MAX = 3_000;
 const DOWN_MS_MAX = 500;
 
 export function rollBack({ world, any: node, later }: FaultContext): boolean {
-  // Losing a member permanently while another is rolled back leaves no quorum.
+  // Skip runs with membership faults: losing a member permanently while another is rolled back
+  // would leave no quorum.
   if (world.swarm.membershipFaults.length > 0 || !isIntact(node)) return false;
   const copied = statusesOf(node);
   const restore = node.copyDisk();

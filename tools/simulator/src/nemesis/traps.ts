@@ -6,7 +6,8 @@ import type { PeerMessage } from '@cashe/host';
 import type { SimulatedNode } from '../node/simulated-node.js';
 
 /**
- * Limit on armed traps. They pile up only if their events never occur, so the oldest is dropped.
+ * Limit on armed traps. Traps whose message never occurs pile up, so the oldest is dropped at the
+ * limit.
  */
 const TRAPS_MAX = 16;
 
@@ -21,7 +22,10 @@ export interface TrapEvent {
 
 interface Trap {
   matches(event: TrapEvent): boolean;
-  /** Runs inside the node's current step, so it must not crash that node synchronously. */
+  /**
+   * Injects the fault. It is called from within the node's own code, so it must not crash that node
+   * synchronously.
+   */
   spring(event: TrapEvent): void;
 }
 

@@ -40,7 +40,10 @@ export function replicaIdIn(node: SimulatedNode, group: number): number {
   return group === 0 ? node.replicaId : (node.replicaOf(group)?.replicaId ?? 0);
 }
 
-/** The node that owns the record's data directory, or undefined if that directory was lost. */
+/**
+ * The node that has the data directory named in this member record, or undefined if that directory
+ * was lost.
+ */
 export function nodeOf(
   record: NodeRecord,
   nodes: readonly SimulatedNode[],

@@ -244,7 +244,10 @@ export class SimNode implements SimulatedNode {
     keepRecordCurrent(calls, identity, this.#logger(), pausing, cluster);
   }
 
-  /** Handles the node's removal: finishes pending writes, writes the tombstone, then exits. */
+  /**
+   * Handles the node's removal from the cluster: finishes pending writes, marks the data directory
+   * as removed, then exits.
+   */
   #leave(cluster: Cluster, storage: Storage, { identity }: Admission): void {
     const alive = this.alive();
     cluster.host.stop();
@@ -398,7 +401,8 @@ export class SimNode implements SimulatedNode {
 
   #onApplied(...[group, entry, result, store]: Parameters<ApplyObserver>): void {
     const { groups, time, delays } = this.world;
-    // Log replay during startup is not charged to the loop, which is idle once the node is up.
+    // Only entries applied after startup cost processing time, so that log replay does not leave
+    // the node busy once it is up.
     if (!this.isBooting) this.#loop.work(applyMsOf(delays, this.index, entry.data.length));
     try {
       groups.watch(group).ledger.applied(this.nodeId, entry, { result, store }, time.nowMs);
@@ -433,7 +437,7 @@ export class SimNode implements SimulatedNode {
 
   #stepped(): void {
     this.world.stepped(this);
-    // A single failed replica is held to the same standard as a node that stops.
+    // Treat the failure of a single replica like a fatal error of the whole node.
     for (const [group, message] of this.cluster?.host.failures ?? []) {
       if (!this.isEnding) this.#fatal(new Error(`group ${group}: ${message}`));
     }

@@ -19,7 +19,10 @@ type ForwardedCall = Parameters<Transport['forward']>[1];
 type InstallSnapshotRequest = Parameters<Transport['sendSnapshot']>[1];
 
 const FORWARD_LOST_MS = 2_000;
-/** Extra wait for a forwarded read on a healthy connection, since a watch long-polls this long. */
+/**
+ * Extra wait before a forwarded read counts as lost, if the target is alive and has not responded
+ * yet. A watch's long poll can take this long.
+ */
 const FORWARD_QUIET_MS = 4_000;
 /** A snapshot transfer that makes no progress for this long is aborted, unless it is finishing. */
 const TRANSFER_STALL_MS = 1_000;
@@ -190,8 +193,8 @@ export class SimTransport implements Transport {
   }
 
   /**
-   * If the sender has rejoined under a new replica id, rewrites a `goneNotice` to use the old id,
-   * which is the one that the receiver addressed.
+   * Adjusts a `goneNotice`, which tells a replica that it was removed. If the sender has rejoined
+   * under a new replica id, the notice gets the old id, because the receiver knows only that one.
    */
   #withRequestedId(message: PeerMessage, target: SimulatedNode): PeerMessage {
     if (message.kind !== 'goneNotice') return message;
@@ -201,14 +204,15 @@ export class SimTransport implements Transport {
   }
 
   /**
-   * Models the connection handshake, which checks cluster and data directory but not replica id.
+   * Models the connection handshake, which checks the cluster id and the data directory's id but
+   * not the replica id.
    */
   #isAdmittedBy(target: SimulatedNode, peer: PeerIdentity | undefined): boolean {
     if (peer !== undefined && peer.nodeUid !== target.nodeUid) return false;
     return target.isUp && target.clusterId === this.#clusterId;
   }
 
-  /** Routes a response back to the requester, even if that node is not a known member. */
+  /** Finds the node that a response is addressed to, even if it is not a known member. */
   #requester(group: number, { kind, to }: PeerMessage): SimulatedNode | undefined {
     if (kind !== 'goneNotice' && !kind.endsWith('Response')) return undefined;
     return this.#world.nodes.find((node) => replicaIdIn(node, group) === to);
@@ -258,7 +262,10 @@ class Transfer {
   #progress = 0;
   /** True while a write to the sink is pending. An abort must wait for it. */
   #isSinkBusy = false;
-  /** True once `finish` was called. It closes the sink whether or not it succeeds. */
+  /**
+   * True once `finish` was called on the sink. That closes the sink whether or not it succeeds, so
+   * it must not be aborted.
+   */
   #isFinishing = false;
 
   constructor({ world, group, from, to, message, source, sink, done }: TransferParts) {

@@ -31,7 +31,8 @@ export interface SimulatedNode {
   /** Whether the process exists: it is up, bootstrapping, joining or shutting down. */
   readonly isRunning: boolean;
   /**
-   * Whether the node is running promise-based code. The simulation drains promises between events.
+   * Whether the node is starting or leaving the cluster. That code uses promises, so the simulation
+   * drains them between events.
    */
   readonly isBooting: boolean;
   /** Whether the data directory is marked as removed. Such a node can start only to rejoin. */
@@ -43,7 +44,7 @@ export interface SimulatedNode {
   rejoin: boolean;
   readonly calls: CheckedCalls | undefined;
   readonly cluster: Cluster | undefined;
-  /** The replica of the meta group. */
+  /** This node's replica of the meta group (group 0), which holds cluster metadata. */
   readonly replica: Replica | undefined;
   replicaOf(group: number): Replica | undefined;
   readonly clock: NodeClock;
@@ -57,11 +58,14 @@ export interface SimulatedNode {
   pause(): void;
   resume(): void;
   readonly isPaused: boolean;
-  /** Whether the node is in the middle of a slow step, such as applying a large entry. */
+  /** Whether the node is in the middle of slow work, such as applying a large entry. */
   readonly isBusy: boolean;
   /** Runs the callback now, or once the node is no longer paused or busy. */
   enter(run: () => void): void;
-  /** Kills the process. `survives` decides the fate of each unsynced page and directory entry. */
+  /**
+   * Kills the process. `survives` is called for each unsynced page and directory entry, and returns
+   * whether to keep it.
+   */
   crash(survives: () => boolean): void;
   /**
    * Corrupts a stopped node's data. Returns a description, or undefined if nothing was suitable.

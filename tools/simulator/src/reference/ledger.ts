@@ -75,7 +75,10 @@ export class Ledger {
   readonly #removals: Removals;
   readonly #reference: ReferenceStore;
   readonly #results: Map<number, ReferenceResult | undefined> = new Map();
-  /** Executed sets of all groups, by value. `#others` holds other writes by revision. */
+  /**
+   * Executed sets of all groups, keyed by their unique value. `#others` holds deletes and touches,
+   * keyed by revision.
+   */
   readonly #sets: Map<string, Executed>;
   readonly #others: Map<number, Executed> = new Map();
   readonly #tags: Map<string, number> = new Map();
@@ -83,7 +86,10 @@ export class Ledger {
   readonly #transactions: Map<number, DoneTransaction> = new Map();
   /** Values whose set was reported as not committed, and which must therefore never be written. */
   readonly #never: Set<string> = new Set();
-  /** Maps a set's value to `#leaderIndex` at the time of its call. */
+  /**
+   * For each set, keyed by its value: `#leaderIndex` at the time of the call. The set must be
+   * allowed by an access policy from that index or later.
+   */
   readonly #calls: Map<string, number> = new Map();
   /** The highest index a leader is known to have applied. Later leaders apply it before serving. */
   #leaderIndex = 0;
@@ -140,7 +146,7 @@ export class Ledger {
     return this.#reference.settings;
   }
 
-  /** Whether the group owns or is importing any slots. */
+  /** Whether the group owns or is importing any hash slots. */
   get hasSlots(): boolean {
     return this.#reference.slots.room > 0;
   }
@@ -210,7 +216,10 @@ export class Ledger {
     this.#results.delete(entry.index - RESULTS_MAX);
   }
 
-  /** Once any leader has applied an access policy, it must govern all later calls. */
+  /**
+   * Checks that a set was allowed by an access policy in force at or after its call. Once any
+   * leader has applied a policy, older policies no longer count.
+   */
   #checkAllowed(key: string, value: string): void {
     const from = this.#calls.get(value);
     if (from === undefined) return;
@@ -248,14 +257,20 @@ export class Ledger {
     }
   }
 
-  /** Records an eviction or expiry in the client history as an instantaneous delete. */
+  /**
+   * Records a removal by eviction, expiry, clear or tag invalidation in the client history, as an
+   * instantaneous delete.
+   */
   #removedByOther(key: string): void {
     const call = { client: 'the cluster', kind: 'delete', key, ms: this.#nowMs } as const;
     const id = this.#history.begin(call);
     this.#history.end(id, { ms: this.#nowMs, outcome: 'ok', result: { found: true } });
   }
 
-  /** Sets the highest revision that the running clear may remove. Undefined means no bound yet. */
+  /**
+   * Sets the highest revision that the prefix clear in progress may remove. Undefined means that
+   * the bound is not known yet.
+   */
   clearing(revision: number | undefined): void {
     this.#clearedMax = revision ?? Number.POSITIVE_INFINITY;
   }

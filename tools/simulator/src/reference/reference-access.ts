@@ -15,7 +15,10 @@ interface InForce {
 
 export class ReferenceAccess {
   readonly #policies: InForce[];
-  /** True outside the meta group, where propagated policies may be skipped, repeated or late. */
+  /**
+   * True for every group but the meta group. Those groups get policies from the meta group and may
+   * receive them late, twice or not at all.
+   */
   readonly #isShard: boolean;
 
   constructor(policy: AccessPolicy, group: number) {

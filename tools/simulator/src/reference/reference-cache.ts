@@ -31,7 +31,10 @@ export interface ReferenceRecord {
   /** Expiry in cluster time, or 0 for never. */
   readonly expireAtMs: number;
   readonly tags: readonly string[];
-  /** The session that wrote the lock, 0 after a slot migration; absent unless it is a lock. */
+  /**
+   * Set only if the key is a lock: the session that wrote it, or 0 if the key has migrated from
+   * another shard.
+   */
   readonly lockHolder?: number | undefined;
 }
 
@@ -53,7 +56,8 @@ export interface Effect {
 }
 
 /**
- * Accounted bytes per record-to-tag link. Each distinct tag also costs `TAG_BYTES` plus its name.
+ * Bytes that each tag on a record counts toward the memory limit. Each distinct tag also costs
+ * `TAG_BYTES` plus the length of its name.
  */
 const LINK_BYTES = 24;
 const TAG_BYTES = 150;
@@ -73,8 +77,8 @@ export class ReferenceCache {
   #dataBytes = 0;
   #ttls = 0;
   /**
-   * The limits that sets currently evict down to. A lowered limit is approached gradually, by one
-   * batch of evictions per log entry.
+   * The limits that eviction currently enforces after a set. When a configured limit is lowered,
+   * these approach it gradually, by one batch of evictions per log entry.
    */
   #entriesLimit = Number.POSITIVE_INFINITY;
   #bytesLimit = Number.POSITIVE_INFINITY;
@@ -106,7 +110,10 @@ export class ReferenceCache {
     return this.#settings;
   }
 
-  /** If the new settings charge more per record, the excess is also evicted gradually. */
+  /**
+   * New settings may raise the per-record overhead and put the cache over its limit. `shrink` then
+   * evicts the excess gradually.
+   */
   set settings(settings: Settings) {
     this.#settings = settings;
     this.#bytesLimit = Math.max(this.#bytesLimit, this.#charged().bytes);
@@ -132,7 +139,10 @@ export class ReferenceCache {
     };
   }
 
-  /** The usage that counts against the limits. */
+  /**
+   * The usage that counts against the limits. With LRU eviction, locks count for at most half of
+   * each limit.
+   */
   #charged(): Size {
     const { bytes, entries } = this;
     if (this.#locks.size === 0 || this.settings.eviction !== 'lru') return { entries, bytes };
@@ -149,8 +159,8 @@ export class ReferenceCache {
   }
 
   /**
-   * All locks together must fit the lock quota. A session with several locks may use at most 3/4 of
-   * what the other sessions leave free.
+   * Whether the session may write this lock. All locks together must fit the lock quota, and a
+   * session with several locks may use at most 3/4 of what the other sessions leave free.
    */
   #isWithinQuota(old: ReferenceRecord | undefined, lock: ReferenceRecord): boolean {
     if (old?.lockHolder !== undefined && this.#bytesOf(lock) <= this.#bytesOf(old)) return true;
@@ -177,8 +187,8 @@ export class ReferenceCache {
   }
 
   /**
-   * Restarts TTLs after cluster time was lost. With `ttlAfterRestart: continue`, only locks are
-   * restarted, and they become most recently used.
+   * Resets TTLs to their full length after the cluster has lost track of time. With
+   * `ttlAfterRestart: continue`, only locks are reset, and they become most recently used.
    */
   restartLeases(): void {
     const isLocksOnly = this.settings.ttlAfterRestart === 'continue';
@@ -243,8 +253,8 @@ export class ReferenceCache {
   }
 
   /**
-   * With `lru`, the writes must fit in addition to the locks. Without eviction, any growth must fit
-   * in addition to all existing keys.
+   * Whether a transaction's writes fit. With `lru`, they must fit alongside the locks, which cannot
+   * be evicted. Without eviction, any growth must fit alongside all existing keys.
    */
   #hasRoomFor(ops: readonly Op[]): boolean {
     const { bytesMax, entriesMax, eviction } = this.settings;
@@ -413,7 +423,7 @@ export class ReferenceCache {
     return due;
   }
 
-  /** Keys invalidated by a tag, ordered by invalidation and then by last use. */
+  /** Keys whose tag was invalidated, in order of invalidation and then in LRU order. */
   #invalidated(): string[] {
     return [...this.#invalid].flatMap(([tag, revision]) =>
       [...this.#records]

@@ -24,8 +24,8 @@ interface Move {
 }
 
 /**
- * Tracks each slot's owner, and the keys of slots that the source has released but the target has
- * not opened yet.
+ * State shared by all groups: the owner of each hash slot, and the keys in transit. Keys are in
+ * transit after the source has released their slots and before the target serves them.
  */
 export class SlotsBetween {
   readonly #owners: Map<number, number> = new Map();
@@ -81,14 +81,20 @@ export class ReferenceSlots {
     return this.#hasStrays;
   }
 
-  /** Accepts a migration chunk if it is the next one in this attempt. */
+  /**
+   * Counts a chunk of migrated keys. Returns false unless it is the next chunk of the migration in
+   * progress.
+   */
   counts(attempt: number, portion: number): boolean {
     if (this.#taking?.attempt !== attempt || this.#taking.portions !== portion) return false;
     this.#taking.portions += 1;
     return true;
   }
 
-  /** `records` are the group's current keys. */
+  /**
+   * Applies one step of a slot migration. Returns ABORTED if the step does not fit the current
+   * state. `records` are the group's current keys.
+   */
   apply(command: MoveSlots, index: number, records: Records): Code {
     if (!this.#move(command, index, records)) return Code.ABORTED;
     this.hasInitialSlots = false;
@@ -152,8 +158,8 @@ export class ReferenceSlots {
   }
 
   /**
-   * Keys that were lost in a migration, when the target opens the slots or the source takes them
-   * back.
+   * The keys that the source had when it released the slots but that this group lacks now. Empty
+   * unless the command completes the migration on the target or cancels it on the source.
    */
   lost({ attempt, step }: MoveSlots, records: Records): readonly string[] {
     const [taking, giving] = [this.#taking, this.#giving];
@@ -166,7 +172,10 @@ export class ReferenceSlots {
     return [...given.keys()].filter((key) => !records.has(key));
   }
 
-  /** The encoded slot map that accompanies the result of a broadcast op. */
+  /**
+   * Encodes the map from hash slot to group. It is returned with the result of an op that is sent
+   * to all shards.
+   */
   told(): Uint8Array {
     return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(this.#map) });
   }

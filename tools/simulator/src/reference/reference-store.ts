@@ -38,7 +38,10 @@ type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
 /** The expected responses for one entry, and the expected statistics and settings after it. */
 export interface ReferenceResult {
   readonly answers: readonly BatchResponse[];
-  /** Result code of the entry's command. Undefined if it has none or the command concerns nodes. */
+  /**
+   * Result code of the entry's command. Undefined if it has none or the model ignores it, as it
+   * does membership commands.
+   */
   readonly command: Code | undefined;
   readonly counts: ReferenceCounts;
   readonly settings: Settings;
@@ -137,7 +140,10 @@ export class ReferenceStore {
     return this.#sessions.close(command.session, command.principal);
   }
 
-  /** Needs no validation, which the leader did. Shards may receive a change late or twice. */
+  /**
+   * Applies a settings change, which the leader has already validated. A shard may receive a change
+   * late or twice, so it ignores old revisions.
+   */
   #change({ changes, revision }: ChangeSettings): Code {
     const { group } = this.#genesis;
     const isNew = group === 0 || revision > this.settingsRevision;
@@ -277,11 +283,12 @@ function keyOf({ bytes, keyEnd, keyStart }: KeyPlace): string {
 }
 
 /**
- * The settings with this group's share of the limits. Session byte limits are never reached here.
+ * The settings with this group's share of the entry and byte limits. The session byte limit is not
+ * divided, because simulations never reach it.
  */
 function shareOf(settings: Settings, groupCount: number): Settings {
   if (groupCount === 1) return settings;
-  // The meta group stores no keys.
+  // By default the limits are divided among all groups but the meta group, which stores no keys.
   const parts = settings.groupsPerNode === 0 ? groupCount - 1 : settings.groupsPerNode;
   return partOf(settings, 1, parts);
 }

@@ -11,7 +11,7 @@ export class Removals {
   readonly #founders: ReadonlySet<number>;
   /** Each group's current replica ids. */
   readonly #members: Map<number, ReadonlySet<number>> = new Map();
-  /** Replicas marked as leaving, as `group/replicaId`. The mark is permanent. */
+  /** Replicas that were ever marked as leaving, as `group/replicaId`. */
   readonly #leaving: Set<string> = new Set();
 
   readonly #deleted: { readonly group: number; readonly replicaId: number }[] = [];

@@ -30,28 +30,36 @@ interface Touched {
 /** Slack for rounding: log timestamps are whole milliseconds. */
 const ROUNDING_MS = 2;
 /**
- * Maximum drift of a node's clock from true time. It is half the relative drift that Cashe
- * tolerates, so that the error does not grow with the length of a term or an outage.
+ * Maximum natural drift of a node's clock from true time, as a fraction. Two clocks can then differ
+ * by twice this, which is the most that Cashe tolerates.
  */
 export const CLOCK_DRIFT_MAX = 0.001;
-/** Slack for proposing and committing the clock entry that expires a key. */
+/**
+ * Slack for the leader to propose and commit the log entry that advances time past a key's expiry.
+ */
 const SERVE_MS = 1;
 
 export class TtlCheck {
-  /** Maps the value of each TTL-starting set to the time of its call. */
+  /** The call time of each set that starts a TTL, keyed by the set's unique value. */
   readonly #calls: Map<string, number> = new Map();
   readonly #ttls: Map<string, TrackedTtl> = new Map();
   expiries = 0;
   /** Total drift that faults have injected into all node clocks, on top of their natural drift. */
   clockErrorMs: () => number = () => 0;
-  /** By how much wall clocks may have overstated downtime. That must not affect locks. */
+  /**
+   * Total forward jumps of all wall clocks. They can make the cluster overestimate its downtime and
+   * expire keys early, but never locks.
+   */
   wallErrorMs: () => number = () => 0;
 
   called(value: string, nowMs: number): void {
     this.#calls.set(value, nowMs);
   }
 
-  /** Records when a touch was called. Only its response, with the revision, identifies its TTL. */
+  /**
+   * Records when a touch was called. This happens only when it returns, because the revision in its
+   * response is what identifies the TTL that it started.
+   */
   touched({ key, revision, invokedMs }: Touched): void {
     const lease = this.#ttls.get(key);
     if (lease?.revision === revision) this.#ttls.set(key, { ...lease, calledMs: invokedMs });
@@ -124,8 +132,8 @@ export class TtlCheck {
 
   #checkNotEarly(key: string, { ttlMs, calledMs, isLock }: TrackedTtl, nowMs: number): void {
     this.expiries += 1;
-    // Use the total clock error: a follower's estimate may be ahead of a leader that drifted
-    // earlier.
+    // Allow for all clock error since the run began, because a follower's estimate of the time can
+    // still reflect the drift of an earlier leader.
     const slackMs = ROUNDING_MS + this.clockErrorMs() + (isLock ? 0 : this.wallErrorMs());
     const earliestMs = calledMs + ttlMs * (1 - CLOCK_DRIFT_MAX) - slackMs;
     if (nowMs >= earliestMs) return;

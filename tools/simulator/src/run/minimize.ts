@@ -1,6 +1,7 @@
 /**
- * Shrinks a failing run while it keeps failing with the same kind of failure: a shorter safety
- * phase, fewer faults (delta debugging), fewer clients and callers. The number of runs is bounded.
+ * Shrinks a failing run while it keeps failing with the same kind of failure: a shorter fault phase
+ * (`safetyMs`), fewer faults (delta debugging), fewer clients and callers. The number of runs is
+ * bounded.
  */
 import type { RunPlan } from './run-plan.js';
 import type { Runner, RunReport } from './run-report.js';
@@ -50,7 +51,10 @@ class Minimiser {
     return { report: this.#best, runs: this.#runs };
   }
 
-  /** First cuts the safety phase at the failure, since later events cannot have caused it. */
+  /**
+   * Shortens the fault phase. First tries ending it at the failure, since later events cannot have
+   * caused that, and then tries fractions of its length.
+   */
   async #shortenSafety(): Promise<void> {
     const failedAtMs = Math.ceil(this.#best.stats.virtualMs) + 1;
     if (failedAtMs < this.#best.size.safetyMs) await this.#try({ safetyMs: failedAtMs });

@@ -13,7 +13,10 @@ import type { SimulatedNode } from '../node/simulated-node.js';
 import type { World } from './world.js';
 
 const plain = { ttlMs: 0, keepTtl: false, isStale: false } as const;
-/** A full cache under `noeviction` returns this permanently, so it is not a probe failure. */
+/**
+ * A full cache under `noeviction` rejects every new key with this code, so it does not count as a
+ * liveness failure.
+ */
 const FULL = 'RESOURCE_EXHAUSTED';
 
 export class RunClients {
@@ -129,7 +132,10 @@ interface Probed {
   readonly record: CallRecord;
 }
 
-/** Whether a probe failed. It does not count if the node finished leaving the cluster meanwhile. */
+/**
+ * Whether a call of the final liveness check failed. It does not count if the node left the cluster
+ * meanwhile.
+ */
 function wasRejected({ node, replicaId, record }: Probed): boolean {
   const isStill = node.isUp && node.replicaId === replicaId;
   return isStill && record.outcome !== 'committed' && record.code !== FULL;

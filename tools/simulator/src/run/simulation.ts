@@ -44,22 +44,34 @@ const LEADER_WITHIN_MS = 5_000;
 /** Extra time if the cluster has not bootstrapped yet: the timeout of a lost bootstrap request. */
 const BOOTSTRAP_REQUEST_MS = 5_000;
 /**
- * Deadline of the probes sent through each node. A follower can take this long to catch up with the
- * smallest pipeline (two appends of 1 KiB).
+ * Deadline of the final test calls through each node. A follower can need this long to catch up
+ * with the smallest replication window (two appends of 1 KiB).
  */
 const RESPONSES_WITHIN_MS = 15_000;
 const CONVERGENCE_WITHIN_MS = 20_000;
-/** A time limit is renewed if lagging followers catch up by at least this many entries. */
+/**
+ * A convergence time limit starts over whenever lagging followers have caught up by this many
+ * entries.
+ */
 const CAUGHT_UP_ENTRIES_MIN = 500;
 /** Time limit for membership to converge: lost members removed, joins and removals completed. */
 const MEMBERS_WITHIN_MS = 30_000;
-/** A leader transfer makes a single attempt, however long the request's deadline is. */
+/**
+ * Time limit for pending leader transfers to end. A transfer makes a single attempt, however long
+ * its request's deadline is.
+ */
 const TRANSFERS_WITHIN_MS = 5_000;
-/** Longer than the silence after which a watcher switches to another node. */
+/**
+ * Time limit for watchers to catch up. It exceeds the timeout after which a watcher leaves a silent
+ * node.
+ */
 const WATCHERS_WITHIN_MS = 20_000;
-/** Every call settles by its deadline, which is shorter than this. */
+/** Time limit for all pending calls to settle. Every call times out or is cancelled before that. */
 const SETTLE_WITHIN_MS = 15_000;
-/** A key that exceeds this limit is inconclusive, but the ledger has already checked its calls. */
+/**
+ * Search limit of the linearizability checker. A key that exceeds it is only counted as
+ * inconclusive, since its calls were also checked against the log.
+ */
 const SEARCH_LIMITS = { ...linearizabilityLimits, configsMax: 20_000 };
 /** Events between checks of all replicas. `STORE_CHECK_EVENTS` is the same for full store scans. */
 const CHECK_EVENTS = 64;
@@ -121,8 +133,8 @@ export class Simulation implements World {
       if (settings.ttlAfterRestart === 'reset') return 0;
       return this.nodes.reduce((sum, { clock }) => sum + clock.wallErrorMs, 0);
     };
-    // Fork the fault generators before the clients', so that fewer clients leave the faults
-    // unchanged.
+    // Create the fault injectors before the clients. Both fork `random`, and this order keeps the
+    // faults the same when a replay uses fewer clients.
     this.#nemesis = new Nemesis(this, namesOf(this));
     this.#membership = new MembershipNemesis(this);
     this.#operators = new OperatorNemesis(this);
@@ -274,7 +286,8 @@ export class Simulation implements World {
           `timed out after ${withinMs} ms waiting for ${missing}`,
         );
       }
-      // Only node startup uses promises. Drain them before the next event to stay deterministic.
+      // Nodes use promises only while starting or leaving. Drain them before the next event, so
+      // that the run stays deterministic.
       if (this.nodes.some(({ isBooting }) => isBooting)) {
         await new Promise<void>((resolve) => setImmediate(resolve));
       }

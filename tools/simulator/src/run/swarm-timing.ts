@@ -47,18 +47,26 @@ const NO_DELAYS: Delays = {
 };
 
 /**
- * Choices for the time one loop iteration spends applying. Heartbeats must get through in between.
+ * Possible limits on the time that one event loop iteration spends applying entries. They are
+ * short, so that heartbeats get through in between.
  */
 const TURN_MS: readonly number[] = [2, 10, 40];
-/** The work units that the host charges for a 1 KiB entry. */
+/**
+ * What a 1 KiB entry counts toward `appliedOpsPerStepMax`, the limit on apply work per loop
+ * iteration.
+ */
 const ENTRY_WORK = 32;
-/** Number of nodes with their own speed. Further nodes reuse these speeds. */
+/** Number of nodes that get their own apply speed. Further nodes reuse these speeds. */
 const NODES_MAX = 15;
 /**
- * Slowdown of joining nodes in half of the slow runs, so they hold the log long before applying it.
+ * In half of the runs with apply delays, joining nodes are this many times slower. They then have
+ * the log long before they have applied it.
  */
 const JOINED_SLOWER = 10;
-/** Bytes of small entries that a node applies in 300 ms at 1 ms per KiB. */
+/**
+ * The apply backlog that a node may have and still count as caught up, at a speed of 1 ms per KiB.
+ * It is about 300 ms of small entries.
+ */
 const LAG_BYTES = 180_000;
 
 /** No processing delays and no leader transfer faults. */
@@ -92,8 +100,9 @@ export function timingOf(
 }
 
 /**
- * Applying takes time in a third of all runs. Fast nodes keep up with the clients, while slow ones
- * fall seconds behind when they receive a long log, as joining nodes do.
+ * Chooses how long each node takes to apply entries. In two thirds of all runs that takes no time.
+ * Otherwise fast nodes keep up with the clients, while slow ones fall seconds behind when they
+ * receive a long log, as joining nodes do.
  */
 function delaysOf(
   random: SeededRandom,

@@ -7,11 +7,14 @@ export interface WorkloadSwarm {
   readonly sessionWindow: number;
   readonly sessionsMax: number;
   readonly sessionIdleMs: number;
-  /** 0 means no limit. */
+  /** Maximum number of keys, or 0 for no limit. */
   readonly entriesMax: number;
   readonly bytesMax: number;
   readonly eviction: Settings['eviction'];
-  /** The read modes that operators switch between. The cluster starts with the first. */
+  /**
+   * The read modes (quorum or lease) that the simulated operator switches between. The cluster
+   * starts with the first.
+   */
   readonly reads: readonly Settings['reads'][];
   readonly ttlAfterRestart: Settings['ttlAfterRestart'];
   /** Fraction of the sets with a TTL that write a lock. */
@@ -30,7 +33,7 @@ export interface WorkloadSwarm {
   readonly thinkMs: number;
   /** Fraction of calls that are writes. */
   readonly writes: number;
-  /** Fraction of sets with a TTL, which is chosen from `ttlsMs`. */
+  /** Fraction of sets that have a TTL. The TTL is chosen from `ttlsMs`. */
   readonly ttls: number;
   readonly ttlsMs: readonly number[];
   /** Fraction of sets that are conditional. */

@@ -124,7 +124,8 @@ export function swarmOf(random: SeededRandom): Swarm {
     settingsGapMs: random.pick([0, 0, 200, 1_000]),
     accessGapMs: random.pick([0, 0, 200, 1_000]),
   };
-  // Generated last, so that the values above stay the same for existing seeds.
+  // Draw new random values only after the existing ones, so that existing seeds keep their
+  // configuration.
   const { swarm, host } = timingOf(random, drawn.nodeCount);
   const hosted = { ...drawn, ...swarm, hostConfig: { ...drawn.hostConfig, ...host } };
   const timed = readsOf(random, drawn);
@@ -156,7 +157,8 @@ function withSplits(random: SeededRandom, swarm: Swarm): Swarm {
   const drawnMs = random.pick(SPLITS_AFTER_MS);
   const hasSplits = swarm.splitGapMs > 0;
   const splitAfterMs = hasSplits ? drawnMs : Infinity;
-  // Rogue and range clients assume a fixed mapping of keys to shards.
+  // Runs with splits have no `RogueClient` or `RangeClient`, because those assume a fixed mapping
+  // of keys to shards.
   const none = hasSplits ? { rogueCount: 0, ranges: false } : {};
   return { ...swarm, ...none, hostConfig: { ...swarm.hostConfig, splitAfterMs } };
 }
@@ -168,7 +170,8 @@ function withManyGroups(random: SeededRandom, swarm: Swarm): Swarm {
 }
 
 /**
- * Adds cordons, as a quarter of the membership faults, to half of the runs that have such faults.
+ * In half of the runs with membership faults, adds the `cordon` fault often enough to make up about
+ * a quarter of them.
  */
 function cordonsOf(
   random: SeededRandom,
@@ -186,11 +189,15 @@ const MANY_GROUPS_CHANCE = 0.02;
 
 const SPLIT_GAPS_MS: readonly number[] = [0, 0, 0, 500, 2_000];
 
-/** With the default delay, most automatic splits would start only after the faults have ended. */
+/**
+ * Possible delays before an automatic split. The short one is needed because with the default, most
+ * splits would start only after the faults have ended.
+ */
 const SPLITS_AFTER_MS: readonly number[] = [1_000, hostConfig().splitAfterMs];
 
 /**
- * Drift bound with lease reads. One clock may be this much fast while another is this much slow.
+ * Maximum drift factor in runs with lease reads. Leases must stay safe if one clock is this much
+ * faster while another is this much slower.
  */
 const LEASE_DRIFT_MAX = 1.1;
 
@@ -244,7 +251,8 @@ type Storage =
 /** WAL sizes in KiB. A segment must hold two blocks. */
 interface LogSizes {
   /**
-   * Fits the largest entry, which arises when a paused node resumes with all unary calls queued.
+   * Maximum block size. It must fit the largest entry, which a node proposes when it resumes from a
+   * pause with all unary calls queued.
    */
   readonly block: number;
   readonly segments: readonly [number, number];
@@ -257,7 +265,8 @@ function logSizes(valueBytes: number): LogSizes {
 }
 
 /**
- * As in production, the largest entry fits in a WAL block and a typical one in the in-memory log.
+ * Chooses disk latencies and log sizes. As in production, the largest entry fits in a WAL block,
+ * and a typical one fits in the in-memory log.
  */
 function storageOf(random: SeededRandom, valueBytes: number): Pick<Swarm, Storage> {
   const { block, segments } = logSizes(valueBytes);

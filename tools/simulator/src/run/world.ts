@@ -22,7 +22,9 @@ export interface World {
   readonly nodes: readonly SimulatedNode[];
   readonly groups: Groups;
   readonly traps: Traps;
-  /** Reports that the node ran a step, so that its invariants are checked before the next event. */
+  /**
+   * Reports that the node ran a callback, so that its invariants are checked before the next event.
+   */
   stepped(node: SimulatedNode): void;
   /** Returns the next fault's number, starting at 1, or undefined if the plan skips that fault. */
   nextFault(): number | undefined;

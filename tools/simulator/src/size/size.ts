@@ -9,7 +9,10 @@ const IDLE_NODES: readonly number[] = [3, 6, 12];
 
 const FACTOR = 3;
 const SPREAD_WITHIN_MS = 300_000;
-/** Time allowed for leader rebalancing, which moves one leader at a time after the replicas. */
+/**
+ * Time allowed for leader rebalancing, which starts once the replicas are balanced and moves one
+ * leader at a time.
+ */
 const LEADERS_MS = 20_000;
 const COUNTED_MS = 5_000;
 
@@ -35,9 +38,8 @@ function textOf({ decisionsMs, moves, movesMin, spread }: Settling): string {
 }
 
 /**
- * Measures the peer message rate of an idle cluster.
- *
- * The total rate of all nodes, with as many shards as automatic splitting would create.
+ * Measures the total rate of peer messages in an idle cluster, with as many shards as automatic
+ * splitting would create.
  */
 async function idleMessagesPerSecond(nodeCount: number): Promise<number> {
   const keyGroups = nodeCount <= FACTOR ? 1 : nodeCount;

@@ -177,8 +177,8 @@ describe('the linearizability checker', () => {
     );
   });
 
-  // A corrupted read is often still linearizable, so brute force decides. Both verdicts must occur
-  // often, or the comparison would prove nothing.
+  // A history with a corrupted read is often still linearizable, so brute force provides the
+  // expected result. Both results must occur often, or the comparison would prove nothing.
   it('agrees with brute force on short histories with one corrupted read', () => {
     const verdicts = { linearizable: 0, violation: 0, inconclusive: 0 };
     for (let seed = 0; seed < 3_000; seed += 1) {

@@ -7,8 +7,6 @@ import type { SimNode } from '../../src/node/sim-node.js';
 import { batchOf } from '../support/raw-session.js';
 import { Scenario } from '../support/scenario.js';
 
-// Simulating a whole cluster takes seconds on a busy machine.
-
 const WAIT_MS = 3_000;
 const text = new TextEncoder();
 

@@ -7,8 +7,6 @@ import type { CallRecord } from '../../src/clients/call-record.js';
 import { OPERATOR } from '../../src/clients/principals.js';
 import { Scenario } from '../support/scenario.js';
 
-// Simulating a whole cluster takes seconds on a busy machine.
-
 const YEAR_2099_MS = 76 * 365 * 86_400_000;
 
 function digests(scenario: Scenario): unknown[] {
@@ -83,8 +81,9 @@ describe('a TTL', () => {
     await scenario.finish();
   });
 
-  // Regression: B became leader with an earlier cluster time than A had sent to C. When C led next,
-  // it used A's later time to expire the TTLs that B had started.
+  // Regression test. TTLs run on cluster time, a clock that each leader continues. B became leader
+  // with an earlier cluster time than A had already sent to C. When C led next, it used A's later
+  // time and expired the TTLs that B had started too early.
   it('is not shortened when the next leader has a later cluster time', async () => {
     const scenario = await Scenario.start();
     const { simulation, nodes } = scenario;
@@ -94,7 +93,8 @@ describe('a TTL', () => {
     if (behind === undefined || ahead === undefined) throw new Error('three nodes');
     await scenario.call(client, 'set', 'k');
     await simulation.pass(2_000);
-    // The two electing nodes have lost the cluster time, and the node that knows it is partitioned.
+    // Partition the only node that knows the latest cluster time, so that the other two elect a
+    // leader without it.
     scenario.separate(ahead, [first, behind]);
     scenario.crash(first);
     scenario.crash(behind);

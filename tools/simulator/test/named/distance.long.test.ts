@@ -5,8 +5,6 @@ import type { CallKind } from '../../src/clients/call-record.js';
 import type { SimClient } from '../../src/clients/client.js';
 import { Scenario } from '../support/scenario.js';
 
-// Simulating a whole cluster takes seconds on a busy machine.
-
 const distance = { latencyMinMs: 10, latencyMaxMs: 10 };
 const calm = { loss: 0, duplication: 0, delay: 0, delayMaxMs: 0 };
 const twoRoundTripsMs = 40;

@@ -7,7 +7,10 @@ import { describe, expect, it } from '@jest/globals';
 import { BootstrapRun, bootstrapSeeds } from '../support/bootstrap.js';
 
 const FOUNDERS = [0, 1, 2];
-/** Not a multiple of the node count, so that every node gets faults. */
+/**
+ * A fault is injected after every this many events. It is not a multiple of the node count, so that
+ * every node gets faults.
+ */
 const STRIDE = 16;
 const [seed = 0, otherSeed = 0] = bootstrapSeeds(2);
 
@@ -18,7 +21,10 @@ async function eventsOfBootstrap(of: number): Promise<number> {
   return run.simulation.time.events;
 }
 
-/** The bootstrap events after which only the first node has the genesis record. */
+/**
+ * The bootstrap events after which only the first node has stored the genesis record, which defines
+ * the new cluster.
+ */
 async function eventsOfRecordAlone(of: number): Promise<number[]> {
   const run = new BootstrapRun(of);
   const alone: number[] = [];

@@ -7,7 +7,10 @@ import { BootstrapRun, bootstrapSeeds } from '../support/bootstrap.js';
 
 const [seed = 0] = bootstrapSeeds(1);
 
-/** Crash points tried during one voter swap. They differ between test runs. */
+/**
+ * Number of points at which the leader is crashed while a voter is replaced. The points differ
+ * between test runs.
+ */
 const CRASHES = 15;
 
 async function founded(): Promise<BootstrapRun> {
@@ -72,7 +75,8 @@ describe('a node that was removed while it was down', () => {
 describe('a joining node that is removed before it receives the log', () => {
   it('learns of its removal from the members listed in its join response', async () => {
     const run = await founded();
-    // It starts with only the genesis record, which lists replicas that no longer exist.
+    // Rejoin every node first. The joining node starts from the initial member list, whose replica
+    // ids then no longer exist.
     for (const node of run.nodes) {
       const [other] = run.nodes.filter((one) => one !== node);
       if (other !== undefined) await rejoin(run, node, other);
@@ -139,7 +143,8 @@ describe('a swap of voters', () => {
 async function rejoin(run: BootstrapRun, node: SimNode, through: SimNode): Promise<void> {
   run.remove(node.nodeId, node);
   await run.until(() => node.isRetired && !node.isRunning, `the end of ${node.nodeId}`);
-  // The node record is deleted last. Until then its id cannot be reused.
+  // Deleting the node's member record is the last step of a removal. Until then its id cannot be
+  // reused.
   const isForgotten = (): boolean => {
     const leader = currentLeader(run.simulation.nodes);
     return leader !== undefined && recordsAt(leader).every(({ nodeId }) => nodeId !== node.nodeId);

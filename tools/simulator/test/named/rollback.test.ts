@@ -1,4 +1,4 @@
-// A node restarts from an older copy of its disk. Whole nodes on virtual time.
+// Scenarios in which a node of a simulated cluster restarts from an older copy of its disk.
 import { describe, expect, it } from '@jest/globals';
 import { Scenario } from '../support/scenario.js';
 
@@ -11,7 +11,7 @@ async function write(scenario, nodes, keys) {
   }
 }
 
-/** Copies the node's disk and lets it run on. Returns the function that restores the copy. */
+/** Copies the node's disk and restarts the node. Returns a function that restores the copy. */
 async function copy(scenario, node) {
   const restore = node.copyDisk();
   node.start();

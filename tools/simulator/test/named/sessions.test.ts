@@ -7,15 +7,13 @@ import type { SimNode } from '../../src/node/sim-node.js';
 import { batchOf } from '../support/raw-session.js';
 import { Scenario } from '../support/scenario.js';
 
-// Simulating a whole cluster takes seconds on a busy machine.
-
 const text = new TextEncoder();
 
 function setBatch(tag: number, value: string): Uint8Array {
   return batchOf(tag, opFor.set('k', text.encode(value)));
 }
 
-/** The number of times the key was set, according to the ledger. */
+/** The number of times the key was set, according to the committed log. */
 function versionOf({ simulation: { groups } }: Scenario): number | undefined {
   const { ledger } = groups.meta;
   return ledger.at('k', ledger.index)?.version;

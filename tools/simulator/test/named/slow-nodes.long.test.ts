@@ -8,8 +8,6 @@ import type { SimNode } from '../../src/node/sim-node.js';
 import type { Swarm } from '../../src/run/swarm.js';
 import { Scenario } from '../support/scenario.js';
 
-// Simulating a whole cluster takes seconds on a busy machine.
-
 /** The first node is fast. Joining nodes need seconds to apply the log. */
 const delays = { applyMs: [0, 75, 75], chunkMs: 0, chunkBytes: 4096, racingReads: 0 };
 const growing: Partial<Swarm> = {

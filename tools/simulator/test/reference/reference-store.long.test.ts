@@ -1,5 +1,6 @@
 // Differential tests of the real state machine against the independently written reference, entry
-// by entry. Also feeds the ledger wrong results to verify that it detects them.
+// by entry. Also feeds wrong results to `Ledger`, the simulator's checker, to verify that it
+// detects them.
 import {
   asLock,
   type BatchEnvelope,
@@ -132,12 +133,12 @@ function payloadOf(
   };
 }
 
-/** Keys belong to the last group when there are three groups. */
+/** Adds a hash tag that places the key in the last group when there are three groups. */
 function keyOf(key: number): string {
   return `{${TAG}}${key}`;
 }
 
-/** Revisions stay small in these tests, so some of the conditions hold. */
+/** Maps a number to a write condition. Revisions stay small here, so some conditions hold. */
 function conditionOf(condition: number): ProvidedFields {
   if (condition === 0) return { ifAbsent: true };
   if (condition === 1) return { ifPresent: true };
@@ -159,7 +160,7 @@ function plainOpOf({ kind, key, ttlMs, condition }: Step['ops'][number], value: 
   if (kind === 10) return transactionOf(key, ttlMs, condition, value);
   if (kind === 11) return opFor.invalidateTag('t');
   if (kind > 13) {
-    // The ledger identifies a write by its value, so every value must be unique.
+    // The checker identifies a write by its value, so every value must be unique.
     const owner = new TextEncoder().encode(value.padEnd(condition, '.'));
     const lock = asLock(opFor.set(keyOf(key), owner, 1 + 10 * ttlMs));
     return kind === 14 ? tagged(lock, ['t']) : lock;

@@ -89,7 +89,7 @@ export class BootstrapRun {
   }
 }
 
-/** Seeds that generate three initial members and a lossless network. */
+/** Finds seeds whose configuration has three initial members and a lossless network. */
 export function bootstrapSeeds(count: number): number[] {
   const seeds: number[] = [];
   for (let seed = 1; seeds.length < count; seed += 1) {

@@ -1,5 +1,5 @@
-// A raw Session protocol client: one session, any number of links, and test-chosen sequence
-// numbers.
+// A raw Session protocol client: one session, any number of connections, and sequence numbers that
+// the test chooses.
 import type { Link } from '@cashe/client/core';
 import {
   Code,

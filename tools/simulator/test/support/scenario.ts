@@ -83,7 +83,7 @@ export class Scenario {
     return this.answer((done) => session.write(node, batch, done));
   }
 
-  /** One call for one key. */
+  /** Makes a single-key call and runs the simulation until it settles. */
   async call(
     client: Pick<SimClient, 'call'>,
     kind: CallKind,
