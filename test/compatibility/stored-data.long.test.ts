@@ -64,7 +64,7 @@ async function withNode(dataDir, run) {
 }
 
 it('opens the data directory, with its shards, tags, counters and TTLs', async () => {
-  const dataDir = join(directory, 'data');
+  const dataDir = join(directory, 'node');
   expect((await command(['verify', dataDir])).code).toBe(0);
   await withNode(dataDir, async (cashe, endpoint) => {
     const expected = new Map(['early', 'late', 'tail'].flatMap(entriesOf));
