@@ -77,7 +77,7 @@ describe('a lock', () => {
     const left = other.lock('busy', { signal: controller.signal });
     controller.abort();
     await expect(left).rejects.toMatchObject({ code: 'ABORTED' });
-    await expect(other.lock('busy', { ttlMs: 0 })).rejects.toThrow('ttlMs of a lock');
+    await expect(other.lock('busy', { ttlMs: 0 })).rejects.toThrow('ttlMs of lock');
   });
 
   it('is lost by a holder that cannot reach any node', async () => {
