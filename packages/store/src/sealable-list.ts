@@ -42,7 +42,6 @@ export class SealableList<N extends Linked<N>> {
    * The next node for the snapshot to write or, after an aborted snapshot, for `sweep` to visit.
    */
   private scanCursor: N | undefined = undefined;
-  private walkCursor: N | undefined = undefined;
   private preImages = 0;
 
   constructor(moves: number) {
@@ -96,7 +95,6 @@ export class SealableList<N extends Linked<N>> {
     const { prev, next } = node;
     if (node === this.coldestCursor) this.coldestCursor = next;
     if (node === this.scanCursor) this.scanCursor = next;
-    if (node === this.walkCursor) this.walkCursor = next;
     if (prev === undefined) this.head = next;
     else prev.next = next;
     if (next === undefined) this.tail = prev;
@@ -130,25 +128,6 @@ export class SealableList<N extends Linked<N>> {
     preImage.next = clone;
     if (next === undefined) this.tail = clone;
     else next.prev = clone;
-  }
-
-  /** Starts a cursor for `nextWalk` at the least recently used node. */
-  startWalk(): void {
-    this.walkCursor = this.head;
-  }
-
-  /** Sets the cursor for `nextWalk` after a snapshot restore. Only the first call has an effect. */
-  continueWalk(node: N): void {
-    this.walkCursor ??= node;
-  }
-
-  /** Returns the walk's next live node with a stamp up to `stampMax`, or undefined. */
-  nextWalk(stampMax: number): N | undefined {
-    let node = this.walkCursor;
-    while (node !== undefined && node.preImageOf !== 0) node = node.next;
-    const found = node !== undefined && node.stamp <= stampMax;
-    this.walkCursor = found ? node?.next : node;
-    return found ? node : undefined;
   }
 
   seal(): void {
