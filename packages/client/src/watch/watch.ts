@@ -316,7 +316,7 @@ export class Watches {
 
   open<V>(options: WatchOptions<ValueFormat>, convert: Convert<V>): Watching<V> {
     const keys = watchedKeys(options);
-    if (this.#ports === undefined) throw invalid('this client has no nodes that it could watch');
+    if (this.#ports === undefined) throw invalid('this client does not support watches');
     const { signal } = options;
     const unwatch = signal && watchSignal(signal, () => watch.end());
     const ports = { ...this.#ports, core: this.#core };

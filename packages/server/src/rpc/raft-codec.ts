@@ -439,7 +439,8 @@ function readHeartbeatRequest(reader: WireReader, head: Head): StreamMessage {
     else if (tag === 48) caughtUpIndex = reader.uint();
     else if (tag === 42) {
       heldIndexes ??= [];
-      if (heldIndexes.length === HELD_INDEXES_MAX) throw new CodecError('too many held indexes');
+      if (heldIndexes.length === HELD_INDEXES_MAX)
+        throw new CodecError('heartbeat lists too many voters');
       heldIndexes.push(readHeldIndex(reader));
     } else reader.skip(tag);
   }
