@@ -47,8 +47,9 @@ export class ChaosCluster {
   /** Cleans up all processes and proxies if startup fails. */
   static async start({ dir, command }: ChaosClusterOptions): Promise<ChaosCluster> {
     const routes = new ProxiedMembers();
+    let processes: ClusterProcess | undefined;
     try {
-      const processes = await ClusterProcess.start({
+      processes = await ClusterProcess.start({
         dir,
         command,
         logLevel: 'info',
@@ -64,6 +65,7 @@ export class ChaosCluster {
       await changeSettings(clientAddress, { sessionBytesMax }, settingsTimeoutMs);
       return cluster;
     } catch (error) {
+      await processes?.stop('kill');
       await routes.close();
       throw error;
     }
