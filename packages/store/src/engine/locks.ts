@@ -15,7 +15,7 @@ import { NONE } from './records.js';
  */
 export const UNKNOWN_HOLDER = 0;
 
-/** One holder may use at most this fraction of the lock quota that other holders are not using. */
+/** A holder with several locks may use at most this fraction of the quota left by others. */
 const HOLDER_FRACTION = 3 / 4;
 
 const QUOTA_FULL =

@@ -37,7 +37,8 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
     },
     leave: async (id, options) => {
       if (id === undefined && options.endpoints.length > 1) {
-        const message = 'leave: give a node id, or only the --endpoint of the node to remove';
+        const message =
+          'leave: several endpoints given; name the node to remove, or pass one --endpoint';
         throw new CommandError(exitCodes.usage, message);
       }
       const left = await withNode(open, options, async (api) => {

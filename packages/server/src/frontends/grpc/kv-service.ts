@@ -146,7 +146,7 @@ export class KvService {
     });
   }
 
-  /** The single-key methods by gRPC path, as bytes-in, bytes-out handlers for `UnaryStreams`. */
+  /** Bytes-in, bytes-out handlers for the methods that `UnaryStreams` serves, by gRPC path. */
   bytesByPath(): ReadonlyMap<string, ServeBytes> {
     const { unary } = this.#options;
     return new Map([
