@@ -32,7 +32,7 @@ export class NodeChannel {
     this.#address = address;
     this.#isTls = tls !== undefined;
     this.#connection = new Connection(endpoint, tls);
-    this.#startProbe((done) => this.#connection.session.once('remoteSettings', done));
+    void this.#startProbe((done) => this.#connection.session.once('remoteSettings', done));
   }
 
   get isUsable(): boolean {
