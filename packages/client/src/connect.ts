@@ -99,7 +99,7 @@ function firstNode(core: Core, timeoutMs: number): Promise<void> {
       const failure = core.lastFailure();
       const code = failure?.code === 'CLUSTER_MISMATCH' ? failure.code : 'UNAVAILABLE';
       const reason = failure === undefined ? '' : ` (${failure.message})`;
-      fail(code, `no node answered within ${timeoutMs} ms${reason}`);
+      fail(code, `no node responded within ${timeoutMs} ms${reason}`);
     };
     const cancelTimer = realTimers.after(timeoutMs, expire, true);
     // Fail immediately if the nodes reject the credentials, since retrying cannot help.

@@ -297,7 +297,7 @@ describe('a connection', () => {
     const write = cashe.set('k', '1', { timeoutMs: 20_000 });
     const late = await failure(cashe.get('k', { timeoutMs: 100 }));
     expect(late).toMatchObject({ code: 'DEADLINE_EXCEEDED', outcome: 'notCommitted' });
-    expect(late.message).toMatch(/no node answered .*\(127\.0\.0\.1:\d+: connect ECONNREFUSED/);
+    expect(late.message).toMatch(/no node responded .*\(127\.0\.0\.1:\d+: connect ECONNREFUSED/);
     expect(cashe.status()).toMatchObject({ clusterId: undefined, openOps: 1 });
     await server.start();
     expect(await write).toEqual({ revision: 1, applied: true });

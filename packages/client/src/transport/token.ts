@@ -34,7 +34,7 @@ function headerOf(text: string): string {
   const token = text.trim();
   // The message must not include the text, which may be a secret with a typo.
   if (!/^[A-Za-z0-9\-._~+/]+=*$/.test(token)) {
-    const message = 'the token is empty or contains characters not allowed in a bearer token';
+    const message = 'the token is empty or contains characters that bearer tokens do not allow';
     throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
   }
   return `Bearer ${token}`;

@@ -41,7 +41,7 @@ for (const cashe of clients) {
   await assert.rejects(late, { code: 'DEADLINE_EXCEEDED' });
 }
 const unanswered = { endpoints: [endpoint], clusterId: 'another', connectTimeoutMs: 20 };
-await assert.rejects(connect(unanswered), /no node answered|CLUSTER_MISMATCH/);
+await assert.rejects(connect(unanswered), /no node responded|CLUSTER_MISMATCH/);
 
 uninstall();
 for (const cashe of clients) assert.equal(await cashe.get(key), 'value');

@@ -142,7 +142,7 @@ describe('an invalid file is rejected with a one-line error', () => {
     ],
     [
       founders('id: c\n      client: "0.0.0.0:1"\n      raft: "x:2"'),
-      /^x\.yaml:6: cluster\.genesis\[2\]\.client: "0\.0\.0\.0:1" has no host that others/,
+      /^x\.yaml:6: cluster\.genesis\[2\]\.client: "0\.0\.0\.0:1" has no host that other/,
     ],
   ])('%j', (yaml, message) => {
     const problem = errorOf(() => resolve({ 'node.id': 'a' }, yaml)).replace('ConfigError: ', '');

@@ -65,7 +65,7 @@ describe('raft-cache', () => {
   it('adding an unreachable node is 503', async () => {
     const response = await send('/api/v1/node', { node_id: 'n', addr: '127.0.0.1:1' });
     expect(response.status).toBe(503);
-    expect(response.json).toEqual({ error: expect.stringContaining('no node answers') });
+    expect(response.json).toEqual({ error: expect.stringContaining('no node responds') });
   });
 });
 
@@ -128,7 +128,7 @@ describe('minicacher', () => {
   it.each([
     ['/join', { id: 'n' }, 400, 'addr is required'],
     ['/join', { addr: '127.0.0.1:1' }, 400, 'id is required'],
-    ['/join', { id: 'n', addr: '127.0.0.1:1' }, 503, 'no node answers'],
+    ['/join', { id: 'n', addr: '127.0.0.1:1' }, 503, 'no node responds'],
     ['/leave', {}, 400, 'id is required'],
     ['/leave', { id: 'no-such-node' }, 404, 'no member has the id'],
     ['/leave', { id: 'raft0' }, 400, 'last member'],
