@@ -80,9 +80,11 @@ describe('a cluster that starts with one group', () => {
     await cashe.setMany(KEYS.map((key) => ({ key, value: 'first' })));
     const load = busy('first');
     const via = `--endpoint=${cluster.endpoints[0]}`;
-    expect(await command(['split', '0', `--into=${GROUPS}`, via])).toEqual({
-      code: 0,
-      text: 'keys of group 0 move to groups 1, 2, 3, 4: see cashe groups for progress\n',
+    // On a busy machine an election can leave the outcome unknown, so repeat until it is recorded.
+    await waitUntil('the split to be recorded', caseMs, async () => {
+      const { code, text } = await command(['split', '0', `--into=${GROUPS}`, via]);
+      if (code === 0) return text;
+      return (await held()).length > 1 ? text : undefined;
     });
     await waitUntil('no key in the group that was split', caseMs, async () => {
       const [old, ...others] = await held();

@@ -35,8 +35,8 @@ interface Waiting {
 
 /**
  * Retries an admin call until its deadline while there is no leader, the leader is unreachable, or
- * leadership is changing. This is safe because admin calls are idempotent. If the leader hangs
- * during an attempt, the call ends at the deadline or when the caller cancels.
+ * leadership is changing. `isRepeatable` says when that is safe. If the leader hangs during an
+ * attempt, the call ends at the deadline or when the caller cancels.
  */
 export function retryAdminCall(
   { clock, scheduler, isLasting, ask }: RetryPorts,
@@ -96,11 +96,13 @@ export function untilCancelled(signal: CancelSignal | undefined, done: Done): Do
 }
 
 /**
- * A leader transfer without a named target is not idempotent: a retry could move leadership again,
- * possibly back. It is retried only if the attempt certainly had no effect.
+ * Two calls are not idempotent, and are retried only if the attempt certainly had no effect. A
+ * repeated split could split the shard again, and a repeated leader transfer without a named target
+ * could move leadership back.
  */
 function isRepeatable(call: AdminCall, response: AdminRejection): boolean {
-  if (call.kind !== 'transferLeadership' || call.nodeId !== '') return true;
+  const isUntargetedTransfer = call.kind === 'transferLeadership' && call.nodeId === '';
+  if (call.kind !== 'splitGroup' && !isUntargetedTransfer) return true;
   return response.outcome === Outcome.NOT_COMMITTED;
 }
 

@@ -1,0 +1,37 @@
+import { Code, Outcome } from '@cashe/codec';
+import { expect, it } from '@jest/globals';
+import { retryAdminCall } from '../../src/admin/admin-retry.js';
+
+/** Fails the first attempt with `outcome`, and returns how many attempts were made in all. */
+function attemptsAfter(call, outcome) {
+  const timers = [];
+  let attempts = 0;
+  const ports = {
+    clock: { nowMs: () => 0 },
+    scheduler: {
+      after: (delayMs, run) => {
+        timers.push({ delayMs, run });
+        return { cancel: () => undefined };
+      },
+    },
+    isLasting: () => false,
+    ask: (_remainingMs, done) => {
+      attempts += 1;
+      if (attempts > 1) return;
+      done({ kind: 'admin', result: 'refused', code: Code.NOT_LEADER, outcome, message: '' });
+    },
+  };
+  retryAdminCall(ports, call, { remainingMs: 5_000, signal: undefined }, () => undefined);
+  for (const { delayMs, run } of timers) if (delayMs < 5_000) run();
+  return attempts;
+}
+
+it('retries a split only if the earlier attempt certainly had no effect', () => {
+  const split = { kind: 'splitGroup', group: 1, into: 2 };
+  expect(attemptsAfter(split, Outcome.NOT_COMMITTED)).toBe(2);
+  expect(attemptsAfter(split, Outcome.UNKNOWN)).toBe(1);
+});
+
+it('retries an idempotent call after an unknown outcome', () => {
+  expect(attemptsAfter({ kind: 'cordonMember', nodeId: 'a' }, Outcome.UNKNOWN)).toBe(2);
+});
