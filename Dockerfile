@@ -14,6 +14,7 @@ COPY tools/chaos/package.json tools/chaos/
 COPY packages/cli/package.json packages/cli/
 COPY packages/client/package.json packages/client/
 COPY packages/codec/package.json packages/codec/
+COPY packages/commands/package.json packages/commands/
 COPY packages/host/package.json packages/host/
 COPY packages/keyv/package.json packages/keyv/
 COPY packages/proto/package.json packages/proto/
@@ -51,6 +52,7 @@ COPY --from=build /build/packages/proto/dist packages/proto/dist
 COPY --from=build /build/packages/codec/dist packages/codec/dist
 COPY --from=build /build/packages/raft/dist packages/raft/dist
 COPY --from=build /build/packages/store/dist packages/store/dist
+COPY --from=build /build/packages/commands/dist packages/commands/dist
 COPY --from=build /build/packages/host/dist packages/host/dist
 COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/server/dist packages/server/dist

@@ -66,8 +66,8 @@ describe('imports', () => {
 });
 
 describe('sources', () => {
-  it('of raft, store and codec see no clock, timer, promise, randomness, locale or Node', () => {
-    const pure = inArea('src').filter(({ pkg }) => /^(raft|store|codec)$/.test(pkg));
+  it('of raft, store, codec and commands see no clock, timer, promise, randomness, locale or Node', () => {
+    const pure = inArea('src').filter(({ pkg }) => /^(raft|store|codec|commands)$/.test(pkg));
     expect(pure.flatMap(impurities)).toEqual([]);
   });
 

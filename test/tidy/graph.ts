@@ -39,9 +39,10 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['raft', /^(?!)/],
   ['codec', /^protobufjs\/minimal(\.js)?$/],
   ['store', /^@cashe\/(codec|proto\/log)$/],
-  ['host', /^@cashe\/(codec|raft|store)$/],
+  ['commands', /^@cashe\/codec$/],
+  ['host', /^@cashe\/(codec|commands|raft|store)$/],
   ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
-  ['server', /^(?!@cashe\/(?!proto$|codec$|raft$|store$|host$|client(\/core)?$))/],
+  ['server', /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|client(\/core)?$))/],
   [
     'cli',
     /^(?!@cashe\/(?!client|(codec|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
@@ -49,7 +50,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|proto|simulator)$))/],
   ['keyv', /^(?!@cashe\/(?!client$))/],
-  ['testing', /^(?!@cashe\/(?!(codec|store|client(\/core)?)$))/],
+  ['testing', /^(?!@cashe\/(?!(codec|commands|store|client(\/core)?)$))/],
   ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|server\/simulation|client\/core)$))/],
 ]);
 

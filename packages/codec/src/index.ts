@@ -51,6 +51,7 @@ export {
   validateSettings,
 } from './cluster/settings.js';
 export {
+  EXTENDED_KEY_MARK,
   groupOfKey,
   groupOfSlot,
   hashTag,
@@ -68,6 +69,68 @@ export {
   SplitHold,
 } from './cluster/split-holds.js';
 export { Code, type CodeName, Consistency, codeName, codeOf, Outcome } from './code.js';
+export {
+  type Bytes,
+  binaryOf,
+  binaryOfText,
+  bytesOfBinary,
+  textOfBinary,
+  writeBinary,
+} from './commands/binary.js';
+export {
+  COMMANDS_FORMAT,
+  DecodedEffect,
+  decodeEffects,
+  EffectKind,
+  encodeEffect,
+} from './commands/effects.js';
+export {
+  type CollectionType,
+  type KeyPage,
+  type KeyView,
+  type OrderedMap,
+  type ReadonlyOrderedMap,
+  type StoredValue,
+  type ValueType,
+  valueTypes,
+} from './commands/key-view.js';
+export {
+  decodeReply,
+  encodeReply,
+  errorReply,
+  errorTextOf,
+  isArrayReply,
+  mapReply,
+  NULL_ARRAY,
+  OK_REPLY,
+  type ParsedReply,
+  type Protocol,
+  parseReply,
+  REPLY_DEPTH_MAX,
+  type Reply,
+  setReply,
+  statusReply,
+  type TypedReply,
+} from './commands/reply.js';
+export {
+  type CommandArgs,
+  type CommandRequest,
+  type CommandResult,
+  type CommandUnit,
+  decodeCommandRequest,
+  decodeCommandResult,
+  encodeCommandRequest,
+  encodeCommandResult,
+  unitOf,
+} from './commands/request.js';
+export {
+  DATABASE_COUNT,
+  databaseOfStored,
+  keyOfStored,
+  RoutingKeys,
+  slotOfBinary,
+  storedKeyOf,
+} from './commands/stored-key.js';
 export { CodecError } from './errors.js';
 export {
   ADDRESS_BYTES_MAX,

@@ -171,6 +171,8 @@ export class Batcher {
         queue.shift();
         continue;
       }
+      // The leader evaluates commands in rounds, so they never share a batch with plain writes.
+      if (call.isWrite && calls.length > 0 && call.isEvaluated !== calls[0]!.isEvaluated) break;
       weight += opWeight(call.op);
       if (calls.length > 0 && weight > limits.batchOpsMax) break;
       // `call.bytes` is an upper bound of the encoded size, and the nonce takes 8 bytes.
@@ -197,7 +199,7 @@ export class Batcher {
   #isTooLarge(call: OpCall, limits: Limits): boolean {
     const { key, value } = call.op;
     let message = '';
-    if (value.length > limits.valueBytesMax) {
+    if (value.length > limits.valueBytesMax && !call.isEvaluated) {
       message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax}`;
     } else if (call.bytes > limits.opBytesMax && encodedOpBytes(call.op) > limits.opBytesMax) {
       message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes`;

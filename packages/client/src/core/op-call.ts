@@ -57,6 +57,8 @@ export class OpCall {
   readonly isWrite: boolean;
   /** Whether the op fans out to every group. For each per-group op, `index` is the group. */
   readonly isForAll: boolean;
+  /** Whether the op carries commands. */
+  readonly isEvaluated: boolean;
   isSettled = false;
   /** True until the op is put into a batch. Until then it certainly has no effect. */
   isWaiting = true;
@@ -70,7 +72,8 @@ export class OpCall {
     this.op = op;
     this.index = index;
     this.position = position;
-    const { does, isForAll, isRange } = opRule(op.kind);
+    const { does, isForAll, isRange, isEvaluated } = opRule(op.kind);
+    this.isEvaluated = isEvaluated === true;
     this.isWrite = does === 'write';
     this.isForAll = isForAll === true || isRange === true;
     // A UTF-16 unit takes at most 3 bytes in UTF-8. 32 bytes cover field tags, lengths and the TTL.

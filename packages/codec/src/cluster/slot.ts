@@ -90,8 +90,12 @@ export function slotOfKey(key: string): number {
   return hashText(hashTag(key)) & SLOT_MASK;
 }
 
-/** Like `slotOfKey`, for a UTF-8 key inside a buffer. */
-export function slotOfKeyAt(bytes: Uint8Array, keyStart: number, keyEnd: number): number {
+/** The first byte of an extended key. See commands/stored-key.ts. */
+export const EXTENDED_KEY_MARK = 0xff;
+
+/** Like `slotOfKey`, for a key inside a buffer. The prefix of an extended key is not hashed. */
+export function slotOfKeyAt(bytes: Uint8Array, start: number, keyEnd: number): number {
+  const keyStart = bytes[start] === EXTENDED_KEY_MARK ? start + 2 : start;
   let open = keyStart;
   while (open < keyEnd && bytes[open] !== OPEN) open++;
   let close = open + 1;

@@ -37,12 +37,20 @@ interface Layout {
 }
 
 /** Indexed by protobuf tag byte; undefined for op kinds unknown to this release. */
-const layouts: readonly (Layout | undefined)[] = byTag(opKinds, (kind) => {
-  const { tag, takes, format } = opRule(kind);
+const layouts: readonly (Layout | undefined)[] = byTag(
+  opKinds.filter((kind) => kind !== 'query'),
+  (kind) => [opRule(kind).tag, layoutOf(kind)],
+);
+/** In a read batch, the tag of an execute op stands for a query. */
+const queryLayout = layoutOf('query');
+
+function layoutOf(kind: OpKind): Layout {
+  const { takes, format } = opRule(kind);
   const fields = bitsOf(takes) | bitOf(KEY_TAG);
   const newer = bitsOf(takes.filter((field) => opFields[field].format !== undefined));
-  return [tag, { kind, fields, newer: format === undefined ? newer : fields }];
-});
+  return { kind, fields, newer: format === undefined ? newer : fields };
+}
+
 const fieldNames: readonly (OpField | undefined)[] = byTag(
   Object.keys(opFields) as OpField[],
   (field) => [opFields[field].tag, field],
@@ -76,6 +84,8 @@ export class OpParser implements Cursor {
   refusal: Refusal = { code: Code.UNSPECIFIED, message: '' };
   /** The oldest log format that supports all ops parsed so far. */
   format = 1;
+  /** Whether the batch holds reads. */
+  isReading = false;
   readonly #valueBytesMax: number;
   readonly #nodeId: string | undefined;
   /** True while the ops nested in a transaction are being parsed. */
@@ -93,7 +103,8 @@ export class OpParser implements Cursor {
   /** Returns the op, or undefined after setting `refusal`. Leaves `pos` unspecified. */
   parse(start: number, end: number): DecodedOp | undefined {
     if (start === end) return this.#reject('the op is empty');
-    const layout = layouts[this.bytes[start]!];
+    const tagged = layouts[this.bytes[start]!];
+    const layout = this.isReading && tagged?.kind === 'execute' ? queryLayout : tagged;
     this.pos = start + 1;
     const length = readLength(this, end);
     if (length < 0) return this.#reject('the op is truncated');
@@ -170,7 +181,10 @@ export class OpParser implements Cursor {
     const length = readLength(this, end);
     const bytesMax = this.#valueBytesMax;
     if (length < 0) return this.#fail('the value is truncated');
-    if (length > bytesMax) return this.#failTooLarge('value', length, bytesMax);
+    // A request may hold a value of the full size, so only the size of the op limits it.
+    if (length > bytesMax && !opRule(op.kind).isEvaluated) {
+      return this.#failTooLarge('value', length, bytesMax);
+    }
     op.valueStart = this.pos;
     this.pos += length;
     op.valueEnd = this.pos;

@@ -52,6 +52,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   const end = kind === 'write' ? bytes.length - TAG_BYTES : bytes.length;
   if (end <= 0) return malformed(end < 0 ? 'the batch has no nonce' : 'the batch has no ops');
   const parser = new OpParser(bytes, limits.valueBytesMax, nodeId);
+  parser.isReading = kind === 'read';
   const ops: (DecodedOp | undefined)[] = [];
   const verdicts: RejectedOp[] = [];
   let weight = 0;
@@ -144,7 +145,7 @@ function parseWrite(parser: OpParser, start: number, end: number, index: number)
  */
 function isOtherKind(tag: number, does: OpsKind): boolean {
   const kind = kindOfTag(tag);
-  return kind !== undefined && opRule(kind).does !== does;
+  return kind !== undefined && kind !== 'execute' && opRule(kind).does !== does;
 }
 
 function opTooLarge(bytes: number, bytesMax: number): Refusal {

@@ -4,6 +4,7 @@
  * extend `opRules` and `opFor`; the compiler then reports the remaining places.
  */
 
+import { COMMANDS_FORMAT } from '../commands/effects.js';
 import { decodeStep, encodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
@@ -11,9 +12,9 @@ import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 /** Writes are logged and applied once by every replica. They need the write permission. */
 export type WriteKind =
   | ('set' | 'delete' | 'touch' | 'getAndTouch' | 'increment')
-  | ('transaction' | 'invalidateTag');
+  | ('transaction' | 'invalidateTag' | 'execute');
 /** Reads are served from the current state and never logged. They need the read permission. */
-export type ReadKind = 'get' | 'has' | 'ttl' | 'scan' | 'count' | 'clear' | 'changes';
+export type ReadKind = 'get' | 'has' | 'ttl' | 'scan' | 'count' | 'clear' | 'changes' | 'query';
 export type OpKind = WriteKind | ReadKind;
 /** A batch contains only writes or only reads. */
 export type OpsKind = 'write' | 'read';
@@ -127,6 +128,11 @@ export interface OpRule {
   readonly isRemoval?: true;
   /** The read refreshes the key's LRU position and counts as a cache hit or miss. */
   readonly isUse?: true;
+  /**
+   * The op's value is an encoded `CommandRequest`, which the leader evaluates. Its key only routes
+   * it: slots and permissions are checked for the keys that the commands use.
+   */
+  readonly isEvaluated?: true;
 }
 
 const opRules: {
@@ -178,6 +184,13 @@ const opRules: {
   transaction: { tag: 0x6a, does: 'write', format: TRANSACTION_FORMAT, takes: ['value'] },
   // The op's key is the tag to invalidate.
   invalidateTag: { tag: 0x62, does: 'write', format: TAGS_FORMAT, takes: [], isForAll: true },
+  execute: {
+    tag: 0x7a,
+    does: 'write',
+    format: COMMANDS_FORMAT,
+    takes: ['value'],
+    isEvaluated: true,
+  },
   get: { tag: 0x1a, does: 'read', takes: [], isUse: true, isStep: true },
   has: { tag: 0x22, does: 'read', takes: [] },
   ttl: { tag: 0x4a, does: 'read', takes: [] },
@@ -188,6 +201,8 @@ const opRules: {
   clear: { tag: 0x5a, does: 'read', takes: ['value'], isRange: true, isRemoval: true },
   // The op's value is an encoded `ChangesQuery`.
   changes: { tag: 0x72, does: 'read', takes: ['value'], isRange: true },
+  // A query shares its tag with an execute. The kind of the batch tells them apart.
+  query: { tag: 0x7a, does: 'read', takes: ['value'], isEvaluated: true },
 };
 
 export const opKinds: readonly OpKind[] = Object.keys(opRules) as OpKind[];
@@ -343,6 +358,10 @@ interface OpMakers extends Readonly<Record<OpKind, (key: string, ...rest: never[
   /** `range` is an encoded `ClearRange`, or empty for the first page. */
   clear(prefix: string, range?: Uint8Array): Op;
   changes(prefix: string, query: ChangesQuery): Op;
+  /** `request` comes from `encodeCommandRequest`, and `key` from `RoutingKeys`. */
+  execute(key: string, request: Uint8Array): Op;
+  /** Like `execute`, for commands that only read. */
+  query(key: string, request: Uint8Array): Op;
 }
 
 /** Op constructors. All ops share one object shape, which keeps the encoder and `apply` fast. */
@@ -363,4 +382,6 @@ export const opFor: OpMakers = {
   count: (prefix, range) => opOf('count', prefix, encodeScanRange(range)),
   clear: (prefix, range) => opOf('clear', prefix, range),
   changes: (prefix, query) => opOf('changes', prefix, encodeChangesQuery(query)),
+  execute: (key, request) => opOf('execute', key, request),
+  query: (key, request) => opOf('query', key, request),
 };

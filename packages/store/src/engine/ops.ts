@@ -169,6 +169,7 @@ export function serveRead(
     case 'clear':
       return removable(engine, op, atMs);
     case 'changes':
+    case 'query':
       return notAlone;
     default:
       return rejectWrite(op.kind);
@@ -240,7 +241,7 @@ function decoded<Range>(decode: () => Range): Range | undefined {
 }
 
 /** Unreachable: the decoder allows no read in a write batch and no nested transaction. */
-function rejectRead(kind: ReadKind | 'transaction'): never {
+function rejectRead(kind: ReadKind | 'transaction' | 'execute'): never {
   throw new StateMachineError(`a ${kind} cannot be executed as a single write`);
 }
 

@@ -3,6 +3,7 @@ import { Buffer } from 'node:buffer';
 import {
   ChangesRange,
   ClearRange,
+  CommandRequest,
   DeleteRequest,
   IncrementRequest,
   Op,
@@ -78,9 +79,23 @@ export const ops: Cases<OpKind> = {
   count: { prefix, range },
   clear: { prefix, range: ClearRange.fromPartial({ before: [7], limit: 9 }) },
   changes: { prefix, range: ChangesRange.fromPartial({ start, end, revision: 7, waitMs: 50 }) },
+  commands: {
+    key,
+    request: CommandRequest.fromPartial({
+      units: [{ commands: [{ args: ['GETRANGE', key, '0', '9'].map((arg) => Buffer.from(arg)) }] }],
+    }),
+  },
 };
 
-const reads: readonly OpKind['$case'][] = ['get', 'has', 'ttl', 'scan', 'count', 'clear'];
+const reads: readonly OpKind['$case'][] = [
+  'get',
+  'has',
+  'ttl',
+  'scan',
+  'count',
+  'clear',
+  'commands',
+];
 const all: readonly OpKind[] = casesOf<OpKind>(ops);
 
 /**

@@ -6,7 +6,15 @@ import type { Op } from '@cashe/codec';
  */
 export type CallKind = Exclude<
   Op['kind'],
-  'scan' | 'count' | 'clear' | 'changes' | 'increment' | 'transaction' | 'invalidateTag'
+  | 'scan'
+  | 'count'
+  | 'clear'
+  | 'changes'
+  | 'increment'
+  | 'transaction'
+  | 'invalidateTag'
+  | 'execute'
+  | 'query'
 >;
 
 /** The `code` of a conditional set whose condition failed. */

@@ -322,6 +322,7 @@ export class ReferenceCache {
       case 'increment':
         return this.#increment(op);
       case 'transaction':
+      case 'execute':
         throw new Error(`the reference cache cannot execute a ${op.kind} directly`);
       case 'get':
       case 'has':
@@ -330,6 +331,7 @@ export class ReferenceCache {
       case 'clear':
       case 'scan':
       case 'changes':
+      case 'query':
         throw new Error(`unexpected ${op.kind} in a write batch`);
     }
   }

@@ -150,8 +150,8 @@ function outcomeOf(settled: readonly SettledOp[]): OutcomeText {
 
 /** The ops that a batch accepts. Ops with structured arguments or results have their own routes. */
 const batchKinds = opKinds.filter((kind) => {
-  const { isCount, isForAll, isRange } = opRule(kind);
-  return !isRange && !isCount && !isForAll && kind !== 'transaction';
+  const { isCount, isEvaluated, isForAll, isRange } = opRule(kind);
+  return !isRange && !isCount && !isEvaluated && !isForAll && kind !== 'transaction';
 });
 
 /** Lists the matching op kinds for a description, such as "set and delete". */

@@ -1180,7 +1180,60 @@ export interface Op {
      * nodes; clients use KV.Watch.
      */
     { $case: "changes"; value: ChangesRequest }
+    | //
+    /**
+     * Evaluate commands on the leader. In a read batch they may only read. In a write batch all ops
+     * must be of this kind. The op's result is an encoded CommandResult.
+     */
+    { $case: "commands"; value: CommandOp }
     | undefined;
+}
+
+/** CommandOp is a sequence of Redis commands in a batch. */
+export interface CommandOp {
+  /** Any key in the slot of the first command's keys, used for routing. */
+  key: string;
+  request: CommandRequest | undefined;
+}
+
+/** CommandRequest holds commands and transactions, which the leader evaluates in order. */
+export interface CommandRequest {
+  /** From 0 to 15. Database 0 holds the keys of all other RPCs. */
+  database: number;
+  /** Encode the replies in RESP3 instead of RESP2. */
+  resp3: boolean;
+  units: CommandUnit[];
+  /** Lua sources that the leader loads first. */
+  scripts: Uint8Array[];
+  /** Stop before a unit that needs an unknown script, instead of replying NOSCRIPT. */
+  suppliesScripts: boolean;
+}
+
+/** CommandUnit is one command or one transaction. It is atomic and gets one reply. */
+export interface CommandUnit {
+  /** Exactly one, unless the unit is a transaction. */
+  commands: Command[];
+  /** Reply with an array of the commands' replies, as EXEC does. */
+  transaction: boolean;
+  /** Tokens returned by WATCH. If one of their keys has changed, the transaction does not run. */
+  watches: Uint8Array[];
+}
+
+/** Command is a Redis command. */
+export interface Command {
+  /** The command's name, followed by its arguments. */
+  args: Uint8Array[];
+}
+
+/** CommandResult is the result of a CommandOp. */
+export interface CommandResult {
+  /**
+   * One RESP-encoded reply for each of the first units. The remaining units were not evaluated, and
+   * the client sends them again in a new op.
+   */
+  replies: Uint8Array[];
+  /** SHA-1 digests of the unknown scripts that the first remaining unit needs. */
+  missingScripts: Uint8Array[];
 }
 
 /** TransactionOp is a transaction in a batch. */
@@ -7148,6 +7201,9 @@ export const Op: MessageFns<Op> = {
       case "changes":
         ChangesRequest.encode(message.kind.value, writer.uint32(114).fork()).join();
         break;
+      case "commands":
+        CommandOp.encode(message.kind.value, writer.uint32(122).fork()).join();
+        break;
     }
     return writer;
   },
@@ -7277,6 +7333,14 @@ export const Op: MessageFns<Op> = {
             message.kind = { $case: "changes", value: ChangesRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.kind = { $case: "commands", value: CommandOp.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7323,6 +7387,8 @@ export const Op: MessageFns<Op> = {
         ? { $case: "transaction", value: TransactionOp.fromJSON(object.transaction) }
         : isSet(object.changes)
         ? { $case: "changes", value: ChangesRequest.fromJSON(object.changes) }
+        : isSet(object.commands)
+        ? { $case: "commands", value: CommandOp.fromJSON(object.commands) }
         : undefined,
     };
   },
@@ -7357,6 +7423,8 @@ export const Op: MessageFns<Op> = {
       obj.transaction = TransactionOp.toJSON(message.kind.value);
     } else if (message.kind?.$case === "changes") {
       obj.changes = ChangesRequest.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "commands") {
+      obj.commands = CommandOp.toJSON(message.kind.value);
     }
     return obj;
   },
@@ -7451,7 +7519,494 @@ export const Op: MessageFns<Op> = {
         }
         break;
       }
+      case "commands": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "commands", value: CommandOp.fromPartial(object.kind.value) };
+        }
+        break;
+      }
     }
+    return message;
+  },
+};
+
+function createBaseCommandOp(): CommandOp {
+  return { key: "", request: undefined };
+}
+
+export const CommandOp: MessageFns<CommandOp> = {
+  encode(message: CommandOp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.request !== undefined) {
+      CommandRequest.encode(message.request, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommandOp {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommandOp();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.request = CommandRequest.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CommandOp {
+    return {
+      key: isSet(object.key) ? globalThis.String(object.key) : "",
+      request: isSet(object.request) ? CommandRequest.fromJSON(object.request) : undefined,
+    };
+  },
+
+  toJSON(message: CommandOp): unknown {
+    const obj: any = {};
+    if (message.key !== "") {
+      obj.key = message.key;
+    }
+    if (message.request !== undefined) {
+      obj.request = CommandRequest.toJSON(message.request);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CommandOp>): CommandOp {
+    return CommandOp.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CommandOp>): CommandOp {
+    const message = createBaseCommandOp();
+    message.key = object.key ?? "";
+    message.request = (object.request !== undefined && object.request !== null)
+      ? CommandRequest.fromPartial(object.request)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseCommandRequest(): CommandRequest {
+  return { database: 0, resp3: false, units: [], scripts: [], suppliesScripts: false };
+}
+
+export const CommandRequest: MessageFns<CommandRequest> = {
+  encode(message: CommandRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.database !== 0) {
+      writer.uint32(8).uint32(message.database);
+    }
+    if (message.resp3 !== false) {
+      writer.uint32(16).bool(message.resp3);
+    }
+    for (const v of message.units) {
+      CommandUnit.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.scripts) {
+      writer.uint32(34).bytes(v!);
+    }
+    if (message.suppliesScripts !== false) {
+      writer.uint32(40).bool(message.suppliesScripts);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommandRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommandRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.resp3 = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.units.push(CommandUnit.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.scripts.push(reader.bytes());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.suppliesScripts = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CommandRequest {
+    return {
+      database: isSet(object.database) ? globalThis.Number(object.database) : 0,
+      resp3: isSet(object.resp3) ? globalThis.Boolean(object.resp3) : false,
+      units: globalThis.Array.isArray(object?.units) ? object.units.map((e: any) => CommandUnit.fromJSON(e)) : [],
+      scripts: globalThis.Array.isArray(object?.scripts) ? object.scripts.map((e: any) => bytesFromBase64(e)) : [],
+      suppliesScripts: isSet(object.suppliesScripts)
+        ? globalThis.Boolean(object.suppliesScripts)
+        : isSet(object.supplies_scripts)
+        ? globalThis.Boolean(object.supplies_scripts)
+        : false,
+    };
+  },
+
+  toJSON(message: CommandRequest): unknown {
+    const obj: any = {};
+    if (message.database !== 0) {
+      obj.database = Math.round(message.database);
+    }
+    if (message.resp3 !== false) {
+      obj.resp3 = message.resp3;
+    }
+    if (message.units?.length) {
+      obj.units = message.units.map((e) => CommandUnit.toJSON(e));
+    }
+    if (message.scripts?.length) {
+      obj.scripts = message.scripts.map((e) => base64FromBytes(e));
+    }
+    if (message.suppliesScripts !== false) {
+      obj.suppliesScripts = message.suppliesScripts;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CommandRequest>): CommandRequest {
+    return CommandRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CommandRequest>): CommandRequest {
+    const message = createBaseCommandRequest();
+    message.database = object.database ?? 0;
+    message.resp3 = object.resp3 ?? false;
+    message.units = object.units?.map((e) => CommandUnit.fromPartial(e)) || [];
+    message.scripts = object.scripts?.map((e) => e) || [];
+    message.suppliesScripts = object.suppliesScripts ?? false;
+    return message;
+  },
+};
+
+function createBaseCommandUnit(): CommandUnit {
+  return { commands: [], transaction: false, watches: [] };
+}
+
+export const CommandUnit: MessageFns<CommandUnit> = {
+  encode(message: CommandUnit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.commands) {
+      Command.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.transaction !== false) {
+      writer.uint32(16).bool(message.transaction);
+    }
+    for (const v of message.watches) {
+      writer.uint32(26).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommandUnit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommandUnit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.commands.push(Command.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.transaction = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.watches.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CommandUnit {
+    return {
+      commands: globalThis.Array.isArray(object?.commands) ? object.commands.map((e: any) => Command.fromJSON(e)) : [],
+      transaction: isSet(object.transaction) ? globalThis.Boolean(object.transaction) : false,
+      watches: globalThis.Array.isArray(object?.watches) ? object.watches.map((e: any) => bytesFromBase64(e)) : [],
+    };
+  },
+
+  toJSON(message: CommandUnit): unknown {
+    const obj: any = {};
+    if (message.commands?.length) {
+      obj.commands = message.commands.map((e) => Command.toJSON(e));
+    }
+    if (message.transaction !== false) {
+      obj.transaction = message.transaction;
+    }
+    if (message.watches?.length) {
+      obj.watches = message.watches.map((e) => base64FromBytes(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CommandUnit>): CommandUnit {
+    return CommandUnit.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CommandUnit>): CommandUnit {
+    const message = createBaseCommandUnit();
+    message.commands = object.commands?.map((e) => Command.fromPartial(e)) || [];
+    message.transaction = object.transaction ?? false;
+    message.watches = object.watches?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseCommand(): Command {
+  return { args: [] };
+}
+
+export const Command: MessageFns<Command> = {
+  encode(message: Command, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.args) {
+      writer.uint32(10).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Command {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.args.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): Command {
+    return { args: globalThis.Array.isArray(object?.args) ? object.args.map((e: any) => bytesFromBase64(e)) : [] };
+  },
+
+  toJSON(message: Command): unknown {
+    const obj: any = {};
+    if (message.args?.length) {
+      obj.args = message.args.map((e) => base64FromBytes(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<Command>): Command {
+    return Command.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Command>): Command {
+    const message = createBaseCommand();
+    message.args = object.args?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseCommandResult(): CommandResult {
+  return { replies: [], missingScripts: [] };
+}
+
+export const CommandResult: MessageFns<CommandResult> = {
+  encode(message: CommandResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.replies) {
+      writer.uint32(10).bytes(v!);
+    }
+    for (const v of message.missingScripts) {
+      writer.uint32(18).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommandResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommandResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.replies.push(reader.bytes());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.missingScripts.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CommandResult {
+    return {
+      replies: globalThis.Array.isArray(object?.replies) ? object.replies.map((e: any) => bytesFromBase64(e)) : [],
+      missingScripts: globalThis.Array.isArray(object?.missingScripts)
+        ? object.missingScripts.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.missing_scripts)
+        ? object.missing_scripts.map((e: any) => bytesFromBase64(e))
+        : [],
+    };
+  },
+
+  toJSON(message: CommandResult): unknown {
+    const obj: any = {};
+    if (message.replies?.length) {
+      obj.replies = message.replies.map((e) => base64FromBytes(e));
+    }
+    if (message.missingScripts?.length) {
+      obj.missingScripts = message.missingScripts.map((e) => base64FromBytes(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CommandResult>): CommandResult {
+    return CommandResult.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CommandResult>): CommandResult {
+    const message = createBaseCommandResult();
+    message.replies = object.replies?.map((e) => e) || [];
+    message.missingScripts = object.missingScripts?.map((e) => e) || [];
     return message;
   },
 };

@@ -1,0 +1,62 @@
+/**
+ * Binary strings: JavaScript strings with one byte (0 to 255) per character. The command layer uses
+ * them for all keys, arguments and values, because they compare bytewise with `<`, work as Map
+ * keys, and are cheap to slice and concatenate.
+ */
+import protobuf from 'protobufjs/minimal.js';
+import { allocate } from '../wire/memory.js';
+import { isUtf8, textAt, utf8Bytes, writeUtf8 } from '../wire/utf8.js';
+
+/** A binary string. */
+export type Bytes = string;
+
+/** The methods of Node's Buffer that convert binary strings natively. They accept any Uint8Array. */
+interface NativeLatin1 {
+  latin1Slice?(this: Uint8Array, start: number, end: number): string;
+  latin1Write?(this: Uint8Array, text: string, start: number, length: number): number;
+}
+
+const nativeBuffer: unknown = protobuf.util.Buffer;
+const { latin1Slice, latin1Write } = (nativeBuffer as { prototype: NativeLatin1 } | null)
+  ?.prototype ?? { latin1Slice: undefined, latin1Write: undefined };
+
+/** Up to this length a loop is faster than a native call. */
+const LOOP_BYTES_MAX = 24;
+const HIGH_BYTE = /[\x80-\uffff]/;
+
+export function binaryOf(bytes: Uint8Array, start: number = 0, end: number = bytes.length): Bytes {
+  if (latin1Slice !== undefined) return latin1Slice.call(bytes, start, end);
+  let text = '';
+  for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at]!);
+  return text;
+}
+
+/** Writes the binary string at `pos`, and returns the position after it. */
+export function writeBinary(text: Bytes, bytes: Uint8Array, pos: number): number {
+  const { length } = text;
+  if (length > LOOP_BYTES_MAX && latin1Write !== undefined) {
+    return pos + latin1Write.call(bytes, text, pos, length);
+  }
+  for (let at = 0; at < length; at++) bytes[pos + at] = text.charCodeAt(at);
+  return pos + length;
+}
+
+export function bytesOfBinary(text: Bytes): Uint8Array {
+  const bytes = allocate(text.length);
+  writeBinary(text, bytes, 0);
+  return bytes;
+}
+
+/** Encodes text as UTF-8. */
+export function binaryOfText(text: string): Bytes {
+  if (!HIGH_BYTE.test(text)) return text;
+  const bytes = allocate(utf8Bytes(text));
+  return binaryOf(bytes, 0, writeUtf8(text, bytes, 0));
+}
+
+/** Decodes UTF-8. Returns undefined if the bytes are not valid UTF-8. */
+export function textOfBinary(binary: Bytes): string | undefined {
+  if (!HIGH_BYTE.test(binary)) return binary;
+  const bytes = bytesOfBinary(binary);
+  return isUtf8(bytes, 0, bytes.length) ? textAt(bytes, 0, bytes.length) : undefined;
+}

@@ -1,0 +1,140 @@
+/**
+ * Effects: the primitive changes that evaluated commands put into the log. `apply` knows only
+ * these, so a new command never changes the log format. See `Effect` in log.proto.
+ */
+import { CodecError } from '../errors.js';
+import { KEY_BYTES_MAX } from '../limits.js';
+import type { KeySpan } from '../ops/key-span.js';
+import { type Cursor, readLength, readVarint } from '../wire/varint.js';
+import type { Bytes } from './binary.js';
+import { bytesField, uintField } from './binary-fields.js';
+import { valueTypes } from './key-view.js';
+import { DATABASE_COUNT } from './stored-key.js';
+
+/** The log format that added evaluated commands, extended keys and collections. */
+export const COMMANDS_FORMAT = 16;
+
+/** Keys are stored keys. A TTL counts from the entry's cluster time, and 0 means no expiry. */
+export const EffectKind = {
+  /** Replaces `key`, its tags and its TTL with the string `value` and the TTL `first`. */
+  PUT: 1,
+  /** Replaces the existing `key`'s value with the string `value`, keeping its TTL and tags. */
+  UPDATE: 2,
+  /** Like UPDATE, but overwrites only from offset `first`, after padding with zeros if needed. */
+  PATCH: 3,
+  /** Deletes the existing `key`. */
+  DELETE: 4,
+  /** Gives the existing `key` the TTL `first`. */
+  EXPIRE: 5,
+  /** Like PUT, with an empty collection of the type `valueTypes[second]`. */
+  CREATE: 6,
+  /** Sets the element `argument` of the existing collection `key` to `value`. */
+  PUT_ELEMENT: 7,
+  /** Deletes the ranks from `first` up to but excluding `second` of the collection `key`. */
+  DELETE_ELEMENTS: 8,
+  /** Replaces the key `argument` with a copy of the existing `key`, with its expiry and tags. */
+  COPY: 9,
+  /** Deletes all keys of the database `first`. */
+  FLUSH: 10,
+} as const;
+export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
+
+/** Encodes an effect. Fields that its kind does not use are '' or 0. */
+export function encodeEffect(
+  kind: EffectKind,
+  key: Bytes,
+  argument: Bytes,
+  value: Bytes,
+  first: number,
+  second: number,
+): Bytes {
+  let effect = uintField(1, kind) + bytesField(2, key);
+  if (argument !== '') effect += bytesField(3, argument);
+  if (value !== '') effect += bytesField(4, value);
+  return bytesField(1, effect + uintField(5, first) + uintField(6, second));
+}
+
+/** A zero-copy view of an effect in a log entry. */
+export class DecodedEffect implements KeySpan {
+  readonly bytes: Uint8Array;
+  kind: EffectKind = EffectKind.PUT;
+  keyStart = 0;
+  keyEnd = 0;
+  argumentStart = 0;
+  argumentEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  first = 0;
+  second = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
+/**
+ * Decodes concatenated effects, which form a `cashe.raft.v1.Change`. Throws a CodecError if they
+ * are malformed.
+ */
+export function decodeEffects(
+  bytes: Uint8Array,
+  start: number = 0,
+  end: number = bytes.length,
+): DecodedEffect[] {
+  const cursor = { bytes, pos: start };
+  const effects: DecodedEffect[] = [];
+  while (cursor.pos < end) {
+    const tag = bytes[cursor.pos++];
+    const length = readLength(cursor, end);
+    if (tag !== 0x0a || length < 0) throw new CodecError('malformed list of effects');
+    effects.push(readEffect(cursor, cursor.pos + length));
+  }
+  return effects;
+}
+
+function readEffect(cursor: Cursor, end: number): DecodedEffect {
+  const effect = new DecodedEffect(cursor.bytes);
+  let kind = 0;
+  for (let last = 0; cursor.pos < end; ) {
+    const tag = cursor.bytes[cursor.pos++]!;
+    const hasLength = (tag & 7) === 2;
+    const number = hasLength ? readLength(cursor, end) : readVarint(cursor, end);
+    if (tag <= last || number < 0) throw new CodecError('an effect has a malformed field');
+    last = tag;
+    const start = cursor.pos;
+    if (hasLength) cursor.pos += number;
+    if (tag === 0x08) kind = number;
+    else if (tag === 0x12) {
+      effect.keyStart = start;
+      effect.keyEnd = cursor.pos;
+    } else if (tag === 0x1a) {
+      effect.argumentStart = start;
+      effect.argumentEnd = cursor.pos;
+    } else if (tag === 0x22) {
+      effect.valueStart = start;
+      effect.valueEnd = cursor.pos;
+    } else if (tag === 0x28) effect.first = number;
+    else if (tag === 0x30) effect.second = number;
+    else throw new CodecError(`Effect: tag ${tag} is unknown`);
+  }
+  if (kind < EffectKind.PUT || kind > EffectKind.FLUSH) {
+    throw new CodecError(`Effect: kind ${kind} is unknown`);
+  }
+  effect.kind = kind as EffectKind;
+  if (!isValid(effect)) throw new CodecError(`an effect of kind ${kind} has an invalid field`);
+  return effect;
+}
+
+function isValid(effect: DecodedEffect): boolean {
+  const { kind, first, second } = effect;
+  if (kind === EffectKind.FLUSH) return first < DATABASE_COUNT;
+  if (!isKeyLength(effect.keyEnd - effect.keyStart)) return false;
+  if (kind === EffectKind.CREATE) return second >= 1 && second < valueTypes.length;
+  if (kind === EffectKind.COPY) return isKeyLength(effect.argumentEnd - effect.argumentStart);
+  return kind !== EffectKind.DELETE_ELEMENTS || first <= second;
+}
+
+/** An extended key has two more bytes than the key that it stores. */
+function isKeyLength(bytes: number): boolean {
+  return bytes >= 1 && bytes <= KEY_BYTES_MAX + 2;
+}

@@ -1,0 +1,49 @@
+/**
+ * How a key of the command layer is stored. A non-empty UTF-8 key of database 0 is stored as it is,
+ * so that commands and ops share it. Every other key is an extended key: it is stored behind a
+ * prefix of two bytes, 0xff and the database. No UTF-8 text contains 0xff.
+ */
+import { EXTENDED_KEY_MARK, SLOT_COUNT, slotOfKey, slotOfKeyAt } from '../cluster/slot.js';
+import { KEY_BYTES_MAX } from '../limits.js';
+import { type Bytes, bytesOfBinary, textOfBinary } from './binary.js';
+
+export const DATABASE_COUNT = 16;
+
+export function storedKeyOf(database: number, key: Bytes): Bytes {
+  if (database === 0 && key !== '' && textOfBinary(key) !== undefined) return key;
+  return String.fromCharCode(EXTENDED_KEY_MARK, database) + key;
+}
+
+export function databaseOfStored(stored: Bytes): number {
+  return stored.charCodeAt(0) === EXTENDED_KEY_MARK ? stored.charCodeAt(1) : 0;
+}
+
+export function keyOfStored(stored: Bytes): Bytes {
+  return stored.charCodeAt(0) === EXTENDED_KEY_MARK ? stored.slice(2) : stored;
+}
+
+/** A key has the same slot in every database. */
+export function slotOfBinary(key: Bytes): number {
+  const bytes = bytesOfBinary(storedKeyOf(1, key));
+  return slotOfKeyAt(bytes, 0, bytes.length);
+}
+
+/** Finds the keys by which `execute` and `query` ops are routed. They must be valid op keys. */
+export class RoutingKeys {
+  readonly #bySlot = new Map<number, string>();
+  #candidate = 0;
+
+  /** Returns a routing key in the same slot as the command's key. */
+  ofKey(key: Bytes): string {
+    const text = key.length > 0 && key.length <= KEY_BYTES_MAX ? textOfBinary(key) : undefined;
+    return text ?? this.ofSlot(slotOfBinary(key));
+  }
+
+  ofSlot(slot: number): string {
+    while (!this.#bySlot.has(slot % SLOT_COUNT)) {
+      const key = (this.#candidate++).toString(36);
+      this.#bySlot.set(slotOfKey(key), key);
+    }
+    return this.#bySlot.get(slot % SLOT_COUNT)!;
+  }
+}

@@ -1,0 +1,199 @@
+/**
+ * The definition of a command. Routing, permissions, COMMAND, the command list in the docs and the
+ * SDK's methods are all derived from it.
+ */
+import type {
+  Bytes,
+  CollectionType,
+  CommandArgs,
+  Protocol,
+  ReadonlyOrderedMap,
+  Reply,
+  ValueType,
+} from '@cashe/codec';
+import type { ScriptEngine } from './scripts/script-engine.js';
+
+export interface Command {
+  /** In lower case. */
+  readonly name: string;
+  readonly group: CommandGroup;
+  /** One sentence for the docs and the SDK. */
+  readonly summary: string;
+  /** The arguments, as in `key value [NX | XX]`. */
+  readonly syntax: string;
+  /** The length of `args`, including the name. -n means at least n. */
+  readonly arity: number;
+  /** A command that can write, or publish, is evaluated in a round. */
+  readonly access: 'read' | 'write';
+  readonly keys: KeySpec;
+  /** The type of a successful reply in RESP3, from which the SDK's return type is derived. */
+  readonly reply: ReplyType;
+  /** The write reveals nothing of the keys' values, so it needs no read permission. */
+  readonly isBlind?: (args: CommandArgs) => boolean;
+  /** With several shards, the keys may be in different slots; the command then runs per shard. */
+  readonly fansOut?: true;
+  /** The command covers a whole database, so it runs on every shard. */
+  readonly isGlobal?: true;
+  /** Scripts may not call the command. */
+  readonly isNoScript?: true;
+  /** Returns the SHA-1 digest, in lower case, of a script that must already be loaded. */
+  readonly scriptOf?: (args: CommandArgs) => Bytes;
+  /**
+   * For a blocking command, describes the wait; `run` is its non-blocking form, which replies null
+   * or NULL_ARRAY if there is nothing. Returns undefined if these arguments do not block. It is
+   * called only with arguments that `run` accepts.
+   */
+  readonly blocking?: (args: CommandArgs) => Blocking | undefined;
+  /**
+   * `args[0]` is the name as the client wrote it, and the arity has been checked. Throws a
+   * CommandError to reply with an error, which discards the command's writes.
+   */
+  run(context: CommandContext, args: CommandArgs): Reply;
+}
+
+export type CommandGroup =
+  | ('string' | 'bitmap' | 'generic' | 'hash' | 'set' | 'sorted-set' | 'list' | 'stream')
+  | ('scripting' | 'pubsub' | 'transactions' | 'connection' | 'server');
+
+/** `string` is a bulk string, `strings` an array of them, and `?` allows null. */
+export type ReplyType =
+  | ('status' | 'integer' | 'integer?' | 'string' | 'string?' | 'double' | 'double?')
+  | ('strings' | 'strings?[]' | 'integers' | 'doubles?[]' | 'map' | 'scan' | 'any');
+
+/** The positions of the keys in `args`. A negative `last` counts from the end, where -1 is last. */
+export interface KeySpec {
+  /** 0 if no key has a fixed position. */
+  readonly first: number;
+  readonly last: number;
+  readonly step: number;
+  /**
+   * Returns all keys, if their positions depend on the arguments. It must not throw for malformed
+   * arguments, which `run` rejects.
+   */
+  readonly find?: (args: CommandArgs) => readonly Bytes[];
+}
+
+export const NO_KEYS: KeySpec = { first: 0, last: 0, step: 0 };
+export const ONE_KEY: KeySpec = { first: 1, last: 1, step: 1 };
+export const TWO_KEYS: KeySpec = { first: 1, last: 2, step: 1 };
+export const ALL_KEYS: KeySpec = { first: 1, last: -1, step: 1 };
+
+export function keysOf({ keys }: Command, args: CommandArgs): readonly Bytes[] {
+  if (keys.find !== undefined) return keys.find(args);
+  const found: Bytes[] = [];
+  if (keys.first === 0) return found;
+  const last = Math.min(keys.last < 0 ? args.length + keys.last : keys.last, args.length - 1);
+  for (let at = keys.first; at <= last; at += keys.step) found.push(args[at]!);
+  return found;
+}
+
+export interface Blocking {
+  /** The keys whose change may give the command something to return. */
+  readonly keys: readonly Bytes[];
+  /** 0 waits forever. */
+  readonly timeoutMs: number;
+  /** The command takes what it finds, so waiters are woken one at a time. */
+  readonly consumes: boolean;
+  /** The reply when the wait times out. */
+  readonly timeoutReply: Reply;
+  /**
+   * Set if the arguments refer to the state at the start of the wait, as XREAD's `$` does. The
+   * caller first runs `reads` atomically, and then uses the arguments that `argsFrom` returns.
+   */
+  readonly pin?: {
+    readonly reads: readonly CommandArgs[];
+    argsFrom(replies: readonly Reply[]): CommandArgs;
+  };
+}
+
+/** The classes of keyspace events, by their letters in `notify-keyspace-events`. */
+export type EventClass = 'g' | '$' | 'l' | 's' | 'h' | 'z' | 't' | 'x' | 'e';
+
+export interface CommandContext {
+  /** The selected database. */
+  readonly keyspace: Keyspace;
+  /** Needed only by commands whose reply has another shape in RESP3. */
+  readonly protocol: Protocol;
+  /** Unix time in ms. It does not advance during a round. */
+  readonly nowMs: number;
+  readonly valueBytesMax: number;
+  readonly scripts: ScriptEngine | undefined;
+  database(index: number): Keyspace;
+  /** Selects a database for the rest of the transaction or script. */
+  select(index: number): void;
+  /** Returns a number in [0, 1). */
+  random(): number;
+  /**
+   * Counts work against the budget of the command, transaction or script, and throws a LimitError
+   * when it is used up. A step is about 0.2 µs. Keyspace methods count their own work.
+   */
+  charge(steps: number): void;
+  /** Records a keyspace event, which is published after the commit. */
+  notify(eventClass: EventClass, event: string, key: Bytes, database?: number): void;
+  /** Publishes after the commit. Returns the number of subscribers. */
+  publish(channel: Bytes, message: Bytes, isSharded: boolean): number;
+  /** Starts watching a key, and returns the token for `CommandUnit.watches`. */
+  watch(key: Bytes): Bytes;
+  /**
+   * Runs a command for a script, with all checks. Errors are returned as replies, except for a
+   * LimitError: it is thrown, and must end the script.
+   */
+  call(args: CommandArgs, options: CallOptions): Reply;
+}
+
+export interface CallOptions {
+  readonly protocol: Protocol;
+  readonly isReadOnly: boolean;
+}
+
+/**
+ * A Unix time in ms, or:
+ * - `default`: `cache.default_ttl_ms`, which normally means no expiry.
+ * - `keep`: keep the TTL and the tags of an existing string; otherwise like `default`.
+ */
+export type Expiry = number | 'default' | 'keep';
+
+/**
+ * One database, with the writes of all earlier commands. Methods that expect a type throw the
+ * WRONGTYPE error for a key of another type.
+ */
+export interface Keyspace {
+  readonly index: number;
+  /** Returns undefined if the key does not exist. Does not count as a use of the key. */
+  type(key: Bytes): ValueType | undefined;
+  /** Marks the key as recently used. Returns whether it exists. */
+  touch(key: Bytes): boolean;
+  get(key: Bytes): Bytes | undefined;
+  /** Stores a string, replacing a key of any type. An expiry in the past deletes the key. */
+  put(key: Bytes, value: Bytes, expiry: Expiry): void;
+  /** Overwrites part of a string, which is created or padded with zeros if needed. */
+  patch(key: Bytes, offset: number, bytes: Bytes): void;
+  /** Returns whether the key existed. */
+  delete(key: Bytes): boolean;
+  /** Returns a Unix time in ms, 0 if the key does not expire, or undefined if it does not exist. */
+  expiresAt(key: Bytes): number | undefined;
+  /** Sets the expiry of an existing key; undefined removes it. A past time deletes the key. */
+  expire(key: Bytes, atMs: number | undefined): void;
+  /** Replaces `to` with a copy of the existing key, including its expiry, in O(1) time. */
+  copy(key: Bytes, to: Bytes, database: number): void;
+  /**
+   * Opens a collection for the current command. A missing key is an empty collection; the first
+   * `put` creates the key, and a collection that is empty after the command is deleted.
+   */
+  collection(key: Bytes, type: CollectionType): Collection;
+  /** The bytes that the key counts against `cache.max_bytes`, or undefined if it does not exist. */
+  memoryBytes(key: Bytes): number | undefined;
+  /** Like `KeyView.scan`, but returns only the keys that the caller may read. */
+  scan(cursor: number, count: number): { readonly cursor: number; readonly keys: Bytes[] };
+  size(): number;
+  flush(): void;
+}
+
+export interface Collection extends ReadonlyOrderedMap {
+  /** Adds the element or replaces its value. Returns true if it was added. */
+  put(element: Bytes, value: Bytes): boolean;
+  /** Returns whether the element existed. */
+  delete(element: Bytes): boolean;
+  /** Deletes the ranks from `start` up to but excluding `end`, in O(log n) time. */
+  deleteRange(start: number, end: number): void;
+}

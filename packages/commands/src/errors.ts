@@ -1,0 +1,40 @@
+/** Errors that become error replies. Their messages start with the Redis error code. */
+import type { Bytes } from '@cashe/codec';
+
+/** Ends one command and discards its writes. It is no Error, because a stack trace is costly. */
+export class CommandError {
+  readonly message: Bytes;
+
+  constructor(message: Bytes) {
+    this.message = message;
+  }
+}
+
+/** Ends a whole transaction or script and discards all its writes. A script cannot catch it. */
+export class LimitError {
+  readonly message: Bytes;
+
+  constructor(message: Bytes) {
+    this.message = message;
+  }
+}
+
+export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
+export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
+
+/** Redis truncates the name and the arguments that it quotes to this length. */
+const QUOTED_BYTES_MAX = 128;
+
+export function wrongArity(name: string): Bytes {
+  return `ERR wrong number of arguments for '${name}' command`;
+}
+
+export function unknownCommand(args: readonly Bytes[]): Bytes {
+  let quoted = '';
+  for (let at = 1; at < args.length && quoted.length < QUOTED_BYTES_MAX; at++) {
+    quoted += `'${args[at]!.slice(0, QUOTED_BYTES_MAX - quoted.length)}' `;
+  }
+  const name = (args[0] ?? '').slice(0, QUOTED_BYTES_MAX);
+  const pointer = '(docs/redis.md lists the commands that Cashe supports)';
+  return `ERR unknown command '${name}', with args beginning with: ${quoted}${pointer}`;
+}

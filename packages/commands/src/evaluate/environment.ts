@@ -1,0 +1,57 @@
+/** What the evaluator needs from the node and from the caller. */
+import type { Bytes, KeyView } from '@cashe/codec';
+import type { EventClass } from '../command.js';
+import type { ScriptEngine } from '../scripts/script-engine.js';
+
+export interface Environment {
+  readonly view: KeyView;
+  /** Unix time minus cluster time, in whole ms. */
+  readonly wallOffsetMs: number;
+  readonly defaultTtlMs: number;
+  readonly valueBytesMax: number;
+  /** Whether this group serves the slot. Undefined while the cluster has one shard. */
+  readonly ownsSlot: ((slot: number) => boolean) | undefined;
+  /** Called when an atomic unit spans slots, which only one shard allows. Undefined to not check. */
+  readonly onSpannedSlots: (() => void) | undefined;
+  readonly scripts: ScriptEngine | undefined;
+  readonly watches: WatchedKeys;
+  /** Whether keyspace events are collected. */
+  readonly wantsEvents: boolean;
+  /** Counts the subscriptions that a message to the channel would reach. */
+  subscribers(channel: Bytes, isSharded: boolean): number;
+  random(): number;
+  /** Counts a cache hit or miss. */
+  looked(found: boolean): void;
+}
+
+/** The leader's registry of the keys that clients WATCH. Keys are stored keys. */
+export interface WatchedKeys {
+  /** Returns a stamp without spaces. */
+  register(key: Bytes): Bytes;
+  /** False if the key has changed since the stamp was issued, or if that is no longer known. */
+  isUnchanged(key: Bytes, stamp: Bytes): boolean;
+}
+
+/** The permissions of a request's principal. */
+export interface Authorizer {
+  /** An empty key stands for all keys. Has no side effects. */
+  allows(permission: 'read' | 'write', key: Bytes): boolean;
+  /** Returns an error message if the permission is missing, and audits the decision. */
+  check(permission: 'read' | 'write', key: Bytes): Bytes | undefined;
+}
+
+/** Something to send to subscribers once the round has committed. */
+export type Publication =
+  | {
+      readonly kind: 'message';
+      readonly channel: Bytes;
+      readonly message: Bytes;
+      readonly isSharded: boolean;
+    }
+  | {
+      readonly kind: 'event';
+      readonly eventClass: EventClass;
+      readonly event: string;
+      readonly database: number;
+      readonly key: Bytes;
+    };

@@ -1,0 +1,274 @@
+/** Runs the commands of one unit with all their checks, and is the context that they see. */
+import {
+  type Bytes,
+  type CommandArgs,
+  type CommandUnit,
+  DATABASE_COUNT,
+  databaseOfStored,
+  errorReply,
+  keyOfStored,
+  NULL_ARRAY,
+  type Protocol,
+  type Reply,
+  slotOfBinary,
+  storedKeyOf,
+} from '@cashe/codec';
+import {
+  type CallOptions,
+  type Command,
+  type CommandContext,
+  type EventClass,
+  type Keyspace,
+  keysOf,
+} from '../command.js';
+import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
+import { STEPS_MAX, STEPS_PER_COMMAND } from '../limits.js';
+import type { ScriptEngine } from '../scripts/script-engine.js';
+import { commandNamed, resolveCommand } from '../table.js';
+import type { Authorizer, Environment } from './environment.js';
+import { type KeyspaceUser, type OpenCollection, OverlayKeyspace } from './keyspace.js';
+import type { Overlay } from './overlay.js';
+
+export interface Caller {
+  /** Undefined if the caller may do everything. */
+  readonly authorizer: Authorizer | undefined;
+  /** The request is a query, in which writes are rejected. */
+  readonly isReadOnly: boolean;
+}
+
+/** Thrown if a unit's first key is in a slot of another group. The caller sends it there. */
+export class ForeignSlot {}
+
+const OVER_BUDGET =
+  'ERR the command exceeds its work budget and has changed nothing: ' +
+  'use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range to work incrementally';
+
+export class Evaluation implements CommandContext, KeyspaceUser {
+  readonly environment: Environment;
+  readonly overlay: Overlay;
+  readonly nowMs: number;
+  readonly valueBytesMax: number;
+  readonly scripts: ScriptEngine | undefined;
+  keyspace: Keyspace;
+  protocol: Protocol = 2;
+  readonly #databases: (Keyspace | undefined)[] = [];
+  #caller: Caller = { authorizer: undefined, isReadOnly: true };
+  #stepsLeft = 0;
+  /** The unit's first key, and its slot once that is needed. */
+  #firstKey: Bytes | undefined;
+  #slot = -1;
+  /** The unit is a single command that may run per shard, so its slots may differ. */
+  #fansOut = false;
+  #spansSlots = false;
+  #isReading = false;
+  #edited: OpenCollection[] = [];
+
+  constructor(environment: Environment, overlay: Overlay) {
+    this.environment = environment;
+    this.overlay = overlay;
+    this.nowMs = environment.view.nowMs + environment.wallOffsetMs;
+    this.valueBytesMax = environment.valueBytesMax;
+    this.scripts = environment.scripts;
+    this.keyspace = this.database(0);
+  }
+
+  /** Whether the last unit was atomic across slots. */
+  get spansSlots(): boolean {
+    return this.#spansSlots;
+  }
+
+  begin(caller: Caller, database: number, protocol: Protocol): void {
+    this.#caller = caller;
+    this.protocol = protocol;
+    this.select(database);
+  }
+
+  /** Throws a LimitError or ForeignSlot, after which the caller must roll the overlay back. */
+  runUnit({ commands, isTransaction, watches }: CommandUnit): Reply {
+    this.#stepsLeft = STEPS_MAX;
+    this.#firstKey = undefined;
+    this.#slot = -1;
+    this.#spansSlots = false;
+    this.#fansOut = false;
+    this.#edited.length = 0;
+    if (!isTransaction) {
+      const args = commands[0]!;
+      const command = resolveCommand(args);
+      if (typeof command === 'string') return errorReply(command);
+      this.#fansOut = command.fansOut === true;
+      return this.#run(command, args, this.#caller.isReadOnly);
+    }
+    const resolved = commands.map((args) => this.#resolveQueued(args));
+    if (!watches.every((token) => this.#isUnchanged(token))) return NULL_ARRAY;
+    return resolved.map((command, at) => this.#run(command, commands[at]!, false));
+  }
+
+  /** Checks a command of a transaction before any of them runs. */
+  #resolveQueued(args: CommandArgs): Command {
+    const command = resolveCommand(args);
+    const error =
+      typeof command === 'string'
+        ? command
+        : this.#rejection(command, args, this.#caller.isReadOnly);
+    if (error === undefined) return command as Command;
+    throw new LimitError(`EXECABORT Transaction discarded because of: ${error}`);
+  }
+
+  /** A token is the stamp, a space, 1 or 0 for whether the key existed, and the stored key. */
+  watch(key: Bytes): Bytes {
+    const exists = this.keyspace.type(key) === undefined ? 0 : 1;
+    const stored = storedKeyOf(this.keyspace.index, key);
+    return `${this.environment.watches.register(stored)} ${exists}${stored}`;
+  }
+
+  #isUnchanged(token: Bytes): boolean {
+    const space = token.indexOf(' ');
+    const stored = token.slice(space + 2);
+    this.charge(STEPS_PER_COMMAND);
+    if (!this.environment.watches.isUnchanged(stored, token.slice(0, space))) return false;
+    if (!this.mayRead(keyOfStored(stored))) return false;
+    this.useKey(keyOfStored(stored));
+    if (this.overlay.hasChanged(stored)) return false;
+    // A key can expire or be flushed without a change that the registry would see.
+    return (this.overlay.lookup(stored, false) === undefined) === (token[space + 1] === '0');
+  }
+
+  call(args: CommandArgs, { protocol, isReadOnly }: CallOptions): Reply {
+    if (commandNamed(args[0] ?? '') === undefined) {
+      return errorReply('ERR Unknown Redis command called from script');
+    }
+    const command = resolveCommand(args);
+    if (typeof command === 'string') {
+      return errorReply('ERR Wrong number of args calling Redis command from script');
+    }
+    if (command.isNoScript) return errorReply('ERR This Redis command is not allowed from script');
+    if (isReadOnly && command.access === 'write') {
+      return errorReply('ERR Write commands are not allowed from read-only scripts.');
+    }
+    const outer = this.protocol;
+    this.protocol = protocol;
+    try {
+      return this.#run(command, args, this.#caller.isReadOnly);
+    } finally {
+      this.protocol = outer;
+    }
+  }
+
+  #run(command: Command, args: CommandArgs, isReadOnly: boolean): Reply {
+    this.charge(STEPS_PER_COMMAND + args.length / 4);
+    const rejection = this.#rejection(command, args, isReadOnly);
+    if (rejection !== undefined) return errorReply(rejection);
+    const savepoint = this.overlay.savepoint();
+    this.#isReading = command.access === 'read';
+    try {
+      const reply = command.run(this, args);
+      if (this.#edited.length > 0) this.#finishCollections();
+      return reply;
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      this.#edited.length = 0;
+      this.overlay.rollBack(savepoint);
+      return errorReply(error.message);
+    }
+  }
+
+  #finishCollections(): void {
+    for (const collection of this.#edited) {
+      if (!collection.finish()) continue;
+      const { storedKey } = collection;
+      this.notify('g', 'del', keyOfStored(storedKey), databaseOfStored(storedKey));
+    }
+    this.#edited.length = 0;
+  }
+
+  /** Returns an error if the caller may not run the command. Throws if its slots are wrong. */
+  #rejection(command: Command, args: CommandArgs, isReadOnly: boolean): Bytes | undefined {
+    const isWrite = command.access === 'write';
+    if (isWrite && isReadOnly) return `READONLY '${command.name}' writes, so it cannot be a query`;
+    const { authorizer } = this.#caller;
+    const isSharded = this.environment.ownsSlot !== undefined;
+    if (authorizer === undefined && !isSharded) return undefined;
+    const keys = keysOf(command, args);
+    // Check the declared keys first, so that a misrouted script does not start.
+    if (isSharded) for (const key of keys) this.useKey(key);
+    // The commands that a script calls are checked one by one.
+    if (authorizer === undefined || command.group === 'scripting') return undefined;
+    const needsRead = !isWrite || command.isBlind?.(args) !== true;
+    for (const key of command.isGlobal && isWrite ? [''] : keys) {
+      const missing =
+        (isWrite ? authorizer.check('write', key) : undefined) ??
+        (needsRead ? authorizer.check('read', key) : undefined);
+      if (missing !== undefined) return `NOPERM ${missing}`;
+    }
+    return undefined;
+  }
+
+  useKey(key: Bytes): void {
+    const { ownsSlot, onSpannedSlots } = this.environment;
+    const first = this.#firstKey;
+    if (first === key) return;
+    if (first === undefined) this.#firstKey = key;
+    if (ownsSlot !== undefined) {
+      const slot = slotOfBinary(key);
+      if (first === undefined && !ownsSlot(slot)) throw new ForeignSlot();
+      if (first === undefined) this.#slot = slot;
+      else if (this.#fansOut ? !ownsSlot(slot) : slot !== this.#slot) {
+        throw new LimitError(CROSS_SLOT);
+      }
+    } else if (first !== undefined && onSpannedSlots && !this.#fansOut && !this.#spansSlots) {
+      if (this.#slot < 0) this.#slot = slotOfBinary(first);
+      this.#spansSlots = slotOfBinary(key) !== this.#slot;
+    }
+  }
+
+  database(index: number): Keyspace {
+    if (!(index >= 0 && index < DATABASE_COUNT)) {
+      throw new CommandError('ERR DB index is out of range');
+    }
+    this.#databases[index] ??= new OverlayKeyspace(this, index);
+    return this.#databases[index];
+  }
+
+  select(index: number): void {
+    this.keyspace = this.database(index);
+  }
+
+  random(): number {
+    return this.environment.random();
+  }
+
+  charge(steps: number): void {
+    this.#stepsLeft -= steps;
+    if (this.#stepsLeft < 0) throw new LimitError(OVER_BUDGET);
+  }
+
+  notify(
+    eventClass: EventClass,
+    event: string,
+    key: Bytes,
+    database: number = this.keyspace.index,
+  ): void {
+    if (!this.environment.wantsEvents) return;
+    this.overlay.publish({ kind: 'event', eventClass, event, database, key });
+  }
+
+  /** Channels are authorized like keys of the same name. */
+  publish(channel: Bytes, message: Bytes, isSharded: boolean): number {
+    const missing = this.#caller.authorizer?.check('write', channel);
+    if (missing !== undefined) throw new CommandError(`NOPERM ${missing}`);
+    this.overlay.publish({ kind: 'message', channel, message, isSharded });
+    return this.environment.subscribers(channel, isSharded);
+  }
+
+  looked(found: boolean): void {
+    if (this.#isReading) this.environment.looked(found);
+  }
+
+  mayRead(key: Bytes): boolean {
+    return this.#caller.authorizer?.allows('read', key) ?? true;
+  }
+
+  edited(collection: OpenCollection): void {
+    this.#edited.push(collection);
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * Evaluates requests in order over one overlay, so that each sees the writes of those before it.
+ * The store is not changed; the caller logs the effects. See docs/internals.md#commands.
+ */
+import {
+  type Bytes,
+  type CommandRequest,
+  type CommandResult,
+  type CommandUnit,
+  encodeReply,
+  errorReply,
+} from '@cashe/codec';
+import { CommandError, LimitError } from '../errors.js';
+import { LOGGED_READ_BYTES_MAX } from '../limits.js';
+import { commandNamed, watchCommand } from '../table.js';
+import type { Environment, Publication } from './environment.js';
+import { type Caller, Evaluation, ForeignSlot } from './evaluation.js';
+import { Overlay, type Savepoint } from './overlay.js';
+
+export interface RequestBudget {
+  /** The room for the request's replies and effects. A unit that does not fit is left undone. */
+  readonly bytesLeft: number;
+  /** A unit that needs more than this can never fit, and gets an error. */
+  readonly unitBytesMax: number;
+  /** The part of `bytesLeft` that replies may use. */
+  readonly replyBytesLeft: number;
+  /** Checked between units. The remaining ones are left undone. */
+  isOverdue(): boolean;
+}
+
+export interface EvaluatedRequest extends CommandResult {
+  /** The encoded effects of each unit that wrote. Each takes one revision. */
+  readonly changes: readonly Bytes[];
+  /** An upper bound on the encoded size of the replies and changes. */
+  readonly bytes: number;
+  /** The first unit that was left undone belongs to another group. */
+  readonly isMisrouted: boolean;
+}
+
+/** An upper bound on the framing of one reply and one change. */
+const FRAMING_BYTES = 12;
+/** Replies up to this size are not subject to `replyBytesLeft`, so plain writes always succeed. */
+const SMALL_REPLY_BYTES = 256;
+const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
+const none: readonly Bytes[] = Object.freeze([]);
+
+export class Evaluator {
+  readonly #environment: Environment;
+  readonly #overlay: Overlay;
+  readonly #evaluation: Evaluation;
+  #bytesLeft: number;
+  #entriesLeft: number;
+
+  constructor(environment: Environment) {
+    this.#environment = environment;
+    this.#overlay = new Overlay(environment.view);
+    this.#evaluation = new Evaluation(environment, this.#overlay);
+    this.#bytesLeft = environment.view.bytesLeft;
+    this.#entriesLeft = environment.view.entriesLeft;
+  }
+
+  /** What to publish once all evaluated requests have committed. */
+  get publications(): readonly Publication[] {
+    return this.#overlay.publications;
+  }
+
+  /** Evaluates as many of the request's units as the budget allows, each of them atomically. */
+  evaluate(request: CommandRequest, caller: Caller, budget: RequestBudget): EvaluatedRequest {
+    const overlay = this.#overlay;
+    const { protocol, units } = request;
+    const replies: Bytes[] = [];
+    const changes: Bytes[] = [];
+    let missingScripts = none;
+    let isMisrouted = false;
+    let bytes = 0;
+    let replyBytes = 0;
+    for (const source of request.scripts) this.#load(source);
+    this.#evaluation.begin(caller, request.database, protocol);
+    for (const unit of units) {
+      if (replies.length > 0 && budget.isOverdue()) break;
+      if (request.suppliesScripts) missingScripts = this.#missingScripts(unit);
+      // A watch must not start before the round's earlier writes are applied: they would end it.
+      if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
+      const savepoint = overlay.savepoint();
+      let reply = this.#run(unit, savepoint, budget.unitBytesMax);
+      if (reply === undefined) {
+        isMisrouted = true;
+        break;
+      }
+      const isLarge = reply.length > SMALL_REPLY_BYTES;
+      const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
+      const isDeferred = isLarge && !caller.isReadOnly && isReadOnlyUnit(unit);
+      const replyBytesMax = Math.min(
+        budget.replyBytesLeft,
+        isDeferred ? LOGGED_READ_BYTES_MAX : Number.POSITIVE_INFINITY,
+      );
+      if (
+        bytes + unitBytes > budget.bytesLeft ||
+        (isLarge && replyBytes + reply.length > replyBytesMax)
+      ) {
+        overlay.rollBack(savepoint);
+        break;
+      }
+      if (!this.#hasMemory(savepoint)) {
+        overlay.rollBack(savepoint);
+        reply = encodeReply(errorReply(OUT_OF_MEMORY), protocol);
+      }
+      if (this.#evaluation.spansSlots) this.#environment.onSpannedSlots?.();
+      bytes += Math.max(unitBytes, FRAMING_BYTES + reply.length);
+      replyBytes += reply.length;
+      replies.push(reply);
+      if (overlay.effects.length > savepoint.effectCount) changes.push(this.#change(savepoint));
+    }
+    return { replies, missingScripts, changes, bytes, isMisrouted };
+  }
+
+  /** Returns the unit's encoded reply, or undefined if the unit belongs to another group. */
+  #run(unit: CommandUnit, savepoint: Savepoint, bytesMax: number): Bytes | undefined {
+    const evaluation = this.#evaluation;
+    const { keyspace, protocol } = evaluation;
+    try {
+      const reply = encodeReply(evaluation.runUnit(unit), protocol);
+      const bytes =
+        FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
+      if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax));
+      return reply;
+    } catch (error) {
+      this.#overlay.rollBack(savepoint);
+      if (error instanceof ForeignSlot) return undefined;
+      if (error instanceof LimitError) return encodeReply(errorReply(error.message), protocol);
+      // A bug in a command must not stop the leader: the retry would stop the next one too.
+      return encodeReply(errorReply(`ERR internal error: ${describe(error)}`), protocol);
+    } finally {
+      evaluation.keyspace = keyspace;
+    }
+  }
+
+  #change({ effectCount }: Savepoint): Bytes {
+    const { effects } = this.#overlay;
+    return effects.length === effectCount + 1
+      ? effects[effectCount]!
+      : effects.slice(effectCount).join('');
+  }
+
+  /** Under `noeviction`, takes the memory that the unit needs. Returns false if there is none. */
+  #hasMemory(savepoint: Savepoint): boolean {
+    if (this.#bytesLeft === Number.POSITIVE_INFINITY) return true;
+    if (this.#overlay.effects.length === savepoint.effectCount) return true;
+    const { bytes, entries } = this.#overlay.growthSince(savepoint);
+    if (bytes > 0 && bytes > this.#bytesLeft) return false;
+    if (entries > 0 && entries > this.#entriesLeft) return false;
+    this.#bytesLeft -= bytes;
+    this.#entriesLeft -= entries;
+    return true;
+  }
+
+  /** A source that does not compile is ignored. The unit that needs it then gets NOSCRIPT. */
+  #load(source: Bytes): void {
+    try {
+      this.#environment.scripts?.load(source);
+    } catch (error) {
+      if (!(error instanceof CommandError || error instanceof LimitError)) throw error;
+    }
+  }
+
+  #missingScripts({ commands }: CommandUnit): readonly Bytes[] {
+    let missing = none;
+    for (const args of commands) {
+      const digest = args.length > 1 ? commandNamed(args[0]!)?.scriptOf?.(args) : undefined;
+      if (digest === undefined || missing.includes(digest)) continue;
+      if (this.#environment.scripts?.has(digest) === false) missing = [...missing, digest];
+    }
+    return missing;
+  }
+}
+
+/** Whether the unit can be sent in a `query` op. An unknown command only gets an error. */
+export function isReadOnlyUnit({ commands }: CommandUnit): boolean {
+  return commands.every((args) => commandNamed(args[0]!)?.access !== 'write');
+}
+
+function isWatch({ commands, isTransaction }: CommandUnit): boolean {
+  return !isTransaction && commandNamed(commands[0]![0]!) === watchCommand;
+}
+
+function tooLarge(bytesMax: number): Bytes {
+  return (
+    `ERR the reply and the changes exceed ${bytesMax} bytes, so nothing has changed: ` +
+    'use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range to work incrementally'
+  );
+}
+
+function describe(error: unknown): string {
+  return String(error).replace(/[^ -~]/g, '?');
+}

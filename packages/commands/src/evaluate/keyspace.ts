@@ -1,0 +1,349 @@
+/** A database as commands see it. Each write changes the overlay and records its effect. */
+import {
+  type Bytes,
+  type CollectionType,
+  EffectKind,
+  encodeEffect,
+  INTEGER_MAX,
+  KEY_BYTES_MAX,
+  keyOfStored,
+  type OrderedMap,
+  type StoredValue,
+  storedKeyOf,
+  type ValueType,
+  valueTypes,
+} from '@cashe/codec';
+import type { Collection, Expiry, Keyspace } from '../command.js';
+import { CommandError, LimitError, WRONG_TYPE } from '../errors.js';
+import { BYTES_PER_STEP, STEPS_PER_ACCESS } from '../limits.js';
+import type { Environment } from './environment.js';
+import { CollectionValue, type Overlay, stringValue, withExpiry } from './overlay.js';
+
+/** What a keyspace needs from the evaluation that uses it. */
+export interface KeyspaceUser {
+  readonly environment: Environment;
+  readonly overlay: Overlay;
+  charge(steps: number): void;
+  /** Called for every key that is accessed. Throws if its slot is not allowed. */
+  useKey(key: Bytes): void;
+  /** Reports a cache hit or miss. */
+  looked(found: boolean): void;
+  mayRead(key: Bytes): boolean;
+  /** Registers a collection to be finished after the current command. */
+  edited(collection: OpenCollection): void;
+}
+
+/** An element is a user's value plus a few bytes of encoding, such as a score. */
+const ELEMENT_OVERHEAD_BYTES = 64;
+/** Elements are read in runs of this length, so that the budget can stop a huge range. */
+const RANGE_RUN = 1024;
+
+export class OverlayKeyspace implements Keyspace {
+  readonly index: number;
+  readonly #user: KeyspaceUser;
+  readonly #overlay: Overlay;
+
+  constructor(user: KeyspaceUser, index: number) {
+    this.index = index;
+    this.#user = user;
+    this.#overlay = user.overlay;
+  }
+
+  type(key: Bytes): ValueType | undefined {
+    return this.#overlay.lookup(this.#stored(key), false)?.type;
+  }
+
+  touch(key: Bytes): boolean {
+    return this.#overlay.lookup(this.#stored(key), true) !== undefined;
+  }
+
+  get(key: Bytes): Bytes | undefined {
+    const found = this.#use(this.#stored(key), 'string');
+    if (found === undefined) return undefined;
+    this.#user.charge(found.dataBytes / BYTES_PER_STEP);
+    return found.value;
+  }
+
+  put(key: Bytes, value: Bytes, expiry: Expiry): void {
+    const stored = this.#stored(key);
+    const old = expiry === 'keep' ? this.#overlay.lookup(stored, false) : undefined;
+    if (old?.type === 'string') {
+      this.#putString(stored, value, old.expireAtMs);
+      this.#record(EffectKind.UPDATE, stored, '', value, 0, 0);
+      return;
+    }
+    const ttlMs = old === undefined ? this.#ttlOf(expiry) : this.#ttlLeft(old);
+    if (ttlMs < 0) {
+      this.delete(key);
+      return;
+    }
+    this.#putString(stored, value, this.#expiryAfter(ttlMs));
+    this.#record(EffectKind.PUT, stored, '', value, ttlMs, 0);
+  }
+
+  patch(key: Bytes, offset: number, bytes: Bytes): void {
+    checkSize(offset + bytes.length, this.#user.environment.valueBytesMax);
+    const stored = this.#stored(key);
+    const old = this.#use(stored, 'string');
+    const text = old?.value ?? '';
+    const head = text.slice(0, offset).padEnd(offset, '\0');
+    const value = head + bytes + text.slice(offset + bytes.length);
+    if (old === undefined) {
+      this.put(key, value, 'default');
+      return;
+    }
+    this.#putString(stored, value, old.expireAtMs);
+    this.#record(EffectKind.PATCH, stored, '', bytes, offset, 0);
+  }
+
+  delete(key: Bytes): boolean {
+    const stored = this.#stored(key);
+    if (this.#overlay.lookup(stored, false) === undefined) return false;
+    this.#overlay.set(stored, null);
+    this.#record(EffectKind.DELETE, stored, '', '', 0, 0);
+    return true;
+  }
+
+  expiresAt(key: Bytes): number | undefined {
+    const expireAtMs = this.#overlay.lookup(this.#stored(key), false)?.expireAtMs;
+    if (expireAtMs === undefined || expireAtMs === 0) return expireAtMs;
+    return expireAtMs + this.#user.environment.wallOffsetMs;
+  }
+
+  expire(key: Bytes, atMs: number | undefined): void {
+    const stored = this.#stored(key);
+    const old = this.#overlay.lookup(stored, false);
+    if (old === undefined) return;
+    const ttlMs = atMs === undefined ? 0 : this.#ttlOf(atMs);
+    if (ttlMs < 0) {
+      this.delete(key);
+      return;
+    }
+    if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
+    this.#store(stored, withExpiry(old, this.#expiryAfter(ttlMs)));
+    this.#record(EffectKind.EXPIRE, stored, '', '', ttlMs, 0);
+  }
+
+  copy(key: Bytes, to: Bytes, database: number): void {
+    const stored = this.#stored(key);
+    const target = this.#stored(to, database);
+    const old = this.#overlay.lookup(stored, false);
+    if (old === undefined || stored === target) return;
+    if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
+    this.#store(target, withExpiry(old, old.expireAtMs));
+    this.#record(EffectKind.COPY, stored, target, '', 0, 0);
+  }
+
+  collection(key: Bytes, type: CollectionType): Collection {
+    const stored = this.#stored(key);
+    this.#use(stored, type);
+    return new OpenCollection(this.#user, stored, type);
+  }
+
+  memoryBytes(key: Bytes): number | undefined {
+    const stored = this.#stored(key);
+    const found = this.#overlay.lookup(stored, false);
+    return found && this.#overlay.view.chargeOf(stored, found.dataBytes, found.expireAtMs > 0);
+  }
+
+  scan(cursor: number, count: number): { readonly cursor: number; readonly keys: Bytes[] } {
+    const user = this.#user;
+    const examined = Math.min(count, RANGE_RUN * 8);
+    const page = this.#overlay.scan(this.index, cursor, examined);
+    const iterated = page.cursor === 0 ? this.#overlay.writtenCount + page.keys.length : examined;
+    user.charge(STEPS_PER_ACCESS + iterated * 2);
+    const keys = page.keys.map(keyOfStored).filter((key) => user.mayRead(key));
+    return { cursor: page.cursor, keys };
+  }
+
+  size(): number {
+    this.#user.charge(STEPS_PER_ACCESS + this.#overlay.writtenCount);
+    return this.#overlay.size(this.index);
+  }
+
+  flush(): void {
+    this.#user.charge(STEPS_PER_ACCESS + this.#overlay.writtenCount);
+    this.#overlay.flush(this.index);
+    this.#record(EffectKind.FLUSH, '', '', '', this.index, 0);
+  }
+
+  #stored(key: Bytes, database: number = this.index): Bytes {
+    if (key.length > KEY_BYTES_MAX) {
+      throw new CommandError(`ERR the key has ${key.length} bytes, more than ${KEY_BYTES_MAX}`);
+    }
+    this.#user.charge(STEPS_PER_ACCESS);
+    this.#user.useKey(key);
+    return storedKeyOf(database, key);
+  }
+
+  #use(stored: Bytes, type: ValueType): StoredValue | undefined {
+    const found = this.#overlay.lookup(stored, true);
+    this.#user.looked(found !== undefined);
+    if (found !== undefined && found.type !== type) throw new CommandError(WRONG_TYPE);
+    return found;
+  }
+
+  #putString(stored: Bytes, value: Bytes, expireAtMs: number): void {
+    checkSize(value.length, this.#user.environment.valueBytesMax);
+    this.#user.charge(value.length / BYTES_PER_STEP);
+    this.#store(stored, stringValue(value, expireAtMs));
+  }
+
+  #store(stored: Bytes, value: StoredValue): void {
+    checkCharge(this.#overlay, stored, value);
+    this.#overlay.set(stored, value);
+  }
+
+  #record(...effect: Parameters<typeof encodeEffect>): void {
+    this.#overlay.record(encodeEffect(...effect));
+  }
+
+  /** Returns 0 for no expiry, and -1 for an expiry in the past. */
+  #ttlOf(expiry: Expiry): number {
+    const { defaultTtlMs, view, wallOffsetMs } = this.#user.environment;
+    if (typeof expiry === 'string') return defaultTtlMs;
+    const ttlMs = Math.min(expiry - wallOffsetMs, INTEGER_MAX) - view.nowMs;
+    return ttlMs > 0 ? Math.ceil(ttlMs) : -1;
+  }
+
+  #ttlLeft({ expireAtMs }: StoredValue): number {
+    return expireAtMs === 0 ? 0 : expireAtMs - this.#overlay.view.nowMs;
+  }
+
+  #expiryAfter(ttlMs: number): number {
+    return expiryAfter(this.#overlay, ttlMs);
+  }
+}
+
+/** Looks its key up on every call, so that several handles of one key agree. */
+export class OpenCollection implements Collection {
+  readonly #user: KeyspaceUser;
+  readonly #key: Bytes;
+  readonly #type: CollectionType;
+  /** The store's value, which is decoded only once. It is unused after the key has changed. */
+  #unchanged: StoredValue | undefined;
+  #isEdited = false;
+
+  constructor(user: KeyspaceUser, key: Bytes, type: CollectionType) {
+    this.#user = user;
+    this.#key = key;
+    this.#type = type;
+  }
+
+  get size(): number {
+    return this.#value()?.elements?.size ?? 0;
+  }
+
+  get(element: Bytes): Bytes | undefined {
+    const value = this.#value()?.elements?.get(element);
+    this.#user.charge(STEPS_PER_ACCESS + (value?.length ?? 0) / BYTES_PER_STEP);
+    return value;
+  }
+
+  rank(element: Bytes): number {
+    this.#user.charge(STEPS_PER_ACCESS);
+    return this.#value()?.elements?.rank(element) ?? 0;
+  }
+
+  range(start: number, end: number): Bytes[] {
+    const elements = this.#value()?.elements;
+    const last = Math.min(end, elements?.size ?? 0);
+    const items: Bytes[] = [];
+    this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * 2);
+    for (let at = Math.max(0, start); elements !== undefined && at < last; at += RANGE_RUN) {
+      let bytes = 0;
+      for (const item of elements.range(at, Math.min(last, at + RANGE_RUN))) {
+        items.push(item);
+        bytes += item.length;
+      }
+      this.#user.charge(bytes / BYTES_PER_STEP);
+    }
+    return items;
+  }
+
+  put(element: Bytes, value: Bytes): boolean {
+    const { environment, overlay } = this.#user;
+    const bytesMax = environment.valueBytesMax + ELEMENT_OVERHEAD_BYTES;
+    checkSize(Math.max(element.length, value.length), bytesMax);
+    this.#user.charge(2 * STEPS_PER_ACCESS + (element.length + value.length) / BYTES_PER_STEP);
+    const isAdded = this.#editable().put(element, value);
+    overlay.record(encodeEffect(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0));
+    return isAdded;
+  }
+
+  delete(element: Bytes): boolean {
+    if (this.get(element) === undefined) return false;
+    const rank = this.rank(element);
+    this.deleteRange(rank, rank + 1);
+    return true;
+  }
+
+  deleteRange(start: number, end: number): void {
+    const [first, last] = [Math.max(0, start), Math.min(end, this.size)];
+    if (first >= last) return;
+    this.#user.charge(2 * STEPS_PER_ACCESS);
+    this.#editable().deleteRange(first, last);
+    const effect = encodeEffect(EffectKind.DELETE_ELEMENTS, this.#key, '', '', first, last);
+    this.#user.overlay.record(effect);
+  }
+
+  /** Called after the command. Deletes the key if the collection is empty, and returns true then. */
+  finish(): boolean {
+    const { overlay } = this.#user;
+    const value = this.#value();
+    if (value === undefined) return false;
+    if (value.elements!.size > 0) {
+      checkCharge(overlay, this.#key, value);
+      return false;
+    }
+    overlay.set(this.#key, null);
+    overlay.record(encodeEffect(EffectKind.DELETE, this.#key, '', '', 0, 0));
+    return true;
+  }
+
+  get storedKey(): Bytes {
+    return this.#key;
+  }
+
+  #value(): StoredValue | undefined {
+    const { overlay } = this.#user;
+    if (overlay.hasChanged(this.#key)) {
+      const value = overlay.lookup(this.#key, false);
+      return value?.type === this.#type ? value : undefined;
+    }
+    this.#unchanged ??= overlay.lookup(this.#key, false);
+    return this.#unchanged;
+  }
+
+  #editable(): OrderedMap {
+    const { environment, overlay } = this.#user;
+    if (!this.#isEdited) this.#user.edited(this);
+    this.#isEdited = true;
+    const value = this.#value();
+    if (value !== undefined) return overlay.editable(this.#key, value);
+    const ttlMs = environment.defaultTtlMs;
+    const typeNumber = valueTypes.indexOf(this.#type);
+    overlay.record(encodeEffect(EffectKind.CREATE, this.#key, '', '', ttlMs, typeNumber));
+    const empty = overlay.view.emptyMap();
+    const created = new CollectionValue(this.#type, empty, expiryAfter(overlay, ttlMs));
+    return overlay.editable(this.#key, created);
+  }
+}
+
+function expiryAfter({ view }: Overlay, ttlMs: number): number {
+  return ttlMs === 0 ? 0 : Math.min(view.nowMs + ttlMs, INTEGER_MAX);
+}
+
+function checkSize(bytes: number, bytesMax: number): void {
+  if (bytes <= bytesMax) return;
+  const limit = `${bytesMax} bytes (cache.max_value_bytes)`;
+  throw new CommandError(`ERR string exceeds maximum allowed size of ${limit}`);
+}
+
+/** A key that does not fit by itself would evict every other key, and then itself. */
+function checkCharge({ view }: Overlay, key: Bytes, value: StoredValue): void {
+  if (view.chargeOf(key, value.dataBytes, value.expireAtMs > 0) <= view.chargeMax) return;
+  const stored = view.lookup(key, false);
+  if (stored !== undefined && value.dataBytes < stored.dataBytes) return;
+  throw new LimitError("OOM the key would be larger than its shard's memory (cache.max_bytes)");
+}

@@ -1,0 +1,20 @@
+export {
+  type Blocking,
+  type CallOptions,
+  type Command,
+  type CommandContext,
+  type EventClass,
+  keysOf,
+} from './command.js';
+export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
+export type { Authorizer, Environment, Publication, WatchedKeys } from './evaluate/environment.js';
+export type { Caller } from './evaluate/evaluation.js';
+export {
+  type EvaluatedRequest,
+  Evaluator,
+  isReadOnlyUnit,
+  type RequestBudget,
+} from './evaluate/evaluator.js';
+export { globMatches } from './glob.js';
+export type { ScriptCall, ScriptEngine } from './scripts/script-engine.js';
+export { commandNamed, commands, resolveCommand } from './table.js';

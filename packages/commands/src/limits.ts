@@ -1,0 +1,19 @@
+/** The budgets of the command layer. */
+
+/**
+ * The work of one command, transaction or script, in steps of about 0.2 µs. Evaluation blocks the
+ * leader's event loop, so this must stay well below the election timeout.
+ */
+export const STEPS_MAX = 400_000;
+/** The steps that one command costs before it does anything. */
+export const STEPS_PER_COMMAND = 5;
+/** The steps for a lookup or a change of a key or an element. */
+export const STEPS_PER_ACCESS = 4;
+/** The bytes that one step copies. */
+export const BYTES_PER_STEP = 256;
+
+/**
+ * In a request that writes, the replies of reads are logged up to this total size. A further read
+ * is left to a following request, which need not log it.
+ */
+export const LOGGED_READ_BYTES_MAX: number = 64 * 1024;

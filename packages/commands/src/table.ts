@@ -1,0 +1,56 @@
+/** The table of all commands that the leader evaluates. */
+import type { Bytes, CommandArgs } from '@cashe/codec';
+import { collectionCommands } from './collections/index.js';
+import { ALL_KEYS, type Command } from './command.js';
+import { unknownCommand, wrongArity } from './errors.js';
+import { keyCommands } from './keys/index.js';
+import { scriptCommands } from './scripts/index.js';
+import { serverCommands } from './server/index.js';
+import { stringCommands } from './strings/index.js';
+
+/** The leader's part of WATCH. The caller keeps the tokens and sends them with its transaction. */
+export const watchCommand: Command = {
+  name: 'watch',
+  group: 'transactions',
+  summary: 'Makes the next transaction conditional on the keys not changing.',
+  syntax: 'key [key ...]',
+  arity: -2,
+  access: 'read',
+  keys: ALL_KEYS,
+  reply: 'strings',
+  isNoScript: true,
+  run: (context, args) => args.slice(1).map((key) => context.watch(key)),
+};
+
+export const commands: readonly Command[] = [
+  ...stringCommands,
+  ...keyCommands,
+  ...collectionCommands,
+  ...scriptCommands,
+  ...serverCommands,
+  watchCommand,
+];
+
+const byName: ReadonlyMap<string, Command> = new Map(
+  commands.flatMap((command) => [
+    [command.name, command],
+    [command.name.toUpperCase(), command],
+  ]),
+);
+
+const NAME_BYTES_MAX = 32;
+
+/** Looks up a command by its name in any case. */
+export function commandNamed(name: Bytes): Command | undefined {
+  if (name.length > NAME_BYTES_MAX) return undefined;
+  return byName.get(name) ?? byName.get(name.toLowerCase());
+}
+
+/** Returns the command, or the text of the error reply if its name or arity is wrong. */
+export function resolveCommand(args: CommandArgs): Command | Bytes {
+  const command = commandNamed(args[0] ?? '');
+  if (command === undefined) return unknownCommand(args);
+  const { arity } = command;
+  const fits = arity < 0 ? args.length >= -arity : args.length === arity;
+  return fits ? command : wrongArity(command.name);
+}
