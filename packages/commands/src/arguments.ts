@@ -30,3 +30,34 @@ export function integerOf(text: Bytes, error: Bytes = NOT_AN_INTEGER): number {
   if (text.length <= EXACT_DIGITS && INTEGER.test(text)) return Number(text);
   return Number(int64Of(text, error));
 }
+
+/** Parses the index of a database. `CommandContext.database` checks that it exists. */
+export function databaseIndexOf(text: Bytes): number {
+  const index = integerOf(text);
+  if (index >= -(2 ** 31) && index < 2 ** 31) return index;
+  throw new CommandError(
+    'ERR value is out of range, value must between -2147483648 and 2147483647',
+  );
+}
+
+/** How an argument states an expiry, by the name of the SET option. */
+export type ExpiryUnit = 'ex' | 'px' | 'exat' | 'pxat';
+
+/** Times below this cannot overflow 64 bits in any unit. */
+const SAFE_TIME_MAX = 1e15;
+
+/** Converts an expiry to a Unix time in ms. `command` is the name for the error message. */
+export function expiryOf(text: Bytes, unit: ExpiryUnit, nowMs: number, command: string): number {
+  const time = integerOf(text);
+  const scale = unit === 'ex' || unit === 'exat' ? 1000 : 1;
+  const baseMs = unit === 'ex' || unit === 'px' ? nowMs : 0;
+  if (Math.abs(time) >= SAFE_TIME_MAX) {
+    const ms = BigInt(text) * BigInt(scale);
+    if (ms < INT64_MIN || ms + BigInt(Math.floor(baseMs)) > INT64_MAX) throw invalidExpiry(command);
+  }
+  return time * scale + baseMs;
+}
+
+export function invalidExpiry(command: string): CommandError {
+  return new CommandError(`ERR invalid expire time in '${command}' command`);
+}
