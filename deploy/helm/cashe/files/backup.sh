@@ -1,0 +1,10 @@
+#!/bin/sh
+# Writes a backup and then deletes all but the newest files. A failed backup deletes nothing.
+#   backup.sh DIRECTORY FILES-TO-KEEP TIMEOUT-MS
+set -eu
+mkdir -p "$1"
+cd "$1"
+cashe backup "$(date -u +%Y%m%dT%H%M%SZ).backup" --timeout="$3"
+printf '%s\n' ????????T??????Z.backup | sort -r | tail -n "+$(($2 + 1))" | while read -r old; do
+  rm -v -- "$old"
+done

@@ -1,0 +1,12 @@
+# The values of test.sh. They shorten waits and turn on the optional parts that need no operator.
+minReadySeconds: 0
+shutdown: { delaySeconds: 0, drainSeconds: 120 }
+probes:
+  startup: { periodSeconds: 1 }
+  readiness: { periodSeconds: 1 }
+# The scale-up changes this to on.
+autoSplit: "off"
+tls:
+  extraIpAddresses: [10.97.0.1]
+backup: { enabled: true, existingClaim: backups, keep: 1 }
+networkPolicy: { enabled: true }
