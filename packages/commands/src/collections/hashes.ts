@@ -1,0 +1,222 @@
+/** Hashes. Each field is one element (see shared/names.ts). */
+import { type Bytes, type CommandArgs, mapReply, OK_REPLY, type Reply } from '@cashe/codec';
+import { INT64_MAX, INT64_MIN, int64Of } from '../arguments.js';
+import { type Collection, type Command, type CommandContext, ONE_KEY } from '../command.js';
+import { CommandError, wrongArity } from '../errors.js';
+import { type Entry, elementOf, entriesOf, sortIfSmall } from './shared/names.js';
+import { alwaysBlind } from './shared/options.js';
+import { randomEntries, randomName, randomRequestOf } from './shared/random.js';
+import { SCAN_SYNTAX, scanReply } from './shared/scan.js';
+
+const read = { group: 'hash', access: 'read', keys: ONE_KEY } as const;
+const write = { group: 'hash', access: 'write', keys: ONE_KEY } as const;
+
+function open(context: CommandContext, args: CommandArgs): Collection {
+  return context.keyspace.collection(args[1]!, 'hash');
+}
+
+function getField(context: CommandContext, args: CommandArgs): Bytes | undefined {
+  return open(context, args).get(elementOf(context, args[2]!));
+}
+
+function allEntries(context: CommandContext, args: CommandArgs): Entry[] {
+  const hash = open(context, args);
+  return sortIfSmall(context, entriesOf(hash.range(0, hash.size)));
+}
+
+/** `Array.flat` is several times slower. */
+function flatten(entries: readonly Entry[]): Bytes[] {
+  const items: Bytes[] = [];
+  for (const entry of entries) items.push(entry[0], entry[1]);
+  return items;
+}
+
+/** Returns the number of new fields. */
+function setFields(context: CommandContext, args: CommandArgs): number {
+  if (args.length % 2 === 1) throw new CommandError(wrongArity(args[0]!.toLowerCase()));
+  const hash = open(context, args);
+  let added = 0;
+  for (let at = 2; at < args.length; at += 2) {
+    if (hash.put(elementOf(context, args[at]!), args[at + 1]!)) added++;
+  }
+  context.notify('h', 'hset', args[1]!);
+  return added;
+}
+
+function randomFields(context: CommandContext, args: CommandArgs): Reply {
+  const request = args.length > 2 ? randomRequestOf(args, 'withvalues') : undefined;
+  const hash = open(context, args);
+  if (request === undefined) return randomName(context, hash, hash.size);
+  const entries = randomEntries(context, hash, hash.size, request.count);
+  if (!request.withValues) return entries.map(([field]) => field);
+  return context.protocol === 3 ? entries : flatten(entries);
+}
+
+export const hashCommands: readonly Command[] = [
+  {
+    ...write,
+    name: 'hset',
+    summary: 'Sets fields of a hash, and returns the number of new fields.',
+    syntax: 'key field value [field value ...]',
+    arity: -4,
+    reply: 'integer',
+    run: setFields,
+  },
+  {
+    ...write,
+    name: 'hmset',
+    summary: 'Sets fields of a hash.',
+    syntax: 'key field value [field value ...]',
+    arity: -4,
+    reply: 'status',
+    isBlind: alwaysBlind,
+    run(context, args) {
+      setFields(context, args);
+      return OK_REPLY;
+    },
+  },
+  {
+    ...write,
+    name: 'hsetnx',
+    summary: 'Sets a field of a hash if the field does not exist.',
+    syntax: 'key field value',
+    arity: 4,
+    reply: 'integer',
+    run: (context, args) => (getField(context, args) === undefined ? setFields(context, args) : 0),
+  },
+  {
+    ...write,
+    name: 'hdel',
+    summary: 'Deletes fields of a hash, and returns how many existed.',
+    syntax: 'key field [field ...]',
+    arity: -3,
+    reply: 'integer',
+    run(context, args) {
+      const hash = open(context, args);
+      let deleted = 0;
+      for (let at = 2; at < args.length; at++) {
+        if (hash.delete(elementOf(context, args[at]!))) deleted++;
+      }
+      if (deleted > 0) context.notify('h', 'hdel', args[1]!);
+      return deleted;
+    },
+  },
+  {
+    ...write,
+    name: 'hincrby',
+    summary: 'Adds an integer to a field of a hash, and returns the sum.',
+    syntax: 'key field increment',
+    arity: 4,
+    reply: 'integer',
+    run(context, args) {
+      const delta = int64Of(args[3]!);
+      const hash = open(context, args);
+      const element = elementOf(context, args[2]!);
+      const sum = int64Of(hash.get(element) ?? '0', 'ERR hash value is not an integer') + delta;
+      if (sum < INT64_MIN || sum > INT64_MAX) {
+        throw new CommandError('ERR increment or decrement would overflow');
+      }
+      hash.put(element, String(sum));
+      context.notify('h', 'hincrby', args[1]!);
+      return sum;
+    },
+  },
+  {
+    ...read,
+    name: 'hget',
+    summary: 'Returns the value of a field of a hash.',
+    syntax: 'key field',
+    arity: 3,
+    reply: 'string?',
+    run: (context, args) => getField(context, args) ?? null,
+  },
+  {
+    ...read,
+    name: 'hmget',
+    summary: 'Returns the values of several fields of a hash.',
+    syntax: 'key field [field ...]',
+    arity: -3,
+    reply: 'strings?[]',
+    run(context, args) {
+      const hash = open(context, args);
+      const values: Reply[] = [];
+      for (let at = 2; at < args.length; at++) {
+        values.push(hash.get(elementOf(context, args[at]!)) ?? null);
+      }
+      return values;
+    },
+  },
+  {
+    ...read,
+    name: 'hexists',
+    summary: 'Returns 1 if a hash has the field, and otherwise 0.',
+    syntax: 'key field',
+    arity: 3,
+    reply: 'integer',
+    run: (context, args) => (getField(context, args) === undefined ? 0 : 1),
+  },
+  {
+    ...read,
+    name: 'hstrlen',
+    summary: "Returns the length of a field's value.",
+    syntax: 'key field',
+    arity: 3,
+    reply: 'integer',
+    run: (context, args) => getField(context, args)?.length ?? 0,
+  },
+  {
+    ...read,
+    name: 'hlen',
+    summary: 'Returns the number of fields of a hash.',
+    syntax: 'key',
+    arity: 2,
+    reply: 'integer',
+    run: (context, args) => open(context, args).size,
+  },
+  {
+    ...read,
+    name: 'hgetall',
+    summary: 'Returns all fields and values of a hash.',
+    syntax: 'key',
+    arity: 2,
+    reply: 'map',
+    run: (context, args) => mapReply(flatten(allEntries(context, args))),
+  },
+  {
+    ...read,
+    name: 'hkeys',
+    summary: 'Returns all fields of a hash.',
+    syntax: 'key',
+    arity: 2,
+    reply: 'strings',
+    run: (context, args) => allEntries(context, args).map(([field]) => field),
+  },
+  {
+    ...read,
+    name: 'hvals',
+    summary: 'Returns all values of a hash.',
+    syntax: 'key',
+    arity: 2,
+    reply: 'strings',
+    run: (context, args) => allEntries(context, args).map(([, value]) => value),
+  },
+  {
+    ...read,
+    name: 'hrandfield',
+    summary: 'Returns random fields of a hash.',
+    syntax: 'key [count [WITHVALUES]]',
+    arity: -2,
+    reply: 'any',
+    run: randomFields,
+  },
+  {
+    ...read,
+    name: 'hscan',
+    summary: 'Returns a page of the fields and values of a hash.',
+    syntax: SCAN_SYNTAX,
+    arity: -3,
+    reply: 'scan',
+    run: (context, args) =>
+      scanReply(context, args, 'hash', (_, entries) => flatten(sortIfSmall(context, entries))),
+  },
+];

@@ -1,0 +1,70 @@
+/** Doubles as Redis 7.0 reads them, with C's `strtod`, and prints them, with `%.17g`. */
+import type { Bytes, Reply } from '@cashe/codec';
+import { CommandError } from '../../errors.js';
+
+const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+const HEXADECIMAL = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i;
+const INFINITE = /^[+-]?inf(?:inity)?$/i;
+const ZERO = /^[+-]?(?:0x[0.]*(?:p|$)|[0.]*(?:e|$))/i;
+/** Longer text is not a number. The limit bounds the time of parsing. */
+const TEXT_BYTES_MAX = 5 * 1024;
+const PRECISION = 17;
+
+/** Returns NaN unless the whole text is a number. Overflow gives an infinity, underflow 0. */
+export function readDouble(text: Bytes): number {
+  if (text.length > TEXT_BYTES_MAX) return Number.NaN;
+  if (DECIMAL.test(text)) return Number(text);
+  if (INFINITE.test(text)) return (text[0] === '-' ? -1 : 1) * Number.POSITIVE_INFINITY;
+  const match = HEXADECIMAL.exec(text);
+  if (match === null) return Number.NaN;
+  const [, sign, whole, fraction = '', power = '0'] = match;
+  const mantissa = Number(`0x${whole}${fraction}`) * (sign === '-' ? -1 : 1);
+  const exponent = Number(power) - 4 * fraction.length;
+  // The power is applied in halves, because it may be out of range by itself.
+  const half = Math.trunc(exponent / 2);
+  return mantissa === 0 ? mantissa : mantissa * 2 ** half * 2 ** (exponent - half);
+}
+
+/** Like `readDouble`, but returns undefined for NaN, overflow and underflow. */
+export function parseDouble(text: Bytes): number | undefined {
+  const value = readDouble(text);
+  if (value === 0) return ZERO.test(text) ? value : undefined;
+  return Number.isFinite(value) || INFINITE.test(text) ? value : undefined;
+}
+
+export function doubleOf(text: Bytes, error: Bytes = 'ERR value is not a valid float'): number {
+  const value = parseDouble(text);
+  if (value === undefined) throw new CommandError(error);
+  return value;
+}
+
+export function formatDouble(value: number): Bytes {
+  if (Number.isSafeInteger(value)) return Object.is(value, -0) ? '-0' : String(value);
+  if (value < 0) return `-${formatDouble(-value)}`;
+  if (value === Number.POSITIVE_INFINITY) return 'inf';
+  const [mantissa, power] = roundedExponential(value).split('e');
+  const digits = mantissa!.replace('.', '').replace(/0+$/, '');
+  const exponent = Number(power);
+  if (exponent < -4 || exponent >= PRECISION) {
+    const magnitude = String(Math.abs(exponent)).padStart(2, '0');
+    return `${withPoint(digits, 1)}e${exponent < 0 ? '-' : '+'}${magnitude}`;
+  }
+  if (exponent < 0) return `0.${'0'.repeat(-exponent - 1)}${digits}`;
+  return withPoint(digits, exponent + 1);
+}
+
+/** C rounds an exact tie to the even digit, whereas JavaScript rounds it up. */
+function roundedExponential(value: number): string {
+  const longer = value.toExponential(PRECISION);
+  const isTieAfterEven = /[02468]5e/.test(longer) && /50{43}e/.test(value.toExponential(60));
+  return isTieAfterEven ? longer.replace('5e', 'e') : value.toExponential(PRECISION - 1);
+}
+
+function withPoint(digits: string, wholeDigits: number): string {
+  if (digits.length <= wholeDigits) return digits.padEnd(wholeDigits, '0');
+  return `${digits.slice(0, wholeDigits)}.${digits.slice(wholeDigits)}`;
+}
+
+export function doubleReply(value: number): Reply {
+  return { kind: 'double', text: formatDouble(value) };
+}

@@ -1,0 +1,63 @@
+/**
+ * The stored form of a hash's field or of a member: a 31-bit hash of the name, then the name. The
+ * hash gives each element a number that never changes, which serves as a scan cursor.
+ * See docs/internals.md#encodings-of-the-collection-types.
+ */
+import type { Bytes } from '@cashe/codec';
+import type { CommandContext } from '../../command.js';
+
+const HASH_BYTES = 4;
+const HASHED_BYTES_PER_STEP = 128;
+/** All hashes are less than this. */
+export const HASH_END: number = 2 ** 31;
+
+/** The hash is FNV-1a without its lowest bit. It is part of the stored format. */
+export function elementOf(context: CommandContext, name: Bytes): Bytes {
+  if (name.length > HASHED_BYTES_PER_STEP) context.charge(name.length / HASHED_BYTES_PER_STEP);
+  let hash = 0x811c9dc5 | 0;
+  for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193);
+  return prefixOf(hash >>> 1) + name;
+}
+
+export function nameOf(element: Bytes): Bytes {
+  return element.slice(HASH_BYTES);
+}
+
+export function prefixOf(hash: number): Bytes {
+  return String.fromCharCode(hash >>> 24, (hash >>> 16) & 255, (hash >>> 8) & 255, hash & 255);
+}
+
+export function hashOf(element: Bytes): number {
+  let hash = 0;
+  for (let at = 0; at < HASH_BYTES; at++) hash = hash * 256 + element.charCodeAt(at);
+  return hash;
+}
+
+/** A name and its stored value. */
+export type Entry = readonly [name: Bytes, value: Bytes];
+
+/** Up to this size a collection is scanned in one page and is returned in a readable order. */
+export const SMALL_SIZE_MAX = 512;
+
+/** Converts the result of `Collection.range`. */
+export function entriesOf(items: readonly Bytes[]): Entry[] {
+  const entries: Entry[] = [];
+  for (let at = 0; at < items.length; at += 2) entries.push([nameOf(items[at]!), items[at + 1]!]);
+  return entries;
+}
+
+export function compareBytes(a: Bytes, b: Bytes): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** Charges for sorting so many items. */
+export function chargeSort(context: CommandContext, count: number): void {
+  context.charge((count * Math.log2(count + 1)) / 4);
+}
+
+/** Sorts the entries by name, in place, if there are few. */
+export function sortIfSmall(context: CommandContext, entries: Entry[]): Entry[] {
+  if (entries.length > SMALL_SIZE_MAX) return entries;
+  chargeSort(context, entries.length);
+  return entries.sort((a, b) => compareBytes(a[0], b[0]));
+}

@@ -1,0 +1,39 @@
+/** Reads a collection piece by piece, for searches that may end early. */
+import type { Bytes } from '@cashe/codec';
+import type { Collection } from '../../command.js';
+
+const FIRST_RUN_ELEMENTS = 8;
+const RUN_ELEMENTS_MAX = 512;
+
+/**
+ * Visits the ranks from `start` up to but excluding `end` until `visit` returns false. The runs
+ * double in length, so the cost is proportional to the elements visited.
+ */
+export function visitRange(
+  collection: Collection,
+  start: number,
+  end: number,
+  isReverse: boolean,
+  visit: (element: Bytes, value: Bytes, rank: number) => boolean,
+): void {
+  let run = FIRST_RUN_ELEMENTS;
+  for (let done = 0; done < end - start; run = Math.min(2 * run, RUN_ELEMENTS_MAX)) {
+    const count = Math.min(run, end - start - done);
+    const first = isReverse ? end - done - count : start + done;
+    const items = collection.range(first, first + count);
+    for (let step = 0; step < count; step++) {
+      const at = isReverse ? count - 1 - step : step;
+      if (!visit(items[2 * at]!, items[2 * at + 1]!, first + at)) return;
+    }
+    done += count;
+  }
+}
+
+/** Deletes the ranks, which are in descending order, with one effect per run of neighbours. */
+export function deleteRanks(collection: Collection, descending: readonly number[]): void {
+  for (let at = 0; at < descending.length; at++) {
+    const end = descending[at]! + 1;
+    while (descending[at + 1] === descending[at]! - 1) at++;
+    collection.deleteRange(descending[at]!, end);
+  }
+}
