@@ -42,7 +42,10 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['commands', /^@cashe\/codec$/],
   ['host', /^@cashe\/(codec|commands|raft|store)$/],
   ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
-  ['server', /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|client(\/core)?$))/],
+  [
+    'server',
+    /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|client(\/core|\/commands)?$))/,
+  ],
   [
     'cli',
     /^(?!@cashe\/(?!client|(codec|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,

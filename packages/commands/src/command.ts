@@ -121,6 +121,8 @@ export interface CommandContext {
   database(index: number): Keyspace;
   /** Selects a database for the rest of the transaction or script. */
   select(index: number): void;
+  /** Returns the number of this shard, then the start and end of each range of slots it owns. */
+  shard(): number[];
   /** Returns a number in [0, 1). */
   random(): number;
   /**

@@ -1,7 +1,7 @@
 /** The table of all commands that the leader evaluates. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import { collectionCommands } from './collections/index.js';
-import { ALL_KEYS, type Command } from './command.js';
+import { ALL_KEYS, type Command, NO_KEYS } from './command.js';
 import { unknownCommand, wrongArity } from './errors.js';
 import { keyCommands } from './keys/index.js';
 import { scriptCommands } from './scripts/index.js';
@@ -22,6 +22,20 @@ export const watchCommand: Command = {
   run: (context, args) => args.slice(1).map((key) => context.watch(key)),
 };
 
+/** Internal, and not listed: callers use it to check that a fan-out has covered every slot. */
+const shardCommand: Command = {
+  name: 'cashe.shard',
+  group: 'server',
+  summary: 'Returns the number of the shard and the ranges of slots that it owns.',
+  syntax: '',
+  arity: 1,
+  access: 'read',
+  keys: NO_KEYS,
+  reply: 'integers',
+  isNoScript: true,
+  run: (context) => context.shard(),
+};
+
 export const commands: readonly Command[] = [
   ...stringCommands,
   ...keyCommands,
@@ -32,7 +46,7 @@ export const commands: readonly Command[] = [
 ];
 
 const byName: ReadonlyMap<string, Command> = new Map(
-  commands.flatMap((command) => [
+  [...commands, shardCommand].flatMap((command) => [
     [command.name, command],
     [command.name.toUpperCase(), command],
   ]),

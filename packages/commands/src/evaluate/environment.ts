@@ -9,6 +9,8 @@ export interface Environment {
   readonly wallOffsetMs: number;
   readonly defaultTtlMs: number;
   readonly valueBytesMax: number;
+  /** The number of this group. The default is 0. */
+  readonly group?: number;
   /** Whether this group serves the slot. Undefined while the cluster has one shard. */
   readonly ownsSlot: ((slot: number) => boolean) | undefined;
   /** Called when an atomic unit spans slots, which only one shard allows. Undefined to not check. */

@@ -10,6 +10,7 @@ import {
   NULL_ARRAY,
   type Protocol,
   type Reply,
+  SLOT_COUNT,
   slotOfBinary,
   storedKeyOf,
 } from '@cashe/codec';
@@ -231,6 +232,20 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   select(index: number): void {
     this.keyspace = this.database(index);
+  }
+
+  shard(): number[] {
+    const { group = 0, ownsSlot } = this.environment;
+    if (ownsSlot === undefined) return [group, 0, SLOT_COUNT];
+    this.charge(SLOT_COUNT / 4);
+    const shard = [group];
+    let wasOwned = false;
+    for (let slot = 0; slot <= SLOT_COUNT; slot++) {
+      const isOwned = slot < SLOT_COUNT && ownsSlot(slot);
+      if (isOwned !== wasOwned) shard.push(slot);
+      wasOwned = isOwned;
+    }
+    return shard;
   }
 
   random(): number {

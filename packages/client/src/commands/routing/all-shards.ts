@@ -1,0 +1,66 @@
+/**
+ * Runs the commands that cover a whole database. It needs no slot map: each shard reports the slots
+ * that it owns with its reply, and the next request goes to the first slot that is still missing.
+ */
+import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
+import { scanShards } from './shard-scan.js';
+import { askShard, itemsOf, partlyApplied, type Shards, slotsKeepMoving } from './shards.js';
+
+/** Limit on the passes of a read that keeps meeting slots which another shard has reported. */
+const PASSES_MAX = 32;
+
+export async function runOnAllShards(
+  args: CommandArgs,
+  isWrite: boolean,
+  shards: Shards,
+): Promise<Reply> {
+  const name = args[0]!.toLowerCase();
+  if (name === 'scan') return scanShards(args, shards);
+  for (let pass = 0; pass < PASSES_MAX; pass++) {
+    const replies = await visitShards(args, isWrite, shards);
+    if (replies !== undefined) return merged(name, replies);
+  }
+  throw slotsKeepMoving();
+}
+
+/**
+ * Returns each shard's reply, or only the first error. A read returns undefined if a slot has moved
+ * to a shard that is visited later, because its keys would count twice. A write is idempotent.
+ */
+async function visitShards(
+  args: CommandArgs,
+  isWrite: boolean,
+  shards: Shards,
+): Promise<readonly Reply[] | undefined> {
+  const visited = new Uint8Array(SLOT_COUNT);
+  const replies: Reply[] = [];
+  for (let slot = 0; slot >= 0; slot = visited.indexOf(0)) {
+    const { reply, runs } = await askShard(args, slot, shards).catch((error: unknown) => {
+      throw isWrite && replies.length > 0 ? partlyApplied(error) : error;
+    });
+    if (errorTextOf(reply) !== undefined) return [reply];
+    for (const { start, end } of runs) {
+      if (!isWrite && visited.subarray(start, end).includes(1)) return undefined;
+      visited.fill(1, start, end);
+    }
+    if (visited[slot] === 0) return undefined;
+    replies.push(reply);
+  }
+  return replies;
+}
+
+function merged(name: string, replies: readonly Reply[]): Reply {
+  const first = replies[0]!;
+  if (replies.length === 1) return first;
+  if (name === 'keys') return replies.flatMap(itemsOf);
+  if (name === 'dbsize') return replies.reduce((sum: number, reply) => sum + Number(reply), 0);
+  if (name === 'randomkey') {
+    const keys = replies.filter((key) => key !== null);
+    return keys[Math.floor(Math.random() * keys.length)] ?? null;
+  }
+  // For SCRIPT EXISTS, a script exists only if every shard has it.
+  if (name === 'script' && typeof itemsOf(first)[0] === 'number') {
+    return itemsOf(first).map((_, at) => (replies.every((one) => itemsOf(one)[at] === 1) ? 1 : 0));
+  }
+  return first;
+}

@@ -1,0 +1,48 @@
+/** Sends one command or transaction until it has a reply. */
+import {
+  type Bytes,
+  type CommandUnit,
+  decodeCommandResult,
+  decodeReply,
+  encodeCommandRequest,
+  type Op,
+  opFor,
+  type Protocol,
+  type Reply,
+} from '@cashe/codec';
+import { CasheError } from '../../core/error.js';
+
+export interface UnitRequest {
+  readonly unit: CommandUnit;
+  readonly routingKey: string;
+  readonly isReadOnly: boolean;
+  readonly database: number;
+  readonly protocol: Protocol;
+  /** Returns the source of a script by its SHA-1 digest, for a leader that does not have it. */
+  readonly sourceOf?: ((digest: Bytes) => Bytes | undefined) | undefined;
+}
+
+/** Limit on the attempts for a unit that the leader keeps leaving undone. */
+const ATTEMPTS_MAX = 64;
+
+/** `submit` runs an op and resolves to its encoded CommandResult. */
+export async function sendUnit(
+  { unit, routingKey, isReadOnly, database, protocol, sourceOf }: UnitRequest,
+  submit: (op: Op) => Promise<Uint8Array>,
+): Promise<Reply> {
+  let scripts: readonly Bytes[] = [];
+  let suppliesScripts = sourceOf !== undefined;
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const request = { database, protocol, units: [unit], scripts, suppliesScripts };
+    const makeOp = isReadOnly ? opFor.query : opFor.execute;
+    const op = makeOp(routingKey, encodeCommandRequest(request));
+    const { replies, missingScripts } = decodeCommandResult(await submit(op));
+    if (replies[0] !== undefined) return decodeReply(replies[0]);
+    if (missingScripts.length === 0) continue;
+    scripts = missingScripts.flatMap((digest) => sourceOf?.(digest) ?? []);
+    // A script that is still unknown now gets NOSCRIPT.
+    suppliesScripts = false;
+  }
+  const message = 'the leader is too busy to run the command; try again later';
+  throw new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
+}

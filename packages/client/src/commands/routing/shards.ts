@@ -1,0 +1,74 @@
+/** What the commands that span shards need from their caller, and from each shard. */
+import {
+  type CommandArgs,
+  type CommandUnit,
+  errorReply,
+  errorTextOf,
+  isArrayReply,
+  type Reply,
+} from '@cashe/codec';
+import { CasheError } from '../../core/error.js';
+
+export interface Shards {
+  /** The shard that is believed to own the slot. An outdated answer only costs round trips. */
+  shardOf(slot: number): number;
+  /** Runs the unit on the shard that owns the slot. Rejects with a CasheError. */
+  run(unit: CommandUnit, slot: number): Promise<Reply>;
+}
+
+/** The slots from `start` up to but excluding `end`. */
+export interface SlotRun {
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface ShardReply {
+  readonly reply: Reply;
+  /** The shard that ran the command. */
+  readonly shard: number;
+  /** The slots that it owned at that moment. Empty if the reply is an error. */
+  readonly runs: readonly SlotRun[];
+}
+
+const ABORTED = /^EXECABORT Transaction discarded because of: /;
+
+/** Runs a command on the owner of a slot, and atomically asks that shard which slots it owns. */
+export async function askShard(
+  args: CommandArgs,
+  slot: number,
+  shards: Shards,
+): Promise<ShardReply> {
+  const unit = { commands: [['cashe.shard'], args], isTransaction: true, watches: [] };
+  const replies = await shards.run(unit, slot);
+  const error = errorTextOf(replies) ?? itemsOf(replies).map(errorTextOf).find(Boolean);
+  if (error !== undefined) {
+    return { reply: errorReply(error.replace(ABORTED, '')), shard: 0, runs: [] };
+  }
+  const [owned = null, reply = null] = itemsOf(replies);
+  const [shard = 0, ...bounds] = itemsOf(owned).map(Number);
+  const runs: SlotRun[] = [];
+  for (let at = 0; at < bounds.length; at += 2) {
+    runs.push({ start: bounds[at]!, end: bounds[at + 1]! });
+  }
+  return { reply, shard, runs };
+}
+
+export function itemsOf(reply: Reply): readonly Reply[] {
+  return isArrayReply(reply) ? reply : [];
+}
+
+export function isCrossSlot(reply: Reply): boolean {
+  return errorTextOf(reply)?.startsWith('CROSSSLOT') === true;
+}
+
+/** Converts the failure of one part of a write of which another part may have taken effect. */
+export function partlyApplied(error: unknown): unknown {
+  if (!(error instanceof CasheError) || error.outcome === 'unknown') return error;
+  const message = `the command may have run on only some shards (${error.message})`;
+  return new CasheError('UNKNOWN_OUTCOME', message, { outcome: 'unknown', cause: error });
+}
+
+export function slotsKeepMoving(): CasheError {
+  const message = 'slots kept moving between shards during the command; try again';
+  return new CasheError('UNAVAILABLE', message, { outcome: 'notCommitted' });
+}

@@ -1,0 +1,96 @@
+/** Runs MGET, MSET, DEL, UNLINK, EXISTS and TOUCH once per shard, and merges the replies. */
+import {
+  type Bytes,
+  type CommandArgs,
+  errorTextOf,
+  isArrayReply,
+  type Reply,
+  slotOfBinary,
+  unitOf,
+} from '@cashe/codec';
+import { isCrossSlot, itemsOf, partlyApplied, type Shards } from './shards.js';
+
+/** A key, with its value in MSET. */
+interface Item {
+  readonly position: number;
+  readonly slot: number;
+  readonly args: readonly Bytes[];
+}
+
+interface Part {
+  readonly items: readonly Item[];
+  readonly reply: Reply;
+}
+
+/**
+ * The command is atomic on each shard, but not across them. If one part gets an error reply, that
+ * is the reply, and the other parts have still run.
+ */
+export async function runPerShard(
+  args: CommandArgs,
+  isWrite: boolean,
+  shards: Shards,
+): Promise<Reply> {
+  const name = args[0]!;
+  const step = name.toLowerCase() === 'mset' ? 2 : 1;
+  // The shard reports the wrong number of arguments.
+  if (args.length < 2 || (args.length - 1) % step !== 0) {
+    return shards.run(unitOf(args.slice(0, 2)), slotOfBinary(args[1] ?? ''));
+  }
+  const byShard = new Map<number, Item[]>();
+  for (let at = 1; at < args.length; at += step) {
+    const slot = slotOfBinary(args[at]!);
+    const shard = shards.shardOf(slot);
+    if (!byShard.has(shard)) byShard.set(shard, []);
+    byShard.get(shard)!.push({ position: (at - 1) / step, slot, args: args.slice(at, at + step) });
+  }
+
+  const parts: Part[] = [];
+  const failures: unknown[] = [];
+  const run = async (items: readonly Item[]): Promise<void> => {
+    let reply: Reply;
+    try {
+      reply = await shards.run(
+        unitOf([name, ...items.flatMap((item) => item.args)]),
+        items[0]!.slot,
+      );
+    } catch (error) {
+      failures.push(error);
+      return;
+    }
+    const halves = isCrossSlot(reply) ? halvesOf(items) : undefined;
+    if (halves === undefined) parts.push({ items, reply });
+    else await Promise.all(halves.map(run));
+  };
+  await Promise.all([...byShard.values()].map(run));
+
+  if (failures.length === 0) return merged(parts);
+  if (!isWrite) throw failures[0];
+  // Among failures alone, one with an unknown outcome decides.
+  if (parts.length > 0) throw partlyApplied(failures[0]);
+  throw failures.find((error) => partlyApplied(error) === error) ?? failures[0];
+}
+
+/**
+ * Splits the keys of a part that an outdated slot map put together. Shards own ranges of slots, so
+ * bisecting the range finds their borders quickly. Returns undefined for a single slot.
+ */
+function halvesOf(items: readonly Item[]): readonly (readonly Item[])[] | undefined {
+  const slots = [...new Set(items.map(({ slot }) => slot))].sort((a, b) => a - b);
+  if (slots.length < 2) return undefined;
+  const middle = slots[slots.length >> 1]!;
+  return [items.filter(({ slot }) => slot < middle), items.filter(({ slot }) => slot >= middle)];
+}
+
+function merged(parts: readonly Part[]): Reply {
+  const failed = parts.find(({ reply }) => errorTextOf(reply) !== undefined);
+  if (failed !== undefined) return failed.reply;
+  const first = parts[0]!.reply;
+  if (typeof first === 'number') return parts.reduce((sum, { reply }) => sum + Number(reply), 0);
+  if (!isArrayReply(first)) return first;
+  const values = new Array<Reply>(parts.reduce((sum, { items }) => sum + items.length, 0));
+  for (const { items, reply } of parts) {
+    for (const [at, { position }] of items.entries()) values[position] = itemsOf(reply)[at] ?? null;
+  }
+  return values;
+}
