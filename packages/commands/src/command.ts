@@ -187,6 +187,11 @@ export interface Keyspace {
   memoryBytes(key: Bytes): number | undefined;
   /** Like `KeyView.scan`, but returns only the keys that the caller may read. */
   scan(cursor: number, count: number): { readonly cursor: number; readonly keys: Bytes[] };
+  /**
+   * Like `type`, for an `isGlobal` command. The key may be in any slot, and counts as missing if it
+   * belongs to another shard or the caller may not read it.
+   */
+  peek(key: Bytes): ValueType | undefined;
   size(): number;
   flush(): void;
 }

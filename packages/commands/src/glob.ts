@@ -68,3 +68,14 @@ function matchClass(pattern: Bytes, start: number, char: string): number {
   const end = Math.min(at + 1, pattern.length);
   return isMember !== isNegated ? end : -end;
 }
+
+/** Returns the only text that the pattern matches, or undefined if it has a wildcard. */
+export function literalOf(pattern: Bytes): Bytes | undefined {
+  let literal = '';
+  for (let at = 0; at < pattern.length; at++) {
+    const char = pattern[at]!;
+    if (char === '*' || char === '?' || char === '[') return undefined;
+    literal += char === '\\' && at + 1 < pattern.length ? pattern[++at] : char;
+  }
+  return literal;
+}

@@ -9,6 +9,7 @@ import {
   keyOfStored,
   type OrderedMap,
   type StoredValue,
+  slotOfBinary,
   storedKeyOf,
   type ValueType,
   valueTypes,
@@ -154,6 +155,14 @@ export class OverlayKeyspace implements Keyspace {
     user.charge(STEPS_PER_ACCESS + iterated * 2);
     const keys = page.keys.map(keyOfStored).filter((key) => user.mayRead(key));
     return { cursor: page.cursor, keys };
+  }
+
+  peek(key: Bytes): ValueType | undefined {
+    const user = this.#user;
+    user.charge(STEPS_PER_ACCESS);
+    if (key.length > KEY_BYTES_MAX || !user.mayRead(key)) return undefined;
+    if (user.environment.ownsSlot?.(slotOfBinary(key)) === false) return undefined;
+    return this.#overlay.lookup(storedKeyOf(this.index, key), false)?.type;
   }
 
   size(): number {

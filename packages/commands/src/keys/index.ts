@@ -1,5 +1,12 @@
 import type { Command } from '../command.js';
+import { databaseCommands } from './database.js';
 import { expiryCommands } from './expiry.js';
+import { introspectionCommands } from './introspection.js';
 import { lifecycleCommands } from './lifecycle.js';
 
-export const keyCommands: readonly Command[] = [...lifecycleCommands, ...expiryCommands];
+export const keyCommands: readonly Command[] = [
+  ...lifecycleCommands,
+  ...expiryCommands,
+  ...databaseCommands,
+  ...introspectionCommands,
+];

@@ -1,5 +1,14 @@
 import type { Command } from '../command.js';
+import { bitCommands } from './bits.js';
 import { counterCommands } from './counters.js';
+import { lcsCommand } from './lcs.js';
+import { rangeCommands } from './ranges.js';
 import { valueCommands } from './values.js';
 
-export const stringCommands: readonly Command[] = [...valueCommands, ...counterCommands];
+export const stringCommands: readonly Command[] = [
+  ...valueCommands,
+  ...counterCommands,
+  ...rangeCommands,
+  lcsCommand,
+  ...bitCommands,
+];

@@ -1,0 +1,93 @@
+/** Commands that read or change part of a string. */
+import type { Bytes, CommandArgs } from '@cashe/codec';
+import { integerOf } from '../arguments.js';
+import { type Command, type CommandContext, ONE_KEY } from '../command.js';
+import { CommandError } from '../errors.js';
+
+export const rangeCommands: readonly Command[] = [
+  {
+    name: 'strlen',
+    group: 'string',
+    summary: 'Returns the length of a string.',
+    syntax: 'key',
+    arity: 2,
+    access: 'read',
+    keys: ONE_KEY,
+    reply: 'integer',
+    run: (context, args) => context.keyspace.get(args[1]!)?.length ?? 0,
+  },
+  {
+    name: 'append',
+    group: 'string',
+    summary: 'Appends to a string and returns its new length.',
+    syntax: 'key value',
+    arity: 3,
+    access: 'write',
+    keys: ONE_KEY,
+    reply: 'integer',
+    run(context, args) {
+      const [key, value] = [args[1]!, args[2]!];
+      const length = context.keyspace.get(key)?.length ?? 0;
+      context.keyspace.patch(key, length, value);
+      context.notify('$', 'append', key);
+      return length + value.length;
+    },
+  },
+  {
+    name: 'getrange',
+    group: 'string',
+    summary: 'Returns part of a string.',
+    syntax: 'key start end',
+    arity: 4,
+    access: 'read',
+    keys: ONE_KEY,
+    reply: 'string',
+    run: getRange,
+  },
+  {
+    name: 'substr',
+    group: 'string',
+    summary: 'Returns part of a string, exactly as GETRANGE does.',
+    syntax: 'key start end',
+    arity: 4,
+    access: 'read',
+    keys: ONE_KEY,
+    reply: 'string',
+    run: getRange,
+  },
+  {
+    name: 'setrange',
+    group: 'string',
+    summary: 'Overwrites part of a string and returns its new length.',
+    syntax: 'key offset value',
+    arity: 4,
+    access: 'write',
+    keys: ONE_KEY,
+    reply: 'integer',
+    run(context, args) {
+      const [key, offset, value] = [args[1]!, integerOf(args[2]!), args[3]!];
+      if (offset < 0) throw new CommandError('ERR offset is out of range');
+      const length = context.keyspace.get(key)?.length ?? 0;
+      if (value === '') return length;
+      context.keyspace.patch(key, offset, value);
+      context.notify('$', 'setrange', key);
+      return Math.max(length, offset + value.length);
+    },
+  },
+];
+
+/**
+ * Resolves inclusive indexes, of which negative ones count from the end. Returns the first index
+ * and the one after the last. As in Redis, an index before the start means 0, even as the end.
+ */
+export function spanOf(start: number, end: number, length: number): [number, number] {
+  const first = start < 0 ? Math.max(0, length + start) : start;
+  const last = end < 0 ? Math.max(0, length + end) : end;
+  return [first, Math.min(last + 1, length)];
+}
+
+function getRange(context: CommandContext, args: CommandArgs): Bytes {
+  const [start, end] = [integerOf(args[2]!), integerOf(args[3]!)];
+  const value = context.keyspace.get(args[1]!) ?? '';
+  return start < 0 && start > end ? '' : value.slice(...spanOf(start, end, value.length));
+}
