@@ -1,0 +1,69 @@
+import type { Reply } from '@cashe/codec';
+import type { Draw } from '../harness/draw.js';
+import type { Family, Generator } from '../harness/family.js';
+import { shapeOnly, sorted } from '../harness/normalizers.js';
+
+const database: Generator = (draw) => draw.pick(0, 0, 0, 1, 1, 15, 16, 2 ** 31);
+const pattern: Generator = (draw) =>
+  draw.pick('*', draw.key(), draw.bytes(5, 'abc**?[]^-\\'), `[${draw.bytes(4, 'abc^-\\')}]*`);
+
+function expire(draw: Draw, name: string, unit: Parameters<Draw['expiry']>[0]) {
+  const edges = ['-9223372036854775808', '-9223372036854775', '-9223372036854776', '-5'];
+  if (unit !== 'PXAT') edges.push('9223372036854775807');
+  const time = draw.chance(0.1) ? draw.pick(...edges) : draw.expiry(unit);
+  return [name, draw.key(), time, draw.many(0, 2, () => draw.pick('NX', 'XX', 'gt', 'LT'))];
+}
+
+export const keys: Family = {
+  name: 'keys',
+  generators: [
+    (draw) => ['MSET', draw.many(1, 4, () => [draw.key(), draw.bytes(4)])],
+    (draw) => ['SET', draw.key(), draw.bytes(4), 'EX', draw.expiry('EX')],
+    (draw) => [draw.pick('DEL', 'UNLINK', 'EXISTS', 'TOUCH'), draw.many(1, 3, () => draw.key())],
+    (draw) => [draw.pick('TYPE', 'PERSIST', 'GET'), draw.key()],
+    (draw) => [draw.pick('TTL', 'PTTL', 'EXPIRETIME', 'PEXPIRETIME'), draw.key()],
+    (draw) => draw.pick(expire(draw, 'EXPIRE', 'EX'), expire(draw, 'PEXPIRE', 'PX')),
+    (draw) => draw.pick(expire(draw, 'EXPIREAT', 'EXAT'), expire(draw, 'PEXPIREAT', 'PXAT')),
+    (draw) => [draw.pick('RENAME', 'RENAMENX'), draw.key(), draw.key()],
+    (draw) => [
+      'COPY',
+      draw.key(),
+      draw.key(),
+      draw.maybe('DB', database(draw)),
+      draw.maybe('REPLACE'),
+    ],
+    (draw) => ['MOVE', draw.key(), database(draw)],
+    (draw) => ['SELECT', database(draw)],
+    (draw) => ['KEYS', pattern(draw)],
+    (draw) => [
+      'SCAN',
+      0,
+      'COUNT',
+      1000,
+      draw.maybe('MATCH', pattern(draw)),
+      draw.maybe('TYPE', draw.pick('string', 'LIST', 'zset')),
+    ],
+    (draw) =>
+      draw.chance(0.1)
+        ? [draw.pick('FLUSHDB', 'FLUSHALL'), draw.maybe(draw.pick('ASYNC', 'sync'))]
+        : draw.pick('DBSIZE', 'RANDOMKEY'),
+    (draw) =>
+      draw.pick(
+        'TIME',
+        'UNWATCH',
+        ['PING', draw.maybe('x')],
+        ['ECHO', draw.bytes(4)],
+        [draw.pick('PUBLISH', 'SPUBLISH'), draw.key(), 'x'],
+      ),
+  ],
+  normalizers: {
+    randomkey: shapeOnly,
+    time: shapeOnly,
+    scan: (reply) => (reply as Reply[]).map(sorted),
+  },
+  excludes: ([name, ...args]) =>
+    // Cursors other than 0 are specific to a server.
+    (/^scan$/i.test(name!) && /^[+-]?\d*[1-9]\d*$/.test(args[0] ?? '')) ||
+    // Redis matches the empty key with `*`, but not with `**`.
+    args.some((arg) => /^\*\*+$/.test(arg)),
+};
