@@ -3,10 +3,22 @@ import { hashCommands } from './hashes.js';
 import { listEndCommands } from './list/ends.js';
 import { listItemCommands } from './list/items.js';
 import { setCommands } from './sets.js';
+import { sortedSetAlgebraCommands } from './sorted-set/algebra.js';
+import { sortedSetMemberCommands } from './sorted-set/members.js';
+import { sortedSetPopCommands } from './sorted-set/pops.js';
+import { sortedSetRangeCommands } from './sorted-set/ranges.js';
+import { streamReadCommands } from './stream/reads.js';
+import { streamWriteCommands } from './stream/writes.js';
 
 export const collectionCommands: readonly Command[] = [
   ...hashCommands,
   ...setCommands,
+  ...sortedSetMemberCommands,
+  ...sortedSetRangeCommands,
+  ...sortedSetPopCommands,
+  ...sortedSetAlgebraCommands,
   ...listEndCommands,
   ...listItemCommands,
+  ...streamWriteCommands,
+  ...streamReadCommands,
 ];

@@ -1,0 +1,163 @@
+/**
+ * A sorted set has two elements per member: the member with its score as the value, and in the
+ * second half of the map the score followed by the member.
+ * See docs/internals.md#encodings-of-the-collection-types.
+ */
+import type { Bytes, Reply } from '@cashe/codec';
+import type { Collection, CommandContext } from '../../command.js';
+import { doubleReply } from '../shared/double.js';
+import { elementOf } from '../shared/names.js';
+import type { Span } from '../shared/options.js';
+
+export interface Scored {
+  readonly member: Bytes;
+  readonly score: number;
+}
+
+/** Greater than the first byte of any member's hash. */
+const BY_SCORE = '\x80';
+const SCORE_BYTES = 8;
+const SIGN_BIT = 1 << 31;
+/** Holds a value only during one conversion. */
+const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
+
+/** The bytes sort as the numbers do. -0 is stored as 0, since they are the same score. */
+function encodeScore(score: number): Bytes {
+  bits.setFloat64(0, score + 0);
+  const high = bits.getInt32(0) ^ (score < 0 ? -1 : SIGN_BIT);
+  const low = bits.getInt32(4) ^ (score < 0 ? -1 : 0);
+  return String.fromCharCode(
+    high >>> 24,
+    (high >>> 16) & 255,
+    (high >>> 8) & 255,
+    high & 255,
+    low >>> 24,
+    (low >>> 16) & 255,
+    (low >>> 8) & 255,
+    low & 255,
+  );
+}
+
+export function decodeScore(encoded: Bytes, start: number = 0): number {
+  const mask = encoded.charCodeAt(start) < 0x80 ? 0xff : 0;
+  for (let at = 0; at < SCORE_BYTES; at++) bits.setUint8(at, encoded.charCodeAt(start + at) ^ mask);
+  return mask === 0 ? -bits.getFloat64(0) : bits.getFloat64(0);
+}
+
+/** Returns the least string that is greater than all strings with the prefix. */
+function afterPrefix(prefix: Bytes): Bytes {
+  let last = prefix.length - 1;
+  while (prefix.charCodeAt(last) === 0xff) last--;
+  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
+}
+
+/** Ranks are in the order of scores, from 0. */
+export class SortedSet {
+  readonly elements: Collection;
+  readonly #context: CommandContext;
+
+  constructor(context: CommandContext, key: Bytes) {
+    this.elements = context.keyspace.collection(key, 'zset');
+    this.#context = context;
+  }
+
+  get size(): number {
+    return this.elements.size / 2;
+  }
+
+  scoreOf(member: Bytes): number | undefined {
+    const encoded = this.elements.get(elementOf(this.#context, member));
+    return encoded === undefined ? undefined : decodeScore(encoded);
+  }
+
+  rankOf(member: Bytes): number | undefined {
+    const encoded = this.elements.get(elementOf(this.#context, member));
+    if (encoded === undefined) return undefined;
+    return this.elements.rank(BY_SCORE + encoded + member) - this.size;
+  }
+
+  /** Counts the members with a lower score, and also those with an equal one if `withEqual`. */
+  countBelow(score: number, withEqual: boolean): number {
+    const prefix = BY_SCORE + encodeScore(score);
+    return this.elements.rank(withEqual ? afterPrefix(prefix) : prefix) - this.size;
+  }
+
+  range({ start, end }: Span): Scored[] {
+    const { size } = this;
+    const items = this.elements.range(size + start, size + end);
+    const scored: Scored[] = [];
+    for (let at = 0; at < items.length; at += 2) {
+      const element = items[at]!;
+      scored.push({ member: element.slice(1 + SCORE_BYTES), score: decodeScore(element, 1) });
+    }
+    return scored;
+  }
+
+  /** `oldScore` is the result of `scoreOf`. */
+  put(member: Bytes, score: number, oldScore: number | undefined): void {
+    if (oldScore !== undefined) this.#deleteExisting(BY_SCORE + encodeScore(oldScore) + member);
+    const encoded = encodeScore(score);
+    this.elements.put(elementOf(this.#context, member), encoded);
+    this.elements.put(BY_SCORE + encoded + member, '');
+  }
+
+  delete(member: Bytes): boolean {
+    const element = elementOf(this.#context, member);
+    const encoded = this.elements.get(element);
+    if (encoded === undefined) return false;
+    this.#deleteExisting(BY_SCORE + encoded + member);
+    this.#deleteExisting(element);
+    return true;
+  }
+
+  /** `scored` is the result of `range`, if the caller has it already. */
+  deleteRange(span: Span, scored?: readonly Scored[]): void {
+    const { size } = this;
+    if (span.end - span.start === size) {
+      this.elements.deleteRange(0, 2 * size);
+      return;
+    }
+    const members = scored ?? this.range(span);
+    this.elements.deleteRange(size + span.start, size + span.end);
+    for (const { member } of members) this.#deleteExisting(elementOf(this.#context, member));
+  }
+
+  #deleteExisting(element: Bytes): void {
+    const rank = this.elements.rank(element);
+    this.elements.deleteRange(rank, rank + 1);
+  }
+}
+
+/** The steps for formatting a score that is not an integer. */
+const STEPS_PER_FRACTION = 6;
+
+export function chargeFormatting(context: CommandContext, scored: readonly Scored[]): void {
+  let fractions = 0;
+  for (const { score } of scored) if (!Number.isSafeInteger(score)) fractions++;
+  context.charge(fractions * STEPS_PER_FRACTION);
+}
+
+/** Members and scores, as one array per member or all in one array. */
+export function scoredReply(
+  context: CommandContext,
+  scored: readonly Scored[],
+  isNested: boolean,
+): Reply[] {
+  chargeFormatting(context, scored);
+  const items: Reply[] = [];
+  for (const { member, score } of scored) {
+    if (isNested) items.push([member, doubleReply(score)]);
+    else items.push(member, doubleReply(score));
+  }
+  return items;
+}
+
+/** The reply of a command with the option WITHSCORES. */
+export function membersReply(
+  context: CommandContext,
+  scored: readonly Scored[],
+  withScores: boolean,
+): Reply {
+  if (withScores) return scoredReply(context, scored, context.protocol === 3);
+  return scored.map(({ member }) => member);
+}

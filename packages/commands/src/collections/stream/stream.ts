@@ -1,0 +1,107 @@
+/**
+ * A stream has one element per entry, after a metadata element that keeps the key alive when the
+ * stream is empty. See docs/internals.md#encodings-of-the-collection-types.
+ */
+import type { Bytes, Reply } from '@cashe/codec';
+import type { Collection, CommandContext } from '../../command.js';
+import { formatId, MIN_ID, type StreamId } from './ids.js';
+
+export interface Metadata {
+  readonly lastId: StreamId;
+  /** The greatest ID that XDEL has deleted. */
+  readonly maxDeletedId: StreamId;
+  readonly entriesAdded: bigint;
+}
+
+const METADATA = '';
+const NEW_STREAM: Metadata = { lastId: MIN_ID, maxDeletedId: MIN_ID, entriesAdded: 0n };
+
+/** Encodes the strings from the index `first` on, each after its length as a varint. */
+function pack(strings: readonly Bytes[], first: number): Bytes {
+  let packed = '';
+  for (let at = first; at < strings.length; at++) {
+    let { length } = strings[at]!;
+    for (; length >= 0x80; length >>>= 7) packed += String.fromCharCode((length & 0x7f) | 0x80);
+    packed += String.fromCharCode(length) + strings[at]!;
+  }
+  return packed;
+}
+
+function unpack(packed: Bytes): Bytes[] {
+  const strings: Bytes[] = [];
+  for (let at = 0; at < packed.length; ) {
+    let length = 0;
+    for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) {
+      byte = packed.charCodeAt(at++);
+      length |= (byte & 0x7f) << shift;
+    }
+    strings.push(packed.slice(at, at + length));
+    at += length;
+  }
+  return strings;
+}
+
+/** Indexes count the entries from 0. */
+export class Stream {
+  readonly #elements: Collection;
+  readonly #context: CommandContext;
+
+  constructor(context: CommandContext, key: Bytes) {
+    this.#elements = context.keyspace.collection(key, 'stream');
+    this.#context = context;
+  }
+
+  get exists(): boolean {
+    return this.#elements.size > 0;
+  }
+
+  get length(): number {
+    return Math.max(0, this.#elements.size - 1);
+  }
+
+  metadata(): Metadata {
+    const packed = this.#elements.get(METADATA);
+    if (packed === undefined) return NEW_STREAM;
+    const [lastId, maxDeletedId, added] = unpack(packed);
+    return { lastId: lastId!, maxDeletedId: maxDeletedId!, entriesAdded: BigInt(added!) };
+  }
+
+  setMetadata({ lastId, maxDeletedId, entriesAdded }: Metadata): void {
+    this.#elements.put(METADATA, pack([lastId, maxDeletedId, String(entriesAdded)], 0));
+  }
+
+  /** The entry's fields and values are `args` from the index `first` on. */
+  put(id: StreamId, args: readonly Bytes[], first: number): void {
+    this.#elements.put(id, pack(args, first));
+  }
+
+  delete(id: StreamId): boolean {
+    return this.#elements.delete(id);
+  }
+
+  deleteOldest(count: number): void {
+    this.#elements.deleteRange(1, 1 + count);
+  }
+
+  /** Counts the entries with a lower ID. */
+  countBefore(id: StreamId): number {
+    return Math.max(0, this.#elements.rank(id) - 1);
+  }
+
+  /** Counts the entries with a lower or equal ID. */
+  countThrough(id: StreamId): number {
+    return this.countBefore(`${id}\0`);
+  }
+
+  /** The entries from `start` up to but excluding `end`, as in the reply of XRANGE. */
+  entries(start: number, end: number): Reply[] {
+    const items = this.#elements.range(1 + start, 1 + end);
+    const entries: Reply[] = [];
+    for (let at = 0; at < items.length; at += 2) {
+      const fields = unpack(items[at + 1]!);
+      this.#context.charge(2 + fields.length);
+      entries.push([formatId(items[at]!), fields]);
+    }
+    return entries;
+  }
+}
