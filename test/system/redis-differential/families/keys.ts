@@ -20,6 +20,8 @@ export const keys: Family = {
     (draw) => ['MSET', draw.many(1, 4, () => [draw.key(), draw.bytes(4)])],
     (draw) => ['SET', draw.key(), draw.bytes(4), 'EX', draw.expiry('EX')],
     (draw) => [draw.pick('DEL', 'UNLINK', 'EXISTS', 'TOUCH'), draw.many(1, 3, () => draw.key())],
+    (draw) => [draw.pick('RPUSH', 'SADD'), draw.key(), draw.bytes(2, 'ab')],
+    (draw) => ['HSET', draw.key(), draw.integer(1, 3), draw.bytes(2, 'ab')],
     (draw) => [draw.pick('TYPE', 'PERSIST', 'GET'), draw.key()],
     (draw) => [draw.pick('TTL', 'PTTL', 'EXPIRETIME', 'PEXPIRETIME'), draw.key()],
     (draw) => draw.pick(expire(draw, 'EXPIRE', 'EX'), expire(draw, 'PEXPIRE', 'PX')),

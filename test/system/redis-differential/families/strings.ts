@@ -36,6 +36,7 @@ const surroundings: readonly Generator[] = [
   (draw) => ['DEL', draw.key(), draw.key()],
   (draw) => ['PTTL', draw.key()],
   (draw) => ['EXPIRE', draw.key(), draw.expiry('EX')],
+  (draw) => [draw.chance(0.4) ? draw.pick('RPUSH', 'SADD') : 'SET', draw.key(), '7'],
 ];
 
 export const strings: Family = {

@@ -1,0 +1,292 @@
+import { NULL_ARRAY, OK_REPLY, slotOfBinary, unitOf } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import * as fc from 'fast-check';
+import { isReadOnlyUnit } from '../../src/index.js';
+import { errorWith, granting, repliesOf, transaction, unit } from '../support/expectations.js';
+import { ModelServer } from '../support/model-server.js';
+
+/** Evaluates commands and transactions in one round, and returns their replies. */
+function round(server, ...units) {
+  return repliesOf(server.send(units.map((one) => (typeof one === 'string' ? unit(one) : one))));
+}
+
+function serverWith(overrides, ...lines) {
+  const server = new ModelServer();
+  round(server, ...lines);
+  server.publications.length = 0;
+  return Object.assign(server, overrides);
+}
+
+describe('the overlay', () => {
+  it('shows earlier writes to later units, and gives each writing unit one change', () => {
+    const result = new ModelServer().send([
+      unit('INCR k'),
+      unit('GET k'),
+      transaction('INCR k', 'INCR k'),
+      unit('DEL missing'),
+    ]);
+    expect(repliesOf(result)).toEqual([1, '1', [2, 3], 0]);
+    expect(result.changes).toHaveLength(2);
+  });
+
+  it('counts and lists keys across writes and a flush', () => {
+    const server = serverWith({}, 'MSET a 1 b 1');
+    const replies = round(
+      server,
+      'DEL a',
+      'SET b 2',
+      'SET c 1',
+      'DBSIZE',
+      'KEYS *',
+      'FLUSHDB',
+      'GET b',
+      'SET a 3',
+      'DBSIZE',
+      'KEYS *',
+    );
+    expect(replies.slice(3)).toEqual([2, ['b', 'c'], OK_REPLY, null, OK_REPLY, 1, ['a']]);
+    expect([...server.keys.keys()]).toEqual(['a']);
+  });
+
+  it('gives the same replies and keys however the units are split into rounds', () => {
+    const key = fc.constantFrom('a', 'b', 'c');
+    const templates = [
+      ...['SET $1 1', 'SET $1 2 PX 50', 'SET $1 3 KEEPTTL', 'INCR $1', 'APPEND $1 0', 'GET $1'],
+      ...['DEL $1', 'RENAME $1 $2', 'COPY $1 $2 REPLACE', 'MOVE $1 1', 'PEXPIRE $1 70', 'PTTL $1'],
+      ...['RPUSH $1 $2', 'LPOP $1', 'LRANGE $1 0 -1', 'LMOVE $1 $2 LEFT RIGHT', 'SADD $1 $2'],
+      ...['FLUSHDB', 'FLUSHALL', 'DBSIZE', 'KEYS $1*', 'MSET $1 1 $2 too-long-a-value'],
+    ];
+    const line = fc
+      .tuple(fc.constantFrom(...templates), key, key)
+      .map(([text, first, second]) => text.replace('$1', first).replace('$2', second));
+    const units = fc.oneof(
+      line.map(unit),
+      fc.array(line, { maxLength: 4 }).map((lines) => transaction(...lines)),
+    );
+    const rounds = fc.array(fc.array(units, { maxLength: 10 }), { minLength: 3, maxLength: 5 });
+    const property = fc.property(rounds, (batches) => {
+      const [batched, single] = [0, 1].map(() => serverWith({ environment: { valueBytesMax: 8 } }));
+      const replies = batches.flatMap((batch) => batched.send(batch).replies);
+      expect(replies).toEqual(batches.flat().flatMap((one) => single.send([one]).replies));
+      expect(batched.keys).toEqual(single.keys);
+    });
+    fc.assert(property, { seed: 1, numRuns: 100 });
+  });
+
+  it('limits SELECT to its unit', () => {
+    const server = new ModelServer();
+    const replies = round(server, transaction('SELECT 1', 'SET k v', 'DBSIZE'), 'GET k');
+    expect(replies).toEqual([[OK_REPLY, OK_REPLY, 1], null]);
+    expect([...server.keys.keys()]).toEqual(['\xff\x01k']);
+  });
+});
+
+describe('rollback', () => {
+  it('discards the writes and events of a failed command, but not the rest of its transaction', () => {
+    const server = serverWith({ environment: { valueBytesMax: 4 } });
+    const [replies] = round(server, transaction('SET a 1', 'MSET a 2 b 2 c 12345', 'MGET a b'));
+    expect(replies).toEqual([OK_REPLY, errorWith('maximum allowed size'), ['1', null]]);
+    expect([...server.keys.keys()]).toEqual(['a']);
+    expect(server.publications).toHaveLength(1);
+  });
+
+  it('discards a whole unit that exceeds its work budget, and carries on', () => {
+    const server = serverWith({}, `SET long ${'x'.repeat(3000)}`, 'RPUSH list a');
+    const doomed = transaction('RPUSH list c', 'PUBLISH news x', 'COPY long k', 'LCS k k');
+    const flushing = transaction('FLUSHALL', `SET k ${'x'.repeat(3000)}`, 'LCS k k');
+    const replies = round(server, 'RPUSH list b', doomed, flushing, 'LRANGE list 0 -1', 'DBSIZE');
+    const error = errorWith('work budget');
+    expect(replies).toEqual([2, error, error, ['a', 'b'], 2]);
+    expect(server.run('LRANGE', 'list', 0, -1)).toEqual(['a', 'b']);
+    expect(server.publications.map(({ event }) => event)).toEqual(['rpush']);
+  });
+
+  it('runs nothing of a transaction with an unknown command or a wrong arity', () => {
+    const server = new ModelServer();
+    const replies = round(server, transaction('SET k v', 'NOPE'), transaction('SET k v', 'GET'));
+    expect(replies).toEqual([errorWith(/^EXECABORT .*unknown/), errorWith(/^EXECABORT .*number/)]);
+    expect(server.keys.size).toBe(0);
+  });
+
+  it('turns an exception into an error reply', () => {
+    const size = () => {
+      throw new Error('broken\r\n');
+    };
+    const server = serverWith({ view: { size } });
+    const replies = round(server, transaction('SET k v', 'DBSIZE'), 'GET k');
+    expect(replies).toEqual([errorWith('internal error: Error: broken??'), null]);
+  });
+});
+
+describe('partial results', () => {
+  const large = 'x'.repeat(1000);
+
+  it('leave the units that do not fit undone', () => {
+    const server = serverWith({ budget: { bytesLeft: 1500 } });
+    const result = server.send([`SET a ${large}`, `SET b ${large}`, 'SET c 1'].map(unit));
+    expect(repliesOf(result)).toEqual([OK_REPLY]);
+    expect(result.bytes).toBeGreaterThan(result.changes[0].length);
+    expect([...server.keys.keys()]).toEqual(['a']);
+    expect(server.publications).toHaveLength(1);
+  });
+
+  it('do not apply to a unit that can never fit, which gets an error', () => {
+    const server = serverWith({ budget: { unitBytesMax: 500 } });
+    expect(round(server, `SET a ${large}`, 'GET a')).toEqual([errorWith('exceed 500 bytes'), null]);
+  });
+
+  it('make progress when the time is up', () => {
+    const server = serverWith({ budget: { isOverdue: () => true } });
+    expect(round(server, 'INCR k', 'INCR k')).toEqual([1]);
+  });
+
+  it('stop at a large reply when reply memory is short, but not at a small one', () => {
+    const server = serverWith({ budget: { replyBytesLeft: 0 } }, `SET a ${large}`);
+    expect(round(server, 'INCR k', 'GETDEL a')).toEqual([1]);
+    expect(server.keys.has('a')).toBe(true);
+  });
+
+  it('leave a large read and a WATCH to a query', () => {
+    const server = serverWith({}, 'SETRANGE big 100000 x');
+    for (const line of ['GET big', 'WATCH k']) {
+      expect(round(server, 'SET k 1', line, 'SET k 2')).toEqual([OK_REPLY]);
+      expect(server.send([unit(line)], { isReadOnly: true }).replies).toHaveLength(1);
+    }
+  });
+});
+
+describe('queries', () => {
+  it('reject writes', () => {
+    const units = [unit('SET k v'), transaction('GET k', 'DEL k'), unit('GET k'), unit('NOPE')];
+    const result = new ModelServer().send(units, { isReadOnly: true });
+    expect(repliesOf(result).slice(0, 3)).toEqual([
+      errorWith(/^READONLY/),
+      errorWith(/^EXECABORT/),
+      null,
+    ]);
+    expect(result.changes).toEqual([]);
+    expect(units.map(isReadOnlyUnit)).toEqual([false, false, true, true]);
+  });
+});
+
+describe('watches', () => {
+  function watching(server, key) {
+    const [watches] = repliesOf(server.send([unitOf(['WATCH', key])], { isReadOnly: true }));
+    return { ...transaction('PING x'), watches };
+  }
+
+  it.each([
+    ['SET other 1', ['x']],
+    ['SET k 1', NULL_ARRAY],
+    ['EXPIRE k 5', NULL_ARRAY],
+    ['FLUSHDB', NULL_ARRAY],
+  ])('take account of %s earlier in the round', (line, reply) => {
+    const server = serverWith({}, 'SET k 1');
+    expect(round(server, line, watching(server, 'k'))[1]).toEqual(reply);
+  });
+
+  it('abort a transaction after an expiry or a lost registration', () => {
+    const server = serverWith({}, 'SET k 1 PX 5');
+    const [expiring, missing] = [watching(server, 'k'), watching(server, 'missing')];
+    server.nowMs += 5;
+    expect(round(server, expiring, missing)).toEqual([NULL_ARRAY, ['x']]);
+    server.environment = { watches: { isUnchanged: () => false } };
+    expect(round(server, missing)).toEqual([NULL_ARRAY]);
+  });
+});
+
+describe('slots', () => {
+  const environment = { ownsSlot: (slot) => slot !== slotOfBinary('foreign') };
+  const crossSlot = errorWith(/^CROSSSLOT/);
+
+  it('must be equal in an atomic unit of a sharded cluster', () => {
+    const server = serverWith({ environment });
+    expect(round(server, 'MSETNX a 1 b 1', transaction('SET a 1', 'SET b 1'))).toEqual([
+      crossSlot,
+      crossSlot,
+    ]);
+    expect(server.keys.size).toBe(0);
+    expect(round(server, 'MSETNX {t}a 1 {t}b 1')).toEqual([1]);
+  });
+
+  it('may differ within the shard for a command that fans out', () => {
+    const replies = round(serverWith({ environment }), 'MSET a 1 b 1', 'DEL a foreign', 'MGET a b');
+    expect(replies).toEqual([OK_REPLY, crossSlot, ['1', '1']]);
+  });
+
+  it('of another shard end the request', () => {
+    const result = serverWith({ environment }).send(['INCR a', 'INCR foreign', 'INCR a'].map(unit));
+    expect([repliesOf(result), result.isMisrouted]).toEqual([[1], true]);
+  });
+
+  it('that one atomic unit spans are reported while there is one shard', () => {
+    let reports = 0;
+    const server = serverWith({ environment: { onSpannedSlots: () => reports++ } });
+    round(server, 'MSET a 1 b 1', 'MSETNX {t}a 1 {t}b 1', 'SCAN 0 TYPE string');
+    expect(reports).toBe(0);
+    expect(round(server, transaction('INCR a', 'INCR b'))).toEqual([[2, 2]]);
+    expect(reports).toBe(1);
+  });
+});
+
+describe('permissions', () => {
+  const authorizer = granting({ read: '', write: 'app:' });
+  const denied = errorWith('NOPERM needs write');
+
+  it('are needed for every key, and for all keys to flush', () => {
+    const server = serverWith({ authorizer }, 'SET other 1');
+    const replies = round(
+      server,
+      'SET app:k 1',
+      'GET other',
+      'DEL app:k other',
+      'FLUSHDB',
+      'DBSIZE',
+    );
+    expect(replies).toEqual([OK_REPLY, '1', denied, denied, 2]);
+  });
+
+  it('are checked before a transaction starts', () => {
+    const server = serverWith({ authorizer });
+    expect(round(server, transaction('SET app:k 1', 'SET other 1'))).toEqual([denied]);
+    expect(server.keys.size).toBe(0);
+  });
+});
+
+describe('without eviction', () => {
+  const full = errorWith(/^OOM/);
+
+  it('the units of a round share the memory that is left', () => {
+    const server = serverWith({ view: { bytesLeft: 100 } });
+    const replies = round(server, 'SET a 1', 'SET b 1', 'GET b', 'DEL a', 'SET b 1');
+    expect(replies).toEqual([OK_REPLY, full, null, 1, OK_REPLY]);
+    expect([...server.keys.keys()]).toEqual(['b']);
+  });
+
+  it('writes that add nothing succeed beyond the limit', () => {
+    const server = serverWith({ view: { bytesLeft: -500, entriesLeft: -1 } }, 'MSET a 12 b 1');
+    const replies = round(server, 'SET a 1', 'EXPIRE a 5', 'APPEND a 2', 'DEL b');
+    expect(replies).toEqual([OK_REPLY, 1, full, 1]);
+  });
+
+  it('the number of keys is limited', () => {
+    const server = serverWith({ view: { bytesLeft: 1e6, entriesLeft: 1 } });
+    expect(round(server, 'MSET a 1 b 1', 'SET a 1', 'RENAME a b')).toEqual([
+      full,
+      OK_REPLY,
+      OK_REPLY,
+    ]);
+  });
+});
+
+describe('a key larger than its shard', () => {
+  it('is rejected', () => {
+    const server = serverWith({ view: { chargeMax: 100 } });
+    const value = 'x'.repeat(50);
+    expect(round(server, `SET k ${value}`, `RPUSH k ${value}`, 'DBSIZE')).toEqual([
+      errorWith(/^OOM/),
+      errorWith(/^OOM/),
+      0,
+    ]);
+  });
+});
