@@ -3,7 +3,7 @@ import type { Bytes } from '@cashe/codec';
 
 /** Comparisons per call of `charge`. */
 const COMPARISONS_PER_CHARGE = 1024;
-const COMPARISONS_PER_STEP = 32;
+const COMPARISONS_PER_STEP = 16;
 
 /**
  * Takes O(pattern × text) time at worst, because it only ever backtracks to the last `*`. `charge`

@@ -8,7 +8,7 @@ import { CommandError } from './errors.js';
 export const NOT_A_FLOAT = 'ERR value is not a valid float';
 
 /** A finite value is `significand` × 2^`exponent`. */
-export interface LongDouble {
+interface LongDouble {
   readonly isInfinite: boolean;
   readonly significand: bigint;
   readonly exponent: number;
@@ -67,7 +67,7 @@ export function addLongDoubles(a: Bytes, b: Bytes): Bytes {
 /** The steps to charge for `addLongDoubles`. An exponent can stand for thousands of digits. */
 export function additionSteps(a: Bytes, b: Bytes): number {
   const length = Math.min(a.length + b.length, 2 * TEXT_BYTES_MAX);
-  return 25 + length / 2 + (/[ep]/i.test(a) || /[ep]/i.test(b) ? 2000 : 0);
+  return 50 + length / 2 + (/[ep]/i.test(a) || /[ep]/i.test(b) ? 2000 : 0);
 }
 
 function fromDecimal(digits: string, power: number): LongDouble {

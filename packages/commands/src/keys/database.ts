@@ -17,6 +17,7 @@ const CURSOR_MAX = 2 ** 32;
 const SCAN_COUNT_DEFAULT = 10;
 /** The keys that KEYS examines between two checks of the work budget. */
 const KEYS_PAGE = 1024;
+const PATTERN_BYTES_PER_STEP = 8;
 /** RANDOMKEY chooses among about this many neighbouring keys. */
 const RANDOM_PAGE = 32;
 
@@ -119,7 +120,9 @@ function matching(context: CommandContext, pattern: Bytes, keys: Bytes[]): Bytes
 function allKeys(context: CommandContext, pattern: Bytes): Bytes[] {
   const { keyspace } = context;
   // A longer pattern has a wildcard or matches no key, even if every byte is escaped.
-  const literal = pattern.length <= 2 * KEY_BYTES_MAX ? literalOf(pattern) : undefined;
+  const isShort = pattern.length <= 2 * KEY_BYTES_MAX;
+  if (isShort) context.charge(pattern.length / PATTERN_BYTES_PER_STEP);
+  const literal = isShort ? literalOf(pattern) : undefined;
   if (literal !== undefined) return keyspace.peek(literal) === undefined ? [] : [literal];
   if (keyspace.size() === 0) return [];
   const found: Bytes[] = [];

@@ -149,7 +149,9 @@ function bitPosition(context: CommandContext, args: CommandArgs): number {
   while (offset < to && bitAt(value, offset) !== bit) {
     offset++;
     if (offset % 8 !== 0) continue;
-    while (offset < to && value.charCodeAt(offset >>> 3) === withoutBit) offset += 8;
+    let at = offset >>> 3;
+    while (at < to >>> 3 && value.charCodeAt(at) === withoutBit) at++;
+    offset = at * 8;
   }
   context.charge((offset - from) / 8 / EXAMINED_BYTES_PER_STEP);
   if (offset < to) return offset;

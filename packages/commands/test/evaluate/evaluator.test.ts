@@ -82,7 +82,7 @@ describe('the overlay', () => {
 });
 
 describe('rollback', () => {
-  it('discards the writes and events of a failed command, but not the rest of its transaction', () => {
+  it('discards a failed command, but not the rest of its transaction', () => {
     const server = serverWith({ environment: { valueBytesMax: 4 } });
     const [replies] = round(server, transaction('SET a 1', 'MSET a 2 b 2 c 12345', 'MGET a b'));
     expect(replies).toEqual([OK_REPLY, errorWith('maximum allowed size'), ['1', null]]);
