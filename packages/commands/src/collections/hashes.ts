@@ -3,6 +3,7 @@ import { type Bytes, type CommandArgs, mapReply, OK_REPLY, type Reply } from '@c
 import { INT64_MAX, INT64_MIN, int64Of } from '../arguments.js';
 import { type Collection, type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError, wrongArity } from '../errors.js';
+import { additionSteps, addLongDoubles, NOT_A_FLOAT, parseLongDouble } from '../long-double.js';
 import { type Entry, elementOf, entriesOf, sortIfSmall } from './shared/names.js';
 import { alwaysBlind } from './shared/options.js';
 import { randomEntries, randomName, randomRequestOf } from './shared/random.js';
@@ -41,6 +42,22 @@ function setFields(context: CommandContext, args: CommandArgs): number {
   }
   context.notify('h', 'hset', args[1]!);
   return added;
+}
+
+function incrementFloat(context: CommandContext, args: CommandArgs): Bytes {
+  const delta = parseLongDouble(args[3]!);
+  context.charge(additionSteps(args[3]!, ''));
+  if (delta === undefined) throw new CommandError(NOT_A_FLOAT);
+  if (delta.isInfinite) throw new CommandError('ERR value is NaN or Infinity');
+  const hash = open(context, args);
+  const element = elementOf(context, args[2]!);
+  const old = hash.get(element) ?? '0';
+  context.charge(additionSteps(old, args[3]!));
+  if (parseLongDouble(old) === undefined) throw new CommandError('ERR hash value is not a float');
+  const sum = addLongDoubles(old, args[3]!);
+  hash.put(element, sum);
+  context.notify('h', 'hincrbyfloat', args[1]!);
+  return sum;
 }
 
 function randomFields(context: CommandContext, args: CommandArgs): Reply {
@@ -120,6 +137,15 @@ export const hashCommands: readonly Command[] = [
       context.notify('h', 'hincrby', args[1]!);
       return sum;
     },
+  },
+  {
+    ...write,
+    name: 'hincrbyfloat',
+    summary: 'Adds a floating-point number to a field of a hash, and returns the sum.',
+    syntax: 'key field increment',
+    arity: 4,
+    reply: 'string',
+    run: incrementFloat,
   },
   {
     ...read,

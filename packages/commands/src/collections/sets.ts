@@ -129,8 +129,14 @@ function move(context: CommandContext, args: CommandArgs): number {
   const destination = open(context, to);
   const element = elementOf(context, args[3]!);
   if (from === to) return has(source, element) ? 1 : 0;
-  if (!source.delete(element)) return 0;
+  if (!has(source, element)) return 0;
   context.notify('s', 'srem', from);
+  if (source.size > 1) source.delete(element);
+  else {
+    // Redis reports the deletion of the source before the change of the destination.
+    context.keyspace.delete(from);
+    context.notify('g', 'del', from);
+  }
   if (!has(destination, element)) {
     destination.put(element, '');
     context.notify('s', 'sadd', to);

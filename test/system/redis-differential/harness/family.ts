@@ -17,6 +17,8 @@ export interface Family {
   readonly normalizers?: Readonly<Record<string, Normalizer>>;
   /** Excludes commands with a documented difference, also after their arguments were damaged. */
   readonly excludes?: (args: CommandArgs) => boolean;
+  /** Commands that could block are sent only in transactions, which never wait. */
+  readonly mayBlock?: (args: CommandArgs) => boolean;
   /** Keyspace events are compared unless this is set. */
   readonly ignoresEvents?: boolean;
 }
@@ -29,10 +31,12 @@ const JUNK = ['', 'junk', '0', '-1', '1.5', ' 1', '01', '+1', '-0', '92233720368
 
 export function sequenceOf(family: Family, draw: Draw): CommandArgs[] {
   const command = () => commandOf(family, draw);
+  const alone = (args: CommandArgs) =>
+    family.mayBlock?.(args) ? [['MULTI'], args, ['EXEC']] : [args];
   return Array.from({ length: STEPS_PER_SEQUENCE }, () =>
     draw.chance(TRANSACTION_PROBABILITY)
       ? [['MULTI'], ...draw.many(0, 5, command), ['EXEC']]
-      : [command()],
+      : alone(command()),
   ).flat();
 }
 

@@ -17,7 +17,9 @@ export function checkTimeoutMs(timeoutMs: number): number {
 export function timeoutMsOf(text: Bytes): number {
   const seconds = parseDouble(text);
   if (seconds === undefined) throw new CommandError('ERR timeout is not a float or out of range');
-  return checkTimeoutMs(Math.ceil(seconds * 1000) + 0);
+  const timeoutMs = Math.ceil(seconds * 1000) + 0;
+  // Redis reports a number of ms that overflows 64 bits as negative.
+  return checkTimeoutMs(timeoutMs > Number(INT64_MAX) ? -1 : timeoutMs);
 }
 
 /** The wait of a command that pops from the first of the keys that has an element. */

@@ -1,8 +1,8 @@
 /** The commands that add, remove, look up, sample and scan the members of a sorted set. */
-import type { Bytes, CommandArgs, Reply } from '@cashe/codec';
+import { type Bytes, type CommandArgs, NULL_ARRAY, type Reply } from '@cashe/codec';
 import { SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
-import { CommandError } from '../../errors.js';
+import { CommandError, wrongArity } from '../../errors.js';
 import { doubleOf, doubleReply, formatDouble } from '../shared/double.js';
 import type { Entry } from '../shared/names.js';
 import { randomEntries, randomName, randomRequestOf } from '../shared/random.js';
@@ -97,20 +97,25 @@ function scanItems(context: CommandContext, entries: Entry[]): Bytes[] {
   return scored.flatMap(({ member, score }) => [member, formatDouble(score)]);
 }
 
+/** WITHSCORE is an option of Redis 7.2. */
 function rankCommand(name: string, isReverse: boolean): Command {
   const origin = isReverse ? 'highest' : 'lowest';
   return {
     ...read,
     name,
     summary: `Returns the rank of a member of a sorted set, counted from the ${origin} score.`,
-    syntax: 'key member',
-    arity: 3,
-    reply: 'integer?',
+    syntax: 'key member [WITHSCORE]',
+    arity: -3,
+    reply: 'any',
     run(context, args) {
+      if (args.length > 4) throw new CommandError(wrongArity(name));
+      const withScore = args.length === 4;
+      if (withScore && args[3]!.toLowerCase() !== 'withscore') throw new CommandError(SYNTAX_ERROR);
       const set = new SortedSet(context, args[1]!);
-      const rank = set.rankOf(args[2]!);
-      if (rank === undefined) return null;
-      return isReverse ? set.size - 1 - rank : rank;
+      const below = set.rankOf(args[2]!);
+      if (below === undefined) return withScore ? NULL_ARRAY : null;
+      const rank = isReverse ? set.size - 1 - below : below;
+      return withScore ? [rank, scoreReply(set.scoreOf(args[2]!))] : rank;
     },
   };
 }

@@ -11,7 +11,7 @@ const PART_MAX = '18446744073709551615';
 const ID_TEXT_BYTES_MAX = 127;
 const CANONICAL_PART = /^(?:0|[1-9]\d{0,18})$/;
 /** What C's `strtoull` accepts beyond the canonical form. */
-const LENIENT_PART = /^[ \t-\r]*\+?\d+$/;
+const LENIENT_PART = /^[ \t-\r]*(\+?\d+|-0+)$/;
 /** A part with at most this many digits is exact as a number. */
 const EXACT_DIGITS = 15;
 const INVALID_ID = 'ERR Invalid stream ID specified as stream command argument';

@@ -105,7 +105,6 @@ function setId(context: CommandContext, args: CommandArgs): Reply {
   const stream = new Stream(context, args[1]!);
   if (!stream.exists) throw new CommandError('ERR no such key');
   const old = stream.metadata();
-  if (lastId < old.maxDeletedId) throw tooSmall('ID', 'current max_deleted_entry_id');
   if (stream.countThrough(lastId) < stream.length) {
     throw tooSmall('ID', 'the target stream top item');
   }

@@ -1,0 +1,81 @@
+import type { Draw } from '../harness/draw.js';
+import type { Family, Generated, Generator, Normalizer } from '../harness/family.js';
+import { blanked, count, disturbance, key, name } from './collection-parts.js';
+
+const MAX = '18446744073709551615';
+const ODD_IDS = [
+  ...[`${MAX}-${MAX}`, MAX, `9-${MAX}`, '18446744073709551616', '0-0', '0-1', '1-', '1-2-3'],
+  ...['-', '+', '$', '>', '007-+1', '5--0', '(', '1-*1'],
+] as const;
+/** The key whose IDs come from each server's clock. */
+const TIMED = 'timed';
+
+const ms: Generator = (draw) => draw.integer(0, 10 ** draw.integer(1, 2));
+
+function id(draw: Draw): Generated {
+  if (draw.chance(0.08)) return draw.pick(...ODD_IDS);
+  return draw.pick(ms(draw), `${ms(draw)}-${draw.integer(0, 2)}`);
+}
+
+const bound: Generator = (draw) => draw.pick(id(draw), `(${id(draw)}`, '-', '+');
+const fields: Generator = (draw) => draw.many(1, 3, () => [name(draw), draw.bytes(3)]);
+const trimming: Generator = (draw) =>
+  draw.pick(['MAXLEN', draw.maybe('='), count(draw)], ['minid', draw.maybe('='), id(draw)]);
+const options: Generator = (draw) =>
+  draw.many(0, 2, () => draw.pick(trimming(draw), 'NOMKSTREAM', ['LIMIT', count(draw)], [], []));
+const blankedIfTimed: Normalizer = (reply, args) => (args[1] === TIMED ? blanked(reply) : reply);
+
+function read(draw: Draw): Generated {
+  const size = draw.integer(1, 3);
+  return [
+    ['XREAD', draw.maybe('COUNT', count(draw)), draw.maybe('BLOCK', draw.pick(0, 10, -1))],
+    draw.chance(0.05) ? draw.pick<Generated>('NOACK', ['GROUP', 'g', 'c']) : [],
+    ['STREAMS', draw.many(size, size, () => key(draw))],
+    draw.many(size, size, () => draw.pick(id(draw), 0, '$')),
+  ];
+}
+
+export const streams: Family = {
+  name: 'streams',
+  generators: [
+    disturbance,
+    (draw) => ['XADD', key(draw), draw.pick(id(draw), `${ms(draw)}-*`), fields(draw)],
+    (draw) => ['XADD', key(draw), `${draw.pick(0, 9, 10, 100)}-*`, fields(draw)],
+    (draw) => ['XADD', key(draw), options(draw), id(draw), fields(draw)],
+    (draw) => ['XADD', TIMED, '*', fields(draw)],
+    (draw) => ['XLEN', draw.pick(key(draw), TIMED)],
+    (draw) => ['XDEL', key(draw), draw.many(1, 6, () => id(draw))],
+    (draw) => ['XTRIM', key(draw), draw.chance(0.8) ? trimming(draw) : options(draw)],
+    (draw) => [
+      [draw.pick('XRANGE', 'XREVRANGE'), key(draw), bound(draw), bound(draw)],
+      draw.maybe('COUNT', count(draw)),
+    ],
+    (draw) => [
+      ['XSETID', key(draw), id(draw)],
+      draw.maybe('ENTRIESADDED', count(draw)),
+      draw.maybe('MAXDELETEDID', id(draw)),
+    ],
+    read,
+  ],
+  normalizers: { xadd: blankedIfTimed, xrange: blankedIfTimed },
+  excludes: ([command, target, third]) =>
+    /^xadd$/i.test(command!) && third === '*' && target !== TIMED,
+  mayBlock: (args) => args.includes('BLOCK'),
+};
+
+const roughTrimming: Generator = (draw) => [
+  draw.pick(['MAXLEN', '~', draw.integer(0, 200)], ['MINID', '~', `1-${draw.integer(0, 250)}`]),
+  draw.maybe('LIMIT', draw.pick(0, 50, 100, 150)),
+];
+const append: Generator = () => ['XADD', 'log', '1-*', 'f', 'v'];
+
+/** `~` trims as in Redis while entries are small and nothing else has removed any. */
+export const cappedStreams: Family = {
+  name: 'streams that are trimmed approximately',
+  generators: [
+    ...Array.from({ length: 20 }, () => append),
+    (draw) => ['XADD', 'log', roughTrimming(draw), '1-*', 'f', 'v'],
+    (draw) => ['XTRIM', 'log', roughTrimming(draw)],
+    (draw) => ['XREVRANGE', 'log', '+', '-', 'COUNT', count(draw)],
+  ],
+};
