@@ -57,7 +57,12 @@ export async function connect(
     },
     coreOptions,
   );
-  if (!options.lazy) await firstNode(core, options.connectTimeoutMs ?? timeoutMsDefault);
+  // The commands load while the connection opens. Loading them on first use would let a later call
+  // overtake the first command.
+  const [{ createCommands }] = await Promise.all([
+    import('./commands/commands.js'),
+    options.lazy || firstNode(core, options.connectTimeoutMs ?? timeoutMsDefault),
+  ]);
   return new Cashe(core, {
     values: options.values ?? 'string',
     timeoutMs: options.timeoutMs ?? timeoutMsDefault,
@@ -66,6 +71,7 @@ export async function connect(
     time: realTimers,
     startSpan: spanStarter(),
     watches: { connector: new GrpcWatchConnector(tls, options.token), fraction: Math.random },
+    createCommands,
     loadAdmin: async () => {
       const { AdminClient } = await import('./admin/admin-client.js');
       const { token, clusterId, timeoutMs = timeoutMsDefault } = options;

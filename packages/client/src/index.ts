@@ -19,6 +19,14 @@ export {
 } from './codecs/codecs.js';
 export { richJsonCodec } from './codecs/rich-json.js';
 export type { StandardIssue, StandardResult, StandardSchema } from './codecs/standard-schema.js';
+export type { CommandArgument } from './commands/gen/methods.js';
+export type {
+  CommandOptions,
+  CommandReply,
+  Commands,
+  CommandTransactionOptions,
+  Script,
+} from './commands/types.js';
 export { connect } from './connect.js';
 export {
   CasheError,

@@ -1,6 +1,8 @@
 import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec';
 import { type Admin, createAdmin } from '../admin/gen/admin.js';
 import type { AdminInvoker } from '../admin/types.js';
+import type { createCommands } from '../commands/commands.js';
+import type { Commands } from '../commands/types.js';
 import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
 import {
   checkedOptions,
@@ -102,6 +104,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #elections: Elections;
   readonly #closeTimeoutMs: number;
   readonly #watches: Watches;
+  readonly #createCommands: () => Commands<F>;
+  #commands: Commands<F> | undefined;
   #adminInvoker: Promise<AdminInvoker> | undefined;
   #isClosed = false;
 
@@ -113,6 +117,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly closeTimeoutMs: number;
       readonly time: Time;
       readonly watches?: Omit<WatchPorts, 'core'> | undefined;
+      readonly createCommands?: typeof createCommands;
       readonly loadAdmin?: () => Promise<AdminInvoker>;
     },
   ) {
@@ -144,6 +149,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#watches = new Watches(core, settings.watches && { ...settings.watches, ownWrites });
+    this.#createCommands = () => {
+      if (settings.createCommands === undefined) throw invalid('this client cannot run commands');
+      return settings.createCommands({ ...settings, core, ownWrites }, settings.values);
+    };
     this.admin = createAdmin(async () => {
       if (settings.loadAdmin === undefined) throw invalid('admin calls need a real cluster');
       this.#adminInvoker ??= settings.loadAdmin();
@@ -151,6 +160,15 @@ export class Cashe<F extends ValueFormat = 'string'> {
       if (this.#isClosed) invoker.close();
       return invoker;
     });
+  }
+
+  /**
+   * The Redis commands: hashes, lists, sets, sorted sets, streams, transactions and Lua scripts.
+   * Database 0 holds the keys of all other methods.
+   */
+  get commands(): Commands<F> {
+    this.#commands ??= this.#createCommands();
+    return this.#commands;
   }
 
   /**

@@ -1,6 +1,9 @@
-// @cashe/client/commands is internal: it may change in any release. The server's frontends share
-// this code with the SDK, which loads it on first use.
+// @cashe/client/commands is internal: it may change in any release. The server's frontends and the
+// CLI share this code with the SDK, which loads it in `connect` to keep its import fast.
+export { createCommands } from './commands.js';
+export { failureOfReply, partsOfError } from './reply-errors.js';
+export { type JsonReply, numberOfDouble, replyJson } from './reply-json.js';
 export { runOnAllShards } from './routing/all-shards.js';
 export { sendUnit, type UnitRequest } from './routing/send-unit.js';
-export { isCrossSlot, type Shards } from './routing/shards.js';
+export { GLOBAL_IN_TRANSACTION, isCrossSlot, type Shards } from './routing/shards.js';
 export { runPerShard } from './routing/split-keys.js';

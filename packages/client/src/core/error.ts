@@ -27,6 +27,8 @@ export interface CasheErrorDetails {
   readonly key?: string | undefined;
   readonly cause?: unknown;
   readonly errors?: readonly (CasheError | undefined)[] | undefined;
+  readonly replyCode?: string | undefined;
+  readonly replies?: readonly unknown[] | undefined;
 }
 
 /** The failure of one op. */
@@ -47,6 +49,10 @@ export class CasheError extends Error {
    * `code` is then that of the first failure. `outcome` is `unknown` if it is unknown for any key.
    */
   readonly errors: readonly (CasheError | undefined)[] | undefined;
+  /** The Redis error code, such as `WRONGTYPE`, if a command got an error reply. */
+  declare readonly replyCode?: string;
+  /** For a transaction in which only some commands failed, the reply of each command. */
+  declare readonly replies?: readonly unknown[];
 
   constructor(code: CasheErrorCode, message: string, details: CasheErrorDetails) {
     // Sanitize the message: it may quote keys, values or server text, and ends up in logs and
@@ -62,5 +68,7 @@ export class CasheError extends Error {
     this.outcome = details.outcome;
     this.key = details.key;
     this.errors = details.errors;
+    if (details.replyCode !== undefined) this.replyCode = details.replyCode;
+    if (details.replies !== undefined) this.replies = details.replies;
   }
 }

@@ -12,6 +12,8 @@ export type WriteListener = (scope: WriteScope, name: string) => void;
 type Steps = readonly object[] | undefined;
 
 export class OwnWrites {
+  /** Also sees reads. */
+  onAnyOp: ((op: Op) => void) | undefined = undefined;
   readonly #loads: WriteListener;
   readonly #caches: Set<WriteListener> = new Set();
 
@@ -27,6 +29,7 @@ export class OwnWrites {
 
   /** Called before an op is submitted. Reads are ignored. */
   started(op: Op): void {
+    this.onAnyOp?.(op);
     const scope = scopeOf(op);
     if (scope !== undefined) this.#report(scope, op.key);
   }

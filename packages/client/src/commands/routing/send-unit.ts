@@ -18,6 +18,8 @@ export interface UnitRequest {
   readonly isReadOnly: boolean;
   readonly database: number;
   readonly protocol: Protocol;
+  /** Script sources to send with the first attempt. */
+  readonly scripts?: readonly Bytes[] | undefined;
   /** Returns the source of a script by its SHA-1 digest, for a leader that does not have it. */
   readonly sourceOf?: ((digest: Bytes) => Bytes | undefined) | undefined;
 }
@@ -27,10 +29,9 @@ const ATTEMPTS_MAX = 64;
 
 /** `submit` runs an op and resolves to its encoded CommandResult. */
 export async function sendUnit(
-  { unit, routingKey, isReadOnly, database, protocol, sourceOf }: UnitRequest,
+  { unit, routingKey, isReadOnly, database, protocol, sourceOf, scripts = [] }: UnitRequest,
   submit: (op: Op) => Promise<Uint8Array>,
 ): Promise<Reply> {
-  let scripts: readonly Bytes[] = [];
   let suppliesScripts = sourceOf !== undefined;
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const request = { database, protocol, units: [unit], scripts, suppliesScripts };

@@ -30,6 +30,9 @@ export interface ShardReply {
   readonly runs: readonly SlotRun[];
 }
 
+export const GLOBAL_IN_TRANSACTION =
+  'CROSSSLOT A command that covers all shards cannot run in a transaction of a sharded cluster';
+
 const ABORTED = /^EXECABORT Transaction discarded because of: /;
 
 /** Runs a command on the owner of a slot, and atomically asks that shard which slots it owns. */

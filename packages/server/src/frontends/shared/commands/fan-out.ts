@@ -1,5 +1,6 @@
 /** Runs commands for a frontend, on as many shards as they need. */
 import {
+  GLOBAL_IN_TRANSACTION,
   isCrossSlot,
   runOnAllShards,
   runPerShard,
@@ -96,9 +97,6 @@ export class FanOut {
     return this.#slots;
   }
 }
-
-const GLOBAL_IN_TRANSACTION =
-  'CROSSSLOT A command that covers all shards cannot run in a transaction of a sharded cluster';
 
 function isGlobal(args: readonly Bytes[]): boolean {
   return commandNamed(args[0] ?? '')?.isGlobal === true;

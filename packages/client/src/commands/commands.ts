@@ -1,0 +1,171 @@
+/** The object behind `cashe.commands`. */
+import { createHash } from 'node:crypto';
+import {
+  binaryOf,
+  type CommandArgs,
+  type CommandUnit,
+  DATABASE_COUNT,
+  errorTextOf,
+  type Reply,
+  unitOf,
+} from '@cashe/codec';
+import type { ValueFormat } from '../api/values.js';
+import { CasheError } from '../core/error.js';
+import { type OptionTable, rule } from '../core/option-check.js';
+import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import { RetryDelays, type Time } from '../platform/time.js';
+import { commandNames, infoOf } from './command-info.js';
+import { argsOf, argumentOf, type Value, valueOfReply } from './conversions.js';
+import { failureOfReply, partsOfError } from './reply-errors.js';
+import type { CommandOptions, Commands, CommandTransactionOptions } from './types.js';
+import { type CommandPorts, type UnitOptions, UnitRunner } from './unit-runner.js';
+
+const commandOptions: OptionTable = {
+  name: 'a command',
+  example: '{ database: 1, timeoutMs: 1000 }',
+  rules: {
+    ...optionTables.transaction.rules,
+    database: rule(
+      `an integer from 0 to ${DATABASE_COUNT - 1}`,
+      (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) < DATABASE_COUNT,
+    ),
+  },
+  foreignNames: [[/^db$/i, 'database']],
+  unsupported: /^watch/i,
+};
+const transactionOptions: OptionTable = {
+  ...commandOptions,
+  name: 'commands.transaction',
+  rules: {
+    ...commandOptions.rules,
+    watched: rule(
+      'the result of commands.watch',
+      (value) => Array.isArray(value) && value.every((token) => token instanceof Uint8Array),
+    ),
+  },
+};
+
+type Settings = CommandTransactionOptions & UnitOptions & { readonly as: ValueFormat };
+
+export function createCommands<F extends ValueFormat>(ports: CommandPorts, as: F): Commands<F> {
+  return new CommandClient(new UnitRunner(ports), ports.time, { as }) as CommandClient &
+    Commands<F>;
+}
+
+class CommandClient {
+  readonly #runner: UnitRunner;
+  readonly #time: Time;
+  readonly #defaults: Settings;
+
+  static {
+    for (const name of commandNames()) {
+      if (name in CommandClient.prototype) continue;
+      const value = function (this: CommandClient, ...args: unknown[]): Promise<Value> {
+        // An optional parameter may be passed as undefined.
+        while (args.length > 0 && args.at(-1) === undefined) args.pop();
+        return this.execute([name, ...args]);
+      };
+      const property = { value, writable: true, configurable: true };
+      Object.defineProperty(CommandClient.prototype, name, property);
+    }
+  }
+
+  constructor(runner: UnitRunner, time: Time, defaults: Settings) {
+    this.#runner = runner;
+    this.#time = time;
+    this.#defaults = defaults;
+  }
+
+  with(options: CommandOptions): CommandClient {
+    return new CommandClient(this.#runner, this.#time, this.#settings(options));
+  }
+
+  async execute(command: unknown, options?: CommandOptions): Promise<Value> {
+    return this.#call(unitOf(argsOf(command)), this.#settings(options));
+  }
+
+  async transaction(commands: unknown, options?: CommandTransactionOptions): Promise<Value> {
+    const settings = this.#settings(options, transactionOptions);
+    if (!Array.isArray(commands)) throw invalid('a transaction must be an array of commands');
+    const watches = (settings.watched ?? []).map((token) => binaryOf(token));
+    const unit = { commands: Array.from(commands, argsOf), isTransaction: true, watches };
+    const replies = await this.#call(unit, settings);
+    if (!Array.isArray(replies)) return replies;
+    const errors = replies.map((reply) => (reply instanceof CasheError ? reply : undefined));
+    const at = errors.findIndex(Boolean);
+    const first = errors[at];
+    if (first === undefined) return replies;
+    const { code, outcome, replyCode } = first;
+    const reason = first.message.replace(`${code}: `, '');
+    const message = `command ${at} of the transaction failed, and the others ran: ${reason}`;
+    throw new CasheError(code, message, { outcome, replyCode, errors, replies });
+  }
+
+  watch(...keys: unknown[]): Promise<Value> {
+    return this.execute(['watch', ...keys], { as: 'bytes' });
+  }
+
+  defineScript(text: unknown, { readOnly = false } = {}) {
+    const source = argumentOf(text, 0);
+    const script = { source, digest: createHash('sha1').update(source, 'latin1').digest('hex') };
+    const suffix = readOnly ? '_ro' : '';
+    return async (keys: unknown = [], args: unknown = [], options?: CommandOptions) => {
+      if (!Array.isArray(keys) || !Array.isArray(args)) {
+        throw invalid('a script takes an array of keys and an array of arguments');
+      }
+      const rest = argsOf([keys.length, ...keys, ...args]);
+      const settings = this.#settings(options);
+      const unit = unitOf([`evalsha${suffix}`, script.digest, ...rest]);
+      const reply = await this.#runner.run(unit, { ...settings, script });
+      if (!errorTextOf(reply)?.startsWith('NOSCRIPT')) return this.#valueOf(reply, unit, settings);
+      // The leader could not load the source. EVAL reports why.
+      return this.#call(unitOf([`eval${suffix}`, source, ...rest]), settings);
+    };
+  }
+
+  async runUnit(unit: CommandUnit, options?: CommandOptions): Promise<Reply> {
+    return this.#run(unit, this.#settings(options));
+  }
+
+  #settings(options: object | undefined, table: OptionTable = commandOptions): Settings {
+    if (options === undefined) return this.#defaults;
+    const given = Object.entries(checkedOptions(options, table));
+    const known = given.filter(([name, value]) => name in table.rules && value !== undefined);
+    return { ...this.#defaults, ...Object.fromEntries(known) };
+  }
+
+  async #call(unit: CommandUnit, settings: Settings): Promise<Value> {
+    return this.#valueOf(await this.#run(unit, settings), unit, settings);
+  }
+
+  /** Polls while a blocking command finds nothing, since a waiting op would stall the session. */
+  async #run(unit: CommandUnit, settings: Settings): Promise<Reply> {
+    const waitMs = unit.isTransaction ? 0 : waitMsOf(unit.commands[0]!);
+    if (waitMs === 0) return this.#runner.run(unit, settings);
+    const endMs = this.#time.nowMs() + waitMs;
+    const delays = new RetryDelays(this.#time, settings.signal);
+    for (;;) {
+      const reply = await this.#runner.run(unit, settings);
+      const leftMs = endMs - this.#time.nowMs();
+      if (reply !== null || leftMs <= 0) return reply;
+      await delays.next(leftMs);
+    }
+  }
+
+  #valueOf(reply: Reply, unit: CommandUnit, { as }: Settings): Value {
+    const infos = unit.commands.map(infoOf);
+    const isWrite = infos.some((info) => info.isWrite);
+    const error = errorTextOf(reply);
+    if (error === undefined) return valueOfReply(reply, as, isWrite ? 'committed' : 'notCommitted');
+    const isSplit = !unit.isTransaction && (infos[0]!.fansOut || infos[0]!.isGlobal);
+    const wasSplit = isWrite && isSplit && this.#runner.isSharded;
+    const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
+    throw new CasheError(code, message, { outcome, replyCode: partsOfError(error).code });
+  }
+}
+
+/** Returns 0 if the command does not block. An invalid timeout gets an error reply at once. */
+function waitMsOf(args: CommandArgs): number {
+  const { timeoutAt } = infoOf(args);
+  return timeoutAt === 0 ? 0 : Number(args.at(timeoutAt)) * 1000 || Number.POSITIVE_INFINITY;
+}

@@ -1,0 +1,190 @@
+/** Runs a command or transaction on the SDK's core, as one op or as one op per shard. */
+import {
+  type Bytes,
+  type CommandUnit,
+  errorReply,
+  errorTextOf,
+  type Op,
+  opFor,
+  type Reply,
+  RoutingKeys,
+  slotOfBinary,
+  textOfBinary,
+} from '@cashe/codec';
+import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api/callers.js';
+import { type Caller, CasheError, type Core, type SlotRange } from '../core/index.js';
+import type { Time } from '../platform/time.js';
+import type { OwnWrites } from '../recipes/own-writes.js';
+import { CallOrder } from './call-order.js';
+import { infoOf } from './command-info.js';
+import { runOnAllShards } from './routing/all-shards.js';
+import { sendUnit } from './routing/send-unit.js';
+import { GLOBAL_IN_TRANSACTION, isCrossSlot, type Shards } from './routing/shards.js';
+import { runPerShard } from './routing/split-keys.js';
+
+export interface CommandPorts {
+  readonly core: Core;
+  readonly time: Time;
+  readonly timeoutMs: number;
+  readonly ownWrites: OwnWrites;
+  readonly startSpan?: StartSpan | undefined;
+}
+
+export interface UnitOptions {
+  readonly database?: number | undefined;
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** The script that the unit runs by its digest. */
+  readonly script?: { readonly digest: Bytes; readonly source: Bytes } | undefined;
+}
+
+/** A source up to this size travels with every call, which costs less than a second round trip. */
+const INLINE_SCRIPT_BYTES_MAX = 1024;
+/** Limit on the pairs of shard and script that are remembered as loaded. */
+const LOADED_SCRIPTS_MAX = 4096;
+
+export class UnitRunner {
+  readonly #ports: CommandPorts;
+  readonly #order: CallOrder;
+  readonly #routingKeys = new RoutingKeys();
+  /** The scripts that the current leaders have run for this client, as `SHARD DIGEST`. */
+  readonly #loaded = new Set<string>();
+  #ranges: readonly SlotRange[];
+
+  constructor(ports: CommandPorts) {
+    this.#ports = ports;
+    this.#order = new CallOrder(ports.ownWrites);
+    this.#ranges = ports.core.status().topology?.slots ?? [];
+    ports.core.onStatus((event) => {
+      if (event.kind === 'topology') this.#ranges = event.topology.slots;
+      else if (event.kind === 'leader') this.#loaded.clear();
+    });
+  }
+
+  get isSharded(): boolean {
+    return this.#ranges.length > 1;
+  }
+
+  /** Submits the first op synchronously, so that the core sees all calls in their order. */
+  async run(unit: CommandUnit, options: UnitOptions): Promise<Reply> {
+    const { time, timeoutMs, ownWrites, startSpan } = this.#ports;
+    const { signal, script, database = 0 } = options;
+    if (signal?.aborted) throw abortedError(signal, undefined);
+    const infos = unit.commands.map(infoOf);
+    const isWrite = infos.some((info) => info.isWrite);
+    const isGlobal = infos.some((info) => info.isGlobal);
+    if (isGlobal && unit.isTransaction && this.isSharded) return errorReply(GLOBAL_IN_TRANSACTION);
+    const keys = unit.commands.flatMap((args, at) => infos[at]!.keysOf(args));
+    const keySlots = keys.map(slotOfBinary);
+    const slots = isGlobal ? undefined : keySlots;
+    const written = isWrite ? writesOf(keys, isGlobal) : [];
+    for (const op of written) ownWrites.started(op);
+
+    const position = this.#order.started(slots, isWrite);
+    const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs);
+    const trace = startSpan?.('execute', unit.commands.length);
+    const submit = (op: Op): Promise<Uint8Array> => {
+      if (isWrite && this.#order.isOvertaken(position, slots)) return Promise.reject(overtaken());
+      return this.#submit(op, deadlineMs, trace, signal);
+    };
+    const shards: Shards = {
+      shardOf: (slot) => this.#shardOf(slot),
+      run: (part, slot) => {
+        const routingKey = this.#routingKeys.ofSlot(slot);
+        const request = { unit: part, routingKey, isReadOnly: !isWrite, database };
+        if (script === undefined) return sendUnit({ ...request, protocol: 3 }, submit);
+        return this.#withScript(script, slot, (scripts) => {
+          const sourceOf = (): Bytes => script.source;
+          return sendUnit({ ...request, protocol: 3, scripts, sourceOf }, submit);
+        });
+      },
+    };
+    try {
+      const reply = await this.#route(unit, keySlots, isWrite, shards);
+      trace?.ended(undefined);
+      return reply;
+    } catch (error) {
+      trace?.ended(error instanceof CasheError ? error : undefined);
+      throw error;
+    } finally {
+      this.#order.ended(isWrite);
+      ownWrites.settled(written);
+    }
+  }
+
+  async #route(
+    unit: CommandUnit,
+    slots: readonly number[],
+    isWrite: boolean,
+    shards: Shards,
+  ): Promise<Reply> {
+    const slot = slots[0] ?? 0;
+    if (unit.isTransaction) return shards.run(unit, slot);
+    const args = unit.commands[0]!;
+    const { isGlobal, fansOut } = infoOf(args);
+    if (isGlobal) return runOnAllShards(args, isWrite, shards);
+    if (fansOut && this.isSharded) return runPerShard(args, isWrite, shards);
+    const reply = await shards.run(unit, slot);
+    // The client may not have heard of a split yet.
+    return fansOut && isCrossSlot(reply) ? runPerShard(args, isWrite, shards) : reply;
+  }
+
+  /** Sends the source along until the shard's leader has run the script. */
+  async #withScript(
+    { digest, source }: NonNullable<UnitOptions['script']>,
+    slot: number,
+    send: (scripts: readonly Bytes[]) => Promise<Reply>,
+  ): Promise<Reply> {
+    if (source.length <= INLINE_SCRIPT_BYTES_MAX) return send([source]);
+    const name = `${this.#shardOf(slot)} ${digest}`;
+    const reply = await send(this.#loaded.has(name) ? [] : [source]);
+    if (this.#loaded.size >= LOADED_SCRIPTS_MAX) this.#loaded.clear();
+    if (errorTextOf(reply) === undefined) this.#loaded.add(name);
+    return reply;
+  }
+
+  #shardOf(slot: number): number {
+    return this.#ranges.find(({ end }) => slot < end)?.group ?? 0;
+  }
+
+  #submit(
+    op: Op,
+    deadlineMs: number,
+    trace: CallSpan | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<Uint8Array> {
+    const { core } = this.#ports;
+    let unwatch: (() => void) | undefined;
+    return new Promise<Uint8Array>((resolve, reject) => {
+      if (signal?.aborted) throw abortedError(signal, undefined);
+      // The received bytes are valid only during the callback.
+      const received = (bytes: Uint8Array | undefined): void =>
+        resolve(new Uint8Array(bytes ?? []));
+      const caller: Caller = {
+        deadlineMs,
+        isStale: false,
+        trace,
+        onWritten: (_index, _revision, _found, _isApplied, payload) => received(payload?.result),
+        onRead: (_index, { value }) => received(value),
+        // The key of the core's error is only the routing key.
+        onFailed: (_index, { code, message, outcome }) =>
+          reject(new CasheError(code, message, { outcome })),
+      };
+      const call = core.submit(caller, op, 0);
+      unwatch = signal && watchSignal(signal, () => core.abort(call, 'the call was aborted'));
+    }).finally(() => unwatch?.());
+  }
+}
+
+/** Describes a write to the client's near caches and loads, as the ops that have the same reach. */
+function writesOf(keys: readonly Bytes[], isGlobal: boolean): Op[] {
+  if (isGlobal) return [opFor.clear('')];
+  return keys.flatMap((key) => textOfBinary(key) ?? []).map((key) => opFor.delete(key));
+}
+
+function overtaken(): CasheError {
+  const message =
+    'the command would have run after a later call of this client on the same keys; ' +
+    'try again, or await it before the next call';
+  return new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
+}

@@ -1,0 +1,34 @@
+import { commands, keysOf } from '@cashe/commands';
+import { commandNames, infoOf } from '../src/commands/command-info.js';
+
+/** Arguments in the form of the command's syntax, with two keys wherever their number varies. */
+function sampleOf({ name, syntax }) {
+  const words = syntax
+    .replace('numkeys [key ...]', 'numkeys key other')
+    .replace('key [key ...]', 'key other')
+    .replace('id [id ...]', '0 0')
+    .replace(/\[[^\]]*\]+| \| \w+/g, '')
+    .replace('numkeys', '2');
+  return [name.toUpperCase(), ...words.split(' ').filter(Boolean)];
+}
+
+describe("the SDK's command table (run `npm run docs` to regenerate it)", () => {
+  it('has every command', () => {
+    expect([...commandNames()].sort()).toEqual(commands.map(({ name }) => name).sort());
+  });
+
+  it('agrees with the server on access, keys, fan-out and blocking', () => {
+    for (const command of commands) {
+      const args = sampleOf(command);
+      const { isWrite, fansOut, isGlobal, timeoutAt, ...info } = infoOf(args);
+      expect([args, isWrite, fansOut, isGlobal, timeoutAt !== 0, info.keysOf(args)]).toEqual([
+        args,
+        command.access === 'write',
+        command.fansOut === true,
+        command.isGlobal === true,
+        command.blocking !== undefined && command.name !== 'xread',
+        keysOf(command, args),
+      ]);
+    }
+  });
+});
