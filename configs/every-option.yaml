@@ -109,6 +109,9 @@ cache:
   # --reads, CASHE_CACHE_READS: quorum (a majority confirms each read) or lease (faster; it relies
   # on clocks); cluster-wide, read only at bootstrap.
   reads: quorum
+  # --notify-keyspace-events, CASHE_CACHE_NOTIFY_KEYSPACE_EVENTS: keyspace events to publish to
+  # Redis subscribers, in the letters of Redis, such as KEA; cluster-wide, read only at bootstrap.
+  notify_keyspace_events: none
 
 tls:
   # --tls-cert, CASHE_TLS_CERT: PEM certificate of this node, with its chain; turns TLS on, on

@@ -27,6 +27,11 @@ export {
   validateAccessPolicy,
 } from './access/access-rules.js';
 export {
+  formatKeyspaceEvents,
+  keyspaceEventBit,
+  parseKeyspaceEvents,
+} from './cluster/keyspace-events.js';
+export {
   type ChangeableSetting,
   type ChoiceRule,
   changeableSettings,
@@ -131,6 +136,13 @@ export {
   slotOfBinary,
   storedKeyOf,
 } from './commands/stored-key.js';
+export {
+  type CommandWait,
+  decodeCommandWait,
+  encodeCommandWait,
+  isCommandWait,
+  WAIT_KEYS_MAX,
+} from './commands/wait.js';
 export { CodecError } from './errors.js';
 export {
   ADDRESS_BYTES_MAX,

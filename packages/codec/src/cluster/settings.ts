@@ -15,6 +15,7 @@ import {
   VALUE_BYTES_MAX_LIMIT,
   VALUE_BYTES_MAX_MIN,
 } from '../limits.js';
+import { KEYSPACE_EVENTS_MAX } from './keyspace-events.js';
 
 interface Rule<Key> {
   /** The name in `cashe config set KEY`. Undefined if the setting is fixed at bootstrap. */
@@ -73,6 +74,7 @@ export interface SettingRules {
   readonly autoSplit: ChoiceRule<'auto' | 'on' | 'off', 'cluster.auto_split'>;
   readonly splitHolds: NumberRule<'cluster.split_holds'> & { readonly isOwn: true };
   readonly ttlAfterRestart: ChoiceRule<'reset' | 'continue', 'cache.ttl_after_restart'>;
+  readonly notifyKeyspaceEvents: NumberRule<'cache.notify_keyspace_events'>;
 }
 
 export type SettingRule = NumberRule | ChoiceRule;
@@ -278,6 +280,16 @@ export const settingRules: SettingRules = {
     initial: 'continue',
     choices: ['reset', 'continue'],
     about: 'After a restart of all nodes, whether TTLs start again or count the downtime.',
+  },
+  notifyKeyspaceEvents: {
+    key: 'cache.notify_keyspace_events',
+    field: 24,
+    format: 16,
+    kind: 'count',
+    initial: 0,
+    min: 0,
+    max: KEYSPACE_EVENTS_MAX,
+    about: 'Keyspace events to publish: bit n is letter n of KEg$lshzxetdmn; 0: none.',
   },
 };
 

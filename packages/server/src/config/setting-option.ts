@@ -12,7 +12,7 @@ import {
   settingRules,
 } from '@cashe/codec';
 import type { OptionSpec } from './option.js';
-import { bytes, bytesText, integer, oneOf } from './values.js';
+import { bytes, bytesText, integer, keyspaceEvents, keyspaceEventsText, oneOf } from './values.js';
 
 /** The value types of the replicated settings in one config section, by option key. */
 export type SettingOptions<Section extends string> = {
@@ -44,6 +44,9 @@ function choiceOption({ choices, initial }: ChoiceRule): SettingOption<string> {
 function numberOption({ kind, initial, none, ...range }: NumberRule): SettingOption<number> {
   const { requestMin = range.min, requestMax = range.max } = range;
   const common = { fallback: initial, replicated: true } as const;
+  if (range.key === settingRules.notifyKeyspaceEvents.key) {
+    return { ...common, schema: keyspaceEvents(requestMax), format: keyspaceEventsText };
+  }
   if (kind === 'bytes')
     return { ...common, schema: bytes(requestMin, requestMax), format: bytesText };
   if (none !== true) return { ...common, schema: integer(requestMin, requestMax) };

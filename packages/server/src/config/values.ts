@@ -3,7 +3,7 @@
  * its error message says what is allowed.
  */
 
-import { didYouMean } from '@cashe/codec';
+import { didYouMean, formatKeyspaceEvents, parseKeyspaceEvents } from '@cashe/codec';
 import { z } from 'zod';
 import { type AddressUse, formatAddress, type HostPort, parseAddress } from '../net/address.js';
 import { isNodeId, isZone, nodeIdAllowed, zoneAllowed } from '../wire/ids.js';
@@ -61,6 +61,20 @@ export function integer(
     .int(error)
     .refine((value) => meant.has(value) || (value >= min && value <= max), error);
   return z.union([z.number(), decimal], error).pipe(inRange);
+}
+
+/** The letters of Redis's `notify-keyspace-events`, `none`, or the bit set that they stand for. */
+export function keyspaceEvents(max: number): z.ZodType<number> {
+  const error = must('none, or letters from AKEg$lshzxetdmn, such as KEA or Ex');
+  const letters = z
+    .string()
+    .transform((word) => (word === 'none' ? 0 : parseKeyspaceEvents(word)))
+    .pipe(z.int());
+  return z.union([integer(0, max), letters], error);
+}
+
+export function keyspaceEventsText(flags: number): string {
+  return flags === 0 ? 'none' : formatKeyspaceEvents(flags);
 }
 
 const byteUnits: ReadonlyMap<string, number> = new Map([

@@ -49,6 +49,14 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
       address: '',
       call: { $case: 'status', value: {} } as const,
     },
+    publish: [
+      { hello, messages: [], acknowledgedVersion: 0 },
+      {
+        hello: undefined,
+        messages: [{ channel: value, message: value, sharded: true, key: value }],
+        acknowledgedVersion: 1,
+      },
+    ],
     appendEntries: appendMessages(hello),
     installSnapshot: snapshotMessages(place),
     forward: forwardMessages(hello, facts.nodeId),

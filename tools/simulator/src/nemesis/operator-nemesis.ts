@@ -123,6 +123,7 @@ export class OperatorNemesis {
       autoSplit: undefined,
       splitHolds: undefined,
       ttlAfterRestart: undefined,
+      notifyKeyspaceEvents: undefined,
     };
     const isEmpty = Object.values(changes).every((value) => value === undefined);
     return { kind: 'changeSettings', changes: isEmpty ? { entriesMax: room } : changes };

@@ -308,6 +308,11 @@ export interface CacheSettings {
   splitHolds?: number | undefined;
   /** What happens to TTLs when all nodes restart. */
   ttlAfterRestart?: TtlAfterRestart | undefined;
+  /**
+   * The keyspace events that are published to Redis subscribers; 0: none. Bit n stands for letter n
+   * of "KEg$lshzxetdmn", as in Redis's notify-keyspace-events.
+   */
+  notifyKeyspaceEvents?: number | undefined;
 }
 
 export interface ListMembersRequest {
@@ -651,6 +656,8 @@ export interface SettingsChanges {
   splitHolds?: number | undefined;
   /** What happens to TTLs when all nodes restart; absent or unspecified: unchanged. */
   ttlAfterRestart?: TtlAfterRestart | undefined;
+  /** The keyspace events to publish, as in CacheSettings; absent: unchanged. */
+  notifyKeyspaceEvents?: number | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */

@@ -90,6 +90,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":21,"name":"autoSplit","kind":"enum","isOptional":true},
     {"number":22,"name":"splitHolds","kind":"uint32","isOptional":true},
     {"number":23,"name":"ttlAfterRestart","kind":"enum","isOptional":true},
+    {"number":24,"name":"notifyKeyspaceEvents","kind":"uint32","isOptional":true},
   ],
   ListMembersRequest: [
   ],
@@ -243,6 +244,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":21,"name":"autoSplit","kind":"enum","isOptional":true},
     {"number":22,"name":"splitHolds","kind":"uint32","isOptional":true},
     {"number":23,"name":"ttlAfterRestart","kind":"enum","isOptional":true},
+    {"number":24,"name":"notifyKeyspaceEvents","kind":"uint32","isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},

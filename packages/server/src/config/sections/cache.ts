@@ -55,4 +55,9 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
     flag: { name: '--reads', argument: 'MODE' },
     help: 'quorum (a majority confirms each read) or lease (faster; it relies on clocks)',
   },
+  'cache.notify_keyspace_events': {
+    ...settingOption('notifyKeyspaceEvents'),
+    flag: { name: '--notify-keyspace-events', argument: 'LETTERS' },
+    help: 'keyspace events to publish to Redis subscribers, in the letters of Redis, such as KEA',
+  },
 };

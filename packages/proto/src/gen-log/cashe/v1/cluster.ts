@@ -100,6 +100,7 @@ export interface SettingsChanges {
   autoSplit?: AutoSplit | undefined;
   splitHolds?: number | undefined;
   ttlAfterRestart?: TtlAfterRestart | undefined;
+  notifyKeyspaceEvents?: number | undefined;
 }
 
 function createBaseAccessGrant(): AccessGrant {
@@ -417,6 +418,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     autoSplit: undefined,
     splitHolds: undefined,
     ttlAfterRestart: undefined,
+    notifyKeyspaceEvents: undefined,
   };
 }
 
@@ -472,6 +474,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.ttlAfterRestart !== undefined) {
       writer.uint32(184).int32(message.ttlAfterRestart);
+    }
+    if (message.notifyKeyspaceEvents !== undefined) {
+      writer.uint32(192).uint32(message.notifyKeyspaceEvents);
     }
     return writer;
   },
@@ -623,6 +628,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             }
 
             message.ttlAfterRestart = reader.int32() as any;
+            continue;
+          }
+          case 24: {
+            if (tag !== 192) {
+              break;
+            }
+
+            message.notifyKeyspaceEvents = reader.uint32();
             continue;
           }
         }

@@ -538,7 +538,14 @@ export interface CacheSettings {
     | number
     | undefined;
   /** What happens to TTLs when all nodes restart. */
-  ttlAfterRestart?: TtlAfterRestart | undefined;
+  ttlAfterRestart?:
+    | TtlAfterRestart
+    | undefined;
+  /**
+   * The keyspace events that are published to Redis subscribers; 0: none. Bit n stands for letter n
+   * of "KEg$lshzxetdmn", as in Redis's notify-keyspace-events.
+   */
+  notifyKeyspaceEvents?: number | undefined;
 }
 
 /** GroupStatus describes one replica. */
@@ -1090,7 +1097,11 @@ export interface SettingsChanges {
     | number
     | undefined;
   /** What happens to TTLs when all nodes restart; absent or unspecified: unchanged. */
-  ttlAfterRestart?: TtlAfterRestart | undefined;
+  ttlAfterRestart?:
+    | TtlAfterRestart
+    | undefined;
+  /** The keyspace events to publish, as in CacheSettings; absent: unchanged. */
+  notifyKeyspaceEvents?: number | undefined;
 }
 
 export interface GetSettingsRequest {
@@ -1566,6 +1577,7 @@ function createBaseCacheSettings(): CacheSettings {
     autoSplit: undefined,
     splitHolds: undefined,
     ttlAfterRestart: undefined,
+    notifyKeyspaceEvents: undefined,
   };
 }
 
@@ -1609,6 +1621,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.ttlAfterRestart !== undefined) {
       writer.uint32(184).int32(message.ttlAfterRestart);
+    }
+    if (message.notifyKeyspaceEvents !== undefined) {
+      writer.uint32(192).uint32(message.notifyKeyspaceEvents);
     }
     return writer;
   },
@@ -1730,6 +1745,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.ttlAfterRestart = reader.int32() as any;
             continue;
           }
+          case 24: {
+            if (tag !== 192) {
+              break;
+            }
+
+            message.notifyKeyspaceEvents = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1801,6 +1824,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.ttl_after_restart)
         ? ttlAfterRestartFromJSON(object.ttl_after_restart)
         : undefined,
+      notifyKeyspaceEvents: isSet(object.notifyKeyspaceEvents)
+        ? globalThis.Number(object.notifyKeyspaceEvents)
+        : isSet(object.notify_keyspace_events)
+        ? globalThis.Number(object.notify_keyspace_events)
+        : undefined,
     };
   },
 
@@ -1845,6 +1873,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.ttlAfterRestart !== undefined) {
       obj.ttlAfterRestart = ttlAfterRestartToJSON(message.ttlAfterRestart);
     }
+    if (message.notifyKeyspaceEvents !== undefined) {
+      obj.notifyKeyspaceEvents = Math.round(message.notifyKeyspaceEvents);
+    }
     return obj;
   },
 
@@ -1866,6 +1897,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.autoSplit = object.autoSplit ?? undefined;
     message.splitHolds = object.splitHolds ?? undefined;
     message.ttlAfterRestart = object.ttlAfterRestart ?? undefined;
+    message.notifyKeyspaceEvents = object.notifyKeyspaceEvents ?? undefined;
     return message;
   },
 };
@@ -6407,6 +6439,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     autoSplit: undefined,
     splitHolds: undefined,
     ttlAfterRestart: undefined,
+    notifyKeyspaceEvents: undefined,
   };
 }
 
@@ -6462,6 +6495,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.ttlAfterRestart !== undefined) {
       writer.uint32(184).int32(message.ttlAfterRestart);
+    }
+    if (message.notifyKeyspaceEvents !== undefined) {
+      writer.uint32(192).uint32(message.notifyKeyspaceEvents);
     }
     return writer;
   },
@@ -6615,6 +6651,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.ttlAfterRestart = reader.int32() as any;
             continue;
           }
+          case 24: {
+            if (tag !== 192) {
+              break;
+            }
+
+            message.notifyKeyspaceEvents = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6706,6 +6750,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.ttl_after_restart)
         ? ttlAfterRestartFromJSON(object.ttl_after_restart)
         : undefined,
+      notifyKeyspaceEvents: isSet(object.notifyKeyspaceEvents)
+        ? globalThis.Number(object.notifyKeyspaceEvents)
+        : isSet(object.notify_keyspace_events)
+        ? globalThis.Number(object.notify_keyspace_events)
+        : undefined,
     };
   },
 
@@ -6762,6 +6811,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.ttlAfterRestart !== undefined) {
       obj.ttlAfterRestart = ttlAfterRestartToJSON(message.ttlAfterRestart);
     }
+    if (message.notifyKeyspaceEvents !== undefined) {
+      obj.notifyKeyspaceEvents = Math.round(message.notifyKeyspaceEvents);
+    }
     return obj;
   },
 
@@ -6787,6 +6839,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.autoSplit = object.autoSplit ?? undefined;
     message.splitHolds = object.splitHolds ?? undefined;
     message.ttlAfterRestart = object.ttlAfterRestart ?? undefined;
+    message.notifyKeyspaceEvents = object.notifyKeyspaceEvents ?? undefined;
     return message;
   },
 };

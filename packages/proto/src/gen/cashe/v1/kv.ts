@@ -1207,6 +1207,29 @@ export interface CommandRequest {
   scripts: Uint8Array[];
   /** Stop before a unit that needs an unknown script, instead of replying NOSCRIPT. */
   suppliesScripts: boolean;
+  /**
+   * Makes a query a long poll. It must be the request's only field, and the op the only one in its
+   * batch.
+   */
+  wait: CommandWait | undefined;
+}
+
+/**
+ * CommandWait waits on the leader until a blocking command is worth trying again. The result's
+ * `found` is true if it is, and false if wait_ms has passed.
+ */
+export interface CommandWait {
+  /** Identifies the waiter across its polls, so that it keeps its place; 1 to 64 bytes. */
+  id: Uint8Array;
+  database: number;
+  /** At most 1,024. A wait without keys removes the waiter. */
+  keys: Uint8Array[];
+  /** Only a key of this type wakes the waiter: 3 sorted set, 4 list, 5 stream. */
+  type: number;
+  /** The waiter takes elements, so each element wakes one waiter. */
+  consumes: boolean;
+  /** How long the leader may hold the poll. */
+  waitMs: number;
 }
 
 /** CommandUnit is one command or one transaction. It is atomic and gets one reply. */
@@ -7618,7 +7641,7 @@ export const CommandOp: MessageFns<CommandOp> = {
 };
 
 function createBaseCommandRequest(): CommandRequest {
-  return { database: 0, resp3: false, units: [], scripts: [], suppliesScripts: false };
+  return { database: 0, resp3: false, units: [], scripts: [], suppliesScripts: false, wait: undefined };
 }
 
 export const CommandRequest: MessageFns<CommandRequest> = {
@@ -7637,6 +7660,9 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     }
     if (message.suppliesScripts !== false) {
       writer.uint32(40).bool(message.suppliesScripts);
+    }
+    if (message.wait !== undefined) {
+      CommandWait.encode(message.wait, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -7694,6 +7720,14 @@ export const CommandRequest: MessageFns<CommandRequest> = {
             message.suppliesScripts = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.wait = CommandWait.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7717,6 +7751,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
         : isSet(object.supplies_scripts)
         ? globalThis.Boolean(object.supplies_scripts)
         : false,
+      wait: isSet(object.wait) ? CommandWait.fromJSON(object.wait) : undefined,
     };
   },
 
@@ -7737,6 +7772,9 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     if (message.suppliesScripts !== false) {
       obj.suppliesScripts = message.suppliesScripts;
     }
+    if (message.wait !== undefined) {
+      obj.wait = CommandWait.toJSON(message.wait);
+    }
     return obj;
   },
 
@@ -7750,6 +7788,162 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     message.units = object.units?.map((e) => CommandUnit.fromPartial(e)) || [];
     message.scripts = object.scripts?.map((e) => e) || [];
     message.suppliesScripts = object.suppliesScripts ?? false;
+    message.wait = (object.wait !== undefined && object.wait !== null)
+      ? CommandWait.fromPartial(object.wait)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseCommandWait(): CommandWait {
+  return { id: new Uint8Array(0), database: 0, keys: [], type: 0, consumes: false, waitMs: 0 };
+}
+
+export const CommandWait: MessageFns<CommandWait> = {
+  encode(message: CommandWait, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id.length !== 0) {
+      writer.uint32(10).bytes(message.id);
+    }
+    if (message.database !== 0) {
+      writer.uint32(16).uint32(message.database);
+    }
+    for (const v of message.keys) {
+      writer.uint32(26).bytes(v!);
+    }
+    if (message.type !== 0) {
+      writer.uint32(32).uint32(message.type);
+    }
+    if (message.consumes !== false) {
+      writer.uint32(40).bool(message.consumes);
+    }
+    if (message.waitMs !== 0) {
+      writer.uint32(48).uint32(message.waitMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommandWait {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommandWait();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keys.push(reader.bytes());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.type = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.consumes = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CommandWait {
+    return {
+      id: isSet(object.id) ? bytesFromBase64(object.id) : new Uint8Array(0),
+      database: isSet(object.database) ? globalThis.Number(object.database) : 0,
+      keys: globalThis.Array.isArray(object?.keys) ? object.keys.map((e: any) => bytesFromBase64(e)) : [],
+      type: isSet(object.type) ? globalThis.Number(object.type) : 0,
+      consumes: isSet(object.consumes) ? globalThis.Boolean(object.consumes) : false,
+      waitMs: isSet(object.waitMs)
+        ? globalThis.Number(object.waitMs)
+        : isSet(object.wait_ms)
+        ? globalThis.Number(object.wait_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: CommandWait): unknown {
+    const obj: any = {};
+    if (message.id.length !== 0) {
+      obj.id = base64FromBytes(message.id);
+    }
+    if (message.database !== 0) {
+      obj.database = Math.round(message.database);
+    }
+    if (message.keys?.length) {
+      obj.keys = message.keys.map((e) => base64FromBytes(e));
+    }
+    if (message.type !== 0) {
+      obj.type = Math.round(message.type);
+    }
+    if (message.consumes !== false) {
+      obj.consumes = message.consumes;
+    }
+    if (message.waitMs !== 0) {
+      obj.waitMs = Math.round(message.waitMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CommandWait>): CommandWait {
+    return CommandWait.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CommandWait>): CommandWait {
+    const message = createBaseCommandWait();
+    message.id = object.id ?? new Uint8Array(0);
+    message.database = object.database ?? 0;
+    message.keys = object.keys?.map((e) => e) || [];
+    message.type = object.type ?? 0;
+    message.consumes = object.consumes ?? false;
+    message.waitMs = object.waitMs ?? 0;
     return message;
   },
 };

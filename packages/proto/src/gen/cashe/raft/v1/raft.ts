@@ -754,6 +754,46 @@ export interface RelayResponse {
     | undefined;
 }
 
+/** PublishRequest holds messages for the subscribers of the receiving node. */
+export interface PublishRequest {
+  /** First message only. */
+  hello:
+    | PeerHello
+    | undefined;
+  /** In the order of their publication. */
+  messages: ChannelMessage[];
+  /** The latest PublishResponse.version that the sender has applied; 0: unchanged. */
+  acknowledgedVersion: number;
+}
+
+/** ChannelMessage is one published message. */
+export interface ChannelMessage {
+  channel: Uint8Array;
+  message: Uint8Array;
+  /** Sent by SPUBLISH. */
+  sharded: boolean;
+  /** For a keyspace event, its key. Only subscribers that may read the key get the message. */
+  key?: Uint8Array | undefined;
+}
+
+/** PublishResponse reports the subscriptions of the responding node: first all, then the changes. */
+export interface PublishResponse {
+  /** First message only. */
+  hello: PeerHello | undefined;
+  subscriptions: SubscriptionCount[];
+  /** If not 0, the stream has now reported every change up to this version. */
+  version: number;
+}
+
+/** SubscriptionCount is the number of a node's subscribers of one channel or pattern. */
+export interface SubscriptionCount {
+  /** 0: a channel; 1: a pattern; 2: a shard channel. */
+  kind: number;
+  name: Uint8Array;
+  /** 0 removes the subscription. */
+  count: number;
+}
+
 function createBasePeerHello(): PeerHello {
   return {
     protocolVersions: [],
@@ -7043,6 +7083,438 @@ export const RelayResponse: MessageFns<RelayResponse> = {
   },
 };
 
+function createBasePublishRequest(): PublishRequest {
+  return { hello: undefined, messages: [], acknowledgedVersion: 0 };
+}
+
+export const PublishRequest: MessageFns<PublishRequest> = {
+  encode(message: PublishRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hello !== undefined) {
+      PeerHello.encode(message.hello, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.messages) {
+      ChannelMessage.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.acknowledgedVersion !== 0) {
+      writer.uint32(24).uint64(message.acknowledgedVersion);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PublishRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePublishRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hello = PeerHello.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.messages.push(ChannelMessage.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.acknowledgedVersion = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PublishRequest {
+    return {
+      hello: isSet(object.hello) ? PeerHello.fromJSON(object.hello) : undefined,
+      messages: globalThis.Array.isArray(object?.messages)
+        ? object.messages.map((e: any) => ChannelMessage.fromJSON(e))
+        : [],
+      acknowledgedVersion: isSet(object.acknowledgedVersion)
+        ? globalThis.Number(object.acknowledgedVersion)
+        : isSet(object.acknowledged_version)
+        ? globalThis.Number(object.acknowledged_version)
+        : 0,
+    };
+  },
+
+  toJSON(message: PublishRequest): unknown {
+    const obj: any = {};
+    if (message.hello !== undefined) {
+      obj.hello = PeerHello.toJSON(message.hello);
+    }
+    if (message.messages?.length) {
+      obj.messages = message.messages.map((e) => ChannelMessage.toJSON(e));
+    }
+    if (message.acknowledgedVersion !== 0) {
+      obj.acknowledgedVersion = Math.round(message.acknowledgedVersion);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PublishRequest>): PublishRequest {
+    return PublishRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PublishRequest>): PublishRequest {
+    const message = createBasePublishRequest();
+    message.hello = (object.hello !== undefined && object.hello !== null)
+      ? PeerHello.fromPartial(object.hello)
+      : undefined;
+    message.messages = object.messages?.map((e) => ChannelMessage.fromPartial(e)) || [];
+    message.acknowledgedVersion = object.acknowledgedVersion ?? 0;
+    return message;
+  },
+};
+
+function createBaseChannelMessage(): ChannelMessage {
+  return { channel: new Uint8Array(0), message: new Uint8Array(0), sharded: false, key: undefined };
+}
+
+export const ChannelMessage: MessageFns<ChannelMessage> = {
+  encode(message: ChannelMessage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.channel.length !== 0) {
+      writer.uint32(10).bytes(message.channel);
+    }
+    if (message.message.length !== 0) {
+      writer.uint32(18).bytes(message.message);
+    }
+    if (message.sharded !== false) {
+      writer.uint32(24).bool(message.sharded);
+    }
+    if (message.key !== undefined) {
+      writer.uint32(34).bytes(message.key);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChannelMessage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChannelMessage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.channel = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sharded = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ChannelMessage {
+    return {
+      channel: isSet(object.channel) ? bytesFromBase64(object.channel) : new Uint8Array(0),
+      message: isSet(object.message) ? bytesFromBase64(object.message) : new Uint8Array(0),
+      sharded: isSet(object.sharded) ? globalThis.Boolean(object.sharded) : false,
+      key: isSet(object.key) ? bytesFromBase64(object.key) : undefined,
+    };
+  },
+
+  toJSON(message: ChannelMessage): unknown {
+    const obj: any = {};
+    if (message.channel.length !== 0) {
+      obj.channel = base64FromBytes(message.channel);
+    }
+    if (message.message.length !== 0) {
+      obj.message = base64FromBytes(message.message);
+    }
+    if (message.sharded !== false) {
+      obj.sharded = message.sharded;
+    }
+    if (message.key !== undefined) {
+      obj.key = base64FromBytes(message.key);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ChannelMessage>): ChannelMessage {
+    return ChannelMessage.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChannelMessage>): ChannelMessage {
+    const message = createBaseChannelMessage();
+    message.channel = object.channel ?? new Uint8Array(0);
+    message.message = object.message ?? new Uint8Array(0);
+    message.sharded = object.sharded ?? false;
+    message.key = object.key ?? undefined;
+    return message;
+  },
+};
+
+function createBasePublishResponse(): PublishResponse {
+  return { hello: undefined, subscriptions: [], version: 0 };
+}
+
+export const PublishResponse: MessageFns<PublishResponse> = {
+  encode(message: PublishResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hello !== undefined) {
+      PeerHello.encode(message.hello, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.subscriptions) {
+      SubscriptionCount.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.version !== 0) {
+      writer.uint32(24).uint64(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PublishResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePublishResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hello = PeerHello.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.subscriptions.push(SubscriptionCount.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PublishResponse {
+    return {
+      hello: isSet(object.hello) ? PeerHello.fromJSON(object.hello) : undefined,
+      subscriptions: globalThis.Array.isArray(object?.subscriptions)
+        ? object.subscriptions.map((e: any) => SubscriptionCount.fromJSON(e))
+        : [],
+      version: isSet(object.version) ? globalThis.Number(object.version) : 0,
+    };
+  },
+
+  toJSON(message: PublishResponse): unknown {
+    const obj: any = {};
+    if (message.hello !== undefined) {
+      obj.hello = PeerHello.toJSON(message.hello);
+    }
+    if (message.subscriptions?.length) {
+      obj.subscriptions = message.subscriptions.map((e) => SubscriptionCount.toJSON(e));
+    }
+    if (message.version !== 0) {
+      obj.version = Math.round(message.version);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PublishResponse>): PublishResponse {
+    return PublishResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PublishResponse>): PublishResponse {
+    const message = createBasePublishResponse();
+    message.hello = (object.hello !== undefined && object.hello !== null)
+      ? PeerHello.fromPartial(object.hello)
+      : undefined;
+    message.subscriptions = object.subscriptions?.map((e) => SubscriptionCount.fromPartial(e)) || [];
+    message.version = object.version ?? 0;
+    return message;
+  },
+};
+
+function createBaseSubscriptionCount(): SubscriptionCount {
+  return { kind: 0, name: new Uint8Array(0), count: 0 };
+}
+
+export const SubscriptionCount: MessageFns<SubscriptionCount> = {
+  encode(message: SubscriptionCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== 0) {
+      writer.uint32(8).uint32(message.kind);
+    }
+    if (message.name.length !== 0) {
+      writer.uint32(18).bytes(message.name);
+    }
+    if (message.count !== 0) {
+      writer.uint32(24).uint32(message.count);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SubscriptionCount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSubscriptionCount();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.count = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SubscriptionCount {
+    return {
+      kind: isSet(object.kind) ? globalThis.Number(object.kind) : 0,
+      name: isSet(object.name) ? bytesFromBase64(object.name) : new Uint8Array(0),
+      count: isSet(object.count) ? globalThis.Number(object.count) : 0,
+    };
+  },
+
+  toJSON(message: SubscriptionCount): unknown {
+    const obj: any = {};
+    if (message.kind !== 0) {
+      obj.kind = Math.round(message.kind);
+    }
+    if (message.name.length !== 0) {
+      obj.name = base64FromBytes(message.name);
+    }
+    if (message.count !== 0) {
+      obj.count = Math.round(message.count);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SubscriptionCount>): SubscriptionCount {
+    return SubscriptionCount.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SubscriptionCount>): SubscriptionCount {
+    const message = createBaseSubscriptionCount();
+    message.kind = object.kind ?? 0;
+    message.name = object.name ?? new Uint8Array(0);
+    message.count = object.count ?? 0;
+    return message;
+  },
+};
+
 /** Raft is served on the peer port, for nodes of the same cluster only. */
 export type RaftService = typeof RaftService;
 export const RaftService = {
@@ -7148,6 +7620,19 @@ export const RaftService = {
     responseSerialize: (value: RelayResponse): Buffer => Buffer.from(RelayResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RelayResponse => RelayResponse.decode(value),
   },
+  /**
+   * Publish carries the caller's pub/sub messages to the receiver, and the receiver's subscriptions
+   * back. It has a connection of its own, and is opened only once pub/sub is used.
+   */
+  publish: {
+    path: "/cashe.raft.v1.Raft/Publish" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: PublishRequest): Buffer => Buffer.from(PublishRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): PublishRequest => PublishRequest.decode(value),
+    responseSerialize: (value: PublishResponse): Buffer => Buffer.from(PublishResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): PublishResponse => PublishResponse.decode(value),
+  },
 } as const;
 
 export interface RaftServer extends UntypedServiceImplementation {
@@ -7178,6 +7663,11 @@ export interface RaftServer extends UntypedServiceImplementation {
   admit: handleUnaryCall<AdmitRequest, AdmitResponse>;
   /** Relay serves a client's Status or Backup call that another member received. */
   relay: handleServerStreamingCall<RelayRequest, RelayResponse>;
+  /**
+   * Publish carries the caller's pub/sub messages to the receiver, and the receiver's subscriptions
+   * back. It has a connection of its own, and is opened only once pub/sub is used.
+   */
+  publish: handleBidiStreamingCall<PublishRequest, PublishResponse>;
 }
 
 export interface RaftClient extends Client {
@@ -7305,6 +7795,13 @@ export interface RaftClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<RelayResponse>;
+  /**
+   * Publish carries the caller's pub/sub messages to the receiver, and the receiver's subscriptions
+   * back. It has a connection of its own, and is opened only once pub/sub is used.
+   */
+  publish(): ClientDuplexStream<PublishRequest, PublishResponse>;
+  publish(options: Partial<CallOptions>): ClientDuplexStream<PublishRequest, PublishResponse>;
+  publish(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<PublishRequest, PublishResponse>;
 }
 
 export const RaftClient = makeGenericClientConstructor(RaftService, "cashe.raft.v1.Raft") as unknown as {
