@@ -26,6 +26,10 @@ export const sharedLimits = {
   sessionBytes: 'bytes of sessions and their cached responses, per group',
   untakenBytes: 'bytes of unsent watch events',
   changeBytes: 'bytes of watch history, per group',
+  subscriptions: 'subscriptions to channels, per node',
+  patterns: 'subscriptions to patterns, per node',
+  blockedCalls: 'blocked commands, per node',
+  waitedKeys: 'keys that blocked commands wait for, per group',
 } as const;
 
 export type SharedLimit = keyof typeof sharedLimits;

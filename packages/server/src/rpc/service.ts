@@ -39,6 +39,7 @@ export interface RawRaftServer {
   readonly introduce: handleUnaryCall<Buffer, Buffer>;
   readonly admit: handleUnaryCall<Buffer, Buffer>;
   readonly relay: handleServerStreamingCall<Buffer, Buffer>;
+  readonly publish: handleBidiStreamingCall<Buffer, Buffer>;
 }
 
 type MethodName = keyof RawRaftServer;
@@ -70,9 +71,13 @@ export const rawRaftService: Readonly<Record<MethodName, MethodDefinition<Buffer
   introduce: raw('introduce'),
   admit: raw('admit'),
   relay: raw('relay'),
+  publish: raw('publish'),
 };
 
-export function openStream(client: Client, name: 'appendEntries' | 'forward'): OutgoingStream {
+export function openStream(
+  client: Client,
+  name: 'appendEntries' | 'forward' | 'publish',
+): OutgoingStream {
   return client.makeBidiStreamRequest(RaftService[name].path, same, same);
 }
 

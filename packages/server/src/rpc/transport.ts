@@ -39,6 +39,7 @@ import type { TransportOptions } from './options.js';
 import { type LinkPeer, PeerLink } from './peer-link.js';
 import { PeerRegistry } from './peer-registry.js';
 import { PeerServer } from './peer-server.js';
+import { PubSubStreams } from './pubsub-streams.js';
 import type { GroupedMessage, StreamMessage } from './raft-codec.js';
 import { PeerRelay } from './relay.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
@@ -67,6 +68,7 @@ interface PeerState {
 
 /** The gRPC transport between nodes, for Raft messages, snapshots and forwarded requests. */
 export class PeerTransport implements Transport {
+  readonly pubsub: PubSubStreams;
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
   readonly #registry = new PeerRegistry();
@@ -111,7 +113,9 @@ export class PeerTransport implements Transport {
     this.#receiver = new SnapshotReceiver(options, hellos, mayCarry);
     this.#forwards = new ForwardServer(options, hellos);
     this.#relay = new PeerRelay(options, hellos, this.#registry);
+    this.pubsub = new PubSubStreams(options, hellos, this.#registry);
     this.#server = new PeerServer(options, {
+      publish: (call) => this.pubsub.accept(call),
       relay: (call) => this.#relay.accept(call),
       appendEntries: (call) => this.#incoming.accept(call),
       requestVote: this.#votes.onRequestVote,
@@ -198,6 +202,7 @@ export class PeerTransport implements Transport {
     );
     this.#incoming.recheck();
     for (const link of opened) link.start();
+    this.pubsub.peersChanged();
   }
 
   send(group: number, message: PeerMessage): void {
@@ -302,6 +307,7 @@ export class PeerTransport implements Transport {
     this.#votes.close();
     this.#receiver.close();
     this.#forwards.close();
+    this.pubsub.close();
     return this.#server.close(graceMs);
   }
 
@@ -339,8 +345,10 @@ export class PeerTransport implements Transport {
         const { nodeId, address } = peer;
         this.#options.logger.info('peer connected', { nodeId, address });
         this.#onConnected(peer);
+        this.pubsub.peersChanged();
       },
       onLost: () => {
+        this.pubsub.peersChanged();
         this.#registry.nodeByUid(peer.nodeUid)?.forwards.reset();
         this.#forReplicas(peer, (handler, replica) => handler.onUnreachable(replica));
       },

@@ -1,0 +1,61 @@
+/**
+ * Runs pub/sub work in order, and yields to the event loop when a turn's budget is used up, so that
+ * a large fan-out cannot delay Raft. Work runs at once while there is budget and nothing waits.
+ */
+import type { Scheduler } from '@cashe/host';
+import type { PubSubLimits } from './limits.js';
+import { ByteQueue } from './queue.js';
+
+export class Backlog {
+  readonly #scheduler: Scheduler;
+  readonly #limits: PubSubLimits;
+  readonly #isReady: () => boolean;
+  readonly #queue = new ByteQueue<() => void>();
+  #steps = 0;
+  #isScheduled = false;
+  #isRunning = false;
+
+  /** Work is held while `isReady` returns false. Call `resume` when that may have changed. */
+  constructor(scheduler: Scheduler, limits: PubSubLimits, isReady: () => boolean) {
+    this.#scheduler = scheduler;
+    this.#limits = limits;
+    this.#isReady = isReady;
+  }
+
+  /** Returns false, and drops the work, if the backlog is full. */
+  add(bytes: number, work: () => void): boolean {
+    if (this.#queue.bytes >= this.#limits.backlogBytesMax) return false;
+    this.#queue.push(work, bytes);
+    this.resume();
+    return true;
+  }
+
+  charge(steps: number): void {
+    this.#steps += steps;
+  }
+
+  resume(): void {
+    if (this.#isRunning || this.#isScheduled) return;
+    this.#isRunning = true;
+    try {
+      while (!this.#queue.isEmpty && this.#isReady()) {
+        if (this.#steps >= this.#limits.turnStepsMax) {
+          this.#yield();
+          return;
+        }
+        this.#queue.shift()();
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  #yield(): void {
+    this.#isScheduled = true;
+    this.#scheduler.defer(() => {
+      this.#isScheduled = false;
+      this.#steps = 0;
+      this.resume();
+    });
+  }
+}

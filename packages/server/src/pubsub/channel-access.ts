@@ -1,0 +1,60 @@
+/** Permissions for channels, which are authorized like keys of the same name. */
+import {
+  AccessChecks,
+  type AccessPolicy,
+  type Bytes,
+  binaryOfText,
+  isOpenPolicy,
+  missingPermission,
+  type Origin,
+  textOfBinary,
+} from '@cashe/codec';
+import type { AccessPorts } from '@cashe/host';
+
+type Permission = 'read' | 'write';
+
+const NO_POLICY = 'LOADING this node has no access policy yet: retry, or use another node';
+
+/** Grants are UTF-8 prefixes, so bytes that are not UTF-8 can only follow the granted part. */
+function textOf(name: Bytes): string {
+  return textOfBinary(name) ?? Buffer.from(name, 'latin1').toString('utf8');
+}
+
+export class ChannelAccess {
+  /** The policy that this node has applied. It is the same object until it changes. */
+  readonly policy: () => AccessPolicy | undefined;
+  readonly #ports: AccessPorts;
+  readonly #checks: AccessChecks;
+
+  constructor(policy: () => AccessPolicy | undefined, ports: AccessPorts) {
+    this.policy = policy;
+    this.#ports = ports;
+    this.#checks = new AccessChecks(ports.tlsOn);
+  }
+
+  allows({ principal }: Origin, permission: Permission, name: Bytes): boolean {
+    const policy = this.policy();
+    if (policy === undefined) return false;
+    if (isOpenPolicy(policy)) return true;
+    return this.#checks.permissionsOf(policy, principal).allows(permission, textOf(name));
+  }
+
+  /** Returns the text of an error reply if the permission is missing, and audits the decision. */
+  check(
+    origin: Origin,
+    permission: Permission,
+    name: Bytes,
+    kind: 'key' | 'prefix' = 'key',
+  ): Bytes | undefined {
+    if (this.policy() === undefined) return NO_POLICY;
+    const isAllowed = this.allows(origin, permission, name);
+    const { audit } = this.#ports;
+    if (isAllowed && !audit.withDataOps) return undefined;
+    const target = textOf(name);
+    const outcome = isAllowed ? 'allowed' : 'denied';
+    audit.record({ origin, action: permission, target, ops: 1, outcome });
+    if (isAllowed) return undefined;
+    const missing = missingPermission(permission, kind, target);
+    return binaryOfText(`NOPERM ${origin.principal} needs ${missing} to use this channel`);
+  }
+}

@@ -1,0 +1,32 @@
+/** Turns keyspace events into the messages that Redis publishes for them. */
+import { keyspaceEventBit } from '@cashe/codec';
+import type { Publication } from '@cashe/commands';
+import type { ChannelMessage } from '../wire/pubsub.js';
+
+const KEYSPACE = keyspaceEventBit('K');
+const KEYEVENT = keyspaceEventBit('E');
+
+/** Whether the `cache.notify_keyspace_events` setting selects both a channel and a class. */
+export function publishesEvents(flags: number): boolean {
+  const channels = KEYSPACE | KEYEVENT;
+  return (flags & channels) !== 0 && (flags & ~channels) !== 0;
+}
+
+export function messagesOf(publication: Publication, flags: number): readonly ChannelMessage[] {
+  if (publication.kind === 'message') {
+    const { channel, message, isSharded } = publication;
+    return [{ channel, message, isSharded, key: undefined }];
+  }
+  const { eventClass, event, database, key } = publication;
+  const messages: ChannelMessage[] = [];
+  if ((flags & keyspaceEventBit(eventClass)) === 0) return messages;
+  if ((flags & KEYSPACE) !== 0) {
+    const channel = `__keyspace@${database}__:${key}`;
+    messages.push({ channel, message: event, isSharded: false, key });
+  }
+  if ((flags & KEYEVENT) !== 0) {
+    const channel = `__keyevent@${database}__:${event}`;
+    messages.push({ channel, message: key, isSharded: false, key });
+  }
+  return messages;
+}

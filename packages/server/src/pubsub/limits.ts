@@ -1,0 +1,48 @@
+/** The limits of pub/sub on one node. docs/redis.md lists those that users can meet. */
+import { KEY_BYTES_MAX } from '@cashe/codec';
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+export interface PubSubLimits {
+  /** The length of a channel or pattern. The longest key fits behind `__keyspace@15__:`. */
+  readonly nameBytesMax: number;
+  /** Subscriptions to channels and shard channels, as a fair-share quota. */
+  readonly subscriptionsMax: number;
+  /** Subscriptions to patterns, as a fair-share quota. Every node matches all nodes' patterns. */
+  readonly patternsMax: number;
+  /** Work for matching one channel, against one pattern and against all, in steps of 0.2 µs. */
+  readonly patternStepsMax: number;
+  readonly matchStepsMax: number;
+  /** Messages queued for one peer. Further messages to that peer are dropped. */
+  readonly peerBytesMax: number;
+  /** Messages that wait for their turn on this node. Further messages are dropped. */
+  readonly backlogBytesMax: number;
+  /** The target size of a frame. */
+  readonly frameBytes: number;
+  /** Work after which pub/sub yields to the event loop, in steps. */
+  readonly turnStepsMax: number;
+  /** How long a subscription or message waits for a peer that is connected but does not respond. */
+  readonly peerWaitMs: number;
+  readonly redialMs: number;
+  /** How often a peer that runs a release without pub/sub is tried again. */
+  readonly unsupportedRedialMs: number;
+}
+
+export const defaultPubSubLimits: PubSubLimits = {
+  nameBytesMax: KEY_BYTES_MAX + 64,
+  subscriptionsMax: 100_000,
+  patternsMax: 4096,
+  patternStepsMax: 512,
+  matchStepsMax: 50_000,
+  peerBytesMax: 64 * MIB,
+  backlogBytesMax: 64 * MIB,
+  frameBytes: 256 * KIB,
+  turnStepsMax: 10_000,
+  peerWaitMs: 1000,
+  redialMs: 100,
+  unsupportedRedialMs: 30_000,
+};
+
+/** The memory charged for a queued message or subscription in addition to its strings. */
+export const ITEM_BYTES = 128;

@@ -1,0 +1,109 @@
+/** The stream on which this node sends messages to one peer and learns the peer's subscriptions. */
+import type { Scheduler } from '@cashe/host';
+import type {
+  ChannelMessage,
+  FrameReceiver,
+  FrameSender,
+  MessageFrame,
+  SubscriptionFrame,
+} from '../wire/pubsub.js';
+import { ITEM_BYTES, type PubSubLimits } from './limits.js';
+import { ByteQueue } from './queue.js';
+import type { Topic, Topics } from './topics.js';
+
+interface MessageStreamOptions<Local> {
+  readonly topics: Topics<Local, MessageStream<Local>>;
+  readonly scheduler: Scheduler;
+  readonly limits: PubSubLimits;
+  onSynchronized(): void;
+  onClosed(isUnsupported: boolean): void;
+}
+
+export function messageBytes({ channel, message, key }: ChannelMessage): number {
+  return ITEM_BYTES + channel.length + message.length + (key?.length ?? 0);
+}
+
+export class MessageStream<Local> implements FrameReceiver<SubscriptionFrame> {
+  /** Undefined before the stream is opened and after it is closed. */
+  sender: FrameSender<MessageFrame> | undefined;
+  /** Whether all of the peer's subscriptions have arrived. */
+  isSynchronized = false;
+  readonly #options: MessageStreamOptions<Local>;
+  readonly #subscribed = new Set<Topic<Local, MessageStream<Local>>>();
+  readonly #queue = new ByteQueue<ChannelMessage>();
+  #unacknowledgedVersion = 0;
+  /** A frame is scheduled or being written. */
+  #isBusy = false;
+
+  constructor(options: MessageStreamOptions<Local>) {
+    this.#options = options;
+  }
+
+  /** Returns false if the queue is full. */
+  push(message: ChannelMessage): boolean {
+    if (this.#queue.bytes >= this.#options.limits.peerBytesMax) return false;
+    this.#queue.push(message, messageBytes(message));
+    this.#schedule();
+    return true;
+  }
+
+  onFrame({ subscriptions, version }: SubscriptionFrame): void {
+    const { topics, limits } = this.#options;
+    for (const { kind, name, count } of subscriptions) {
+      const topic = topics.open(kind, name);
+      if (count === 0) {
+        this.#forget(topic);
+      } else {
+        topic.remote.set(this, count);
+        this.#subscribed.add(topic);
+      }
+    }
+    // Additions can arrive before the removals that made room for them, hence the factor.
+    if (this.#subscribed.size > 2 * (limits.subscriptionsMax + limits.patternsMax)) {
+      this.onClosed(false);
+    } else if (version !== 0) {
+      this.#unacknowledgedVersion = version;
+      this.#schedule();
+      if (this.isSynchronized) return;
+      this.isSynchronized = true;
+      this.#options.onSynchronized();
+    }
+  }
+
+  onClosed(isUnsupported: boolean): void {
+    this.close();
+    this.#options.onClosed(isUnsupported);
+  }
+
+  close(): void {
+    this.sender?.close();
+    this.sender = undefined;
+    for (const topic of this.#subscribed) this.#forget(topic);
+  }
+
+  #forget(topic: Topic<Local, MessageStream<Local>>): void {
+    this.#subscribed.delete(topic);
+    topic.remote.delete(this);
+    this.#options.topics.prune(topic);
+  }
+
+  #schedule(): void {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    this.#options.scheduler.defer(() => this.#flush());
+  }
+
+  #flush(): void {
+    const messages: ChannelMessage[] = [];
+    const bytesLeft = this.#queue.bytes - this.#options.limits.frameBytes;
+    while (!this.#queue.isEmpty && this.#queue.bytes > bytesLeft) {
+      messages.push(this.#queue.shift());
+    }
+    const acknowledgedVersion = this.#unacknowledgedVersion;
+    this.#unacknowledgedVersion = 0;
+    this.sender?.send({ messages, acknowledgedVersion }, () => {
+      this.#isBusy = false;
+      if (!this.#queue.isEmpty || this.#unacknowledgedVersion !== 0) this.#schedule();
+    });
+  }
+}

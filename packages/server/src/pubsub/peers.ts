@@ -1,0 +1,218 @@
+/**
+ * Keeps one stream in each direction with every connected peer, and knows when the peers and this
+ * node agree on each other's subscriptions. Nothing is dialed until pub/sub is used on this node or
+ * a peer opens a stream.
+ */
+import type { Bytes } from '@cashe/codec';
+import type { Scheduler, TimerHandle } from '@cashe/host';
+import {
+  type ChannelMessage,
+  type FrameReceiver,
+  type FrameSender,
+  type MessageFrame,
+  type PubSubHandler,
+  type PubSubNetwork,
+  type SubscriptionFrame,
+  type SubscriptionKind,
+  subscriptionKinds,
+} from '../wire/pubsub.js';
+import type { PubSubLimits } from './limits.js';
+import { MessageStream } from './message-stream.js';
+import { SubscriptionStream } from './subscription-stream.js';
+import type { Topics } from './topics.js';
+
+interface PeersOptions<Local> {
+  readonly network: PubSubNetwork;
+  readonly topics: Topics<Local, MessageStream<Local>>;
+  readonly scheduler: Scheduler;
+  readonly limits: PubSubLimits;
+  onMessage(message: ChannelMessage): void;
+  /** Called when `isSynchronized` may have become true. */
+  onSynchronized(): void;
+}
+
+interface Peer<Local> {
+  stream: MessageStream<Local> | undefined;
+  redial: TimerHandle | undefined;
+  /** Runs while messages wait for the peer's subscriptions. */
+  patience: TimerHandle | undefined;
+  /** The peer runs a release without pub/sub. */
+  isUnsupported: boolean;
+}
+
+interface Confirmation {
+  readonly version: number;
+  readonly timer: TimerHandle;
+  readonly done: () => void;
+}
+
+export class Peers<Local> implements PubSubHandler {
+  readonly #options: PeersOptions<Local>;
+  readonly #connected = new Map<string, Peer<Local>>();
+  readonly #incoming = new Map<string, SubscriptionStream>();
+  /** In ascending order of version. */
+  readonly #confirmations = new Set<Confirmation>();
+  #version = 1;
+  #state: 'unused' | 'running' | 'closed' = 'unused';
+
+  constructor(options: PeersOptions<Local>) {
+    this.#options = options;
+    options.network.serve(this);
+  }
+
+  start(): void {
+    if (this.#state !== 'unused') return;
+    this.#state = 'running';
+    this.#followPeers();
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    for (const [uid, peer] of this.#connected) this.#drop(uid, peer);
+    for (const stream of this.#incoming.values()) stream.close();
+    this.#incoming.clear();
+    this.#progress();
+  }
+
+  /** Whether every connected peer has reported its subscriptions, or has had its time to. */
+  get isSynchronized(): boolean {
+    for (const peer of this.#connected.values()) if (peer.patience !== undefined) return false;
+    return true;
+  }
+
+  /** Reports that the number of local subscribers has changed. */
+  changed(kind: SubscriptionKind, name: Bytes): void {
+    this.#version++;
+    for (const stream of this.#incoming.values()) stream.changed(kind, name);
+  }
+
+  /** Calls `done` once every peer has applied all changes so far, or after `peerWaitMs`. */
+  confirm(done: () => void): void {
+    const version = this.#version;
+    if (this.#acknowledgedVersion() >= version) {
+      done();
+      return;
+    }
+    const { scheduler, limits } = this.#options;
+    const timer = scheduler.after(limits.peerWaitMs, () => {
+      this.#confirmations.delete(confirmation);
+      done();
+    });
+    const confirmation = { version, timer, done };
+    this.#confirmations.add(confirmation);
+  }
+
+  accept(uid: string, sender: FrameSender<SubscriptionFrame>): FrameReceiver<MessageFrame> {
+    const { topics, scheduler, limits, onMessage } = this.#options;
+    // Closing the previous stream keeps its late messages from following newer ones.
+    this.#incoming.get(uid)?.close();
+    const stream = new SubscriptionStream({
+      sender,
+      scheduler,
+      limits,
+      version: () => this.#version,
+      countOf: (kind, name) => topics.of(kind).get(name)?.local.size ?? 0,
+      onMessage,
+      onAcknowledged: () => this.#progress(),
+      onClosed: () => {
+        if (this.#incoming.get(uid) === stream) this.#incoming.delete(uid);
+      },
+    });
+    this.#incoming.set(uid, stream);
+    for (const kind of subscriptionKinds) {
+      for (const { name, local } of topics.of(kind).values()) {
+        if (local.size > 0) stream.changed(kind, name);
+      }
+    }
+    this.start();
+    const peer = this.#connected.get(uid);
+    if (peer !== undefined && peer.stream === undefined) this.#dial(uid, peer);
+    return stream;
+  }
+
+  onPeersChanged(): void {
+    if (this.#state !== 'running') return;
+    this.#followPeers();
+    this.#progress();
+  }
+
+  #followPeers(): void {
+    const uids = this.#options.network.connectedPeers();
+    for (const [uid, peer] of this.#connected) if (!uids.includes(uid)) this.#drop(uid, peer);
+    for (const uid of uids) {
+      if (this.#connected.has(uid)) continue;
+      const peer = {
+        stream: undefined,
+        redial: undefined,
+        patience: undefined,
+        isUnsupported: false,
+      };
+      this.#connected.set(uid, peer);
+      this.#awaitSubscriptions(peer);
+      this.#dial(uid, peer);
+    }
+  }
+
+  #drop(uid: string, peer: Peer<Local>): void {
+    this.#connected.delete(uid);
+    peer.stream?.close();
+    peer.redial?.cancel();
+    peer.patience?.cancel();
+  }
+
+  #awaitSubscriptions(peer: Peer<Local>): void {
+    const { scheduler, limits } = this.#options;
+    peer.patience = scheduler.after(limits.peerWaitMs, () => this.#stopWaiting(peer));
+  }
+
+  #stopWaiting(peer: Peer<Local>): void {
+    peer.patience?.cancel();
+    peer.patience = undefined;
+    this.#progress();
+  }
+
+  #dial(uid: string, peer: Peer<Local>): void {
+    const { network, topics, scheduler, limits } = this.#options;
+    peer.redial?.cancel();
+    const onClosed = (isUnsupported: boolean): void => {
+      peer.stream = undefined;
+      peer.isUnsupported = isUnsupported;
+      const failedMs = stream.isSynchronized ? 0 : limits.redialMs;
+      const delayMs = isUnsupported ? limits.unsupportedRedialMs : failedMs;
+      peer.redial = scheduler.after(delayMs, () => this.#dial(uid, peer));
+      if (stream.isSynchronized) this.#awaitSubscriptions(peer);
+      else if (isUnsupported) this.#stopWaiting(peer);
+    };
+    const onSynchronized = (): void => {
+      peer.isUnsupported = false;
+      this.#stopWaiting(peer);
+    };
+    const stream = new MessageStream({ topics, scheduler, limits, onSynchronized, onClosed });
+    peer.stream = stream;
+    stream.sender = network.open(uid, stream);
+    if (stream.sender === undefined) onClosed(false);
+  }
+
+  /**
+   * A connected peer without a stream counts as being behind: it opens one as soon as this node's
+   * stream reaches it.
+   */
+  #acknowledgedVersion(): number {
+    let version = this.#version;
+    for (const [uid, { isUnsupported }] of this.#connected) {
+      if (isUnsupported) continue;
+      version = Math.min(version, this.#incoming.get(uid)?.acknowledgedVersion ?? 0);
+    }
+    return version;
+  }
+
+  #progress(): void {
+    for (const confirmation of this.#confirmations) {
+      if (confirmation.version > this.#acknowledgedVersion()) break;
+      this.#confirmations.delete(confirmation);
+      confirmation.timer.cancel();
+      confirmation.done();
+    }
+    this.#options.onSynchronized();
+  }
+}

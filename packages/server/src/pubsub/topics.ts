@@ -1,0 +1,122 @@
+/** The subscriptions of the whole cluster as this node knows them, by channel and by pattern. */
+import type { Bytes } from '@cashe/codec';
+import { globMatches } from '@cashe/commands';
+import type { SubscriptionKind } from '../wire/pubsub.js';
+import type { PubSubLimits } from './limits.js';
+
+/** A channel or pattern that has subscribers. */
+export interface Topic<Local, Peer> {
+  readonly kind: SubscriptionKind;
+  readonly name: Bytes;
+  /** Every matching channel starts with it. */
+  readonly prefix: Bytes;
+  readonly local: Set<Local>;
+  /** The number of subscribers on each peer. */
+  readonly remote: Map<Peer, number>;
+}
+
+/** Channels whose matching patterns are cached, and the most patterns cached for one of them. */
+const CACHED_CHANNELS_MAX = 1024;
+const CACHED_PATTERNS_MAX = 64;
+const STEPS_PER_PREFIX = 0.125;
+const NO_TOPICS: readonly never[] = Object.freeze([]);
+
+class OverBudget {}
+
+/** The part of a pattern before its first special character. */
+export function literalPrefix(pattern: Bytes): Bytes {
+  const special = pattern.search(/[*?[\\]/);
+  return special < 0 ? pattern : pattern.slice(0, special);
+}
+
+/** Copies a string that may be a slice of a large buffer, which it would keep in memory. */
+export function detached(name: Bytes): Bytes {
+  return Buffer.from(name, 'latin1').toString('latin1');
+}
+
+export function subscriberCount({ local, remote }: Topic<unknown, unknown>): number {
+  let count = local.size;
+  for (const subscribers of remote.values()) count += subscribers;
+  return count;
+}
+
+export class Topics<Local, Peer> {
+  readonly #limits: PubSubLimits;
+  readonly #charge: (steps: number) => void;
+  readonly #byKind: Record<SubscriptionKind, Map<Bytes, Topic<Local, Peer>>> = {
+    channel: new Map(),
+    pattern: new Map(),
+    shard: new Map(),
+  };
+  readonly #matches = new Map<Bytes, readonly Topic<Local, Peer>[]>();
+
+  /** `charge` receives the work of pattern matching. */
+  constructor(limits: PubSubLimits, charge: (steps: number) => void) {
+    this.#limits = limits;
+    this.#charge = charge;
+  }
+
+  of(kind: SubscriptionKind): ReadonlyMap<Bytes, Topic<Local, Peer>> {
+    return this.#byKind[kind];
+  }
+
+  /** Returns the topic, which is created if needed. Call `prune` after removing a subscriber. */
+  open(kind: SubscriptionKind, given: Bytes): Topic<Local, Peer> {
+    const known = this.#byKind[kind].get(given);
+    if (known !== undefined) return known;
+    const name = detached(given);
+    const prefix = kind === 'pattern' ? literalPrefix(name) : name;
+    const topic = { kind, name, prefix, local: new Set<Local>(), remote: new Map<Peer, number>() };
+    this.#byKind[kind].set(name, topic);
+    if (kind === 'pattern') this.#matches.clear();
+    return topic;
+  }
+
+  prune({ kind, name, local, remote }: Topic<Local, Peer>): void {
+    if (local.size > 0 || remote.size > 0) return;
+    this.#byKind[kind].delete(name);
+    if (kind === 'pattern') this.#matches.clear();
+  }
+
+  /** Returns the topics that get a message to the channel, with the channel itself first. */
+  matching(channel: Bytes, isSharded: boolean): readonly Topic<Local, Peer>[] {
+    const exact = this.#byKind[isSharded ? 'shard' : 'channel'].get(channel);
+    const patterns = isSharded ? NO_TOPICS : this.#patternsOf(channel);
+    return exact === undefined ? patterns : [exact, ...patterns];
+  }
+
+  /**
+   * A pattern that exceeds its budget does not match. The oldest patterns are tried first, so that
+   * new expensive ones cannot use up the total budget of those that already work.
+   */
+  #patternsOf(channel: Bytes): readonly Topic<Local, Peer>[] {
+    if (this.#byKind.pattern.size === 0) return NO_TOPICS;
+    const cached = this.#matches.get(channel);
+    if (cached !== undefined) return cached;
+    const { matchStepsMax, patternStepsMax, nameBytesMax } = this.#limits;
+    const matches: Topic<Local, Peer>[] = [];
+    let steps = 0;
+    let stepsMax = 0;
+    const charge = (more: number): void => {
+      steps += more;
+      if (steps > stepsMax) throw new OverBudget();
+    };
+    for (const topic of this.#byKind.pattern.values()) {
+      steps += STEPS_PER_PREFIX;
+      if (steps > matchStepsMax) break;
+      if (!channel.startsWith(topic.prefix)) continue;
+      stepsMax = steps + patternStepsMax;
+      try {
+        if (globMatches(topic.name, channel, charge)) matches.push(topic);
+      } catch (error) {
+        if (!(error instanceof OverBudget)) throw error;
+      }
+    }
+    this.#charge(steps);
+    if (matches.length <= CACHED_PATTERNS_MAX && channel.length <= nameBytesMax) {
+      if (this.#matches.size >= CACHED_CHANNELS_MAX) this.#matches.clear();
+      this.#matches.set(detached(channel), matches);
+    }
+    return matches;
+  }
+}

@@ -1,0 +1,56 @@
+/** Converts pub/sub frames to and from the messages of the `Publish` RPC. */
+import { type Bytes, binaryOf, CodecError } from '@cashe/codec';
+import { type PeerHello, PublishRequest, PublishResponse } from '@cashe/proto';
+import { type MessageFrame, type SubscriptionFrame, subscriptionKinds } from '../wire/pubsub.js';
+import { asBuffer } from './raft-codec.js';
+
+export interface Decoded<Frame> {
+  readonly hello: PeerHello | undefined;
+  readonly frame: Frame;
+}
+
+function bufferOf(bytes: Bytes): Buffer {
+  return Buffer.from(bytes, 'latin1');
+}
+
+export function encodeMessageFrame(frame: MessageFrame, hello?: PeerHello): Buffer {
+  const messages = frame.messages.map(({ channel, message, isSharded, key }) => ({
+    channel: bufferOf(channel),
+    message: bufferOf(message),
+    sharded: isSharded,
+    key: key === undefined ? undefined : bufferOf(key),
+  }));
+  const { acknowledgedVersion } = frame;
+  return asBuffer(PublishRequest.encode({ hello, messages, acknowledgedVersion }).finish());
+}
+
+export function decodeMessageFrame(bytes: Buffer): Decoded<MessageFrame> {
+  const { hello, messages: encoded, acknowledgedVersion } = PublishRequest.decode(bytes);
+  const messages = encoded.map(({ channel, message, sharded, key }) => ({
+    channel: binaryOf(channel),
+    message: binaryOf(message),
+    isSharded: sharded,
+    key: key === undefined ? undefined : binaryOf(key),
+  }));
+  return { hello, frame: { messages, acknowledgedVersion } };
+}
+
+export function encodeSubscriptionFrame(frame: SubscriptionFrame, hello?: PeerHello): Buffer {
+  const subscriptions = frame.subscriptions.map(({ kind, name, count }) => ({
+    kind: subscriptionKinds.indexOf(kind),
+    name: bufferOf(name),
+    count,
+  }));
+  const { version } = frame;
+  return asBuffer(PublishResponse.encode({ hello, subscriptions, version }).finish());
+}
+
+export function decodeSubscriptionFrame(bytes: Buffer): Decoded<SubscriptionFrame> {
+  const { hello, subscriptions: encoded, version } = PublishResponse.decode(bytes);
+  const subscriptions = encoded.map(({ kind: number, name, count }) => {
+    const kind = subscriptionKinds[number];
+    if (kind === undefined) throw new CodecError(`subscription kind ${number} is unknown`);
+    return { kind, name: binaryOf(name), count };
+  });
+  return { hello, frame: { subscriptions, version } };
+}

@@ -1,0 +1,64 @@
+/** What pub/sub needs from the transport between nodes. */
+import type { Bytes } from '@cashe/codec';
+
+/** Indexed by the kind's number on the wire. */
+export const subscriptionKinds = ['channel', 'pattern', 'shard'] as const;
+export type SubscriptionKind = (typeof subscriptionKinds)[number];
+
+export interface ChannelMessage {
+  readonly channel: Bytes;
+  readonly message: Bytes;
+  readonly isSharded: boolean;
+  /** For a keyspace event, its key. Only subscribers that may read the key get the message. */
+  readonly key: Bytes | undefined;
+}
+
+export interface SubscriptionCount {
+  readonly kind: SubscriptionKind;
+  readonly name: Bytes;
+  readonly count: number;
+}
+
+/** From the node that opened the stream. See `PublishRequest` in raft.proto. */
+export interface MessageFrame {
+  readonly messages: readonly ChannelMessage[];
+  readonly acknowledgedVersion: number;
+}
+
+/** To the node that opened the stream. See `PublishResponse` in raft.proto. */
+export interface SubscriptionFrame {
+  readonly subscriptions: readonly SubscriptionCount[];
+  readonly version: number;
+}
+
+export interface FrameSender<Frame> {
+  /** Calls `written` once the frame has left this process. */
+  send(frame: Frame, written: () => void): void;
+  /** Does not call the receiver's `onClosed`. */
+  close(): void;
+}
+
+export interface FrameReceiver<Frame> {
+  onFrame(frame: Frame): void;
+  /** `isUnsupported` means that the peer runs a release without pub/sub. */
+  onClosed(isUnsupported: boolean): void;
+}
+
+/** Peers are named by their node uid. No method calls back before it has returned. */
+export interface PubSubNetwork {
+  /** The other members to which this node has a Raft connection. */
+  connectedPeers(): readonly string[];
+  /** Returns undefined if the peer is not connected. */
+  open(
+    peer: string,
+    receiver: FrameReceiver<SubscriptionFrame>,
+  ): FrameSender<MessageFrame> | undefined;
+  serve(handler: PubSubHandler): void;
+}
+
+export interface PubSubHandler {
+  /** Called for each stream that a member opens. */
+  accept(peer: string, sender: FrameSender<SubscriptionFrame>): FrameReceiver<MessageFrame>;
+  /** Called when `connectedPeers` may have changed. */
+  onPeersChanged(): void;
+}
