@@ -30,27 +30,29 @@ export class Backlog {
     return true;
   }
 
+  /** The work done since the last yield. */
+  get steps(): number {
+    return this.#steps;
+  }
+
   charge(steps: number): void {
     this.#steps += steps;
+    if (this.#steps >= this.#limits.turnStepsMax) this.yield();
   }
 
   resume(): void {
-    if (this.#isRunning || this.#isScheduled) return;
+    if (this.#isRunning) return;
     this.#isRunning = true;
     try {
-      while (!this.#queue.isEmpty && this.#isReady()) {
-        if (this.#steps >= this.#limits.turnStepsMax) {
-          this.#yield();
-          return;
-        }
-        this.#queue.shift()();
-      }
+      while (!this.#queue.isEmpty && !this.#isScheduled && this.#isReady()) this.#queue.shift()();
     } finally {
       this.#isRunning = false;
     }
   }
 
-  #yield(): void {
+  /** Holds all work until the event loop has had a pass. */
+  yield(): void {
+    if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#scheduler.defer(() => {
       this.#isScheduled = false;

@@ -1,10 +1,30 @@
 /** Turns keyspace events into the messages that Redis publishes for them. */
-import { keyspaceEventBit } from '@cashe/codec';
+import { type Bytes, databaseOfStored, keyOfStored, keyspaceEventBit } from '@cashe/codec';
 import type { Publication } from '@cashe/commands';
 import type { ChannelMessage } from '../wire/pubsub.js';
 
 const KEYSPACE = keyspaceEventBit('K');
 const KEYEVENT = keyspaceEventBit('E');
+
+/** The class and name of the event for each kind of change that the store reports. */
+const EVENTS = {
+  set: ['$', 'set'],
+  delete: ['g', 'del'],
+  touch: ['g', 'expire'],
+  expire: ['x', 'expired'],
+  evict: ['e', 'evicted'],
+  flush: undefined,
+} as const;
+
+export type KeyChange = keyof typeof EVENTS;
+
+export function eventOf(kind: KeyChange, storedKey: Bytes): Publication | undefined {
+  const known = EVENTS[kind];
+  if (known === undefined) return undefined;
+  const [eventClass, event] = known;
+  const database = databaseOfStored(storedKey);
+  return { kind: 'event', eventClass, event, database, key: keyOfStored(storedKey) };
+}
 
 /** Whether the `cache.notify_keyspace_events` setting selects both a channel and a class. */
 export function publishesEvents(flags: number): boolean {

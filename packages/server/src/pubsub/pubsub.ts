@@ -13,7 +13,7 @@ import {
 } from '../wire/pubsub.js';
 import { Backlog } from './backlog.js';
 import type { ChannelAccess } from './channel-access.js';
-import { messagesOf, publishesEvents } from './keyspace-events.js';
+import { eventOf, type KeyChange, messagesOf, publishesEvents } from './keyspace-events.js';
 import { ITEM_BYTES, type PubSubLimits } from './limits.js';
 import { type MessageStream, messageBytes } from './message-stream.js';
 import { Peers } from './peers.js';
@@ -23,8 +23,6 @@ import { literalPrefix, subscriberCount, type Topic, Topics } from './topics.js'
 export interface Subscriber {
   /** Must not change while the subscriber has subscriptions. */
   readonly origin: Origin;
-  /** Whether the token with which it authenticated has been removed. */
-  isRevoked(): boolean;
   /** `name` is the subscription's channel or pattern. */
   deliver(kind: SubscriptionKind, name: Bytes, message: ChannelMessage): void;
   /** The subscriber has lost a permission, and with it all its subscriptions. */
@@ -168,7 +166,7 @@ export class PubSub {
         [...subscriptions[kind]].every((name) =>
           access.allows(subscriber.origin, 'read', kind === 'pattern' ? literalPrefix(name) : name),
         );
-      if (!subscriber.isRevoked() && subscriptionKinds.every(mayRead)) continue;
+      if (subscriptionKinds.every(mayRead)) continue;
       this.unsubscribeAll(subscriber);
       subscriber.expel('NOPERM the access policy no longer permits these subscriptions');
     }
@@ -195,6 +193,8 @@ export class PubSub {
   /** Publishes what a leader has committed. Permissions were checked during evaluation. */
   publish(publications: readonly Publication[]): void {
     const flags = this.#options.eventFlags();
+    // The caller is applying an entry, which must not wait for the subscribers.
+    this.#outgoing.yield();
     for (const publication of publications) {
       for (const message of messagesOf(publication, flags)) {
         const isQueued = this.#whenSynchronized(messageBytes(message), () => this.#send(message));
@@ -203,8 +203,21 @@ export class PubSub {
     }
   }
 
-  /** Counts the subscriptions in the cluster that a message to the channel would reach. */
+  /** Publishes the event for a change that no command made. */
+  keyChanged(kind: KeyChange, storedKey: Bytes): void {
+    const event = eventOf(kind, storedKey);
+    if (event !== undefined) this.publish([event]);
+  }
+
+  /**
+   * Counts the subscriptions in the cluster that a message to the channel would reach. Evaluation
+   * cannot yield, so patterns are left out once they have used up this turn's budget.
+   */
   subscribers(channel: Bytes, isSharded: boolean): number {
+    if (this.#outgoing.steps > this.#options.limits.matchStepsMax) {
+      const topic = this.#topics.of(isSharded ? 'shard' : 'channel').get(channel);
+      return topic === undefined ? 0 : subscriberCount(topic);
+    }
     let count = 0;
     for (const topic of this.#topics.matching(channel, isSharded)) count += subscriberCount(topic);
     return count;

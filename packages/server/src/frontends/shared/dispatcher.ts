@@ -3,6 +3,7 @@
  * encodes the response or failure. Concurrency quotas, deadlines, metrics, tracing and access to
  * the host are implemented once, here.
  */
+import { randomUUID } from 'node:crypto';
 import { type CallTrace, CasheError } from '@cashe/client/core';
 import { type Op, type OpKind, type Origin, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import {
@@ -12,11 +13,12 @@ import {
   Quotas,
   type Requester,
 } from '@cashe/host';
-import { realClock } from '../../real-time.js';
+import { realClock, realScheduler } from '../../real-time.js';
 import type { Frontend, Reporters } from '../../telemetry/metrics/reporters.js';
 import type { Tracing } from '../../telemetry/tracing/tracing.js';
 import { type AdminResponseOf, expectResponse, throwRejection } from './admin-calls.js';
 import type { Authenticator } from './authenticate.js';
+import { BlockingCommands } from './commands/blocking.js';
 import { CallError, type CallFailure, failureOf, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
@@ -92,6 +94,7 @@ export class Dispatcher {
   readonly #options: DispatcherOptions;
   readonly #quotas: Quotas;
   readonly #open = new OpenCalls();
+  #blocking: BlockingCommands | undefined;
   #idleListener: (() => void) | undefined;
 
   constructor(options: DispatcherOptions) {
@@ -103,6 +106,17 @@ export class Dispatcher {
     this.tracing = options.tracing;
     this.untaken = new Quotas('untakenBytes', () => options.limits.untakenBytesMax);
     this.#quotas = new Quotas('unaryCalls', () => options.limits.unaryCallsMax);
+  }
+
+  /** The blocked commands of all frontends, which share one quota. */
+  get blocking(): BlockingCommands {
+    this.#blocking ??= new BlockingCommands({
+      calls: this.calls,
+      clock: realClock,
+      scheduler: realScheduler,
+      processId: randomUUID(),
+    });
+    return this.#blocking;
   }
 
   /** Number of in-flight calls. */
