@@ -168,6 +168,19 @@ http:
   # other cross-origin requests get 403.
   trusted_origins: []
 
+redis:
+  # --redisaddr, CASHE_REDIS_LISTEN: address to serve Redis clients on; the host defaults as for
+  # --listenaddr. Default: no Redis port.
+  # listen: ":6379"
+  # CASHE_REDIS_ADVERTISE: the Redis address that the SENTINEL commands report. Default: the host
+  # of the advertised client address, with the Redis port.
+  # advertise: "127.0.0.1:6379"
+  # CASHE_REDIS_CLIENT_AUTH: client certificates on the Redis port: none, request or require.
+  # Default: as --client-auth.
+  # client_auth: require
+  # CASHE_REDIS_SENTINEL_NAME: the name that SENTINEL MASTERS reports.
+  sentinel_name: mymaster
+
 raft:
   # CASHE_RAFT_TICK_MS: Raft tick length; the other Raft times must be multiples of it and equal
   # on all nodes.

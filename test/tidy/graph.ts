@@ -68,9 +68,10 @@ const allowedInServer: ReadonlyMap<string, RegExp> = new Map([
   ['telemetry', /^(?!(wal|rpc|frontends|node)\/)/],
   ['wal', /^(?!(rpc|frontends|telemetry|config|node)\/|@cashe\/client)/],
   ['rpc', /^(?!(wal|frontends|telemetry|config|node)\/|@cashe\/client)/],
-  ['frontends/shared', /^(?!(wal|rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$)/],
-  ['frontends/grpc', /^(?!(wal|rpc|node|frontends\/rest)\/|@cashe\/client$)/],
-  ['frontends/rest', /^(?!(wal|rpc|node|frontends\/grpc)\/|@cashe\/client$)/],
+  ['frontends/shared', /^(?!(wal|rpc|node|frontends\/(grpc|redis|rest))\/|@cashe\/client$)/],
+  ['frontends/grpc', /^(?!(wal|rpc|node|frontends\/(redis|rest))\/|@cashe\/client$)/],
+  ['frontends/rest', /^(?!(wal|rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$)/],
+  ['frontends/redis', /^(?!(wal|rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$)/],
 ]);
 
 export function forbiddenImports(repository: Repository): string[] {

@@ -1,3 +1,4 @@
+export { integerOf } from './arguments.js';
 export {
   type Blocking,
   type CallOptions,

@@ -10,6 +10,7 @@ const otherNames: ReadonlyMap<string, string> = new Map([
   ['leaderaddr', 'join'],
   ['joinaddr', 'join'],
   ['restaddr', 'rest'],
+  ['redisaddr', 'redis'],
   ['metricsaddr', 'metrics'],
   ['advertiseaddr', 'advertise'],
   ['advertiseraftaddr', 'advertiseRaft'],

@@ -62,6 +62,10 @@ export interface EmbeddedNodeOptions extends EmbeddedSettings {
   /** The address for health checks and metrics, HOST:PORT. Default: the REST port. */
   readonly metrics?: string;
   readonly restClientAuth?: ClientAuth;
+  /** The address for Redis clients, HOST:PORT. Default: no Redis port. */
+  readonly redis?: string;
+  readonly advertiseRedis?: string;
+  readonly redisClientAuth?: ClientAuth;
   /** Further names accepted in the Host header of HTTP requests. */
   readonly allowedHosts?: readonly string[];
   /** Web origins whose pages may send HTTP requests. Default: none. */
@@ -112,6 +116,9 @@ const KEYS: { readonly [K in ValueKey]: OptionKey } = {
   rest: 'http.rest',
   metrics: 'http.metrics',
   restClientAuth: 'http.client_auth',
+  redis: 'redis.listen',
+  advertiseRedis: 'redis.advertise',
+  redisClientAuth: 'redis.client_auth',
   allowedHosts: 'http.allowed_hosts',
   trustedOrigins: 'http.trusted_origins',
   compat: 'http.compat',

@@ -19,6 +19,7 @@ type FallbackKey =
   | 'http.compat'
   | 'http.allowed_hosts'
   | 'http.trusted_origins'
+  | 'redis.sentinel_name'
   | 'logging.level'
   | 'logging.file_bytes_max'
   | 'logging.files_max'

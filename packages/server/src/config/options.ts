@@ -55,6 +55,16 @@ export interface HttpOptions {
   };
 }
 
+export interface RedisOptions {
+  /** The listen address. Undefined disables the Redis port. */
+  readonly listen: HostPort | undefined;
+  /** The HOST:PORT that SENTINEL reports. If undefined, it is derived once the port is bound. */
+  readonly advertise: string | undefined;
+  /** Whether the port asks for client certificates when TLS is on. */
+  readonly clientAuth: ClientAuth;
+  readonly sentinelName: string;
+}
+
 /** Raft timing and log size limits. The timing must be the same on every node. */
 export interface RaftOptions {
   readonly tickMs: number;
@@ -136,6 +146,7 @@ export interface NodeOptions {
   readonly settings: GivenSettings;
   readonly tls: TlsOptions | undefined;
   readonly http: HttpOptions;
+  readonly redis: RedisOptions;
   /** The initial access policy, used only when bootstrapping a cluster. */
   readonly access: AccessPolicy;
   readonly audit: AuditLevel;
@@ -168,6 +179,8 @@ export interface RunningNode {
   readonly metricsAddress?: string | undefined;
   /** The bound HOST:PORT for REST, or undefined if REST is off. */
   readonly restAddress?: string | undefined;
+  /** The advertised HOST:PORT for Redis clients, or undefined if the Redis port is off. */
+  readonly redisAddress?: string | undefined;
   /** Resolves when the node first serves requests. */
   readonly ready: Promise<void>;
   /** Stops the node within `drainMs`, after leaving the cluster if `leaveOnExit`. Idempotent. */

@@ -183,6 +183,12 @@ function nodeOptions(stated: Stated, around: Surroundings): NodeOptions {
     settings: givenSettings(stated),
     tls,
     http: httpOptions(stated, tls),
+    redis: {
+      listen: stated['redis.listen'],
+      advertise: stated['redis.advertise'],
+      clientAuth: stated['redis.client_auth'] ?? tls?.clientAuth ?? 'none',
+      sentinelName: withFallback(stated, 'redis.sentinel_name'),
+    },
     access: {
       roles: withFallback(stated, 'access.roles'),
       bindings: withFallback(stated, 'access.bindings'),

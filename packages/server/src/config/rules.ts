@@ -63,7 +63,7 @@ function* tlsErrors(options: Stated): Generator<Problem> {
       text: 'needs TLS: set tls.cert, tls.key and tls.ca',
     };
   }
-  for (const key of ['tls.client_auth', 'http.client_auth'] as const) {
+  for (const key of ['tls.client_auth', 'http.client_auth', 'redis.client_auth'] as const) {
     const mode = options[key] ?? 'none';
     const text = `${mode} needs TLS: set tls.cert, tls.key and tls.ca`;
     if (mode !== 'none') yield { key, text };
@@ -88,7 +88,13 @@ function* entryErrors(options: Stated): Generator<Problem> {
   yield { key: 'cluster.wait_for_join', text };
 }
 
-export const addressKeys = ['listen.client', 'listen.raft', 'http.rest', 'http.metrics'] as const;
+export const addressKeys = [
+  'listen.client',
+  'listen.raft',
+  'http.rest',
+  'http.metrics',
+  'redis.listen',
+] as const;
 const entryKeys = ['listen.client', 'listen.raft', 'http.rest'] as const;
 const entryFields = {
   'listen.client': 'client',

@@ -13,6 +13,7 @@ import { type ListenValues, listenOptions } from './sections/listen.js';
 import { type LoggingValues, loggingOptions } from './sections/logging.js';
 import { type NodeValues, nodeOptions } from './sections/node.js';
 import { type RaftValues, raftOptions } from './sections/raft.js';
+import { type RedisValues, redisOptions } from './sections/redis.js';
 import { type TlsValues, tlsOptions } from './sections/tls.js';
 
 export interface OptionValues
@@ -23,6 +24,7 @@ export interface OptionValues
     TlsValues,
     AccessValues,
     HttpValues,
+    RedisValues,
     RaftValues,
     LimitsValues,
     LoggingValues {}
@@ -37,6 +39,7 @@ export const optionSpecs: OptionSpecs<OptionValues> = {
   ...tlsOptions,
   ...accessOptions,
   ...httpOptions,
+  ...redisOptions,
   ...raftOptions,
   ...limitsOptions,
   ...loggingOptions,
@@ -53,6 +56,7 @@ export const sectionTitles: ReadonlyMap<string, string> = new Map([
   ['tls', 'TLS'],
   ['access', 'Access'],
   ['http', 'REST, health and metrics'],
+  ['redis', 'Redis'],
   ['raft', 'Raft and its log'],
   ['limits', 'Limits'],
   ['logging', 'Log'],

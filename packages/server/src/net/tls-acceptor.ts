@@ -1,5 +1,5 @@
 /**
- * Terminates TLS for a gRPC port, using the current certificate, and checks client certificates.
+ * Terminates TLS for a gRPC or Redis port, using the current certificate, and checks client certificates.
  * The check runs after the handshake instead of failing it, so that a rejected client can be sent
  * the reason.
  */
@@ -25,6 +25,8 @@ export type ClientAuth = 'none' | 'request' | 'require';
 export interface PortTls {
   readonly material: Pick<TlsMaterial, 'current' | 'onChange'>;
   readonly clientAuth: ClientAuth;
+  /** The port does not speak HTTP/2, so it negotiates no application protocol. */
+  readonly isRaw?: true;
   /** Returns why this identity may not use the port, or undefined if it may. */
   readonly rejectionOf?: (identity: CertificateIdentity | undefined) => string | undefined;
 }
@@ -54,7 +56,7 @@ export class TlsAcceptor {
     });
     this.#server = createServer({
       ...tls.material.current.options,
-      ALPNProtocols: ['h2'],
+      ...(!tls.isRaw && { ALPNProtocols: ['h2'] }),
       requestCert: tls.clientAuth !== 'none',
       rejectUnauthorized: false,
       handshakeTimeout: limits.handshakeTimeoutMs,

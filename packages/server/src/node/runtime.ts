@@ -17,6 +17,7 @@ import { describeFailure } from '../failure.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
 import { defaultGrpcLimits, type GrpcLimits } from '../frontends/grpc/limits.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
+import type { RedisLimits } from '../frontends/redis/limits.js';
 import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import { realClock, realScheduler, turnScheduler } from '../real-time.js';
@@ -56,6 +57,7 @@ import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
 import { warnAtStart } from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
 import { HttpPorts } from './wiring/http-ports.js';
+import type { RedisPort } from './wiring/redis.js';
 import type { Storage, StorageSizes } from './wiring/storage.js';
 import { Observation } from './wiring/telemetry.js';
 import { loadMaterial, openStorage, peerLimits, portTls } from './wiring/tls.js';
@@ -67,6 +69,7 @@ export interface NodeTuning {
   readonly storage?: Partial<StorageSizes>;
   readonly transport?: Partial<TransportLimits>;
   readonly api?: Partial<GrpcLimits>;
+  readonly redis?: Partial<RedisLimits>;
   readonly memory?: NodeMemory;
   /** How often certificate files are checked for changes. */
   readonly certificatePollMs?: number;
@@ -96,6 +99,7 @@ export class NodeRuntime implements RunningNode {
   readonly #calls: NodeCalls;
   readonly #access: NodeAccess;
   readonly #dispatcher: Dispatcher;
+  readonly #limits: GrpcLimits;
   readonly #grpc: GrpcServer;
   readonly #transport: PeerTransport;
   readonly #addresses: AddressBook;
@@ -117,6 +121,7 @@ export class NodeRuntime implements RunningNode {
   #ending: Promise<void> | undefined;
   #exit: ExitReason | undefined;
   #http: HttpPorts | undefined;
+  #redis: RedisPort | undefined;
   #rediscovery: Rediscovery | undefined;
   #hasReportedRecovery = false;
 
@@ -149,7 +154,10 @@ export class NodeRuntime implements RunningNode {
       peers: () => this.#transport.peers(),
       drops: () => ({ ...this.#transport.drops() }),
       load: () => this.#grpc.load(),
-      httpConnections: () => this.#http?.connections() ?? [],
+      httpConnections: () => [
+        ...(this.#http?.connections() ?? []),
+        ...(this.#redis ? [{ port: 'redis', count: this.#redis.server.connectionCount }] : []),
+      ],
       certificate: () => material,
       ending: () => (this.#exit?.kind === 'stopped' ? 'draining' : this.#exit?.kind),
     });
@@ -161,6 +169,7 @@ export class NodeRuntime implements RunningNode {
       { level: options.log.level, set: levelSetter(log) },
     );
     const { limits } = configuration;
+    this.#limits = limits;
     this.#dispatcher = createDispatcher({
       calls: this.#calls,
       limits,
@@ -195,6 +204,7 @@ export class NodeRuntime implements RunningNode {
       const admission = existingAdmission(options, storage);
       node = new NodeRuntime(options, log, tuning, { storage, material });
       await node.#bind();
+      await node.#bindRedis(tuning.redis);
       void node.#enter(admission);
       return node;
     } catch (error) {
@@ -221,6 +231,10 @@ export class NodeRuntime implements RunningNode {
     return this.#http?.metricsAddress;
   }
 
+  get redisAddress(): string | undefined {
+    return this.#redis?.address;
+  }
+
   async #bind(): Promise<void> {
     const plans = this.#addresses.plans();
     const raftPort = await this.#transport.bind(plans.raft.addresses);
@@ -242,6 +256,23 @@ export class NodeRuntime implements RunningNode {
       material: this.#material,
       genesisRecord: () => this.#admission?.genesis.bytes,
       signal: this.#stopping.signal,
+    });
+  }
+
+  async #bindRedis(tuning: NodeTuning['redis']): Promise<void> {
+    const { listen } = this.#options.redis;
+    if (listen === undefined) return;
+    const { openRedisPort } = await import('./wiring/redis.js');
+    this.#redis = await openRedisPort({
+      options: this.#options,
+      listen,
+      clientAddress: this.clientAddress,
+      log: this.#log,
+      dispatcher: this.#dispatcher,
+      relay: (...args) => this.#transport.relay(...args),
+      material: this.#material,
+      portLimits: this.#limits,
+      tuning,
     });
   }
 
@@ -513,9 +544,12 @@ export class NodeRuntime implements RunningNode {
     }
     // Every step runs even if an earlier step fails, so `closed` always resolves.
     this.#http?.stopAccepting();
-    await this.#attempt('calls drained', () =>
-      this.#grpc.drain(Math.max(0, deadlineMs - realClock.nowMs())),
-    );
+    const leftMs = (): number => Math.max(0, deadlineMs - realClock.nowMs());
+    await this.#attempt('calls drained', async () => {
+      // Redis connections go first, because draining gRPC closes the proxy sessions.
+      if (this.#redis !== undefined) await this.#redis.server.drain(leftMs());
+      await this.#grpc.drain(leftMs());
+    });
     await this.#attempt('replicas stopped', () => this.#stopHost(reason));
     await this.#attempt('ports closed', () => this.#closePorts(PEER_GRACE_MS));
     await this.#attempt('storage closed', () => this.#storage.close());
@@ -551,6 +585,7 @@ export class NodeRuntime implements RunningNode {
 
   async #closePorts(graceMs: number): Promise<void> {
     this.#grpc.forceClose();
+    this.#redis?.server.close();
     await this.#transport.stop(graceMs);
     await this.#http?.close();
     this.#observation.close();

@@ -4,7 +4,7 @@
  * the host are implemented once, here.
  */
 import { randomUUID } from 'node:crypto';
-import { type CallTrace, CasheError } from '@cashe/client/core';
+import { type CallTrace, CasheError, type Core } from '@cashe/client/core';
 import { type Op, type OpKind, type Origin, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import {
   type AdminCall,
@@ -76,7 +76,7 @@ interface DispatcherOptions {
   /** Read on every call, because the limits can change at runtime. */
   readonly limits: CallLimits;
   readonly authenticator: Authenticator;
-  readonly sessions: Pick<ProxySessions, 'run' | 'close'>;
+  readonly sessions: Pick<ProxySessions, 'run' | 'core' | 'close'>;
   /** Quota for in-flight op bytes across all Session streams, including the proxy sessions. */
   readonly load: Quotas;
   readonly reporters?: Reporters | undefined;
@@ -163,6 +163,11 @@ export class Dispatcher {
       this.reporters?.calls(surface).answered(verb, code, realClock.nowMs() - startedMs);
       this.#maybeIdle();
     }
+  }
+
+  /** The principal's proxy session, for a frontend with its own quotas. See `ProxySessions.core`. */
+  core(principal: string): Core {
+    return this.#options.sessions.core(principal);
   }
 
   /** Calls `listener` as soon as no call is in flight. */

@@ -42,7 +42,7 @@ export class CallMetrics implements Reporters {
       'Gap events sent to watchers that missed changes',
       ['reason'],
     );
-    const frontends: readonly Frontend[] = ['session', 'unary', 'rest'];
+    const frontends: readonly Frontend[] = ['session', 'unary', 'rest', 'redis'];
     this.#byFrontend = new Map(
       frontends.map((surface) => [
         surface,

@@ -5,7 +5,7 @@
 import type { GapReason } from '@cashe/codec';
 
 /** The frontend through which a call arrived. */
-export type Frontend = 'session' | 'unary' | 'rest';
+export type Frontend = 'session' | 'unary' | 'rest' | 'redis';
 
 export interface CallReporter {
   /**

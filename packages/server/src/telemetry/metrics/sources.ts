@@ -31,7 +31,7 @@ export interface NodeSources {
   /** Counts of undelivered peer messages, by reason. */
   drops(): Readonly<Record<string, number>>;
   load(): FrontendLoad;
-  /** Open connections per HTTP port. */
+  /** Open connections per HTTP port, and of the Redis port. */
   httpConnections(): readonly { readonly port: string; readonly count: number }[];
   /** The certificate used for new handshakes; undefined without TLS. */
   certificate(): CertificateView | undefined;

@@ -1,0 +1,56 @@
+/**
+ * The interface between a connection and its connection commands: those that the connected node
+ * handles itself, instead of sending them to the leader.
+ */
+import type { Bytes, CommandArgs, Origin, Protocol, Reply } from '@cashe/codec';
+import type { Command } from '@cashe/commands';
+
+/** Returned by a handler that will call `client.reply` or `client.replyEncoded` exactly once. */
+export const LATER: unique symbol = Symbol('later');
+
+export interface ConnectionCommand<Caller = Client>
+  extends Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'> {
+  /** If this returns false, the command of the same name in the command table runs instead. */
+  readonly applies?: (args: CommandArgs) => boolean;
+  /**
+   * What happens after MULTI, unless the command table has the name. `run`: the command runs at
+   * once. `queue`: it runs right after the transaction. Otherwise it is rejected.
+   */
+  readonly inTransaction?: 'run' | 'queue';
+  /** The command does not depend on earlier ones, so it need not wait for their replies. */
+  readonly isImmediate?: true;
+  readonly isAllowedUnauthenticated?: true;
+  /** A RESP2 connection with subscriptions may send the command. */
+  readonly isAllowedSubscribed?: true;
+  /**
+   * Runs once all earlier commands have their replies, and with the arity checked. Later commands
+   * wait for this one's reply. Throws a CommandError to reply with an error.
+   */
+  readonly run: (client: Caller, args: CommandArgs) => Reply | typeof LATER;
+}
+
+export interface Client {
+  readonly id: number;
+  readonly origin: Origin;
+  readonly protocol: Protocol;
+  readonly database: number;
+  /** The number of channels and patterns. Above 0, a RESP2 connection is in subscriber mode. */
+  subscriptions: number;
+  /** Completes the command whose handler returned LATER. It may be called before that return. */
+  reply(reply: Reply): void;
+  /** Like `reply`, with any number of replies that are already encoded in `protocol`. */
+  replyEncoded(replies: Bytes): void;
+  /** Sends an encoded out-of-band message. A client that reads too slowly is disconnected. */
+  push(message: Bytes): void;
+  /**
+   * Runs commands of the command table on the leader, exactly once; several form a transaction.
+   * `done` gets the encoded reply, which is an error if the request failed.
+   */
+  execute(commands: readonly CommandArgs[], done: (reply: Bytes) => void): void;
+  /**
+   * Calls `hook` once when the client disconnects, sends RESET or is being disconnected. A reply
+   * that `execute` has yet to deliver is still sent if possible. Returns a function that removes
+   * the hook.
+   */
+  onClose(hook: () => void): () => void;
+}

@@ -1,0 +1,113 @@
+/** CONFIG: reports the parameters that libraries ask for. Few of them can be set. */
+import {
+  type Bytes,
+  type CommandArgs,
+  DATABASE_COUNT,
+  errorReply,
+  mapReply,
+  OK_REPLY,
+  type Reply,
+} from '@cashe/codec';
+import { CommandError, globMatches, wrongArity } from '@cashe/commands';
+import { errorText } from '../../../net/errors.js';
+import { failureOf } from '../../shared/failure.js';
+import { type Client, LATER } from '../client.js';
+import { failureText } from '../error-replies.js';
+import type { PortState } from '../port-state.js';
+import { evictionPolicy } from './info.js';
+import { type PortCommand, quoted, withSubcommands } from './subcommands.js';
+
+export interface ConfigParameter {
+  readonly name: string;
+  get(): Bytes;
+  /** Throws or rejects with a CommandError or a CallError. */
+  set?(client: Client, value: Bytes): Promise<void> | void;
+  /** The setting to change with `cashe config set` instead. */
+  readonly setting?: string;
+}
+
+/** Limits on the patterns of CONFIG GET, which bound the time that matching takes. */
+const PATTERNS_MAX = 64;
+const PATTERN_BYTES_MAX = 128;
+
+function fixedParameters(port: PortState): readonly ConfigParameter[] {
+  const { dispatcher, limits, portLimits } = port;
+  const settings = () => dispatcher.calls.status().settings;
+  return [
+    { name: 'maxmemory', get: () => `${settings()?.bytesMax ?? 0}`, setting: 'cache.max_bytes' },
+    { name: 'maxmemory-policy', get: () => evictionPolicy(settings()), setting: 'cache.eviction' },
+    { name: 'maxclients', get: () => `${portLimits.connectionsMax}` },
+    { name: 'databases', get: () => `${DATABASE_COUNT}` },
+    { name: 'proto-max-bulk-len', get: () => `${settings()?.valueBytesMax ?? 0}` },
+    { name: 'slowlog-log-slower-than', get: () => `${limits.slowMs * 1000}` },
+    { name: 'slowlog-max-len', get: () => `${limits.slowEntriesMax}` },
+    { name: 'timeout', get: () => '0' },
+    { name: 'appendonly', get: () => 'yes' },
+    { name: 'appendfsync', get: () => 'always' },
+    { name: 'save', get: () => '' },
+    { name: 'cluster-enabled', get: () => 'no' },
+  ];
+}
+
+export function configCommand(port: PortState, more: readonly ConfigParameter[]): PortCommand {
+  const parameters = (): readonly ConfigParameter[] => [...fixedParameters(port), ...more];
+  return {
+    group: 'server',
+    summary: 'Reads the parameters that libraries ask for, and sets `notify-keyspace-events`.',
+    ...withSubcommands('config', {
+      get: { arity: -3, run: (_client, args) => get(parameters(), args.slice(2)) },
+      set: {
+        arity: -4,
+        run: (client, args) => {
+          if (args.length % 2 !== 0) throw new CommandError(wrongArity('config|set'));
+          set(client, parameters(), args.slice(2)).then(
+            () => client.reply(OK_REPLY),
+            (error: unknown) => client.reply(errorReply(rejectionText(error))),
+          );
+          return LATER;
+        },
+      },
+    }),
+  };
+}
+
+function get(parameters: readonly ConfigParameter[], args: CommandArgs): Reply {
+  const patterns = args.slice(0, PATTERNS_MAX).filter(({ length }) => length <= PATTERN_BYTES_MAX);
+  const matching = parameters.filter(({ name }) =>
+    patterns.some((pattern) => globMatches(pattern.toLowerCase(), name, () => undefined)),
+  );
+  return mapReply(matching.flatMap((parameter) => [parameter.name, parameter.get()]));
+}
+
+/** Setting a fixed parameter to its current value succeeds. */
+async function set(
+  client: Client,
+  parameters: readonly ConfigParameter[],
+  pairs: CommandArgs,
+): Promise<void> {
+  const changes = new Map<ConfigParameter, Bytes>();
+  for (let at = 0; at < pairs.length; at += 2) {
+    const [name, value] = [quoted(pairs[at]!), pairs[at + 1]!];
+    const parameter = parameters.find((one) => one.name === name.toLowerCase());
+    if (parameter === undefined) {
+      throw new CommandError(
+        `ERR Unknown option or number of arguments for CONFIG SET - '${name}'`,
+      );
+    }
+    const failed = `ERR CONFIG SET failed (possibly related to argument '${name}') -`;
+    if (changes.has(parameter)) throw new CommandError(`${failed} duplicate parameter`);
+    if (parameter.set === undefined && parameter.get() !== value) {
+      const { setting } = parameter;
+      const hint = setting === undefined ? '' : `: use cashe config set ${setting}`;
+      throw new CommandError(`${failed} can't set immutable config${hint}`);
+    }
+    changes.set(parameter, value);
+  }
+  for (const [parameter, value] of changes) await parameter.set?.(client, value);
+}
+
+function rejectionText(error: unknown): Bytes {
+  if (error instanceof CommandError) return error.message;
+  const failure = failureOf(error);
+  return failure === undefined ? `ERR ${errorText(error)}` : failureText(failure, true);
+}

@@ -1,0 +1,32 @@
+/** The table of connection commands. */
+import type { ConnectionCommand } from '../client.js';
+import { clientCommand, slowLogCommand } from './clients.js';
+import { type ConfigParameter, configCommand } from './config.js';
+import { type InfoParts, infoCommands } from './info.js';
+import { introspectionCommand } from './introspection.js';
+import { scriptCommand } from './scripts.js';
+import { type SentinelParts, sentinelCommand } from './sentinel.js';
+import { sessionCommands } from './session.js';
+import type { PortCommand } from './subcommands.js';
+import { transactionCommands } from './transactions.js';
+
+export interface CommandParts extends InfoParts, SentinelParts {
+  /** Further commands, and further parameters for CONFIG. */
+  readonly commands: readonly ConnectionCommand[];
+  readonly parameters: readonly ConfigParameter[];
+}
+
+export function connectionCommands(parts: CommandParts): readonly PortCommand[] {
+  return [
+    ...sessionCommands,
+    ...transactionCommands,
+    ...infoCommands(parts),
+    clientCommand(parts.connections),
+    slowLogCommand,
+    configCommand(parts.port, parts.parameters),
+    introspectionCommand,
+    scriptCommand,
+    sentinelCommand(parts),
+    ...parts.commands,
+  ];
+}

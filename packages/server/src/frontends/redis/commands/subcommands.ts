@@ -1,0 +1,47 @@
+/** Dispatch for commands such as CLIENT, whose first argument names a subcommand. */
+import { type Bytes, type CommandArgs, type Reply, statusReply } from '@cashe/codec';
+import { CommandError, wrongArity } from '@cashe/commands';
+import type { ConnectionCommand, LATER } from '../client.js';
+import type { Connection } from '../connection.js';
+
+export type PortCommand = ConnectionCommand<Connection>;
+
+export interface Subcommand {
+  /** The length of `args`, including both names. -n means at least n. */
+  readonly arity: number;
+  run(client: Connection, args: CommandArgs): Reply | typeof LATER;
+}
+
+/** Returns the parts of a command that follow from its subcommands. HELP lists them. */
+export function withSubcommands(
+  name: string,
+  subcommands: Readonly<Record<string, Subcommand>>,
+): Pick<PortCommand, 'name' | 'arity' | 'syntax' | 'run'> {
+  const byName = new Map(Object.entries(subcommands));
+  const title = name.toUpperCase();
+  const names = [...byName.keys()].map((one) => one.toUpperCase());
+  const help = [`${title} <subcommand> [<arg> ...]. Subcommands are:`, ...names, 'HELP'];
+  byName.set('help', { arity: 2, run: () => help.map(statusReply) });
+  return {
+    name,
+    arity: -2,
+    syntax: `${names.join(' | ')} ...`,
+    run: (client, args) => {
+      const subname = args[1]!.toLowerCase();
+      const subcommand = byName.get(subname);
+      if (subcommand === undefined) {
+        throw new CommandError(`ERR unknown subcommand '${quoted(args[1]!)}'. Try ${title} HELP.`);
+      }
+      const { arity } = subcommand;
+      if (arity < 0 ? args.length < -arity : args.length !== arity) {
+        throw new CommandError(wrongArity(`${name}|${subname}`));
+      }
+      return subcommand.run(client, args);
+    },
+  };
+}
+
+/** Truncates an argument for an error message. */
+export function quoted(arg: Bytes): Bytes {
+  return arg.slice(0, 128);
+}

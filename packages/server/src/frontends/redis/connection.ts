@@ -1,0 +1,398 @@
+/** One client connection: its state, and the loop that turns its input into replies in order. */
+import type { Socket } from 'node:net';
+import {
+  type Bytes,
+  type CommandArgs,
+  encodeReply,
+  errorReply,
+  type Origin,
+  type Protocol,
+  type Reply,
+} from '@cashe/codec';
+import { CommandError, resolveCommand, unknownCommand, wrongArity } from '@cashe/commands';
+import { ANONYMOUS } from '@cashe/host';
+import { errorText } from '../../net/errors.js';
+import { realClock } from '../../real-time.js';
+import type { Authenticated } from '../shared/authenticate.js';
+import { type Client, type ConnectionCommand, LATER } from './client.js';
+import { encodeError, tooLarge } from './error-replies.js';
+import { ProtocolError, RequestParser, TOO_LARGE } from './parser.js';
+import { PendingUnit } from './pending-unit.js';
+import { Pipeline, type PipelineOwner } from './pipeline.js';
+import type { PortState } from './port-state.js';
+import type { Route, Routes } from './routes.js';
+import { SocketOutput } from './socket-output.js';
+import type { Transaction, Watches } from './transaction.js';
+
+/**
+ * The work after which a connection lets the event loop run. A connection command counts 1, plus 1
+ * for every WORK_BYTES of its reply.
+ */
+const WORK_MAX = 128;
+const WORK_BYTES = 256;
+
+export class Connection implements Client, PipelineOwner {
+  readonly id: number;
+  readonly socket: Socket;
+  readonly port: PortState;
+  readonly routes: Routes<Connection>;
+  readonly pipeline: Pipeline;
+  /** The certificate's principal, or the anonymous one. */
+  readonly peer: Origin;
+  readonly openedMs: number = realClock.nowMs();
+  caller: Authenticated;
+  protocol: Protocol = 2;
+  database = 0;
+  subscriptions = 0;
+  name: Bytes = '';
+  libraryName: Bytes = '';
+  libraryVersion: Bytes = '';
+  lastCommand = 'NULL';
+  activeMs: number = this.openedMs;
+  transaction: Transaction | undefined = undefined;
+  watches: Watches | undefined = undefined;
+  readonly #parser: RequestParser;
+  readonly #output: SocketOutput;
+  /** A connection command that waits for the replies of earlier commands. */
+  #held: { readonly local: ConnectionCommand<Connection>; readonly args: CommandArgs } | undefined;
+  /** A connection command has yet to reply. */
+  #isWaiting = false;
+  #closeHooks: Set<() => void> | undefined;
+  /** The close hooks have run, so a waiting command may never reply. */
+  #isAbandoned = false;
+  /** `retiring` still finishes an open transaction. `closing` parses nothing more. */
+  #state: 'open' | 'retiring' | 'closing' | 'closed' = 'open';
+  #hasInputEnded = false;
+  #chargedBytes = 0;
+  #isOverQuota = false;
+  #work = 0;
+  #isScheduled = false;
+  #isRunning = false;
+  #mustRunAgain = false;
+
+  constructor(socket: Socket, peer: Origin, port: PortState, routes: Routes<Connection>) {
+    this.id = ++port.connectionCount;
+    this.socket = socket;
+    this.peer = peer;
+    this.port = port;
+    this.routes = routes;
+    this.caller = { ok: true, origin: peer, tokenSha256: undefined };
+    this.pipeline = new Pipeline(this, port);
+    this.#parser = new RequestParser(port.requestBytesMax);
+    this.#output = new SocketOutput(socket, port, peer);
+    // A client may send its commands, close its side and then read the replies.
+    socket.allowHalfOpen = true;
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
+    socket.on('end', () => {
+      this.#hasInputEnded = true;
+      this.resume();
+    });
+    socket.on('drain', () => {
+      this.#output.release();
+      this.resume();
+    });
+    socket.on('timeout', () => this.#dropSlowReader());
+    socket.on('close', () => this.#onClosed());
+  }
+
+  get origin(): Origin {
+    return this.caller.origin;
+  }
+
+  get isAuthenticated(): boolean {
+    return !this.port.needsAuthentication || this.origin.principal !== ANONYMOUS;
+  }
+
+  get isBlocked(): boolean {
+    return this.#isWaiting;
+  }
+
+  get inputBytes(): number {
+    const queued = (this.transaction?.heldBytes ?? 0) + (this.watches?.bytes ?? 0);
+    return this.#parser.heldBytes + this.pipeline.heldBytes + queued;
+  }
+
+  get outputBytes(): number {
+    return this.#output.bytes;
+  }
+
+  reply(reply: Reply): void {
+    this.replyEncoded(encodeReply(reply, this.protocol));
+  }
+
+  replyEncoded(replies: Bytes): void {
+    this.#isWaiting = false;
+    this.#work += replies.length / WORK_BYTES;
+    this.pipeline.append(replies);
+    this.resume();
+  }
+
+  write(replies: Bytes): void {
+    this.#output.add(replies);
+  }
+
+  push(message: Bytes): void {
+    if (this.#state === 'closed') return;
+    const output = this.#output;
+    if (output.isFull || output.bytes > this.port.limits.pushBytesMax) {
+      this.#dropSlowReader();
+      return;
+    }
+    output.add(message);
+    this.#schedule();
+  }
+
+  execute(commands: readonly CommandArgs[], done: (reply: Bytes) => void): void {
+    const unit = new PendingUnit(commands.length !== 1);
+    for (const args of commands) {
+      const command = resolveCommand(args);
+      if (typeof command === 'string') {
+        done(encodeError(command));
+        return;
+      }
+      unit.add(command, args, this.port.scripts);
+    }
+    unit.done = done;
+    this.pipeline.add(unit);
+    this.resume();
+  }
+
+  onClose(hook: () => void): () => void {
+    this.#closeHooks ??= new Set();
+    this.#closeHooks.add(hook);
+    return () => this.#closeHooks?.delete(hook);
+  }
+
+  runCloseHooks(): void {
+    const hooks = this.#closeHooks ?? [];
+    this.#closeHooks = undefined;
+    for (const hook of hooks) hook();
+  }
+
+  /** Closes the connection once the commands that it has parsed have their replies. */
+  close(): void {
+    if (this.#state !== 'closed') this.#state = 'closing';
+    this.resume();
+  }
+
+  /** Like `close`, but first finishes a transaction that is being queued. */
+  retire(): void {
+    if (this.#state === 'open') this.#state = 'retiring';
+    this.resume();
+  }
+
+  /** Runs a connection command, and returns any error as its reply. */
+  call(local: ConnectionCommand<Connection>, args: CommandArgs): Reply | typeof LATER {
+    try {
+      return local.run(this, args);
+    } catch (error) {
+      if (error instanceof CommandError) return errorReply(error.message);
+      this.port.log.error('a Redis command failed', { name: local.name, error: errorText(error) });
+      return errorReply('ERR internal error: see the log of this node');
+    }
+  }
+
+  /** Makes all the progress that is possible now. Callbacks may call it while it runs. */
+  resume(): void {
+    this.#mustRunAgain = true;
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    try {
+      while (this.#mustRunAgain) {
+        this.#mustRunAgain = false;
+        const isStarved = this.#parse();
+        this.#output.flush();
+        if (!this.#output.isFull || this.#state === 'closed') this.pipeline.send();
+        if (this.#state !== 'closed') this.#settle(isStarved);
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#state === 'closing' || this.#state === 'closed') return;
+    this.activeMs = realClock.nowMs();
+    this.#parser.push(chunk.toString('latin1'));
+    this.resume();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      this.#work = 0;
+      this.resume();
+    });
+  }
+
+  get #acceptsCommands(): boolean {
+    return this.#state === 'open' || (this.#state === 'retiring' && this.transaction !== undefined);
+  }
+
+  /** Handles commands until one must wait. Returns true if the input ran out first. */
+  #parse(): boolean {
+    const { pipeline, port } = this;
+    const parser = this.#parser;
+    const { pendingCommandsMax, pendingBytesMax } = port.limits;
+    while (!this.#isWaiting && this.#acceptsCommands && !this.#output.isFull) {
+      if (this.#work > WORK_MAX) {
+        this.#schedule();
+        break;
+      }
+      if (this.#held !== undefined) {
+        if (pipeline.length > 0) break;
+        const { local, args } = this.#held;
+        this.#held = undefined;
+        this.#runLocal(local, args);
+        continue;
+      }
+      if (pipeline.length >= pendingCommandsMax || pipeline.heldBytes >= pendingBytesMax) break;
+      parser.commandBytesMax = port.requestBytesMax;
+      parser.isAuthenticated = this.isAuthenticated;
+      const parsed = parser.next();
+      if (parsed === undefined) return true;
+      if (parsed === TOO_LARGE) this.#reject(tooLarge('command', port.requestBytesMax));
+      else if (parsed instanceof ProtocolError) this.#onMalformed(parsed);
+      else this.#dispatch(parsed);
+    }
+    return false;
+  }
+
+  #dispatch(args: CommandArgs): void {
+    this.port.commandCount += 1;
+    const route = this.routes.named(args[0]!);
+    if (route === undefined) {
+      this.#reject(unknownCommand(args));
+      return;
+    }
+    const rejection = this.#rejection(route, args);
+    const { local, command } = route;
+    this.lastCommand = route.definition.name;
+    if (rejection !== undefined) {
+      this.#reject(rejection);
+    } else if (this.transaction !== undefined && local?.inTransaction !== 'run') {
+      this.#queue(this.transaction, route, args);
+    } else if (command !== undefined && (local === undefined || local.applies?.(args) === false)) {
+      const unit = new PendingUnit(false);
+      unit.add(command, args, this.port.scripts);
+      unit.heldBytes = this.#parser.lastBytes;
+      this.pipeline.add(unit);
+    } else if (local !== undefined) {
+      if (local.isImmediate || this.pipeline.length === 0) this.#runLocal(local, args);
+      else this.#held = { local, args };
+    }
+  }
+
+  #rejection({ definition, local }: Route<Connection>, args: CommandArgs): Bytes | undefined {
+    const { arity, name } = definition;
+    if (arity < 0 ? args.length < -arity : args.length !== arity) return wrongArity(name);
+    if (!this.isAuthenticated && !local?.isAllowedUnauthenticated) {
+      return 'NOAUTH Authentication required.';
+    }
+    if (this.subscriptions === 0 || this.protocol === 3 || local?.isAllowedSubscribed) {
+      return undefined;
+    }
+    const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET';
+    return `ERR Can't execute '${name}': only ${allowed} are allowed in this context`;
+  }
+
+  #queue(transaction: Transaction, { command, local }: Route<Connection>, args: CommandArgs): void {
+    const error =
+      command === undefined && local?.inTransaction !== 'queue'
+        ? 'ERR Command not allowed inside a transaction'
+        : transaction.queue(command, args, this.#parser.lastBytes, this.port);
+    if (error === undefined) this.pipeline.append('+QUEUED\r\n');
+    else this.#reject(error);
+  }
+
+  #runLocal(local: ConnectionCommand<Connection>, args: CommandArgs): void {
+    if (!local.isImmediate) this.#work += 1;
+    this.#isWaiting = true;
+    const reply = this.call(local, args);
+    if (reply !== LATER) this.reply(reply);
+  }
+
+  #reject(text: Bytes): void {
+    const reply = encodeError(text);
+    this.#work += reply.length / WORK_BYTES;
+    this.transaction?.abort();
+    this.pipeline.append(reply);
+  }
+
+  #onMalformed({ message }: ProtocolError): void {
+    this.port.dispatcher.reporters?.refused('malformed');
+    this.pipeline.append(encodeError(message));
+    this.close();
+  }
+
+  /** Applies backpressure, or closes the connection if it has nothing more to do. */
+  #settle(isStarved: boolean): void {
+    const { socket, port } = this;
+    const hasHooks = this.#closeHooks !== undefined && this.#closeHooks.size > 0;
+    const hasLeft = this.#hasInputEnded && (isStarved || (this.#isWaiting && hasHooks));
+    if (hasLeft || !this.#acceptsCommands) {
+      this.#state = 'closing';
+      this.#finish(hasHooks);
+      return;
+    }
+    this.#chargeInput(isStarved);
+    const mustPause = isStarved
+      ? this.#isOverQuota && this.pipeline.length > 0
+      : this.#isOverQuota || this.#parser.heldBytes > port.limits.unparsedBytesMax;
+    if (mustPause) socket.pause();
+    else if (socket.isPaused()) socket.resume();
+  }
+
+  #chargeInput(isStarved: boolean): void {
+    const { input, limits, dispatcher } = this.port;
+    const growth = Math.max(0, this.inputBytes - limits.freeBytes) - this.#chargedBytes;
+    if (growth === 0) return;
+    this.#chargedBytes += growth;
+    this.#isOverQuota = growth > 0 && !input.take(this.peer, growth);
+    if (growth < 0) input.give(this.peer, -growth);
+    if (!this.#isOverQuota) return;
+    input.add(this.peer, growth);
+    if (!isStarved || this.pipeline.length > 0) return;
+    // No reply will free this input, so the incomplete command and its transaction must fail.
+    dispatcher.reporters?.refused('bytesInFlight');
+    this.transaction?.abort();
+    if (this.#parser.skip()) this.#reject(`TRYAGAIN ${input.refusal}`);
+    this.resume();
+  }
+
+  #finish(hasHooks: boolean): void {
+    const { socket } = this;
+    if (hasHooks) {
+      this.#isAbandoned = true;
+      this.runCloseHooks();
+    }
+    if (this.pipeline.length > 0 || (this.#isWaiting && !this.#isAbandoned)) return;
+    this.#state = 'closed';
+    this.#output.flush();
+    // Keep reading: closing with unread input resets the connection, which can lose the replies.
+    socket.resume().end();
+    const linger = setTimeout(() => {
+      if (socket.writableLength === 0) socket.destroy();
+      else socket.setTimeout(this.port.portLimits.outputStallMs).pause();
+      socket.once('finish', () => socket.destroy());
+    }, this.port.limits.lingerMs);
+    socket.once('close', () => clearTimeout(linger));
+  }
+
+  #dropSlowReader(): void {
+    this.port.dispatcher.reporters?.refused('slowReader');
+    this.#state = 'closed';
+    this.socket.destroy();
+  }
+
+  #onClosed(): void {
+    this.#state = 'closed';
+    this.#output.release();
+    if (this.#chargedBytes > 0) this.port.input.give(this.peer, this.#chargedBytes);
+    this.#chargedBytes = 0;
+    this.runCloseHooks();
+    this.pipeline.dropUnsent();
+  }
+}

@@ -1,0 +1,29 @@
+/** The error replies for requests that failed as a whole. */
+import { type Bytes, binaryOfText, encodeReply, errorReply } from '@cashe/codec';
+import type { CallFailure, FailureCode } from '../shared/failure.js';
+
+export function encodeError(text: Bytes): Bytes {
+  return encodeReply(errorReply(text), 2);
+}
+
+const prefixes: Partial<Record<FailureCode, string>> = {
+  PERMISSION_DENIED: 'NOPERM',
+  UNAUTHENTICATED: 'NOAUTH',
+  UNAVAILABLE: 'TRYAGAIN',
+  DEADLINE_EXCEEDED: 'TRYAGAIN',
+  RESOURCE_EXHAUSTED: 'TRYAGAIN',
+  UNKNOWN_OUTCOME: 'TRYAGAIN',
+  ABORTED: 'TRYAGAIN',
+  CLOSED: 'TRYAGAIN',
+};
+
+/** The text of the error for one command of a failed request. A read has no outcome to report. */
+export function failureText({ code, outcome, message }: CallFailure, isWrite: boolean): Bytes {
+  const reason = binaryOfText(message);
+  if (!isWrite || outcome === 'notCommitted') return `${prefixes[code] ?? 'ERR'} ${reason}`;
+  return `UNKNOWN the outcome is unknown, so the command may have taken effect: ${reason}`;
+}
+
+export function tooLarge(what: string, bytesMax: number): Bytes {
+  return `ERR the ${what} exceeds the size limit of ${bytesMax} bytes`;
+}

@@ -1,0 +1,80 @@
+/** A command or transaction on its way to the leader, with what the pipeline needs to send it. */
+import type { Bytes, CommandArgs, CommandUnit } from '@cashe/codec';
+import { type Command, keysOf } from '@cashe/commands';
+import { ARGUMENT_BYTES } from './parser.js';
+import type { Script, ScriptCache } from './script-cache.js';
+
+/** Upper bounds on the framing of a unit and of a command in a CommandRequest. */
+const UNIT_BYTES = 8;
+const COMMAND_BYTES = 5;
+const none: readonly never[] = Object.freeze([]);
+
+export class PendingUnit implements CommandUnit {
+  commands: CommandArgs[] = [];
+  readonly isTransaction: boolean;
+  watches: readonly Bytes[] = none;
+  /** The first key, by which the unit is routed. */
+  key: Bytes | undefined = undefined;
+  isReadOnly = true;
+  /** The unit may have to run on several shards. */
+  mayFanOut = false;
+  /** An upper bound on the encoded size. */
+  bytes: number = UNIT_BYTES;
+  /** The input that the arguments keep alive. */
+  heldBytes = 0;
+  /** The scripts that the unit runs. It keeps them, because the cache may evict them. */
+  scripts: readonly Script[] = none;
+  /** Receives the reply instead of the client. */
+  done: ((reply: Bytes) => void) | undefined = undefined;
+  /** The replies of the following commands that did not need the leader. */
+  after: Bytes = '';
+
+  constructor(isTransaction: boolean) {
+    this.isTransaction = isTransaction;
+  }
+
+  /** Adds a command whose arity has been checked. EVAL becomes EVALSHA. */
+  add(command: Command, args: CommandArgs, cache: ScriptCache): void {
+    if (command.access === 'write') this.isReadOnly = false;
+    if (command.fansOut || command.isGlobal) this.mayFanOut = true;
+    if (this.key === undefined) {
+      const { find, first } = command.keys;
+      if (find !== undefined) this.key = keysOf(command, args)[0];
+      else if (first > 0) this.key = args[first];
+    }
+    const sent = command.group === 'scripting' ? this.#byDigest(command, args, cache) : args;
+    this.commands.push(sent);
+    this.bytes += COMMAND_BYTES + bytesOf(sent);
+  }
+
+  watch(tokens: readonly Bytes[], firstKey: Bytes | undefined): void {
+    this.watches = tokens;
+    this.key = firstKey ?? this.key;
+    this.bytes += bytesOf(tokens);
+  }
+
+  /** Replaces the EVALSHA commands of this script with EVAL. */
+  inline({ digest, source }: Script): void {
+    this.commands = this.commands.map((args) => {
+      const match = /^evalsha(_ro)?$/i.exec(args[0]!);
+      if (match === null || args[1]!.toLowerCase() !== digest) return args;
+      this.bytes += source.length;
+      return [`eval${match[1] ?? ''}`, source, ...args.slice(2)];
+    });
+  }
+
+  #byDigest(command: Command, args: CommandArgs, cache: ScriptCache): CommandArgs {
+    const isEval = command.name === 'eval' || command.name === 'eval_ro';
+    const script = isEval ? cache.add(args[1]!, false) : cache.get(command.scriptOf?.(args) ?? '');
+    if (script === undefined) return args;
+    if (!this.scripts.includes(script)) this.scripts = [...this.scripts, script];
+    if (!isEval) return args;
+    return [command.name === 'eval' ? 'evalsha' : 'evalsha_ro', script.digest, ...args.slice(2)];
+  }
+}
+
+export function bytesOf(args: readonly Bytes[]): number {
+  let bytes = args.length * ARGUMENT_BYTES;
+  for (const arg of args) bytes += arg.length;
+  return bytes;
+}

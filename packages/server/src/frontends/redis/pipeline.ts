@@ -1,0 +1,348 @@
+/**
+ * Sends one connection's commands to the leader. One request is in flight at a time, with all the
+ * units that were waiting, which keeps program order. See docs/internals.md#commands.
+ */
+import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
+import {
+  type Bytes,
+  type CommandResult,
+  decodeCommandResult,
+  encodeCommandRequest,
+  encodeReply,
+  type Op,
+  type OpPayload,
+  type Origin,
+  opFor,
+  type Protocol,
+  type ReadResult,
+  type Reply,
+  SLOT_COUNT,
+} from '@cashe/codec';
+import { errorText } from '../../net/errors.js';
+import { realClock } from '../../real-time.js';
+import { type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
+import type { SettledOp } from '../shared/ops.js';
+import { runOps } from '../shared/proxy-sessions.js';
+import { encodeError, failureText, tooLarge } from './error-replies.js';
+import { bytesOf, type PendingUnit } from './pending-unit.js';
+import type { PortState } from './port-state.js';
+
+/** The connection. Its properties change only while the pipeline is empty. */
+export interface PipelineOwner {
+  readonly origin: Origin;
+  readonly database: number;
+  readonly protocol: Protocol;
+  readonly name: Bytes;
+  write(replies: Bytes): void;
+  /** Called after a request has ended. The owner must call `send` again. */
+  resume(): void;
+}
+
+const none: readonly Bytes[] = Object.freeze([]);
+const CROSS = '-CROSSSLOT';
+const timedOut: CallFailure = {
+  code: 'DEADLINE_EXCEEDED',
+  outcome: 'notCommitted',
+  message: 'the command could not be run before its deadline',
+};
+
+export class Pipeline implements Caller {
+  readonly isStale = false;
+  /** The deadline of the first unit; 0 until it is sent. */
+  deadlineMs = 0;
+  /** The input that the units keep alive. */
+  heldBytes = 0;
+  readonly #owner: PipelineOwner;
+  readonly #port: PortState;
+  #units: PendingUnit[] = [];
+  /** The number of units in the request in flight. */
+  #sentCount = 0;
+  #isQuery = false;
+  #startedMs = 0;
+  #call: OpCall | undefined;
+  #core: Core | undefined;
+  /** The last result ended before the first unit, so reads at the front go into a query. */
+  #wasCut = false;
+  /** The number of first units that are sent one by one, to find those that are rejected. */
+  #singleCount = 0;
+  /** The first unit spans shards that this node did not know of. */
+  #mustFanOut = false;
+  /** The scripts that the leader lacks for the first unit. */
+  #sources = none;
+  /** How many times in a row the leader has reported missing scripts. */
+  #misses = 0;
+  #suppliesScripts = true;
+  /** The slot by which a request without keys is routed. */
+  #slot = 0;
+
+  constructor(owner: PipelineOwner, port: PortState) {
+    this.#owner = owner;
+    this.#port = port;
+  }
+
+  get length(): number {
+    return this.#units.length;
+  }
+
+  add(unit: PendingUnit): void {
+    this.#units.push(unit);
+    this.heldBytes += unit.heldBytes;
+  }
+
+  /** Writes replies of this node after those of the units that were added so far. */
+  append(replies: Bytes): void {
+    const { length } = this.#units;
+    if (length === 0) {
+      this.#owner.write(replies);
+      return;
+    }
+    const last = this.#units[length - 1]!;
+    last.after += replies;
+    last.heldBytes += replies.length;
+    this.heldBytes += replies.length;
+  }
+
+  /** Drops the units that have not been sent. */
+  dropUnsent(): void {
+    const unsent = this.#units.splice(this.#sentCount);
+    for (const unit of unsent) {
+      this.heldBytes -= unit.heldBytes;
+      unit.done?.(encodeError('ERR the connection is closed'));
+    }
+  }
+
+  /** Stops waiting for the request in flight, whose units get error replies. */
+  abort(reason: string): void {
+    if (this.#call !== undefined) this.#core?.abort(this.#call, reason);
+  }
+
+  /** Sends the waiting units, unless a request is in flight. */
+  send(): void {
+    if (this.#sentCount > 0 || this.#units.length === 0) return;
+    const port = this.#port;
+    const nowMs = realClock.nowMs();
+    if (this.deadlineMs === 0) {
+      this.#startedMs = nowMs;
+      this.deadlineMs = nowMs + port.portLimits.callDeadlineMs;
+    }
+    const units = this.#nextUnits();
+    this.#sentCount = units.length;
+    if (units[0]!.bytes > port.requestBytesMax) {
+      this.#finish([encodeError(tooLarge('command', port.requestBytesMax))]);
+      this.#owner.resume();
+    } else if (nowMs > this.deadlineMs) {
+      this.#fail(timedOut);
+    } else if (this.#mustFanOut || this.#fansOut(units[0]!)) {
+      void this.#fanOut(units[0]!);
+    } else {
+      this.#submit(units);
+    }
+  }
+
+  /** Chooses the units of the next request, and whether it is a query. */
+  #nextUnits(): readonly PendingUnit[] {
+    const units = this.#units;
+    const first = units[0]!;
+    this.#isQuery = first.isReadOnly;
+    if (units.length === 1) return units;
+    if (this.#singleCount > 0 || this.#misses > 0) return [first];
+    if (this.#mustFanOut || this.#fansOut(first)) return [first];
+    const onlyReads = this.#wasCut && first.isReadOnly;
+    const shard = this.#port.isSharded ? this.#shardOf(first) : undefined;
+    let bytes = first.bytes;
+    let count = 1;
+    for (; count < units.length; count++) {
+      const unit = units[count]!;
+      bytes += unit.bytes;
+      if (bytes > this.#port.requestBytesMax || (onlyReads && !unit.isReadOnly)) break;
+      if (this.#fansOut(unit) || (this.#port.isSharded && this.#shardOf(unit) !== shard)) break;
+      this.#isQuery &&= unit.isReadOnly;
+    }
+    return count === units.length ? units : units.slice(0, count);
+  }
+
+  #shardOf({ key }: PendingUnit): number | undefined {
+    const { dispatcher, routingKeys } = this.#port;
+    return key === undefined ? undefined : dispatcher.calls.groupsWith(routingKeys.ofKey(key))[0];
+  }
+
+  #fansOut(unit: PendingUnit): boolean {
+    return unit.mayFanOut && this.#port.fanOut.isNeeded(unit);
+  }
+
+  async #fanOut(unit: PendingUnit): Promise<void> {
+    const { origin, database, protocol } = this.#owner;
+    const { dispatcher, fanOut } = this.#port;
+    const options = { deadlineMs: this.deadlineMs, isStale: false, onCancelled: () => undefined };
+    const run = async (op: Op): Promise<SettledOp> =>
+      (await runOps(dispatcher.core(origin.principal), [op], options))[0]!;
+    let reply: Reply;
+    try {
+      reply = await fanOut.run(unit, { database, protocol, run });
+    } catch (error) {
+      const message = errorText(error);
+      this.#fail(failureOf(error) ?? { code: 'UNKNOWN_OUTCOME', outcome: 'unknown', message });
+      return;
+    }
+    this.#report('OK');
+    this.#finish([encodeReply(reply, protocol)]);
+    this.#owner.resume();
+  }
+
+  #submit(units: readonly PendingUnit[]): void {
+    const { origin, database, protocol } = this.#owner;
+    const { dispatcher, routingKeys } = this.#port;
+    let core: Core;
+    try {
+      core = dispatcher.core(origin.principal);
+    } catch (error) {
+      const failure = failureOf(error);
+      if (failure === undefined) throw error;
+      this.#fail(failure);
+      return;
+    }
+    const request = encodeCommandRequest({
+      database,
+      protocol,
+      units,
+      scripts: this.#sources,
+      suppliesScripts: this.#suppliesScripts,
+    });
+    // The margin covers the routing key and the op's framing.
+    if (!core.hasRoom(request.length + 4096)) {
+      this.#awaitRoom(core);
+      return;
+    }
+    const { key } = units[0]!;
+    const routingKey = key === undefined ? routingKeys.ofSlot(this.#slot) : routingKeys.ofKey(key);
+    const op = (this.#isQuery ? opFor.query : opFor.execute)(routingKey, request);
+    this.#core = core;
+    const call = core.submit(this, op, 0);
+    if (!call.isSettled) this.#call = call;
+  }
+
+  #awaitRoom(core: Core): void {
+    core.onceRoom(this.deadlineMs, () => {
+      this.#sentCount = 0;
+      this.#owner.resume();
+    });
+  }
+
+  onWritten(
+    _index: number,
+    _revision: number,
+    _found: boolean,
+    _isApplied: boolean,
+    payload: OpPayload | undefined,
+  ): void {
+    this.#onResult(payload?.result);
+  }
+
+  onRead(_index: number, result: ReadResult): void {
+    this.#onResult(result.value);
+  }
+
+  onFailed(_index: number, error: CasheError): void {
+    this.#call = undefined;
+    const failure = failureOfOp(error);
+    // A principal that may not write cannot send a request that writes, but its reads must work.
+    if (failure.code === 'PERMISSION_DENIED' && this.#sentCount > 1) {
+      this.#singleCount = this.#sentCount;
+      this.#sentCount = 0;
+      this.#owner.resume();
+    } else {
+      this.#fail(failure);
+    }
+  }
+
+  #onResult(encoded: Uint8Array | undefined): void {
+    this.#call = undefined;
+    let result: CommandResult;
+    try {
+      result = decodeCommandResult(encoded ?? new Uint8Array(0));
+      if (result.replies.length > this.#sentCount) throw new Error('too many replies');
+    } catch (error) {
+      const message = `the leader's result is malformed: ${(error as Error).message}`;
+      this.#fail({ code: 'UNKNOWN_OUTCOME', outcome: 'unknown', message });
+      return;
+    }
+    const { missingScripts } = result;
+    // The last command changed nothing if it spans shards, so it can run again in its turn.
+    const last = this.#units[result.replies.length - 1];
+    const mustFanOut =
+      last?.mayFanOut === true && !last.isTransaction && result.replies.at(-1)!.startsWith(CROSS);
+    const replies = mustFanOut ? result.replies.slice(0, -1) : result.replies;
+    const wasCut = replies.length < this.#sentCount;
+    if (replies.length > 0) {
+      this.#report('OK');
+      this.#finish(replies);
+    } else if (missingScripts.length === 0) {
+      // A script without declared keys may need a key of any shard.
+      this.#slot = Math.floor(Math.random() * SLOT_COUNT);
+    }
+    this.#sentCount = 0;
+    this.#wasCut = wasCut;
+    this.#mustFanOut = mustFanOut;
+    if (wasCut && !mustFanOut && missingScripts.length > 0) this.#supply(missingScripts);
+    this.#owner.resume();
+  }
+
+  /** Prepares the first unit's next attempt, after the leader has reported missing scripts. */
+  #supply(digests: readonly Bytes[]): void {
+    const unit = this.#units[0];
+    if (unit === undefined) return;
+    const scripts = unit.scripts.filter(({ digest }) => digests.includes(digest));
+    const sources = scripts.map(({ source }) => source);
+    const fits = unit.bytes + bytesOf(sources) <= this.#port.requestBytesMax;
+    this.#misses += 1;
+    if (this.#misses === 1 && scripts.length > 0 && fits) {
+      this.#sources = sources;
+      return;
+    }
+    // A script that is still missing does not compile. As an EVAL, it gets the compiler's error.
+    for (const script of scripts) {
+      unit.inline(script);
+      this.#port.scripts.delete(script.digest);
+    }
+    this.#sources = none;
+    this.#suppliesScripts = false;
+  }
+
+  #fail(failure: CallFailure): void {
+    this.#report(failure.code);
+    const failed = this.#units.slice(0, this.#sentCount);
+    this.#finish(failed.map((unit) => encodeError(failureText(failure, !unit.isReadOnly))));
+    this.#owner.resume();
+  }
+
+  /** Delivers the replies of the first units. */
+  #finish(replies: readonly Bytes[]): void {
+    const units = this.#units;
+    const count = replies.length;
+    this.#units = count === units.length ? [] : units.slice(count);
+    this.#sentCount = 0;
+    this.deadlineMs = 0;
+    this.#wasCut = false;
+    this.#mustFanOut = false;
+    this.#singleCount = Math.max(0, this.#singleCount - count);
+    this.#sources = none;
+    this.#misses = 0;
+    this.#suppliesScripts = true;
+    for (let at = 0; at < count; at++) {
+      const { done, after, heldBytes } = units[at]!;
+      this.heldBytes -= heldBytes;
+      if (done === undefined) this.#owner.write(replies[at]! + after);
+      else done(replies[at]!);
+    }
+  }
+
+  #report(code: string): void {
+    const { reporter, limits, slowLog } = this.#port;
+    const durationMs = realClock.nowMs() - this.#startedMs;
+    reporter?.answered(this.#isQuery ? 'read' : 'write', code, durationMs);
+    if (durationMs < limits.slowMs) return;
+    const { origin, name: clientName } = this.#owner;
+    const args = this.#units[0]?.commands[0] ?? ['exec'];
+    slowLog.add({ wallMs: realClock.wallMs(), durationMs, args, origin, clientName });
+  }
+}

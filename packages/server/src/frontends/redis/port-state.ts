@@ -1,0 +1,85 @@
+/** What the connections of one Redis port share. */
+import {
+  AccessChecks,
+  deriveLimits,
+  KEY_BYTES_MAX,
+  type Permissions,
+  RoutingKeys,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
+import { ANONYMOUS, type Logger, Quotas } from '@cashe/host';
+import type { CallReporter } from '../../telemetry/metrics/reporters.js';
+import { FanOut } from '../shared/commands/fan-out.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
+import type { PortLimits, RedisLimits } from './limits.js';
+import { ScriptCache } from './script-cache.js';
+import { SlowLog } from './slow-log.js';
+
+export interface PortStateOptions {
+  readonly dispatcher: Dispatcher;
+  readonly log: Logger;
+  readonly portLimits: PortLimits;
+  readonly limits: RedisLimits;
+  readonly isTls: boolean;
+}
+
+/** Room in an op for everything but its routing key and its units. */
+const REQUEST_OVERHEAD_BYTES = 128;
+
+export class PortState {
+  readonly dispatcher: Dispatcher;
+  readonly log: Logger;
+  readonly portLimits: PortLimits;
+  readonly limits: RedisLimits;
+  readonly reporter: CallReporter | undefined;
+  readonly routingKeys: RoutingKeys = new RoutingKeys();
+  readonly fanOut: FanOut;
+  readonly scripts: ScriptCache;
+  readonly slowLog: SlowLog;
+  /** The quota for the input that connections hold. */
+  readonly input: Quotas;
+  /** The limit on the units and scripts of one request. */
+  requestBytesMax = 0;
+  isSharded = false;
+  /** Anonymous clients have no permission, so they must send AUTH first. */
+  needsAuthentication = false;
+  connectionCount = 0;
+  commandCount = 0;
+  readonly #checks: AccessChecks;
+
+  constructor({ dispatcher, log, portLimits, limits, isTls }: PortStateOptions) {
+    this.dispatcher = dispatcher;
+    this.log = log;
+    this.portLimits = portLimits;
+    this.limits = limits;
+    this.reporter = dispatcher.reporters?.calls('redis');
+    this.fanOut = new FanOut(dispatcher.calls);
+    this.scripts = new ScriptCache(limits);
+    this.slowLog = new SlowLog(limits.slowEntriesMax);
+    this.input = new Quotas('portBytes', () => portLimits.traffic.totalBytesMax);
+    this.#checks = new AccessChecks(isTls);
+    this.refresh();
+  }
+
+  /** Call this when the topology or the access policy has changed. */
+  refresh(): void {
+    const { calls } = this.dispatcher;
+    const { opBytesMax } = calls.hello()?.limits ?? deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+    this.requestBytesMax = opBytesMax - KEY_BYTES_MAX - REQUEST_OVERHEAD_BYTES;
+    this.isSharded = calls.topology().groupCount > 1;
+    const anonymous = this.permissionsOf(ANONYMOUS);
+    this.needsAuthentication =
+      anonymous !== undefined && !anonymous.allowsSome('read') && !anonymous.allowsSome('write');
+  }
+
+  /** Returns undefined until this node has the cluster's access policy. */
+  permissionsOf(principal: string): Permissions | undefined {
+    const policy = this.dispatcher.calls.access();
+    return policy && this.#checks.permissionsOf(policy, principal);
+  }
+
+  /** Whether `principal` may see and close the connections and slow requests of `owner`. */
+  mayInspect(principal: string, owner: string): boolean {
+    return principal === owner || this.permissionsOf(principal)?.allows('admin', '') === true;
+  }
+}

@@ -1,0 +1,201 @@
+/** The Redis frontend: accepts connections and closes them when they may no longer be served. */
+import type { Server, Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { ANONYMOUS, originAt } from '@cashe/host';
+import type { HostPort } from '../../net/address.js';
+import { remoteOf } from '../../net/connection-origins.js';
+import { detectProtocol } from '../../net/first-bytes.js';
+import { bindAll } from '../../net/listener.js';
+import { principalOfSocket } from '../../net/peer-identity.js';
+import { RejectionLog } from '../../net/rejections.js';
+import { type PortTls, TlsAcceptor } from '../../net/tls-acceptor.js';
+import { realClock } from '../../real-time.js';
+import { type CommandParts, connectionCommands } from './commands/index.js';
+import { Connection } from './connection.js';
+import { encodeError } from './error-replies.js';
+import { PortState, type PortStateOptions } from './port-state.js';
+import { Routes } from './routes.js';
+
+interface RedisServerOptions
+  extends Omit<PortStateOptions, 'isTls'>,
+    Omit<CommandParts, 'port' | 'connections'> {
+  readonly tls: PortTls | undefined;
+}
+
+/** How often connections are checked for an overdue AUTH or an expired certificate. */
+const SWEEP_MS = 1_000;
+const DRAIN_POLL_MS = 5;
+/** TCP keepalive finds the connections of clients whose machine has gone. */
+const KEEPALIVE_MS = 60_000;
+
+export class RedisServer {
+  readonly #port: PortState;
+  readonly #routes: Routes<Connection>;
+  readonly #rejections: RejectionLog;
+  readonly #acceptor: TlsAcceptor | undefined;
+  /** Every accepted socket, including those in a TLS handshake. */
+  readonly #sockets = new Set<Socket>();
+  readonly #connections = new Set<Connection>();
+  /** When the client certificate of a connection expires, in Unix ms. */
+  readonly #expiries = new WeakMap<Connection, number>();
+  readonly #sweeper: NodeJS.Timeout;
+  readonly #unsubscribe: () => void;
+  #listeners: readonly Server[] = [];
+  #isStopping = false;
+
+  constructor(options: RedisServerOptions) {
+    const { dispatcher, log, tls, portLimits } = options;
+    const port = new PortState({ ...options, isTls: tls !== undefined });
+    this.#port = port;
+    const connections = this.#connections;
+    this.#routes = new Routes(connectionCommands({ ...options, port, connections }));
+    this.#rejections = new RejectionLog(log, 'redis', dispatcher.reporters);
+    this.#acceptor =
+      tls &&
+      new TlsAcceptor({ ...tls, isRaw: true }, portLimits, {
+        onSecure: (socket) => this.#serve(socket),
+        onRefused: (socket, { message }) => this.#refuse(socket, `NOAUTH ${message}`),
+        onRejected: (rejection) => this.#rejections.note(rejection),
+      });
+    this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    // The topology listener also fires when the access policy changes.
+    const stops = [
+      dispatcher.calls.onTopology(() => this.#refresh()),
+      dispatcher.calls.onServing(() => this.#refresh()),
+    ];
+    this.#unsubscribe = () => {
+      for (const stop of stops) stop();
+    };
+  }
+
+  get connectionCount(): number {
+    return this.#sockets.size;
+  }
+
+  /** Listens at every address and returns the port. Rejects with AddressInUseError or BindError. */
+  async bind(addresses: readonly HostPort[]): Promise<number> {
+    const { portLimits, dispatcher, log } = this.#port;
+    const { connectionsMax } = portLimits;
+    const onRefused = (address: string): void => {
+      dispatcher.reporters?.refused('connections');
+      log.warn('a connection was refused', { address, connectionsMax });
+    };
+    const bound = await bindAll({ addresses, connectionsMax, onRefused }, (socket) =>
+      this.#accept(socket),
+    );
+    this.#listeners = bound.sockets;
+    return bound.port;
+  }
+
+  /**
+   * Closes each connection after the replies to the commands that it has started. Commands without
+   * a reply have then not run, so a client may resend them. After `deadlineMs`, commands in flight
+   * get an error.
+   */
+  async drain(deadlineMs: number): Promise<void> {
+    this.#stopAccepting();
+    for (const connection of this.#connections) connection.retire();
+    const untilMs = realClock.nowMs() + deadlineMs;
+    const isDone = (): boolean => [...this.#connections].every(({ socket }) => !isBusy(socket));
+    while (!isDone() && realClock.nowMs() < untilMs) {
+      await new Promise((resolve) => setTimeout(resolve, DRAIN_POLL_MS));
+    }
+    for (const connection of this.#connections) {
+      connection.pipeline.dropUnsent();
+      connection.pipeline.abort('this node is stopping');
+    }
+  }
+
+  /** Closes all connections at once. */
+  close(): void {
+    this.#stopAccepting();
+    this.#unsubscribe();
+    this.#acceptor?.stop();
+    clearInterval(this.#sweeper);
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #stopAccepting(): void {
+    this.#isStopping = true;
+    for (const listener of this.#listeners) listener.close();
+    this.#listeners = [];
+  }
+
+  #accept(socket: Socket): void {
+    const acceptor = this.#acceptor;
+    this.#sockets.add(socket);
+    socket.on('error', ignore).setKeepAlive(true, KEEPALIVE_MS);
+    socket.on('close', () => this.#sockets.delete(socket));
+    if (acceptor === undefined) {
+      this.#serve(socket);
+      return;
+    }
+    detectProtocol(socket, this.#port.portLimits.handshakeTimeoutMs, (protocol) => {
+      if (protocol === 'tls') {
+        acceptor.accept(socket);
+      } else if (protocol === undefined) {
+        socket.destroy();
+      } else {
+        const detail = 'this port speaks TLS: use rediss://';
+        this.#rejections.note({ reason: 'plainOnTls', remote: remoteOf(socket), detail });
+        this.#refuse(socket, `ERR ${detail}`);
+      }
+    });
+  }
+
+  #refuse(socket: Socket, error: string): void {
+    const linger = setTimeout(() => socket.destroy(), this.#port.limits.lingerMs);
+    socket.once('close', () => clearTimeout(linger));
+    socket.resume().end(encodeError(error));
+  }
+
+  #serve(socket: Socket): void {
+    if (this.#isStopping) {
+      socket.destroy();
+      return;
+    }
+    const principal = principalOfSocket(socket);
+    const peer = originAt(principal ?? ANONYMOUS, remoteOf(socket));
+    const connection = new Connection(socket, peer, this.#port, this.#routes);
+    this.#connections.add(connection);
+    if (socket instanceof TLSSocket && socket.authorized) {
+      this.#expiries.set(connection, Date.parse(socket.getPeerCertificate().valid_to));
+    }
+    socket.on('close', () => this.#connections.delete(connection));
+  }
+
+  #refresh(): void {
+    const { dispatcher, needsAuthentication } = this.#port;
+    this.#port.refresh();
+    const isNowClosed = this.#port.needsAuthentication && !needsAuthentication;
+    for (const connection of this.#connections) {
+      const isRevoked = dispatcher.authenticator.revocation(connection.caller) !== undefined;
+      const hasSubscribed = connection.subscriptions > 0 && !connection.isAuthenticated;
+      if (isRevoked || (isNowClosed && hasSubscribed)) connection.close();
+    }
+  }
+
+  #sweep(): void {
+    const { firstRequestTimeoutMs } = this.#port.portLimits;
+    const [nowMs, wallMs] = [realClock.nowMs(), realClock.wallMs()];
+    if (!this.#port.needsAuthentication && this.#acceptor === undefined) return;
+    for (const connection of this.#connections) {
+      const { isAuthenticated, openedMs, peer } = connection;
+      if (!isAuthenticated && nowMs - openedMs > firstRequestTimeoutMs) {
+        const detail = `no AUTH within ${firstRequestTimeoutMs} ms`;
+        this.#rejections.note({ reason: 'noRequest', remote: peer.address, detail });
+        connection.socket.destroy();
+      } else if (wallMs > (this.#expiries.get(connection) ?? wallMs)) {
+        connection.close();
+      }
+    }
+  }
+}
+
+/** Whether the connection has replies to produce or to send. */
+function isBusy(socket: Socket): boolean {
+  return !socket.writableEnded || socket.writableLength > 0;
+}
+
+/** A socket's error is followed by its 'close' event, which does the cleanup. */
+function ignore(): void {}

@@ -1,0 +1,38 @@
+/** Finds out, with one lookup, whether a command runs on this node or on the leader. */
+import type { Bytes } from '@cashe/codec';
+import { type Command, commands } from '@cashe/commands';
+import type { ConnectionCommand } from './client.js';
+
+/** At least one of `local` and `command` is defined. */
+export interface Route<Caller> {
+  readonly definition: Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'>;
+  readonly local: ConnectionCommand<Caller> | undefined;
+  readonly command: Command | undefined;
+}
+
+const NAME_BYTES_MAX = 32;
+
+export class Routes<Caller> {
+  readonly all: readonly Route<Caller>[];
+  readonly #byName = new Map<string, Route<Caller>>();
+
+  constructor(locals: readonly ConnectionCommand<Caller>[]) {
+    const routes = new Map<string, Route<Caller>>();
+    for (const command of commands) {
+      routes.set(command.name, { definition: command, local: undefined, command });
+    }
+    for (const local of locals) {
+      const { command } = routes.get(local.name) ?? {};
+      routes.set(local.name, { definition: command ?? local, local, command });
+    }
+    this.all = [...routes.values()];
+    for (const [name, route] of routes) {
+      this.#byName.set(name, route).set(name.toUpperCase(), route);
+    }
+  }
+
+  named(name: Bytes): Route<Caller> | undefined {
+    if (name.length > NAME_BYTES_MAX) return undefined;
+    return this.#byName.get(name) ?? this.#byName.get(name.toLowerCase());
+  }
+}

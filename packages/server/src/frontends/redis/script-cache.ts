@@ -1,0 +1,91 @@
+/**
+ * The script sources that this node has seen. They let it send EVAL as EVALSHA, and supply a script
+ * to a leader that does not have it.
+ */
+import { createHash } from 'node:crypto';
+import type { Bytes } from '@cashe/codec';
+import type { RedisLimits } from './limits.js';
+import { detached } from './parser.js';
+
+export interface Script {
+  readonly digest: Bytes;
+  readonly source: Bytes;
+}
+
+interface CachedScript extends Script {
+  /** Clients keep only the digest of a script from SCRIPT LOAD, so it is evicted last. */
+  isLoaded: boolean;
+  isUsed: boolean;
+}
+
+export class ScriptCache {
+  readonly #limits: Pick<RedisLimits, 'scriptsMax' | 'scriptBytesMax'>;
+  /** Oldest first. */
+  readonly #byDigest = new Map<Bytes, CachedScript>();
+  readonly #bySource = new Map<Bytes, CachedScript>();
+  #bytes = 0;
+
+  constructor(limits: Pick<RedisLimits, 'scriptsMax' | 'scriptBytesMax'>) {
+    this.#limits = limits;
+  }
+
+  get size(): number {
+    return this.#byDigest.size;
+  }
+
+  get(digest: Bytes): Script | undefined {
+    const script = this.#byDigest.get(digest);
+    if (script !== undefined) script.isUsed = true;
+    return script;
+  }
+
+  add(source: Bytes, isLoaded: boolean): Script {
+    const known = this.#bySource.get(source);
+    if (known !== undefined) {
+      known.isUsed = true;
+      known.isLoaded ||= isLoaded;
+      return known;
+    }
+    const { scriptsMax, scriptBytesMax } = this.#limits;
+    while (
+      this.size >= scriptsMax ||
+      (this.size > 0 && this.#bytes + source.length > scriptBytesMax)
+    ) {
+      this.#evict();
+    }
+    const digest = createHash('sha1').update(source, 'latin1').digest('hex');
+    const script = { digest, source: detached(source), isLoaded, isUsed: false };
+    this.#byDigest.set(digest, script);
+    this.#bySource.set(script.source, script);
+    this.#bytes += source.length;
+    return script;
+  }
+
+  delete(digest: Bytes): void {
+    const script = this.#byDigest.get(digest);
+    if (script === undefined) return;
+    this.#byDigest.delete(digest);
+    this.#bySource.delete(script.source);
+    this.#bytes -= script.source.length;
+  }
+
+  clear(): void {
+    this.#byDigest.clear();
+    this.#bySource.clear();
+    this.#bytes = 0;
+  }
+
+  /** Second-chance eviction: scripts that were used only once by EVAL go first. */
+  #evict(): void {
+    let chances = this.size;
+    for (const script of this.#byDigest.values()) {
+      if (chances-- <= 0 || !(script.isUsed || script.isLoaded)) {
+        this.delete(script.digest);
+        return;
+      }
+      script.isUsed = false;
+      this.#byDigest.delete(script.digest);
+      this.#byDigest.set(script.digest, script);
+    }
+  }
+}

@@ -1,0 +1,75 @@
+/** The commands that a connection has queued since MULTI, and the keys that it watches. */
+import type { Bytes, CommandArgs } from '@cashe/codec';
+import type { Command } from '@cashe/commands';
+import { tooLarge } from './error-replies.js';
+import { bytesOf, PendingUnit } from './pending-unit.js';
+import type { PortState } from './port-state.js';
+
+/** A connection command, which runs after the transaction. */
+export interface QueuedLocal {
+  /** The position of its reply in the reply to EXEC. */
+  readonly index: number;
+  readonly args: CommandArgs;
+}
+
+export class Transaction {
+  /** Undefined after an error, which makes EXEC fail. */
+  unit: PendingUnit | undefined = new PendingUnit(true);
+  locals: QueuedLocal[] = [];
+  hasSelect = false;
+
+  get heldBytes(): number {
+    return this.unit?.heldBytes ?? 0;
+  }
+
+  /** Queues a command, or a connection command if it is undefined. Returns an error if too large. */
+  queue(
+    command: Command | undefined,
+    args: CommandArgs,
+    inputBytes: number,
+    port: PortState,
+  ): Bytes | undefined {
+    const { unit } = this;
+    if (unit === undefined) return undefined;
+    if (command !== undefined) unit.add(command, args, port.scripts);
+    else if (this.locals.length === LOCALS_MAX) return TOO_MANY_LOCALS;
+    else this.locals.push({ index: unit.commands.length + this.locals.length, args });
+    this.hasSelect ||= command?.name === 'select';
+    unit.heldBytes += inputBytes;
+    const { transactionBytesMax } = port.limits;
+    if (unit.bytes > port.requestBytesMax) return tooLarge('transaction', port.requestBytesMax);
+    if (unit.heldBytes > transactionBytesMax) return tooLarge('transaction', transactionBytesMax);
+    return undefined;
+  }
+
+  abort(): void {
+    this.unit = undefined;
+    this.locals = [];
+  }
+}
+
+/** They run without yielding to the event loop, so their number is limited. */
+const LOCALS_MAX = 16;
+const TOO_MANY_LOCALS = `ERR a transaction may have at most ${LOCALS_MAX} connection commands`;
+
+export class Watches {
+  /** The first token of each key, by database and key. */
+  readonly #tokens = new Map<Bytes, Bytes>();
+  firstKey: Bytes | undefined;
+  /** A WATCH has failed, so the transaction must not run. */
+  isBroken = false;
+  bytes = 0;
+
+  get tokens(): readonly Bytes[] {
+    return [...this.#tokens.values()];
+  }
+
+  /** The arguments must not be slices of the input. */
+  add(database: number, key: Bytes, token: Bytes): void {
+    const name = `${database} ${key}`;
+    if (this.#tokens.has(name)) return;
+    this.#tokens.set(name, token);
+    this.firstKey ??= key;
+    this.bytes += bytesOf([token]);
+  }
+}

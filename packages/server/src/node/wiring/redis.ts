@@ -1,0 +1,66 @@
+/** Creates a node's Redis frontend and binds its port. */
+
+import type { Logger } from '@cashe/host';
+import { bindPlan, thisMachine } from '../../config/listen.js';
+import type { NodeOptions } from '../../config/options.js';
+import type { RedisLimits } from '../../frontends/redis/limits.js';
+import { defaultRedisLimits, type PortLimits } from '../../frontends/redis/limits.js';
+import { RedisMembers } from '../../frontends/redis/members.js';
+import { RedisServer } from '../../frontends/redis/redis-server.js';
+import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
+import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
+import type { TlsMaterial } from '../../net/tls-material.js';
+import { packageVersion } from '../../version.js';
+import type { Relay } from '../../wire/relay.js';
+
+export interface RedisPort {
+  /** The advertised address, as HOST:PORT. */
+  readonly address: string;
+  readonly server: Pick<RedisServer, 'connectionCount' | 'drain' | 'close'>;
+}
+
+interface RedisWiring {
+  readonly options: Pick<NodeOptions, 'redis' | 'insecure'>;
+  readonly listen: HostPort;
+  /** The advertised client address. */
+  readonly clientAddress: string;
+  readonly log: Logger;
+  readonly dispatcher: Dispatcher;
+  readonly relay: Relay;
+  readonly material: TlsMaterial | undefined;
+  readonly portLimits: PortLimits;
+  readonly tuning: Partial<RedisLimits> | undefined;
+}
+
+export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
+  const { options, listen, log, dispatcher, material, portLimits } = wiring;
+  const { advertise, clientAuth, sentinelName } = options.redis;
+  let address = '';
+  const members = new RedisMembers(dispatcher.calls, wiring.relay, () => address);
+  const server = new RedisServer({
+    dispatcher,
+    log,
+    portLimits,
+    limits: { ...defaultRedisLimits, ...wiring.tuning },
+    tls: material && { material, clientAuth },
+    version: packageVersion(),
+    sentinelName,
+    members: () => members.live(),
+    commands: [],
+    parameters: [],
+  });
+  const plan = bindPlan(listen, options.insecure || material !== undefined, thisMachine());
+  try {
+    const port = await server.bind(plan.addresses);
+    const bound = plan.addresses[0]?.host ?? '';
+    const derived = isUnspecified(bound)
+      ? wiring.clientAddress.replace(/\d+$/, `${port}`)
+      : formatAddress(bound, port);
+    address = advertise ?? derived;
+    log.info('Redis listening', { address, scope: plan.reason, tls: material !== undefined });
+    return { address, server };
+  } catch (error) {
+    server.close();
+    throw error;
+  }
+}

@@ -1,0 +1,64 @@
+/** Real in-process nodes that serve the Redis port. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ConnectionOptions } from 'node:tls';
+import { freePorts } from '@cashe/bench';
+import type { RunningNode } from '../../src/config/options.js';
+import { type EmbeddedNodeOptions, startNode } from '../../src/embedding.js';
+import { RespClient } from './resp-client.js';
+
+export { encodeCommand, RespClient } from './resp-client.js';
+
+const MIB = 1024 * 1024;
+/** Long election timeouts, so that the leader does not change on a busy machine. */
+const tuning = {
+  host: { electionTicksMin: 100, electionTicksMax: 150, stickinessTicks: 80 },
+  storage: { segmentBytes: 32 * MIB, walBytesMax: 64 * MIB },
+};
+
+export interface RedisNodes {
+  readonly nodes: readonly RunningNode[];
+  /** The parent of the nodes' data directories. */
+  readonly home: string;
+  /** Opens a connection, which `stop` closes. The default is the first node. */
+  connect(node?: RunningNode, tls?: ConnectionOptions): RespClient;
+  stop(): Promise<void>;
+}
+
+/** Starts a cluster and waits until all its nodes serve. Their ids are n0, n1 and so on. */
+export async function startRedisNodes(
+  count: number,
+  options: EmbeddedNodeOptions = {},
+): Promise<RedisNodes> {
+  const home = mkdtempSync(join(tmpdir(), 'cashe-redis-'));
+  const ports = await freePorts(count * 2);
+  const founders = Array.from({ length: count }, (_, at) => ({
+    id: `n${at}`,
+    client: `127.0.0.1:${ports[2 * at]}`,
+    raft: `127.0.0.1:${ports[2 * at + 1]}`,
+  }));
+  const nodes: RunningNode[] = [];
+  const clients: RespClient[] = [];
+  const stop = async (): Promise<void> => {
+    for (const client of clients) client.close();
+    await Promise.all(nodes.map((node) => node.stop()));
+    rmSync(home, { recursive: true, force: true });
+  };
+  try {
+    for (const { id } of founders) {
+      const own = { id, founders, dataDir: join(home, id), redis: '127.0.0.1:0' };
+      nodes.push(await startNode({ ...own, ...options, tuning: { ...tuning, ...options.tuning } }));
+    }
+    await Promise.all(nodes.map(({ ready }) => ready));
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  const connect: RedisNodes['connect'] = (node = nodes[0], tls = undefined) => {
+    const client = new RespClient(node?.redisAddress ?? '', tls);
+    clients.push(client);
+    return client;
+  };
+  return { nodes, home, connect, stop };
+}
