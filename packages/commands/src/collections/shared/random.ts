@@ -6,7 +6,7 @@ import { CommandError } from '../../errors.js';
 import { type Entry, entriesOf, nameOf } from './names.js';
 import { negatableOf } from './options.js';
 
-export interface RandomRequest {
+interface RandomRequest {
   /** A negative count allows repetitions. */
   readonly count: number;
   readonly withValues: boolean;
@@ -24,7 +24,7 @@ export function randomRequestOf(args: CommandArgs, flag: string): RandomRequest 
   return { count, withValues: true };
 }
 
-export function randomRank(context: CommandContext, size: number): number {
+function randomRank(context: CommandContext, size: number): number {
   return Math.floor(context.random() * size);
 }
 

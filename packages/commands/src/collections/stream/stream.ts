@@ -6,7 +6,7 @@ import type { Bytes, Reply } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';
 import { formatId, MIN_ID, type StreamId } from './ids.js';
 
-export interface Metadata {
+interface Metadata {
   readonly lastId: StreamId;
   /** The greatest ID that XDEL has deleted. */
   readonly maxDeletedId: StreamId;

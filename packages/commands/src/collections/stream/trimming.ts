@@ -11,7 +11,7 @@ export const TRIM_SYNTAX = 'MAXLEN | MINID [= | ~] threshold [LIMIT count]';
 const BATCH_ENTRIES = 100;
 const DEFAULT_LIMIT = 100 * BATCH_ENTRIES;
 
-export interface StreamOptions {
+interface StreamOptions {
   /** A length for MAXLEN, or an ID for MINID. */
   threshold: number | StreamId | undefined;
   isApproximate: boolean;
