@@ -22,6 +22,7 @@ export {
   encodeEntry,
   entryBytesMax,
   envelopeBytesMax,
+  formatOfHints,
   recencyHintBytesMax,
 } from './log/entry.js';
 export { RecencyHints } from './recency-hints.js';

@@ -7,8 +7,9 @@ import { DigestSum } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import type { Capacity } from './engine/capacity.js';
 import type { Engine } from './engine/engine.js';
-import { Counter, NONE, Word } from './engine/records.js';
+import { Counter, NONE, STRING_TYPE, Word } from './engine/records.js';
 import { LINK_BYTES } from './engine/tags.js';
+import { hashContent } from './engine/written.js';
 import { StateMachineError } from './error.js';
 import { TTL_BYTES } from './record-bytes.js';
 import type { Linked, SealableList } from './sealable-list.js';
@@ -27,7 +28,9 @@ export function checkInvariants(machine: StateMachine): void {
   const hasInitialSettings = machine.settingsRevision() === 1;
   checkRecords(machine.engine, machine.genesis.hashSeed);
   const isKept = settings.eviction === 'lru' && !machine.engine.capacity.isShrinking;
-  if (hasInitialSettings || isKept) checkLimits(machine.engine.capacity, settings);
+  // So is the limit after the copy of a large collection.
+  const isStrict = hasInitialSettings && !machine.engine.records.hasKinds;
+  if (isStrict || isKept) checkLimits(machine.engine.capacity, settings);
   checkSessions(machine.sessions, hasInitialSettings ? settings : undefined);
   checkSlots(machine);
   const { nodeId, nodeUid } = { nodeId: new Set<string>(), nodeUid: new Set<string>() };
@@ -189,6 +192,8 @@ function checkRecord(engine: Engine, record: number, hashSeed: number): void {
   const hash = new Hash64();
   hash.key(hashSeed, item.bytes, item.keyStart, item.keyEnd);
   hash.bytes(item.bytes, item.valueStart, item.valueEnd);
+  const type = records.typeOf(record);
+  if (type !== STRING_TYPE) hashContent(hash, { type, tree: engine.collections.treeOf(record) });
   equal(`hash of ${name}`, records.word(record, Word.contentHigh), hash.high);
   equal(`hash of ${name}`, records.word(record, Word.contentLow), hash.low);
   const ttlId = records.ttlIdOf(record);

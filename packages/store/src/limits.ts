@@ -9,6 +9,8 @@ export const EXPIRE_PER_ENTRY_MAX = 2000;
  * Maximum keys evicted per log entry after a limit was lowered, in addition to what its ops evict.
  */
 export const EVICTIONS_PER_ENTRY_MAX = 2000;
+/** Maximum records visited per log entry to find those of a flushed database. */
+export const FLUSH_VISITS_PER_ENTRY_MAX = 16_384;
 /** Maximum idle sessions evicted at a time, to free space or to reach a lowered limit. */
 export const SESSIONS_EVICTED_PER_STEP_MAX = 256;
 /** Maximum records visited per log entry while all TTLs are being reset after a cluster restart. */

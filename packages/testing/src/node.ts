@@ -28,6 +28,7 @@ import {
   type AppliedEntry,
   createStore,
   encodeEntry,
+  formatOfHints,
   RecencyHints,
   type StateMachine,
 } from '@cashe/store';
@@ -117,12 +118,13 @@ export class TestNode {
   }
 
   #apply(fields: Partial<EntryHeader>, batches: readonly Uint8Array[] = []): AppliedEntry {
+    const recencyHints = this.#store.keysRead(this.#hints);
     const header = {
-      formatVersion: formatVersionOf(fields.command),
+      formatVersion: Math.max(formatVersionOf(fields.command), formatOfHints(recencyHints)),
       clusterTimeMs: this.#clusterTimeMs(),
       restartLeases: false,
       envelopes: [],
-      recencyHints: this.#store.keysRead(this.#hints),
+      recencyHints,
       digest: undefined,
       command: undefined,
       ...fields,

@@ -32,7 +32,7 @@ export interface OrderedMap extends ReadonlyOrderedMap {
   fork(): OrderedMap;
 }
 
-/** A live key. It is valid until the store applies another entry. */
+/** A live key. It and the forks of its elements are valid until the store changes. */
 export interface StoredValue {
   readonly type: ValueType;
   /** A string's value, or '' for a collection. It may be decoded on first access. */

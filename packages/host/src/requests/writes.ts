@@ -24,6 +24,7 @@ import {
   type BatchResponse,
   type DecodedEntry,
   encodeEntry,
+  formatOfHints,
 } from '@cashe/store';
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
@@ -326,6 +327,7 @@ function buildEntry(
     header: {
       formatVersion: Math.max(
         formatVersionOf(command?.command),
+        formatOfHints(stamp.recencyHints),
         ...writes.map((write) => write.format),
       ),
       clusterTimeMs: stamp.clusterTimeMs,

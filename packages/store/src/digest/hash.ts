@@ -7,6 +7,8 @@
  * a parameter uses `| 0`, or it is boxed on every iteration. Helpers are `const` arrow functions,
  * because every call of a declared function checks whether it has been reassigned.
  */
+import { EXTENDED_KEY_MARK } from '@cashe/codec';
+
 const START_HIGH = 0x3c6ef372;
 const START_LOW = 0x510e527f;
 
@@ -87,7 +89,7 @@ export class Hash64 {
 
   /**
    * Starts a hash with a UTF-8 key, giving the same state as `text` does for the string (UTF-16
-   * code units). Returns a well-mixed 32-bit hash of the key.
+   * code units). An extended key is hashed byte by byte. Returns a well-mixed 32-bit hash.
    */
   key(seed: number, bytes: Uint8Array, start: number, end: number): number {
     let high = seed ^ START_HIGH;
@@ -101,7 +103,8 @@ export class Hash64 {
     }
     this.high = mixHigh(high, end - start);
     this.low = mixLow(low, end - start);
-    if (all >= 0x80) this.keyBeyondAscii(seed, bytes, start, end);
+    const isText = all >= 0x80 && bytes[start] !== EXTENDED_KEY_MARK;
+    if (isText) this.keyBeyondAscii(seed, bytes, start, end);
     return avalanche(this.low ^ (this.high << 7) ^ (this.high >>> 9));
   }
 

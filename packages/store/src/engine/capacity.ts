@@ -20,6 +20,8 @@ export class Capacity {
   ttls = 0;
   /** Bytes charged for invalidation tags and their links to records. */
   tagBytes = 0;
+  /** Bytes charged for the elements of large collections. */
+  treeBytes = 0;
   /**
    * The part of each limit that locks occupy, capped at half. Locks can exceed that after a limit
    * was lowered or a shard was split. The excess is not counted, so other entries always have room.
@@ -97,7 +99,7 @@ export class Capacity {
 
   /** Total usage in the units of `bytesMax`, including overhead. */
   get bytes(): number {
-    const dataBytes = this.dataBytes + this.tagBytes;
+    const dataBytes = this.dataBytes + this.tagBytes + this.treeBytes;
     return countedBytes(this.current, dataBytes, this.entries, this.ttls);
   }
 

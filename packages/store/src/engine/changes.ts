@@ -2,11 +2,11 @@
  * Reports a group's changes, in order, to the observer that serves watches. Each change has a
  * position that is the same on every replica: its revision and its ordinal within that revision.
  */
-import type { Change, ChangeKind, KeySpan } from '@cashe/codec';
+import { type Change, type ChangeKind, EXTENDED_KEY_MARK, type KeySpan } from '@cashe/codec';
 import type { LostCopies } from '../slots/lost-copies.js';
 import type { ChangeObserver } from '../types.js';
 import type { Pages } from './pages.js';
-import { Counter, NONE, type Records } from './records.js';
+import { Counter, NONE, type Records, STRING_TYPE } from './records.js';
 import type { Write } from './written.js';
 
 /** The engine state that is read just before a change takes effect. */
@@ -32,15 +32,17 @@ export class Changes {
   }
 
   /** Called before a write takes effect. `old` is the record it overwrites, or NONE. */
-  set(write: Write, old: number, ttlMs: number): void {
+  set(write: Write, type: number, old: number, ttlMs: number): void {
     const ordinal = this.next();
     const wanted = this.wants(write);
     if (wanted === 'nothing') return;
     const { bytes, valueEnd, valueStart } = write;
-    const version = old === NONE ? 0 : this.engine.records.counter(old, Counter.version);
+    const { records, revision } = this.engine;
+    const version = old === NONE ? 0 : records.counter(old, Counter.version);
+    const isRewritten = old !== NONE && records.counter(old, Counter.revision) === revision;
     this.emit('set', write, ordinal, old, wanted === 'withPrevious', {
-      value: copyOf(bytes, valueStart, valueEnd),
-      version: version + 1,
+      value: type === STRING_TYPE ? copyOf(bytes, valueStart, valueEnd) : noValue.value,
+      version: isRewritten ? version : version + 1,
       ttlMs: ttlMs === 0 ? undefined : ttlMs,
     });
   }
@@ -57,8 +59,9 @@ export class Changes {
     this.emit(kind, key, ordinal, record, wanted === 'withPrevious', noValue);
   }
 
-  /** Changes to keys in slots that another group owns are not reported. */
+  /** Changes to extended keys, and to keys in slots that another group owns, are not reported. */
   private wants(key: KeySpan): ReturnType<ChangeObserver['wants']> {
+    if (key.bytes[key.keyStart] === EXTENDED_KEY_MARK) return 'nothing';
     return this.engine.isForeign?.(key) ? 'nothing' : this.observer.wants(key);
   }
 
@@ -71,7 +74,8 @@ export class Changes {
     written: Pick<Change, 'value' | 'version' | 'ttlMs'>,
   ): void {
     const { pages, records, revision } = this.engine;
-    const item = old === NONE || !isPreviousWanted ? undefined : pages.peek(old);
+    const hasPrevious = old !== NONE && isPreviousWanted && records.typeOf(old) === STRING_TYPE;
+    const item = hasPrevious ? pages.peek(old) : undefined;
     this.observer.changed({
       kind,
       key: copyOf(bytes, keyStart, keyEnd),

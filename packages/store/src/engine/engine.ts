@@ -4,16 +4,32 @@
  * decisions depend only on the calls made to it. Record numbers, memory addresses and the layout of
  * heaps and hash tables may differ between replicas.
  */
-import { type ChangeKind, Code, type KeySpan, type Settings } from '@cashe/codec';
+import {
+  type Bytes,
+  type ChangeKind,
+  Code,
+  EXTENDED_KEY_MARK,
+  KEY_BYTES_MAX,
+  type KeySpan,
+  type Settings,
+  writeBinary,
+} from '@cashe/codec';
+import { Collections } from '../collections/collections.js';
+import { ElementTree } from '../collections/element-tree.js';
 import type { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
-import { PRE_IMAGES_PER_ENTRY_MAX, VALUES_MOVED_PER_ENTRY_MAX } from '../limits.js';
+import {
+  FLUSH_VISITS_PER_ENTRY_MAX,
+  PRE_IMAGES_PER_ENTRY_MAX,
+  VALUES_MOVED_PER_ENTRY_MAX,
+} from '../limits.js';
 import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
 import type { KeyWatcher } from '../slots/types.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
+import { Databases } from './databases.js';
 import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
@@ -21,12 +37,21 @@ import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
 import { RecencyList } from './recency-list.js';
 import { RecordDigests } from './record-digests.js';
-import { Counter, NONE, Records } from './records.js';
+import { Counter, NONE, Records, STRING_TYPE } from './records.js';
 import { Tags } from './tags.js';
 import { later, TtlRestart } from './ttl-restart.js';
 import { TtlTable } from './ttl-table.js';
 import { Victims } from './victims.js';
-import type { RestoredRecord, Write } from './written.js';
+import { type Content, hashContent, type RestoredRecord, type Write } from './written.js';
+
+/** 'touch' is a change of the TTL. */
+export type KeyEvent = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush';
+
+/**
+ * Is told of each change of a key while it happens, so it must not read the engine or keep `key`.
+ * `isEffect` is true if an effect asked for the change. A flush is reported once, with no key.
+ */
+export type KeyListener = (kind: KeyEvent, key: KeySpan, isEffect: boolean) => void;
 
 export class Engine {
   /**
@@ -46,6 +71,8 @@ export class Engine {
   readonly ttlTable: TtlTable = new TtlTable(this.records, this.pages);
   readonly tags: Tags;
   readonly locks: Locks;
+  readonly collections: Collections;
+  readonly databases: Databases;
   readonly digests: RecordDigests;
   readonly list: RecencyList;
   readonly restart: TtlRestart;
@@ -53,12 +80,17 @@ export class Engine {
   readonly order: KeyOrder = new KeyOrder(this.records, this.pages);
   /** Receives every change; undefined while nothing is watched. */
   changes: Changes | undefined = undefined;
-  private readonly index: KeyIndex = new KeyIndex(this.pages);
+  /** Local to this replica. It is not told of keys in slots that another group owns. */
+  keyListener: KeyListener | undefined = undefined;
+  readonly index: KeyIndex = new KeyIndex(this.pages);
   private readonly hashes: KeyHashes;
   private readonly victims: Victims;
   private readonly hash: Hash64 = new Hash64();
   /** True during a transaction, whose changes share one revision. */
   private inTransaction = false;
+  private inEffects = false;
+  /** Has space for any stored key. */
+  private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
   walk: KeyWatcher | undefined = undefined;
   /** Whether another group owns the key's slot. Undefined until a split affects this group. */
   isForeign: ((key: KeySpan) => boolean) | undefined = undefined;
@@ -72,7 +104,15 @@ export class Engine {
     this.tags = new Tags(this.records, this.capacity);
     this.locks = new Locks(this.capacity);
     this.digests = new RecordDigests(this.records, this.ttlTable, this.tags, this.locks);
-    this.list = new RecencyList(this.records, this.ttlTable, this.tags, this.locks);
+    this.collections = new Collections(this.capacity);
+    this.list = new RecencyList(
+      this.records,
+      this.ttlTable,
+      this.tags,
+      this.locks,
+      this.collections,
+    );
+    this.databases = new Databases(this.records, this.list);
     this.restart = new TtlRestart(this.records, this.ttlTable, this.list, this.digests);
     this.hashes = new KeyHashes(seed);
     this.prefetch = new Prefetch(this.hashes, this.index, this.records, this.pages);
@@ -96,10 +136,10 @@ export class Engine {
     return this.restart.expiryOf(record);
   }
 
-  /** Whether the record is logically deleted: its TTL has passed or a tag was invalidated. */
+  /** Whether the record is logically deleted: by its TTL, a tag's invalidation or a flush. */
   isExpired(record: number, atMs: number): boolean {
     if (this.records.arePlain) return false;
-    if (this.tags.isInvalid(record)) return true;
+    if (this.tags.isInvalid(record) || this.databases.isFlushed(record)) return true;
     if (this.records.ttlIdOf(record) === NONE) return false;
     return this.expiryOf(record) <= atMs;
   }
@@ -107,6 +147,33 @@ export class Engine {
   /** Returns the key's record even if it has expired, or NONE. */
   stored(key: KeySpan): number {
     return this.index.find(this.hashes.of(key), key.bytes, key.keyStart, key.keyEnd);
+  }
+
+  /** Like `stored`, for a binary string. */
+  storedBinary(key: Bytes): number {
+    const { keyBuffer } = this;
+    if (key.length > keyBuffer.length) return NONE;
+    const end = writeBinary(key, keyBuffer, 0);
+    return this.index.find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
+  }
+
+  /** Returns the size of the record's key and its value or elements. */
+  dataBytesOf(record: number): number {
+    return this.pages.dataBytes(record) + this.collections.bytesOf(record);
+  }
+
+  /** Returns a collection's elements, for reading until the next write. */
+  elementsOf(record: number): ElementTree {
+    const tree = this.collections.treeOf(record);
+    if (tree !== undefined) return tree;
+    const { bytes, valueStart, valueEnd } = this.pages.peek(record);
+    return ElementTree.over(bytes.subarray(valueStart, valueEnd));
+  }
+
+  /** Returns a collection's elements, which the caller may change and must then write back. */
+  editable(record: number): ElementTree {
+    const elements = this.elementsOf(record);
+    return this.list.needsPreImage(record) ? elements.fork() : elements;
   }
 
   /** Returns the key's record if it is live at `atMs`, or NONE. */
@@ -122,12 +189,13 @@ export class Engine {
    */
   nextExpiryMs(): number {
     const isShrinking = this.capacity.isShrinking || this.tags.areInvalid;
-    if (this.restart.isInProgress || isShrinking) return this.nowMs;
+    if (this.restart.isInProgress || isShrinking || this.databases.isFlushing) return this.nowMs;
     const first = this.ttlTable.first();
     return first === NONE ? Number.POSITIVE_INFINITY : this.expiryOf(first);
   }
 
-  set(write: Write): Code {
+  /** Only effects pass `content`, which makes the key a collection. */
+  set(write: Write, content?: Content): Code {
     const { capacity } = this;
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = write;
     const keyHash = this.hashes.of(write);
@@ -146,16 +214,19 @@ export class Engine {
       this.expire(old);
       old = NONE;
     }
-    this.changes?.set(write, old, this.ttlAfter(old, write));
+    this.changes?.set(write, content?.type ?? STRING_TYPE, old, this.ttlAfter(old, write));
     if (old === NONE) {
       const record = this.records.create();
       this.index.insert(keyHash, record);
-      this.write(record, write, this.ttlOf(write), 0);
+      if (this.inEffects) this.records.setKind(record, STRING_TYPE, databaseOf(write));
+      this.write(record, write, content, this.ttlOf(write), 0);
+      if (this.inEffects) this.databases.added(record);
       this.order.added(record);
     } else {
-      this.overwrite(old, write);
+      this.overwrite(old, write, content);
     }
     capacity.add(dataBytes, hasTtl);
+    this.keyListener?.('set', write, this.inEffects);
     this.makeRoom();
     return Code.OK;
   }
@@ -197,12 +268,11 @@ export class Engine {
     if (record === NONE) return Code.NOT_FOUND;
     // The overhead of a TTL could make the entry too large to fit in the cache at all.
     const isKept =
-      ttlMs === 0 ||
-      this.locks.has(record) ||
-      this.capacity.keeps(this.pages.dataBytes(record), true);
+      ttlMs === 0 || this.locks.has(record) || this.capacity.keeps(this.dataBytesOf(record), true);
     if (!isKept && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
     this.renew(record, ttlMs);
+    this.keyListener?.('touch', key, this.inEffects);
     this.makeRoom();
     return Code.OK;
   }
@@ -219,6 +289,26 @@ export class Engine {
     this.makeRoom();
   }
 
+  /** Until `endEffects`, writes are never rejected, take no revision and evict nothing. */
+  beginEffects(): void {
+    this.inTransaction = true;
+    this.inEffects = true;
+  }
+
+  /** Evicts up to `recordsMax` records, and leaves any further excess to `shrinkBatch`. */
+  endEffects(recordsMax: number): void {
+    this.inTransaction = false;
+    this.inEffects = false;
+    for (let left = recordsMax; left > 0 && this.capacity.isExceeded; left--) this.evictOne();
+    this.capacity.settle();
+  }
+
+  /** Logically deletes all keys of the database. `effect` is only passed on to the listener. */
+  flush(database: number, effect: KeySpan): void {
+    this.databases.flush(database);
+    this.keyListener?.('flush', effect, true);
+  }
+
   /** Returns the next logically deleted record to reclaim, earliest expiry first, or NONE. */
   private nextExpired(): number {
     const record = this.ttlTable.first();
@@ -233,6 +323,14 @@ export class Engine {
       const record = this.nextExpired();
       if (record === NONE) break;
       if (removed === 0) this.revision++;
+      this.expire(record);
+    }
+    const { databases } = this;
+    for (let left = FLUSH_VISITS_PER_ENTRY_MAX; databases.isFlushing && left > 0; left--) {
+      if (removed === recordsMax) break;
+      const record = databases.visit();
+      if (record === NONE) continue;
+      if (removed++ === 0) this.revision++;
       this.expire(record);
     }
   }
@@ -284,7 +382,9 @@ export class Engine {
   private restartLocks(): void {
     const { ttlTable, records } = this;
     const stampOf = (record: number): number => records.counter(record, Counter.stamp);
-    const locks = this.locks.records().filter((record) => !this.tags.isInvalid(record));
+    const locks = this.locks
+      .records()
+      .filter((record) => !this.tags.isInvalid(record) && !this.databases.isFlushed(record));
     // Renew the locks in LRU order, which is the same on every replica. Record numbers are not.
     for (const record of locks.sort((a, b) => stampOf(a) - stampOf(b))) {
       this.renew(record, ttlTable.ttlMs(records.ttlIdOf(record)));
@@ -320,7 +420,7 @@ export class Engine {
    * Adds a record from a snapshot or a slot migration. Returns false if its key already exists or
    * its LRU sequence number (stamp) is out of order.
    */
-  restore(restored: RestoredRecord): boolean {
+  restore(restored: RestoredRecord, content?: Content): boolean {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = restored;
     const keyHash = this.hashes.of(restored);
     if (this.index.find(keyHash, bytes, keyStart, keyEnd) !== NONE) return false;
@@ -329,7 +429,10 @@ export class Engine {
     records.setCounter(record, Counter.version, restored.version - 1);
     if (!this.list.appendRestored(record, restored.stamp)) return false;
     this.index.insert(keyHash, record);
-    this.place(record, restored);
+    records.setKind(record, STRING_TYPE, databaseOf(restored));
+    this.place(record, restored, content);
+    this.databases.added(record);
+    this.databases.restored(record);
     records.renew(record, restored.revision, this.hash.high, this.hash.low);
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
     this.capacity.add(dataBytes, restored.expireAtMs !== 0);
@@ -370,7 +473,7 @@ export class Engine {
     while (!this.inTransaction && this.capacity.isExceeded) this.evictOne();
   }
 
-  private overwrite(record: number, write: Write): void {
+  private overwrite(record: number, write: Write, content: Content | undefined): void {
     const ttlId = this.records.ttlIdOf(record);
     const isKept = write.keepTtl && ttlId !== NONE;
     const ttlMs = isKept ? this.ttlTable.ttlMs(ttlId) : write.keepTtl ? 0 : this.ttlOf(write);
@@ -379,7 +482,15 @@ export class Engine {
     this.discount(record);
     this.list.detach(record);
     this.locks.remove(record);
-    this.write(record, write, ttlMs, keptExpireAtMs);
+    if (this.inEffects) this.keepVersion(record);
+    this.write(record, write, content, ttlMs, keptExpireAtMs);
+  }
+
+  /** A change may write a key several times, but that counts as one version. */
+  private keepVersion(record: number): void {
+    const { records } = this;
+    if (records.counter(record, Counter.revision) !== this.revision) return;
+    records.setCounter(record, Counter.version, records.counter(record, Counter.version) - 1);
   }
 
   /** Whether the key will have a TTL after the write. `old` is the record being overwritten. */
@@ -412,9 +523,15 @@ export class Engine {
    * Stores a write in a record that is not in the LRU list, and links the record at the most
    * recently used end. Its TTL starts now unless `keptExpireAtMs` is set.
    */
-  private write(record: number, write: Write, ttlMs: number, keptExpireAtMs: number): void {
+  private write(
+    record: number,
+    write: Write,
+    content: Content | undefined,
+    ttlMs: number,
+    keptExpireAtMs: number,
+  ): void {
     const { hash } = this;
-    this.place(record, write);
+    this.place(record, write, content);
     this.records.renew(record, this.revision, hash.high, hash.low);
     this.list.append(record);
     if (!this.records.arePlain || ttlMs > 0 || write.tags?.length !== 0) {
@@ -463,11 +580,19 @@ export class Engine {
     }
     const victim = this.list.coldest();
     if (victim === NONE) throw new StateMachineError('an empty cache is above its limits');
+    if (this.databases.isFlushed(victim)) {
+      this.expire(victim);
+      return;
+    }
     this.evictions++;
     this.removeAt(victim, this.victims.hashOf(victim), 'evict');
   }
 
   private expire(record: number): void {
+    if (this.databases.isFlushed(record)) {
+      this.remove(record, 'clear');
+      return;
+    }
     this.expiries++;
     this.remove(record, this.tags.isInvalid(record) ? 'invalidate' : 'expire');
   }
@@ -479,6 +604,7 @@ export class Engine {
 
   private removeAt(record: number, keyHash: number, kind: ChangeKind): void {
     this.changes?.removed(kind, record);
+    if (this.keyListener !== undefined) this.reportRemoval(this.keyListener, record, kind);
     this.order.forget(record);
     this.digests.subtract(record);
     this.walk?.removed(this.pages.peek(record));
@@ -488,27 +614,50 @@ export class Engine {
     const ttlId = arePlain ? NONE : this.records.ttlIdOf(record);
     if (ttlId !== NONE) this.ttlTable.release(ttlId);
     if (ttlId !== NONE) this.locks.remove(record);
-    if (!arePlain) this.tags.release(record);
+    if (!arePlain) {
+      this.tags.release(record);
+      this.collections.replace(record, undefined);
+      this.databases.removed(record);
+    }
     this.capacity.remove(this.pages.release(record), ttlId !== NONE);
     this.records.release(record);
+  }
+
+  private reportRemoval(listener: KeyListener, record: number, kind: ChangeKind): void {
+    const key = this.pages.peek(record);
+    if (this.databases.isFlushed(record) || this.isForeign?.(key)) return;
+    const event = kind === 'expire' || kind === 'evict' ? kind : 'delete';
+    listener(event, key, this.inEffects && kind === 'delete');
   }
 
   /**
    * Copies key and value into a page and computes their hash. The hash continues from the state in
    * `hashes`, so this key must be the last one that was hashed there.
    */
-  private place(record: number, item: Item): void {
+  private place(record: number, item: Item, content: Content | undefined): void {
     this.hash.startFrom(this.hashes.high, this.hashes.low);
     this.pages.place(record, item, this.hash);
+    if (content !== undefined || this.records.hasKinds) this.setContent(record, content);
+  }
+
+  private setContent(record: number, content: Content | undefined): void {
+    const { records } = this;
+    records.setKind(record, content?.type ?? STRING_TYPE, records.databaseOf(record));
+    this.collections.replace(record, content?.tree);
+    if (content !== undefined) hashContent(this.hash, content);
   }
 
   private bytesOf(record: number): number {
     const { settings } = this.capacity;
     const tagBytes = this.tags.bytesOfRecord(record);
-    return recordBytes(settings, this.pages.dataBytes(record) + tagBytes, this.hasTtl(record));
+    return recordBytes(settings, this.dataBytesOf(record) + tagBytes, this.hasTtl(record));
   }
 
   private discount(record: number): void {
     this.capacity.remove(this.pages.dataBytes(record), this.hasTtl(record));
   }
+}
+
+function databaseOf({ bytes, keyStart }: KeySpan): number {
+  return bytes[keyStart] === EXTENDED_KEY_MARK ? bytes[keyStart + 1]! : 0;
 }

@@ -28,6 +28,11 @@ const BUCKET_BYTES = 60;
 const MARK_BITS = 7;
 const TAKEN = 0x80;
 const HOME_MASK = 0xffff;
+const HOMES_PER_TABLE: number = HOME_MASK + 1;
+/** A scan's position is a table and a bit-reversed home. Cursors spread them over 32 bits. */
+const CURSORS_PER_POSITION: number = 2 ** 32 / (TABLES * HOMES_PER_TABLE);
+/** A scan page visits at most this many buckets in addition to one per requested key. */
+const SCANNED_BUCKETS_MIN = 2048;
 
 /**
  * Maximum load factors of the first and last table; the others lie in between. They differ so that
@@ -93,6 +98,27 @@ export class KeyIndex {
       if (shelf.getInt32(bucket + PASSED, true) === 0) break;
     }
     return NONE;
+  }
+
+  /**
+   * Appends about `count` records from the cursor on to `found`, and returns the next cursor, or 0
+   * at the end. Keys are ordered by their table and then by their home with its bits reversed. That
+   * order does not depend on the size of the tables, yet the keys of one bucket are adjacent in it.
+   */
+  scan(cursor: number, count: number, found: number[]): number {
+    const end = TABLES * HOMES_PER_TABLE;
+    let position = Math.floor(cursor / CURSORS_PER_POSITION);
+    const wanted = this.size <= count ? Infinity : Math.max(1, count);
+    let buckets = SCANNED_BUCKETS_MIN + count;
+    for (; position < end && found.length < wanted && buckets > 0; buckets--) {
+      const number = Math.floor(position / HOMES_PER_TABLE);
+      const table = this.tables[number]!;
+      const isEmpty = table === noTable || table.room === roomOf(number, table.mask + 1);
+      if (!isEmpty) collect(table, position & HOME_MASK, found);
+      const width = isEmpty ? HOMES_PER_TABLE : Math.max(1, HOMES_PER_TABLE / (table.mask + 1));
+      position += width - (position % width);
+    }
+    return position < end ? position * CURSORS_PER_POSITION : 0;
   }
 
   /** Loads each hash's home bucket into the CPU cache (see prefetch.ts). */
@@ -184,8 +210,7 @@ export class KeyIndex {
     // Zero the memory although it is already zero: a read before the first write would cause two
     // page faults instead of one.
     new Uint8Array(shelf.buffer, start, bytes).fill(0);
-    const room = (buckets * PLACES * filledPartMax(number)) | 0;
-    const table = { shelf, start, mask: buckets - 1, room };
+    const table = { shelf, start, mask: buckets - 1, room: roomOf(number, buckets) };
     if (start + bytes < shelf.byteLength) this.open.set(buckets, table);
     else this.open.delete(buckets);
     this.tables[number] = table;
@@ -200,6 +225,33 @@ function newShelf(buckets: number): DataView {
 
 function filledPartMax(number: number): number {
   return FILLED_PART_FIRST + (number / TABLES) * (FILLED_PART_LAST - FILLED_PART_FIRST);
+}
+
+function roomOf(number: number, buckets: number): number {
+  return (buckets * PLACES * filledPartMax(number)) | 0;
+}
+
+/** Appends the records whose home bucket covers the position, unless they come before it. */
+function collect({ mask, shelf, start }: Table, position: number, found: number[]): void {
+  const first = reversed(position) & mask;
+  for (let passed = 0; passed <= mask; passed++) {
+    const bucket = start + ((first + passed) & mask) * BUCKET_BYTES;
+    for (let place = 0; place < PLACES; place++) {
+      if (shelf.getUint8(bucket + MARKS + place) === 0) continue;
+      const home = shelf.getUint16(bucket + HOMES + 2 * place, true);
+      if ((home & mask) !== first || reversed(home) < position) continue;
+      found.push(shelf.getInt32(bucket + RECORDS + 4 * place, true));
+    }
+    if (shelf.getInt32(bucket + PASSED, true) === 0) return;
+  }
+}
+
+/** Reverses the order of 16 bits. */
+function reversed(home: number): number {
+  let bits = ((home & 0x5555) << 1) | ((home >>> 1) & 0x5555);
+  bits = ((bits & 0x3333) << 2) | ((bits >>> 2) & 0x3333);
+  bits = ((bits & 0x0f0f) << 4) | ((bits >>> 4) & 0x0f0f);
+  return ((bits & 0xff) << 8) | (bits >>> 8);
 }
 
 function put(table: Table, home: number, mark: number, record: number): void {

@@ -111,12 +111,12 @@ export class Pages {
     const old = this.rewritable(record, size);
     const page = old ?? this.reserve(record, size);
     const at = old === undefined ? (page.used - size) >>> 2 : this.records.offsetOf(record);
-    // The key length needs 10 bits and the value length 24, which is two more than one word holds.
-    // Two bits of the key length therefore share the first word with the record number.
+    // The key length needs 11 bits and the value length 24, which is three more than a word holds.
+    // Three bits of the key length therefore share the first word with the record number.
     const keyBits = keyEnd - keyStart - 1;
     const { view, words } = page;
-    words[at] = (record << 2) | (keyBits & 3);
-    words[at + 1] = (valueBytes << 8) | (keyBits >>> 2);
+    words[at] = (record << 3) | (keyBits & 7);
+    words[at + 1] = (valueBytes << 8) | (keyBits >>> 3);
     const source = bytes === this.source ? this.sourceView : this.viewOf(bytes);
     let from = keyStart | 0;
     let to = 4 * at + ITEM_HEADER_BYTES;
@@ -134,7 +134,7 @@ export class Pages {
     const keyBytes = keyBytesAt(page.words, at);
     const valueBytes = valueBytesAt(page.words, at);
     const size = sizeOf(keyBytes, valueBytes);
-    page.words[at]! &= 3;
+    page.words[at]! &= 7;
     page.live -= size;
     this.released += unitsOf(size);
     this.records.setPlace(record, 0, 0);
@@ -295,7 +295,7 @@ export class Pages {
     const from = this.cleanedTo >>> 2;
     const size = sizeAt(page.words, from);
     this.cleanedTo += size;
-    const record = page.words[from]! >>> 2;
+    const record = page.words[from]! >>> 3;
     if (record === NONE) return 1;
     page.live -= size;
     this.live -= size;
@@ -412,7 +412,7 @@ const sizeAt = (words: Int32Array, at: number): number =>
   sizeOf(keyBytesAt(words, at), valueBytesAt(words, at));
 
 const keyBytesAt = (words: Int32Array, at: number): number =>
-  (((words[at + 1]! & 0xff) << 2) | (words[at]! & 3)) + 1;
+  (((words[at + 1]! & 0xff) << 3) | (words[at]! & 7)) + 1;
 
 const valueBytesAt = (words: Int32Array, at: number): number => words[at + 1]! >>> 8;
 

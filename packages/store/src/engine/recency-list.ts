@@ -14,6 +14,7 @@
  * skips any that remain.
  */
 
+import type { Collections } from '../collections/collections.js';
 import type { Locks } from './locks.js';
 import { Counter, NONE, type Records, SEAL_NUMBER_MAX, Word } from './records.js';
 import type { Tags } from './tags.js';
@@ -31,6 +32,7 @@ export class RecencyList {
   private readonly ttlTable: TtlTable;
   private readonly tags: Tags;
   private readonly locks: Locks;
+  private readonly collections: Collections;
   private head: number = NONE;
   private tail: number = NONE;
   /**
@@ -53,8 +55,17 @@ export class RecencyList {
   private walkCursor: number = NONE;
   /** The slot migration's cursor. At the end of the list it picks up the next appended record. */
   private copyCursor: number = IDLE;
+  /** The cursor of the walk that reclaims flushed records. It also picks up appended records. */
+  private flushCursor: number = NONE;
 
-  constructor(records: Records, ttlTable: TtlTable, tags: Tags, locks: Locks) {
+  constructor(
+    records: Records,
+    ttlTable: TtlTable,
+    tags: Tags,
+    locks: Locks,
+    collections: Collections,
+  ) {
+    this.collections = collections;
     this.records = records;
     this.ttlTable = ttlTable;
     this.tags = tags;
@@ -146,6 +157,18 @@ export class RecencyList {
     const record = this.liveFrom(this.walkCursor);
     const isFound = record !== NONE && this.stampOf(record) <= stampMax;
     this.walkCursor = isFound ? this.next(record) : record;
+    return isFound ? record : NONE;
+  }
+
+  startFlush(): void {
+    this.flushCursor = this.head;
+  }
+
+  /** Returns the flush walk's next live record, or NONE once the stamps exceed `stampMax`. */
+  nextFlushed(stampMax: number): number {
+    const record = this.liveFrom(this.flushCursor);
+    const isFound = record !== NONE && this.stampOf(record) <= stampMax;
+    this.flushCursor = isFound ? this.next(record) : record;
     return isFound ? record : NONE;
   }
 
@@ -251,6 +274,7 @@ export class RecencyList {
     if (ttlId !== NONE) records.setTtlId(preImage, this.ttlTable.copy(ttlId, preImage));
     this.tags.leave(record, preImage);
     this.locks.copyToPreImage(record, preImage);
+    this.collections.copyToPreImage(record, preImage);
     this.preImageCount++;
     const prev = records.word(record, PREV);
     const next = records.word(record, NEXT);
@@ -262,6 +286,7 @@ export class RecencyList {
     if (record === this.scanCursor) this.scanCursor = preImage;
     if (record === this.walkCursor) this.walkCursor = preImage;
     if (record === this.copyCursor) this.copyCursor = preImage;
+    if (record === this.flushCursor) this.flushCursor = preImage;
     return preImage;
   }
 
@@ -276,6 +301,7 @@ export class RecencyList {
     if (ttlId !== NONE) this.ttlTable.release(ttlId);
     this.tags.forget(preImage);
     this.locks.forgetPreImage(preImage);
+    this.collections.forgetPreImage(preImage);
     // The freed record keeps its snapshot number until it is reused, so that `isLive` stays false.
     this.records.release(preImage);
     this.preImageCount--;
@@ -289,6 +315,7 @@ export class RecencyList {
     if (record === this.scanCursor) this.scanCursor = next;
     if (record === this.walkCursor) this.walkCursor = next;
     if (record === this.copyCursor) this.copyCursor = next;
+    if (record === this.flushCursor) this.flushCursor = next;
     if (prev === NONE) this.head = next;
     if (next === NONE) this.tail = prev;
     records.join(prev, next);
@@ -301,5 +328,6 @@ export class RecencyList {
     this.tail = record;
     if (this.coldestCursor === NONE) this.coldestCursor = record;
     if (this.copyCursor === NONE) this.copyCursor = record;
+    if (this.flushCursor === NONE) this.flushCursor = record;
   }
 }

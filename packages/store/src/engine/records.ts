@@ -1,8 +1,8 @@
 /**
- * Per-key metadata: 40 bytes per record, plus four each for a TTL id and a tag link where those are
- * used. Records live in chunks of typed arrays, so growing copies nothing and the GC has nothing to
- * trace. They are identified by number, starting at 1. Counters have 48 bits, which lasts eight
- * years at a million changes per second.
+ * Per-key metadata: 40 bytes per record, plus four each for a TTL id and a tag link and one for
+ * the type and database, where those are used. Records live in chunks of typed arrays, so growing
+ * copies nothing and the GC has nothing to trace. They are identified by number, starting at 1.
+ * Counters have 48 bits, which lasts eight years at a million changes per second.
  */
 import type { Hash64 } from '../digest/hash.js';
 
@@ -14,6 +14,11 @@ const WORD_RANGE = 0x1_0000_0000;
 
 /** The null record number. */
 export const NONE = 0;
+/** The index of 'string' in `valueTypes`. */
+export const STRING_TYPE = 0;
+/** A record's kind has its type in the low bits, and its database above them. */
+const TYPE_BITS = 4;
+const TYPE_MASK: number = (1 << TYPE_BITS) - 1;
 
 /** Word offsets of a record's 32-bit fields. */
 export const Word = {
@@ -74,15 +79,19 @@ export class Records {
   /** Records in use. */
   count = 0;
   /**
-   * True until any record gets a TTL or a tag. While it is true, the engine skips TTL and tag
-   * handling.
+   * True until any record gets a TTL, a tag or a kind, or is flushed. While it is true, the engine
+   * skips the handling of all these.
    */
   arePlain = true;
+  /** False as long as every record has been a string in database 0. */
+  hasKinds = false;
   private readonly words: Int32Array[] = [];
   /** Each record's TTL id. A chunk's array is allocated on first use. */
   private readonly ttlTable: (Int32Array | undefined)[] = [];
   /** Each record's first tag link. A chunk's array is allocated on first use. */
   private readonly tags: (Int32Array | undefined)[] = [];
+  /** Each record's type and database. A chunk's array is allocated on first use. */
+  private readonly kinds: (Uint8Array | undefined)[] = [];
   /** Head of the free list, which is linked through `next`. */
   private released: number = NONE;
   /** The lowest record number that has never been allocated. */
@@ -104,6 +113,7 @@ export class Records {
     this.words.push(new Int32Array(CHUNK_RECORDS * WORDS));
     this.ttlTable.push(undefined);
     this.tags.push(undefined);
+    this.kinds.push(undefined);
   }
 
   /**
@@ -119,6 +129,7 @@ export class Records {
     words[at + UPPERS] = 0;
     words[at + LAST] = 0;
     if (!this.arePlain) this.setTtlId(record, NONE);
+    if (this.hasKinds) this.setKind(record, STRING_TYPE, 0);
     return record;
   }
 
@@ -249,6 +260,33 @@ export class Records {
     this.arePlain = false;
   }
 
+  /** Returns the record's index in `valueTypes`. */
+  typeOf(record: number): number {
+    return this.hasKinds ? this.kindOf(record) & TYPE_MASK : STRING_TYPE;
+  }
+
+  databaseOf(record: number): number {
+    return this.hasKinds ? this.kindOf(record) >>> TYPE_BITS : 0;
+  }
+
+  setKind(record: number, type: number, database: number): void {
+    const kind = (database << TYPE_BITS) | type;
+    let chunk = this.kinds[record >>> CHUNK_BITS];
+    if (chunk === undefined) {
+      if (kind === 0) return;
+      chunk = new Uint8Array(CHUNK_RECORDS);
+      this.kinds[record >>> CHUNK_BITS] = chunk;
+      this.arePlain = false;
+      this.hasKinds = true;
+    }
+    chunk[record & CHUNK_MASK] = kind;
+  }
+
+  private kindOf(record: number): number {
+    const chunk = this.kinds[record >>> CHUNK_BITS];
+    return chunk === undefined ? 0 : chunk[record & CHUNK_MASK]!;
+  }
+
   /** Returns 0 for a live record. For a copy-on-write copy, returns the number of its snapshot. */
   sealOf(record: number): number {
     const last = this.words[record >>> CHUNK_BITS]![(record & CHUNK_MASK) * WORDS + LAST]!;
@@ -314,6 +352,7 @@ export class Records {
     const into = (to & CHUNK_MASK) * WORDS;
     for (let at = 0; at < WORDS; at++) target[into + at] = source[start + at]!;
     this.setTtlId(to, this.ttlIdOf(from));
+    this.setKind(to, this.typeOf(from), this.databaseOf(from));
   }
 }
 

@@ -1,4 +1,7 @@
 /** Input types of the engine's write methods. */
+import { allocate, type KeySpan } from '@cashe/codec';
+import type { ElementTree } from '../collections/element-tree.js';
+import type { Hash64 } from '../digest/hash.js';
 import type { Item } from './pages.js';
 
 /** The arguments of a set. */
@@ -27,4 +30,32 @@ export interface RestoredRecord extends Item {
   readonly tags: readonly string[];
   /** The session that holds the lock; undefined if the record is not a lock. */
   readonly lockHolder: number | undefined;
+}
+
+/** What makes a record a collection. */
+export interface Content {
+  /** An index of `valueTypes`. */
+  readonly type: number;
+  /** A large collection's elements. Those of a small one are packed into the record's value. */
+  readonly tree: ElementTree | undefined;
+}
+
+/** Continues the hash of a record's key and value. */
+export function hashContent(hash: Hash64, { type, tree }: Content): void {
+  hash.threeWords(type, tree?.digest.high ?? 0, tree?.digest.low ?? 0);
+}
+
+/** Returns an item with a copy of the key and an uninitialized value. */
+export function itemFor({ bytes, keyStart, keyEnd }: KeySpan, valueBytes: number): Item {
+  const length = keyEnd - keyStart;
+  const item = allocate(length + valueBytes);
+  for (let at = 0; at < length; at++) item[at] = bytes[keyStart + at]!;
+  return { bytes: item, keyStart: 0, keyEnd: length, valueStart: length, valueEnd: item.length };
+}
+
+/** Returns the key and value of a collection's record. */
+export function collectionItem(key: KeySpan, elements: ElementTree): Item {
+  const item = itemFor(key, elements.isSmall ? elements.bytes : 0);
+  if (elements.isSmall) elements.pack(item.bytes, item.valueStart);
+  return item;
 }

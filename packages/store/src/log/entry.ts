@@ -8,6 +8,7 @@
  */
 import {
   type BatchEnvelope,
+  COMMANDS_FORMAT,
   CodecError,
   codeOf,
   createReader,
@@ -16,8 +17,10 @@ import {
   type EntryCommand,
   type EntryHeader,
   type EntryPayload,
+  EXTENDED_KEY_MARK,
   FORMAT_VERSION,
   formatVersionOf,
+  isUtf8,
   type KeySpan,
   ownedBytes,
   RECENCY_HINTS_MAX,
@@ -45,6 +48,21 @@ export function envelopeBytesMax(principal: string, verdictCount: number): numbe
 /** Returns an upper bound on the bytes that listing one recently read key adds to an entry. */
 export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
   return STRING_FRAMING_BYTES_MAX + keyEnd - keyStart;
+}
+
+/** Returns the oldest format of an entry that can carry these recency hints. */
+export function formatOfHints(hints: readonly KeySpan[]): number {
+  return hints.some(isExtended) ? COMMANDS_FORMAT : 1;
+}
+
+function isExtended({ bytes, keyStart, keyEnd }: KeySpan): boolean {
+  return keyEnd > keyStart && bytes[keyStart] === EXTENDED_KEY_MARK;
+}
+
+function readHint(reader: WireReader): KeySpan {
+  const key = { bytes: reader.bytes, keyStart: reader.start(), keyEnd: reader.pos };
+  if (isExtended(key) || isUtf8(key.bytes, key.keyStart, key.keyEnd)) return key;
+  throw new CodecError('entry: a recency hint is not UTF-8');
 }
 
 /** Returns an upper bound on the encoded size, excluding any command. */
@@ -119,7 +137,7 @@ function readHeader(reader: WireReader): EntryHeader {
     else if (tag === 0x10) clusterTimeMs = reader.uint();
     else if (tag === 0x18) restartLeases = reader.bool();
     else if (tag === 0x22) envelopes.push(readEnvelope(reader));
-    else if (tag === 0x2a) recencyHints.push(reader.key());
+    else if (tag === 0x2a) recencyHints.push(readHint(reader));
     else if (tag === 0x32) digest = readStateDigest(reader);
     else if (command === undefined) command = readCommand(reader, tag);
     else throw new CodecError('entry: more than one command');
@@ -144,6 +162,7 @@ function checkEntry({ header, batches }: EntryPayload): void {
   const { envelopes, recencyHints, command, formatVersion } = header;
   check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'a known format version');
   check(formatVersion >= formatVersionOf(command), 'a format that supports the command');
+  check(formatVersion >= formatOfHints(recencyHints), 'a format that supports extended keys');
   check(envelopes.length === batches.length, 'one envelope per batch');
   check(command === undefined || batches.length === 0, 'no batches with a command');
   check(recencyHints.length <= RECENCY_HINTS_MAX, `at most ${RECENCY_HINTS_MAX} recency hints`);

@@ -38,7 +38,7 @@ function generated({ header, batches }: EntryPayload): Generated {
     header: {
       ...header,
       envelopes: header.envelopes.map((one) => ({ ...one, verdicts: [...one.verdicts] })),
-      recencyHints: header.recencyHints.map(keyText),
+      recencyHints: header.recencyHints.map((key) => Buffer.from(keyText(key))),
       command: header.command && commandCase(header.command),
     },
     batches: [...batches],

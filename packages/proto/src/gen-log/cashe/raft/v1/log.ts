@@ -25,7 +25,7 @@ export interface EntryHeader {
   clusterTimeMs: number;
   restartLeases: boolean;
   envelopes: BatchEnvelope[];
-  recencyHints: string[];
+  recencyHints: Uint8Array[];
   digest: StateDigest | undefined;
   command:
     | { $case: "openSession"; value: OpenSessionCommand }
@@ -207,7 +207,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       BatchEnvelope.encode(v!, writer.uint32(34).fork()).join();
     }
     for (const v of message.recencyHints) {
-      writer.uint32(42).string(v!);
+      writer.uint32(42).bytes(v!);
     }
     if (message.digest !== undefined) {
       StateDigest.encode(message.digest, writer.uint32(50).fork()).join();
@@ -309,7 +309,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
               break;
             }
 
-            message.recencyHints.push(reader.string());
+            message.recencyHints.push(reader.bytes());
             continue;
           }
           case 6: {

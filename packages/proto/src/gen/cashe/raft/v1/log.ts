@@ -125,9 +125,9 @@ export interface EntryHeader {
   envelopes: BatchEnvelope[];
   /**
    * Keys that the leader has read since it last logged this list, least recent first. Replicas use
-   * it to keep the same LRU order. At most 1,024.
+   * it to keep the same LRU order. At most 1,024. UTF-8 or, from format 16, extended keys.
    */
-  recencyHints: string[];
+  recencyHints: Uint8Array[];
   /** A digest of the leader's state, included periodically to detect diverged replicas. */
   digest:
     | StateDigest
@@ -593,7 +593,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       BatchEnvelope.encode(v!, writer.uint32(34).fork()).join();
     }
     for (const v of message.recencyHints) {
-      writer.uint32(42).string(v!);
+      writer.uint32(42).bytes(v!);
     }
     if (message.digest !== undefined) {
       StateDigest.encode(message.digest, writer.uint32(50).fork()).join();
@@ -695,7 +695,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
               break;
             }
 
-            message.recencyHints.push(reader.string());
+            message.recencyHints.push(reader.bytes());
             continue;
           }
           case 6: {
@@ -851,9 +851,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         ? object.envelopes.map((e: any) => BatchEnvelope.fromJSON(e))
         : [],
       recencyHints: globalThis.Array.isArray(object?.recencyHints)
-        ? object.recencyHints.map((e: any) => globalThis.String(e))
+        ? object.recencyHints.map((e: any) => bytesFromBase64(e))
         : globalThis.Array.isArray(object?.recency_hints)
-        ? object.recency_hints.map((e: any) => globalThis.String(e))
+        ? object.recency_hints.map((e: any) => bytesFromBase64(e))
         : [],
       digest: isSet(object.digest) ? StateDigest.fromJSON(object.digest) : undefined,
       command: isSet(object.openSession)
@@ -931,7 +931,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       obj.envelopes = message.envelopes.map((e) => BatchEnvelope.toJSON(e));
     }
     if (message.recencyHints?.length) {
-      obj.recencyHints = message.recencyHints;
+      obj.recencyHints = message.recencyHints.map((e) => base64FromBytes(e));
     }
     if (message.digest !== undefined) {
       obj.digest = StateDigest.toJSON(message.digest);

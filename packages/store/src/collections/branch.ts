@@ -1,0 +1,158 @@
+/**
+ * The inner nodes of an element tree. All leaves have the same depth, and no node below the root is
+ * empty. Neighbours are merged when they are small, but never rebalanced.
+ */
+import type { Bytes } from '@cashe/codec';
+import { LEAF_BYTES_MAX, Leaf, type Owner, Totals } from './leaf.js';
+import { compareElement, elementAt } from './packed.js';
+
+export const CHILDREN_MAX = 32;
+/** Neighbours are merged if they fill at most this part of one node, which prevents thrashing. */
+const MERGED_PART_MAX = 3 / 4;
+/** Separators are on the JavaScript heap, so they are cut off at this length. */
+const SEPARATOR_BYTES_MAX = 64;
+
+export type Node = Leaf | Branch;
+
+export class Branch extends Totals {
+  readonly owner: Owner;
+  readonly children: Node[];
+  /**
+   * `separators[i]` is greater than the elements of child `i` and at most those of child `i + 1`. A
+   * separator that was cut off says nothing about the elements that start with it.
+   */
+  readonly separators: Bytes[];
+
+  constructor(owner: Owner, children: Node[], separators: Bytes[]) {
+    super();
+    this.owner = owner;
+    this.children = children;
+    this.separators = separators;
+  }
+
+  static of(owner: Owner, children: Node[], separators: Bytes[] = separate(children)): Branch {
+    const branch = new Branch(owner, children, separators);
+    for (const child of children) branch.include(child);
+    return branch;
+  }
+
+  /** Returns the index of the child that has the element or would get it. */
+  route(element: Bytes): number {
+    const { separators } = this;
+    let index = 0;
+    for (let end = separators.length; index < end; ) {
+      const middle = (index + end) >>> 1;
+      const separator = separators[middle]!;
+      const isBefore =
+        separator.length === SEPARATOR_BYTES_MAX && element.startsWith(separator)
+          ? compareElement(firstLeaf(this.children[middle + 1]!).run, 0, element) > 0
+          : element < separator;
+      if (isBefore) end = middle;
+      else index = middle + 1;
+    }
+    return index;
+  }
+
+  /** Returns the nodes that replace this one after the element is set: one, unless it is full. */
+  put(owner: Owner, element: Bytes, value: Bytes): Branch | Branch[] {
+    const branch = this.ownedBy(owner);
+    const { children, separators } = branch;
+    const index = branch.route(element);
+    const child = children[index]!;
+    branch.exclude(child);
+    const changed = child.put(owner, element, value);
+    if (!Array.isArray(changed)) {
+      const hasShrunk = changed.bytes < LEAF_BYTES_MAX / 4;
+      children[index] = changed;
+      branch.include(changed);
+      if (hasShrunk) branch.merge(index, index + 1);
+      return branch;
+    }
+    for (const node of changed) branch.include(node);
+    children.splice(index, 1, ...changed);
+    separators.splice(index, 0, ...separate(changed));
+    branch.merge(index, index + changed.length);
+    if (children.length <= CHILDREN_MAX) return branch;
+    const half = children.length >>> 1;
+    return [
+      Branch.of(owner, children.slice(0, half), separators.slice(0, half - 1)),
+      Branch.of(owner, children.slice(half), separators.slice(half)),
+    ];
+  }
+
+  /** Returns the branch without the ranks from `start` up to `end`, which must leave an element. */
+  without(owner: Owner, start: number, end: number): Branch {
+    const branch = this.ownedBy(owner);
+    const { children, separators } = branch;
+    let first = 0;
+    let rank = 0;
+    while (rank + children[first]!.size <= start) rank += children[first++]!.size;
+    let index = first;
+    while (rank < end) {
+      const child = children[index]!;
+      const { size } = child;
+      branch.exclude(child);
+      if (start <= rank && rank + size <= end) {
+        children.splice(index, 1);
+        separators.splice(Math.max(0, index - 1), 1);
+      } else {
+        const rest = child.without(owner, Math.max(0, start - rank), Math.min(size, end - rank));
+        children[index++] = rest;
+        branch.include(rest);
+      }
+      rank += size;
+    }
+    branch.merge(first, index);
+    return branch;
+  }
+
+  /** Merges small neighbours among the children from `start` up to `end` and the two next to them. */
+  private merge(start: number, end: number): void {
+    const { children, owner, separators } = this;
+    for (let at = Math.min(end, children.length - 1); at >= Math.max(1, start); at--) {
+      const merged = mergedOf(owner, children[at - 1]!, separators[at - 1]!, children[at]!);
+      if (merged === undefined) continue;
+      children.splice(at - 1, 2, merged);
+      separators.splice(at - 1, 1);
+    }
+  }
+
+  private ownedBy(owner: Owner): Branch {
+    if (this.owner === owner) return this;
+    const branch = new Branch(owner, this.children.slice(), this.separators.slice());
+    branch.include(this);
+    return branch;
+  }
+}
+
+function mergedOf(owner: Owner, left: Node, separator: Bytes, right: Node): Node | undefined {
+  if (left instanceof Leaf) {
+    const isSmall = left.bytes + right.bytes <= LEAF_BYTES_MAX * MERGED_PART_MAX;
+    return isSmall ? left.joined(owner, right as Leaf) : undefined;
+  }
+  const { children, separators } = right as Branch;
+  if (left.children.length + children.length > CHILDREN_MAX * MERGED_PART_MAX) return undefined;
+  const all = [...left.separators, separator, ...separators];
+  return Branch.of(owner, [...left.children, ...children], all);
+}
+
+function firstLeaf(node: Node): Leaf {
+  return node instanceof Leaf ? node : firstLeaf(node.children[0]!);
+}
+
+function lastLeaf(node: Node): Leaf {
+  return node instanceof Leaf ? node : lastLeaf(node.children.at(-1)!);
+}
+
+/** Returns the shortest separator between each pair of neighbours. */
+function separate(nodes: readonly Node[]): Bytes[] {
+  return nodes.slice(1).map((node, index) => {
+    const before = lastLeaf(nodes[index]!);
+    const last = elementAt(before.run, before.offsetOf(before.size - 1), SEPARATOR_BYTES_MAX);
+    const { run } = firstLeaf(node);
+    const first = elementAt(run, 0, SEPARATOR_BYTES_MAX);
+    let common = 0;
+    while (common < last.length && last[common] === first[common]) common++;
+    return elementAt(run, 0, Math.min(common + 1, SEPARATOR_BYTES_MAX));
+  });
+}

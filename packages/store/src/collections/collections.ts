@@ -1,0 +1,55 @@
+/**
+ * The trees of a group's large collections. A small collection needs nothing here: its packed
+ * entries are its record's value.
+ */
+import type { Capacity } from '../engine/capacity.js';
+import type { ElementTree } from './element-tree.js';
+
+interface Attached {
+  readonly tree: ElementTree;
+  /** What the tree was charged, since it is changed in place before its record is rewritten. */
+  readonly bytes: number;
+}
+
+export class Collections {
+  private readonly capacity: Capacity;
+  private readonly byRecord: Map<number, Attached> = new Map();
+  /** The trees as of the start of the snapshot in progress, by the record's copy-on-write copy. */
+  private readonly preImages: Map<number, ElementTree> = new Map();
+
+  constructor(capacity: Capacity) {
+    this.capacity = capacity;
+  }
+
+  get size(): number {
+    return this.byRecord.size;
+  }
+
+  /** Also works for a snapshot's copy of a record. */
+  treeOf(record: number): ElementTree | undefined {
+    if (this.size === 0 && this.preImages.size === 0) return undefined;
+    return this.byRecord.get(record)?.tree ?? this.preImages.get(record);
+  }
+
+  /** Returns the bytes charged for the record's tree, or 0 if it has none. */
+  bytesOf(record: number): number {
+    return this.size === 0 ? 0 : (this.byRecord.get(record)?.bytes ?? 0);
+  }
+
+  /** Sets or removes the record's tree. */
+  replace(record: number, tree: ElementTree | undefined): void {
+    const bytes = tree?.bytes ?? 0;
+    this.capacity.treeBytes += bytes - this.bytesOf(record);
+    if (tree !== undefined) this.byRecord.set(record, { tree, bytes });
+    else if (this.size > 0) this.byRecord.delete(record);
+  }
+
+  copyToPreImage(record: number, preImage: number): void {
+    const tree = this.treeOf(record);
+    if (tree !== undefined) this.preImages.set(preImage, tree.fork());
+  }
+
+  forgetPreImage(preImage: number): void {
+    if (this.preImages.size > 0) this.preImages.delete(preImage);
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * The ordered map behind every collection: a counted, copy-on-write B+ tree of packed leaves. Its
+ * size, charge and digest depend only on its content, so the shape may differ between replicas. See
+ * docs/internals.md#collections.
+ */
+import type { Bytes, OrderedMap } from '@cashe/codec';
+import type { Hashed } from '../digest/digest-sum.js';
+import { Branch, type Node } from './branch.js';
+import { Leaf, type Owner } from './leaf.js';
+import { countEntries, skipEntries, unpack, valueAt } from './packed.js';
+
+/**
+ * A collection up to this size is stored as its record's value. This and the two overheads below
+ * affect digests and eviction, so changing them requires a new log format.
+ */
+export const PACKED_BYTES_MAX = 2048;
+/** The measured overhead of a tree: a fixed part, and one byte for this many bytes of entries. */
+const TREE_BYTES = 384;
+const BYTES_PER_OVERHEAD_BYTE = 7;
+
+export class ElementTree implements OrderedMap {
+  root: Node;
+  private owner: Owner;
+
+  private constructor(root: Node, isStored: boolean) {
+    this.root = root;
+    this.owner = { isStored };
+  }
+
+  /** Returns an empty tree that keeps a digest and may be stored. */
+  static stored(): ElementTree {
+    return new ElementTree(new Leaf(undefined, new Uint8Array(0)), true);
+  }
+
+  /** Returns a short-lived tree over a run of at most a leaf's size, which it never changes. */
+  static over(run: Uint8Array): ElementTree {
+    const leaf = new Leaf(undefined, run);
+    leaf.size = countEntries(run);
+    leaf.bytes = run.length;
+    return new ElementTree(leaf, false);
+  }
+
+  get size(): number {
+    return this.root.size;
+  }
+
+  get bytes(): number {
+    const { bytes } = this.root;
+    return this.isSmall ? bytes : bytes + TREE_BYTES + Math.floor(bytes / BYTES_PER_OVERHEAD_BYTE);
+  }
+
+  get isSmall(): boolean {
+    return this.root.bytes <= PACKED_BYTES_MAX;
+  }
+
+  /** The sum of the hashes of all entries. Only a stored tree keeps it. */
+  get digest(): Hashed {
+    return this.root;
+  }
+
+  get(element: Bytes): Bytes | undefined {
+    let node = this.root;
+    while (node instanceof Branch) node = node.children[node.route(element)]!;
+    const { isFound, offset } = node.seek(element);
+    return isFound ? valueAt(node.run, offset) : undefined;
+  }
+
+  rank(element: Bytes): number {
+    let node = this.root;
+    let rank = 0;
+    while (node instanceof Branch) {
+      const index = node.route(element);
+      for (let at = 0; at < index; at++) rank += node.children[at]!.size;
+      node = node.children[index]!;
+    }
+    return rank + node.seek(element).index;
+  }
+
+  range(start: number, end: number): Bytes[] {
+    const items: Bytes[] = [];
+    for (let rank = start; rank < end; ) {
+      const { index, leaf } = this.locate(rank);
+      const count = Math.min(end - rank, leaf.size - index);
+      const offset = leaf.offsetOf(index);
+      unpack(leaf.run, offset, skipEntries(leaf.run, offset, count), items);
+      rank += count;
+    }
+    return items;
+  }
+
+  /** Returns the leaf that has the rank, which must exist, and the rank's index in it. */
+  locate(rank: number): { readonly leaf: Leaf; readonly index: number } {
+    let node = this.root;
+    let index = rank;
+    while (node instanceof Branch) {
+      let at = 0;
+      while (index >= node.children[at]!.size) index -= node.children[at++]!.size;
+      node = node.children[at]!;
+    }
+    return { leaf: node, index };
+  }
+
+  put(element: Bytes, value: Bytes): boolean {
+    const { size } = this.root;
+    const changed = this.root.put(this.owner, element, value);
+    this.setRoot(Array.isArray(changed) ? Branch.of(this.owner, changed) : changed);
+    return this.root.size > size;
+  }
+
+  /** Puts the entries of a run. */
+  putRun(run: Uint8Array): void {
+    const items: Bytes[] = [];
+    unpack(run, 0, run.length, items);
+    for (let at = 0; at < items.length; at += 2) this.put(items[at]!, items[at + 1]!);
+  }
+
+  deleteRange(start: number, end: number): void {
+    if (start >= end) return;
+    const isAll = end - start === this.size;
+    this.setRoot(
+      isAll ? new Leaf(undefined, new Uint8Array(0)) : this.root.without(this.owner, start, end),
+    );
+  }
+
+  fork(): ElementTree {
+    const { isStored } = this.owner;
+    this.owner = { isStored };
+    return new ElementTree(this.root, isStored);
+  }
+
+  /**
+   * Returns a short-lived copy that, with its forks, is valid until this tree changes. Unlike
+   * `fork`, it lets this tree go on changing its nodes in place.
+   */
+  borrow(): ElementTree {
+    return new ElementTree(this.root, false);
+  }
+
+  /** Writes all entries as one run of `root.bytes` bytes. */
+  pack(into: Uint8Array, start: number): void {
+    for (let rank = 0, at = start; rank < this.size; ) {
+      const { bytes, run, size } = this.locate(rank).leaf;
+      into.set(run.subarray(0, bytes), at);
+      at += bytes;
+      rank += size;
+    }
+  }
+
+  /** Returns a tree with the same entries that may be stored. Takes O(1) time if this one may. */
+  toStored(): ElementTree {
+    if (this.owner.isStored) return this;
+    const tree = ElementTree.stored();
+    const run = new Uint8Array(this.root.bytes);
+    this.pack(run, 0);
+    tree.putRun(run);
+    return tree;
+  }
+
+  private setRoot(root: Node): void {
+    let node = root;
+    while (node instanceof Branch && node.children.length === 1) node = node.children[0]!;
+    this.root = node;
+  }
+}

@@ -1,0 +1,177 @@
+/** The leaves of an element tree: runs of packed entries in memory outside the JavaScript heap. */
+import { allocate, type Bytes } from '@cashe/codec';
+import { DigestSum } from '../digest/digest-sum.js';
+import { compareElement, digestOfRun, entryBytes, skipEntries, writeEntry } from './packed.js';
+
+/** Only a leaf with a single entry may be larger. */
+export const LEAF_BYTES_MAX = 4096;
+/** Buffers grow in steps of this size, and shrink when two steps are unused. */
+const GROWTH_BYTES = 256;
+
+/**
+ * Identifies the one tree that may change a node in place. Every other tree copies the node first.
+ */
+export interface Owner {
+  /**
+   * Whether the tree is part of the store. Other trees are short-lived, so they keep no digest and
+   * take their memory from a shared pool, which a long-lived leaf would pin.
+   */
+  readonly isStored: boolean;
+}
+
+/** The totals of a subtree. The inherited sum is the digest of its entries. */
+export class Totals extends DigestSum {
+  size = 0;
+  /** The length of the packed entries. */
+  bytes = 0;
+
+  include(part: Totals): void {
+    this.size += part.size;
+    this.bytes += part.bytes;
+    this.add(part);
+  }
+
+  exclude(part: Totals): void {
+    this.size -= part.size;
+    this.bytes -= part.bytes;
+    this.subtract(part);
+  }
+}
+
+/** Where an element is in a leaf, or where it would be inserted. */
+export interface Position {
+  readonly index: number;
+  readonly offset: number;
+  readonly isFound: boolean;
+}
+
+export class Leaf extends Totals {
+  readonly owner: Owner | undefined;
+  /** The entries, followed by unused space. */
+  run: Uint8Array;
+
+  constructor(owner: Owner | undefined, run: Uint8Array) {
+    super();
+    this.owner = owner;
+    this.run = run;
+  }
+
+  /** Returns a leaf with a copy of the `size` entries between two offsets. */
+  static of(owner: Owner, run: Uint8Array, start: number, end: number, size: number): Leaf {
+    const leaf = new Leaf(owner, bufferFor(owner, end - start));
+    leaf.run.set(run.subarray(start, end));
+    leaf.size = size;
+    leaf.bytes = end - start;
+    if (owner.isStored) leaf.add(digestOfRun(run, start, end));
+    return leaf;
+  }
+
+  /** A binary search. Entries have no index, but skipping one is much cheaper than comparing it. */
+  seek(element: Bytes): Position {
+    const { run } = this;
+    let index = 0;
+    let offset = 0;
+    for (let end = this.size; index < end; ) {
+      const middle = (index + end) >>> 1;
+      const entry = skipEntries(run, offset, middle - index);
+      const order = compareElement(run, entry, element);
+      if (order === 0) return { index: middle, offset: entry, isFound: true };
+      if (order > 0) end = middle;
+      else {
+        index = middle + 1;
+        offset = skipEntries(run, entry, 1);
+      }
+    }
+    return { index, offset, isFound: false };
+  }
+
+  offsetOf(index: number): number {
+    return index === this.size ? this.bytes : skipEntries(this.run, 0, index);
+  }
+
+  /** Returns the leaves that replace this one after the element is set: one, unless it is full. */
+  put(owner: Owner, element: Bytes, value: Bytes): Leaf | Leaf[] {
+    const { index, isFound, offset } = this.seek(element);
+    const replaced = isFound ? 1 : 0;
+    const end = skipEntries(this.run, offset, replaced);
+    const length = entryBytes(element, value);
+    const keptBytes = this.bytes - (end - offset);
+    const isFitting = keptBytes === 0 || keptBytes + length <= LEAF_BYTES_MAX;
+    const isAtEdge = !isFound && (index === 0 || index === this.size);
+    if (isFitting || (!isAtEdge && length <= LEAF_BYTES_MAX / 4)) {
+      const leaf = this.splice(owner, offset, end, replaced, length);
+      leaf.fill(offset, element, value);
+      return isFitting ? leaf : leaf.halves(owner);
+    }
+    // The entry gets its own leaf. Sequential inserts thereby leave full leaves behind, and a huge
+    // entry is never copied because of its neighbours.
+    const single = new Leaf(owner, bufferFor(owner, length));
+    single.bytes = length;
+    single.fill(0, element, value);
+    if (isAtEdge) return index === 0 ? [single, this] : [this, single];
+    const before = Leaf.of(owner, this.run, 0, offset, index);
+    const after = Leaf.of(owner, this.run, end, this.bytes, this.size - index - replaced);
+    return [before, single, after].filter((leaf) => leaf.size > 0);
+  }
+
+  /** Returns the leaf without the entries from index `start` up to `end`. */
+  without(owner: Owner, start: number, end: number): Leaf {
+    const offset = this.offsetOf(start);
+    return this.splice(owner, offset, skipEntries(this.run, offset, end - start), end - start, 0);
+  }
+
+  /** Returns a leaf with the entries of this leaf and of its successor. */
+  joined(owner: Owner, next: Leaf): Leaf {
+    const { bytes } = this;
+    const leaf = this.splice(owner, bytes, bytes, 0, next.bytes);
+    leaf.run.set(next.run.subarray(0, next.bytes), bytes);
+    leaf.size += next.size;
+    leaf.add(next);
+    return leaf;
+  }
+
+  /** Replaces the `count` entries between two offsets with a gap, which the caller fills. */
+  private splice(owner: Owner, start: number, end: number, count: number, gap: number): Leaf {
+    const { bytes, run } = this;
+    const length = bytes - (end - start) + gap;
+    const isOwned = this.owner === owner;
+    const leaf = isOwned ? this : new Leaf(owner, run);
+    if (!isOwned) leaf.include(this);
+    if (owner.isStored && count > 0) leaf.subtract(digestOfRun(run, start, end));
+    if (isOwned && length <= run.length && run.length - length < 2 * GROWTH_BYTES) {
+      if (start + gap !== end) run.copyWithin(start + gap, end, bytes);
+    } else {
+      leaf.run = bufferFor(owner, length);
+      if (start > 0) leaf.run.set(run.subarray(0, start));
+      if (end < bytes) leaf.run.set(run.subarray(end, bytes), start + gap);
+    }
+    leaf.size -= count;
+    leaf.bytes = length;
+    return leaf;
+  }
+
+  private fill(offset: number, element: Bytes, value: Bytes): void {
+    const { run } = this;
+    writeEntry(run, offset, element, value);
+    this.size++;
+    if (this.owner?.isStored) this.add(digestOfRun(run, offset, skipEntries(run, offset, 1)));
+  }
+
+  /** Splits an overfull leaf near its middle, into as many leaves as it takes. */
+  private halves(owner: Owner): Leaf[] {
+    if (this.bytes <= LEAF_BYTES_MAX || this.size === 1) return [this];
+    let index = 0;
+    let offset = 0;
+    for (; index < this.size - 1 && 2 * offset < this.bytes; index++) {
+      offset = skipEntries(this.run, offset, 1);
+    }
+    const first = Leaf.of(owner, this.run, 0, offset, index);
+    const second = Leaf.of(owner, this.run, offset, this.bytes, this.size - index);
+    return [...first.halves(owner), second];
+  }
+}
+
+function bufferFor(owner: Owner, bytes: number): Uint8Array {
+  const length = Math.ceil(bytes / GROWTH_BYTES) * GROWTH_BYTES;
+  return owner.isStored ? new Uint8Array(length) : allocate(length);
+}

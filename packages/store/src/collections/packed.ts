@@ -1,0 +1,141 @@
+/**
+ * The packed encoding of elements, which leaves, small collections, snapshots and migrations share.
+ * A run is a sequence of entries in ascending order of their elements. An entry consists of the
+ * lengths of its element and its value as varints, then the element, then the value.
+ */
+import { type Bytes, binaryOf, CodecError, writeBinary } from '@cashe/codec';
+import { DigestSum } from '../digest/digest-sum.js';
+import { Hash64 } from '../digest/hash.js';
+
+const DIGEST_SEED = 7;
+const LENGTH_BYTES_MAX = 4;
+
+const lengthAt = (run: Uint8Array, start: number): number => {
+  let length = 0;
+  for (let at = start, shift = 0; ; at++, shift += 7) {
+    const byte = run[at] ?? 0;
+    length |= (byte & 0x7f) << shift;
+    if (byte < 0x80) return length;
+  }
+};
+
+const lengthEnd = (run: Uint8Array, start: number): number => {
+  let at = start;
+  while (run[at]! >= 0x80) at++;
+  return at + 1;
+};
+
+const lengthBytes = (length: number): number =>
+  length < 0x80 ? 1 : Math.ceil((32 - Math.clz32(length)) / 7);
+
+function writeLength(run: Uint8Array, start: number, length: number): number {
+  let at = start;
+  let rest = length;
+  for (; rest >= 0x80; rest >>>= 7) run[at++] = rest | 0x80;
+  run[at] = rest;
+  return at + 1;
+}
+
+const elementStart = (run: Uint8Array, entry: number): number =>
+  lengthEnd(run, lengthEnd(run, entry));
+
+const valueStart = (run: Uint8Array, entry: number): number =>
+  elementStart(run, entry) + lengthAt(run, entry);
+
+/** Returns the offset that is `count` entries after the entry at offset `entry`. */
+export function skipEntries(run: Uint8Array, entry: number, count: number): number {
+  let at = entry | 0;
+  for (let left = count | 0; left > 0; left--) {
+    const first = run[at]!;
+    const second = run[at + 1]!;
+    if ((first | second) < 0x80) at += 2 + first + second;
+    else at = valueStart(run, at) + lengthAt(run, lengthEnd(run, at));
+  }
+  return at;
+}
+
+export function countEntries(run: Uint8Array): number {
+  let count = 0;
+  for (let at = 0; at < run.length; at = skipEntries(run, at, 1)) count++;
+  return count;
+}
+
+export function entryBytes(element: Bytes, value: Bytes): number {
+  return lengthBytes(element.length) + lengthBytes(value.length) + element.length + value.length;
+}
+
+export function writeEntry(run: Uint8Array, entry: number, element: Bytes, value: Bytes): void {
+  const start = writeLength(run, writeLength(run, entry, element.length), value.length);
+  writeBinary(value, run, writeBinary(element, run, start));
+}
+
+/** Returns at most `bytesMax` leading bytes of the entry's element. */
+export function elementAt(run: Uint8Array, entry: number, bytesMax: number = Infinity): Bytes {
+  const start = elementStart(run, entry);
+  return binaryOf(run, start, start + Math.min(bytesMax, lengthAt(run, entry)));
+}
+
+export function valueAt(run: Uint8Array, entry: number): Bytes {
+  return binaryOf(run, valueStart(run, entry), skipEntries(run, entry, 1));
+}
+
+/** Appends the element and the value of each entry between two offsets to `items`. */
+export function unpack(run: Uint8Array, start: number, end: number, items: Bytes[]): void {
+  const text = binaryOf(run, start, end);
+  for (let at = start; at < end; ) {
+    const element = elementStart(run, at) - start;
+    const value = element + lengthAt(run, at);
+    at = skipEntries(run, at, 1);
+    items.push(text.slice(element, value), text.slice(value, at - start));
+  }
+}
+
+/** Compares the entry's element with `element` bytewise, like `memcmp`. */
+export function compareElement(run: Uint8Array, entry: number, element: Bytes): number {
+  const start = elementStart(run, entry);
+  const length = lengthAt(run, entry);
+  const common = Math.min(length, element.length);
+  for (let at = 0; at < common; at++) {
+    const difference = run[start + at]! - element.charCodeAt(at);
+    if (difference !== 0) return difference;
+  }
+  return length - element.length;
+}
+
+/** Returns the sum of the hashes of the entries between two offsets. */
+export function digestOfRun(run: Uint8Array, start: number, end: number): DigestSum {
+  const sum = new DigestSum();
+  const hash = new Hash64();
+  for (let at = start; at < end; ) {
+    const next = skipEntries(run, at, 1);
+    hash.start(DIGEST_SEED);
+    hash.bytes(run, at, next);
+    hash.finish();
+    sum.add(hash);
+    at = next;
+  }
+  return sum;
+}
+
+/** Throws a CodecError unless the bytes are a run as this module writes it. */
+export function checkRun(run: Uint8Array): void {
+  let previous: Bytes | undefined;
+  for (let at = 0; at < run.length; ) {
+    const second = checkedLengthEnd(run, at);
+    checkedLengthEnd(run, second);
+    const end = skipEntries(run, at, 1);
+    if (end > run.length) throw new CodecError('an element of a collection is truncated');
+    if (previous !== undefined && compareElement(run, at, previous) <= 0) {
+      throw new CodecError('the elements of a collection are out of order');
+    }
+    previous = elementAt(run, at);
+    at = end;
+  }
+}
+
+function checkedLengthEnd(run: Uint8Array, start: number): number {
+  const end = lengthEnd(run, start);
+  const isWhole = end <= run.length && end - start <= LENGTH_BYTES_MAX;
+  if (isWhole && end - start === lengthBytes(lengthAt(run, start))) return end;
+  throw new CodecError('an element of a collection has a malformed length');
+}

@@ -1,0 +1,127 @@
+/**
+ * Counts the keys of each database, and flushes a database in O(1). A record counts as deleted if
+ * its stamp, its sequence number in the LRU list, is at most its database's boundary. A deleted
+ * record is never used again, so its stamp stays there. A walk along the LRU list reclaims such
+ * records, and starts over if a later flush has left some behind it.
+ *
+ * The boundaries and `walked` are replicated state, so a replica restored from a snapshot resumes at
+ * the same point.
+ */
+import { DATABASE_COUNT } from '@cashe/codec';
+import { Hash64 } from '../digest/hash.js';
+import type { RecencyList } from './recency-list.js';
+import { Counter, NONE, type Records } from './records.js';
+
+/** The flushes whose records have not all been reclaimed yet. */
+export interface PendingFlushes {
+  /** By database: the newest stamp at its last flush, or 0. */
+  readonly boundaries: readonly number[];
+  /** The stamp of the last record that the walk has visited. */
+  readonly walked: number;
+}
+
+export class Databases {
+  private readonly records: Records;
+  private readonly list: RecencyList;
+  /** The stored records by database. Those of database 0 are not counted, to keep its ops fast. */
+  private readonly stored: number[] = new Array<number>(DATABASE_COUNT).fill(0);
+  private readonly flushed: number[] = new Array<number>(DATABASE_COUNT).fill(0);
+  private readonly boundaries: number[] = new Array<number>(DATABASE_COUNT).fill(0);
+  /** The highest boundary; 0 while no flush is pending. */
+  private boundaryMax = 0;
+  private walked = 0;
+
+  constructor(records: Records, list: RecencyList) {
+    this.records = records;
+    this.list = list;
+  }
+
+  get isFlushing(): boolean {
+    return this.boundaryMax > 0;
+  }
+
+  get pending(): PendingFlushes | undefined {
+    return this.isFlushing ? { boundaries: [...this.boundaries], walked: this.walked } : undefined;
+  }
+
+  /** Returns the database's number of records that are not flushed. */
+  size(database: number): number {
+    if (database > 0) return this.stored[database]! - this.flushed[database]!;
+    const others = this.stored.reduce((sum, count) => sum + count, 0);
+    return this.records.count - this.list.preImageCount - others - this.flushed[0]!;
+  }
+
+  isFlushed(record: number): boolean {
+    if (this.boundaryMax === 0) return false;
+    return this.stampOf(record) <= this.boundaries[this.records.databaseOf(record)]!;
+  }
+
+  flush(database: number): void {
+    const size = this.size(database);
+    if (size === 0) return;
+    if (!this.isFlushing) this.startWalk();
+    this.flushed[database]! += size;
+    this.boundaries[database] = this.list.moves;
+    this.boundaryMax = this.list.moves;
+    this.records.arePlain = false;
+  }
+
+  /** Called after a record has been created or restored. */
+  added(record: number): void {
+    const database = this.records.databaseOf(record);
+    if (database > 0) this.stored[database]!++;
+    if (this.isFlushed(record)) this.flushed[database]!++;
+  }
+
+  /** Called before a record is removed. */
+  removed(record: number): void {
+    const database = this.records.databaseOf(record);
+    if (database > 0) this.stored[database]!--;
+    if (!this.isFlushed(record) || --this.flushed[database]! > 0) return;
+    this.boundaries[database] = 0;
+    this.boundaryMax = Math.max(...this.boundaries);
+  }
+
+  /** Visits one record of a pending flush's walk. Returns it if it is flushed, otherwise NONE. */
+  visit(): number {
+    const record = this.list.nextFlushed(this.boundaryMax);
+    if (record === NONE) {
+      this.startWalk();
+      return NONE;
+    }
+    this.walked = this.stampOf(record);
+    return this.isFlushed(record) ? record : NONE;
+  }
+
+  /** Restores the flushes of a snapshot. Called before the records are restored. */
+  restore({ boundaries, walked }: PendingFlushes): void {
+    this.boundaries.splice(0, DATABASE_COUNT, ...boundaries);
+    this.boundaryMax = Math.max(...boundaries);
+    this.walked = walked;
+    this.records.arePlain = false;
+  }
+
+  /** Called for each restored record, in LRU order, to find where the walk resumes. */
+  restored(record: number): void {
+    if (this.isFlushing && this.stampOf(record) <= this.walked) this.list.nextFlushed(Infinity);
+  }
+
+  /** The digest of the pending flushes. */
+  hash(): Hash64 {
+    const hash = new Hash64();
+    hash.start(6);
+    for (const boundary of this.boundaries) hash.integer(boundary);
+    hash.integer(this.walked);
+    hash.finish();
+    return hash;
+  }
+
+  private startWalk(): void {
+    this.walked = 0;
+    this.list.startFlush();
+  }
+
+  private stampOf(record: number): number {
+    return this.records.counter(record, Counter.stamp);
+  }
+}

@@ -1,0 +1,196 @@
+/** Applies the effects of evaluated commands. */
+import { binaryOf, type DecodedEffect, EffectKind, type KeySpan } from '@cashe/codec';
+import { ElementTree } from '../collections/element-tree.js';
+import { StateMachineError } from '../error.js';
+import { EVICTIONS_PER_ENTRY_MAX } from '../limits.js';
+import { LEGACY_ENTRY_BYTES, TTL_BYTES } from '../record-bytes.js';
+import type { Engine } from './engine.js';
+import type { Item } from './pages.js';
+import { NONE, STRING_TYPE } from './records.js';
+import { type Content, collectionItem, itemFor, type Write } from './written.js';
+
+/** An effect adds at most this much besides its bytes in the log, unless it is a COPY or PATCH. */
+const EFFECT_OVERHEAD_BYTES: number = 2 * LEGACY_ENTRY_BYTES + TTL_BYTES;
+const noTags: readonly string[] = [];
+const noEntries: Uint8Array = new Uint8Array(0);
+
+/**
+ * Applies each change under one revision, and evicts only after the last one. The leader has checked
+ * that the changes fit. Throws a StateMachineError if an effect does not match the state.
+ */
+export function applyChanges(engine: Engine, changes: readonly (readonly DecodedEffect[])[]): void {
+  if (changes.length === 0) return;
+  let writtenBytes = 0;
+  engine.beginEffects();
+  for (const effects of changes) {
+    engine.revision++;
+    for (let at = 0; at < effects.length; ) {
+      const end = endOfRun(effects, at);
+      writtenBytes += applyRun(engine, effects, at, end) + (end - at) * EFFECT_OVERHEAD_BYTES;
+      at = end;
+    }
+  }
+  // As for ops, the evictions are proportional to the bytes written. Only the copy of a large
+  // collection can need more, and later entries catch up with that.
+  engine.endEffects(EVICTIONS_PER_ENTRY_MAX + writtenBytes / LEGACY_ENTRY_BYTES);
+}
+
+function isElementEffect({ kind }: DecodedEffect): boolean {
+  return kind === EffectKind.PUT_ELEMENT || kind === EffectKind.DELETE_ELEMENTS;
+}
+
+/** Consecutive effects on one collection form a run, which rewrites the record only once. */
+function endOfRun(effects: readonly DecodedEffect[], start: number): number {
+  const first = effects[start]!;
+  let end = start + 1;
+  if (first.kind !== EffectKind.CREATE && !isElementEffect(first)) return end;
+  while (
+    end < effects.length &&
+    isElementEffect(effects[end]!) &&
+    isSameKey(first, effects[end]!)
+  ) {
+    end++;
+  }
+  return end;
+}
+
+function isSameKey(one: KeySpan, other: KeySpan): boolean {
+  const length = one.keyEnd - one.keyStart;
+  if (length !== other.keyEnd - other.keyStart) return false;
+  for (let at = 0; at < length; at++) {
+    if (one.bytes[one.keyStart + at] !== other.bytes[other.keyStart + at]) return false;
+  }
+  return true;
+}
+
+/** Returns the bytes that were written. */
+function applyRun(
+  engine: Engine,
+  effects: readonly DecodedEffect[],
+  start: number,
+  end: number,
+): number {
+  const effect = effects[start]!;
+  switch (effect.kind) {
+    case EffectKind.PUT:
+      return store(engine, replacing(effect, effect.first, noTags), undefined);
+    case EffectKind.UPDATE:
+      existing(engine, effect, 'string');
+      return store(engine, updating(effect), undefined);
+    case EffectKind.PATCH:
+      return store(engine, updating(patched(engine, effect)), undefined);
+    case EffectKind.DELETE:
+      existing(engine, effect, 'key');
+      engine.delete(effect);
+      return 0;
+    case EffectKind.EXPIRE:
+      existing(engine, effect, 'key');
+      engine.touch(effect, effect.first);
+      return 0;
+    case EffectKind.CREATE:
+    case EffectKind.PUT_ELEMENT:
+    case EffectKind.DELETE_ELEMENTS:
+      return editCollection(engine, effects, start, end);
+    case EffectKind.COPY:
+      return copy(engine, effect);
+    case EffectKind.FLUSH:
+      engine.flush(effect.first, effect);
+      return 0;
+  }
+}
+
+function existing(
+  engine: Engine,
+  effect: DecodedEffect,
+  what: 'key' | 'string' | 'collection',
+): number {
+  const record = engine.find(effect, engine.nowMs);
+  const isString = record !== NONE && engine.records.typeOf(record) === STRING_TYPE;
+  if (record !== NONE && (what === 'key' || isString === (what === 'string'))) return record;
+  throw new StateMachineError(`an effect of kind ${effect.kind} names no existing ${what}`);
+}
+
+function store(engine: Engine, write: Write, content: Content | undefined): number {
+  engine.set(write, content);
+  return write.keyEnd - write.keyStart + write.valueEnd - write.valueStart;
+}
+
+function replacing(item: Item, ttlMs: number, tags: readonly string[]): Write {
+  return writeOf(item, ttlMs, tags);
+}
+
+/** Keeps the key's TTL and tags. */
+function updating(item: Item): Write {
+  return writeOf(item, 0, undefined);
+}
+
+function writeOf(item: Item, ttlMs: number, tags: readonly string[] | undefined): Write {
+  const { bytes, keyStart, keyEnd, valueStart, valueEnd } = item;
+  const keepTtl = tags === undefined;
+  return {
+    bytes,
+    keyStart,
+    keyEnd,
+    valueStart,
+    valueEnd,
+    ttlMs,
+    keepTtl,
+    noTtl: true,
+    lock: false,
+    tags,
+  };
+}
+
+function patched(engine: Engine, effect: DecodedEffect): Item {
+  const old = engine.pages.peek(existing(engine, effect, 'string'));
+  const oldBytes = old.valueEnd - old.valueStart;
+  const patch = effect.bytes.subarray(effect.valueStart, effect.valueEnd);
+  const item = itemFor(effect, Math.max(oldBytes, effect.first + patch.length));
+  item.bytes.set(old.bytes.subarray(old.valueStart, old.valueEnd), item.valueStart);
+  item.bytes.fill(0, item.valueStart + oldBytes);
+  item.bytes.set(patch, item.valueStart + effect.first);
+  return item;
+}
+
+function copy(engine: Engine, effect: DecodedEffect): number {
+  const record = existing(engine, effect, 'key');
+  const { bytes, valueStart, valueEnd } = engine.pages.peek(record);
+  const key = { bytes: effect.bytes, keyStart: effect.argumentStart, keyEnd: effect.argumentEnd };
+  const item = itemFor(key, valueEnd - valueStart);
+  item.bytes.set(bytes.subarray(valueStart, valueEnd), item.valueStart);
+  const expireAtMs = engine.expiryOf(record);
+  const ttlMs = expireAtMs === 0 ? 0 : expireAtMs - engine.nowMs;
+  const type = engine.records.typeOf(record);
+  const tree = engine.collections.treeOf(record)?.fork();
+  const content = type === STRING_TYPE ? undefined : { type, tree };
+  return store(engine, replacing(item, ttlMs, engine.tags.namesOf(record)), content);
+}
+
+function editCollection(
+  engine: Engine,
+  effects: readonly DecodedEffect[],
+  start: number,
+  end: number,
+): number {
+  const first = effects[start]!;
+  const isNew = first.kind === EffectKind.CREATE;
+  const record = isNew ? NONE : existing(engine, first, 'collection');
+  let elements = isNew ? ElementTree.over(noEntries) : engine.editable(record);
+  let addedBytes = 0;
+  for (let at = isNew ? start + 1 : start; at < end; at++) {
+    const effect = effects[at]!;
+    if (effect.kind === EffectKind.PUT_ELEMENT) {
+      const element = binaryOf(effect.bytes, effect.argumentStart, effect.argumentEnd);
+      const value = binaryOf(effect.bytes, effect.valueStart, effect.valueEnd);
+      addedBytes += element.length + value.length;
+      elements.put(element, value);
+      if (!elements.isSmall) elements = elements.toStored();
+    } else if (effect.second <= elements.size) elements.deleteRange(effect.first, effect.second);
+    else throw new StateMachineError('an effect deletes elements that do not exist');
+  }
+  const item = collectionItem(first, elements);
+  const type = isNew ? first.second : engine.records.typeOf(record);
+  const write = isNew ? replacing(item, first.first, noTags) : updating(item);
+  engine.set(write, { type, tree: elements.isSmall ? undefined : elements });
+  return first.keyEnd - first.keyStart + addedBytes;
+}

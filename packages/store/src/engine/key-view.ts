@@ -1,0 +1,135 @@
+/** The command layer's read-only view of an engine. */
+import {
+  type Bytes,
+  binaryOf,
+  type KeyPage,
+  type KeyView,
+  type OrderedMap,
+  type StoredValue,
+  type ValueType,
+  valueTypes,
+} from '@cashe/codec';
+import { ElementTree } from '../collections/element-tree.js';
+import type { RecencyHints } from '../recency-hints.js';
+import { recordBytes } from '../record-bytes.js';
+import type { Engine } from './engine.js';
+import { Counter, NONE } from './records.js';
+
+/**
+ * Returns the keys as of the cluster time `atMs`, or the engine's own time if that is later. The
+ * view, its values and their forks are valid until the engine changes.
+ */
+export function createKeyView(engine: Engine, atMs: number, hints?: RecencyHints): KeyView {
+  return new EngineView(engine, Math.max(atMs, engine.nowMs), hints);
+}
+
+class EngineView implements KeyView {
+  readonly nowMs: number;
+  metUnloggedExpiry = false;
+  private readonly engine: Engine;
+  private readonly hints: RecencyHints | undefined;
+
+  constructor(engine: Engine, nowMs: number, hints: RecencyHints | undefined) {
+    this.engine = engine;
+    this.nowMs = nowMs;
+    this.hints = hints;
+  }
+
+  lookup(key: Bytes, isUse: boolean): StoredValue | undefined {
+    const { engine } = this;
+    const record = engine.storedBinary(key);
+    if (record === NONE || !this.isLive(record)) return undefined;
+    if (isUse) this.hints?.note(record, engine.records.counter(record, Counter.revision));
+    return new RecordValue(engine, record, key.length);
+  }
+
+  scan(database: number, cursor: number, count: number): KeyPage {
+    const { databases, index, pages, records } = this.engine;
+    const keys: Bytes[] = [];
+    if (databases.size(database) === 0) return { keys, cursor: 0 };
+    const found: number[] = [];
+    const next = index.scan(cursor, count, found);
+    for (const record of found) {
+      if (records.databaseOf(record) !== database || !this.isLive(record)) continue;
+      const item = pages.peek(record);
+      if (this.engine.isForeign?.(item)) continue;
+      keys.push(binaryOf(item.bytes, item.keyStart, item.keyEnd));
+    }
+    return { keys, cursor: next };
+  }
+
+  size(database: number): number {
+    return this.engine.databases.size(database);
+  }
+
+  emptyMap(): OrderedMap {
+    return ElementTree.over(noEntries);
+  }
+
+  chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number {
+    return recordBytes(this.engine.capacity.settings, key.length + dataBytes, hasTtl);
+  }
+
+  get chargeMax(): number {
+    const { reservedBytes, settings } = this.engine.capacity;
+    return settings.bytesMax - reservedBytes;
+  }
+
+  get bytesLeft(): number {
+    const { capacity } = this.engine;
+    return capacity.isEvicting ? Infinity : capacity.settings.bytesMax - capacity.bytes;
+  }
+
+  get entriesLeft(): number {
+    const { entries, isEvicting, settings } = this.engine.capacity;
+    return isEvicting || settings.entriesMax === 0 ? Infinity : settings.entriesMax - entries;
+  }
+
+  private isLive(record: number): boolean {
+    const { engine } = this;
+    if (!engine.isExpired(record, this.nowMs)) return true;
+    if (!engine.isExpired(record, engine.nowMs)) this.metUnloggedExpiry = true;
+    return false;
+  }
+}
+
+const noEntries: Uint8Array = new Uint8Array(0);
+
+class RecordValue implements StoredValue {
+  readonly type: ValueType;
+  private readonly engine: Engine;
+  private readonly record: number;
+  private readonly keyBytes: number;
+  private text: Bytes | undefined = undefined;
+  private map: OrderedMap | undefined = undefined;
+
+  constructor(engine: Engine, record: number, keyBytes: number) {
+    this.type = valueTypes[engine.records.typeOf(record)]!;
+    this.engine = engine;
+    this.record = record;
+    this.keyBytes = keyBytes;
+  }
+
+  get value(): Bytes {
+    if (this.type !== 'string') return '';
+    if (this.text === undefined) {
+      const { bytes, valueStart, valueEnd } = this.engine.pages.peek(this.record);
+      this.text = binaryOf(bytes, valueStart, valueEnd);
+    }
+    return this.text;
+  }
+
+  get elements(): OrderedMap | undefined {
+    if (this.type === 'string') return undefined;
+    this.map ??= this.engine.elementsOf(this.record).borrow();
+    return this.map;
+  }
+
+  get dataBytes(): number {
+    return this.engine.dataBytesOf(this.record) - this.keyBytes;
+  }
+
+  get expireAtMs(): number {
+    return this.engine.expiryOf(this.record);
+  }
+}
