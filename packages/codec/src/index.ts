@@ -82,6 +82,7 @@ export {
   textOfBinary,
   writeBinary,
 } from './commands/binary.js';
+export { bytesField, uintField } from './commands/binary-fields.js';
 export {
   COMMANDS_FORMAT,
   DecodedEffect,

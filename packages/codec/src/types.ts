@@ -141,6 +141,11 @@ export interface EntryHeader {
   readonly recencyHints: readonly KeySpan[];
   readonly digest: StateDigest | undefined;
   readonly command: EntryCommand | undefined;
+  /**
+   * Set in a round: the index of the state against which its commands were evaluated. Its batches
+   * then hold outcomes instead of ops.
+   */
+  readonly evaluatedAfter?: number;
 }
 
 /** A decoded log entry: the header and the unmodified bytes of each batch in `header.envelopes`. */

@@ -12,6 +12,7 @@ export { type Changes, differences } from './access/audited-changes.js';
 export { ANONYMOUS, callerName, originAt, Quotas } from './access/quotas.js';
 export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export { memoryBudgetError, type Room } from './admin/memory-budget.js';
+export type { CommandPorts, PubSubPort } from './commands/command-ports.js';
 export { type HostConfig, hostConfig } from './loop/host-config.js';
 export { DecodedEntries, type ReceivedEntry, takeDecoded } from './loop/received-entries.js';
 export { Cluster } from './node/cluster.js';

@@ -1,19 +1,33 @@
 /** Decodes a log entry into the form that `apply` executes. */
-import { CodecError, decodeOpsForApply } from '@cashe/codec';
+import { CodecError, decodeOpsForApply, type EntryPayload } from '@cashe/codec';
 import { StateMachineError } from './error.js';
 import { decodeEntry } from './log/entry.js';
+import { decodeOutcomes } from './log/round.js';
 import type { DecodedEntry } from './types.js';
 
 /** Fully decodes an entry, including its ops. Throws a CodecError if it is malformed. */
 export function decodeForApply(data: Uint8Array): DecodedEntry {
   const payload = decodeEntry(data);
-  const { envelopes } = payload.header;
+  const { envelopes, evaluatedAfter } = payload.header;
+  if (evaluatedAfter !== undefined) return decodeRound(payload);
   const ops = payload.batches.map((batch, at) => {
     // decodeEntry checked that each batch has an envelope.
     const { opCount, verdicts } = envelopes[at]!;
     return decodeOpsForApply(batch, opCount, verdicts);
   });
+  if (ops.some((batch) => batch.some((op) => op?.kind === 'execute'))) {
+    throw new CodecError('commands must be evaluated before they are logged');
+  }
   return { payload, ops };
+}
+
+/** Decodes the batches of a round. Throws a CodecError if they are malformed. */
+export function decodeRound(payload: EntryPayload): DecodedEntry {
+  const { envelopes } = payload.header;
+  const outcomes = payload.batches.map((batch, at) => {
+    return decodeOutcomes(batch, envelopes[at]!.opCount);
+  });
+  return { payload, ops: [], outcomes };
 }
 
 /** Like `decodeForApply`, but a malformed committed entry is a fatal StateMachineError. */

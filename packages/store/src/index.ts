@@ -1,6 +1,6 @@
 export { slotsPerNode } from './cluster/group-budget.js';
 export { beginHistory, type ClusterStart } from './cluster/new-history.js';
-export { decodeForApply } from './decoded-entry.js';
+export { decodeForApply, decodeRound } from './decoded-entry.js';
 export { StateMachineError } from './error.js';
 export { checkInvariants } from './invariants.js';
 export {
@@ -25,6 +25,7 @@ export {
   formatOfHints,
   recencyHintBytesMax,
 } from './log/entry.js';
+export { encodeOutcomes, type OpOutcome, OUTCOME_OVERHEAD_BYTES } from './log/round.js';
 export { RecencyHints } from './recency-hints.js';
 export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';
@@ -37,10 +38,13 @@ export type {
   BatchResponse,
   ChangeObserver,
   DecodedEntry,
+  KeyChangeKind,
+  KeyListener,
   KeyRange,
   NodeRecord,
   PlacedReplica,
   Restorer,
+  RoundAdmission,
   SessionPosition,
   SessionWatcher,
   StateMachine,

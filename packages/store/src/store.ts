@@ -1,7 +1,7 @@
 /**
  * The replicated state machine of one group. Applying a log entry does the following, in order:
  *
- * 1. Advance cluster time, and restart TTLs if the entry says so.
+ * 1. Advance cluster time. Apply a round's effects, or restart TTLs if the entry says so.
  * 2. Remove a bounded number of expired keys.
  * 3. Evict a bounded number of keys and sessions, if a limit was lowered.
  * 4. Apply the recency hints.
@@ -17,6 +17,7 @@ import {
   type EntryCommand,
   type EntryPayload,
   type KeySpan,
+  type KeyView,
   opRule,
   type ReadResult,
   type ScanPage,
@@ -35,13 +36,17 @@ import { DigestSum, type Hashed } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import { Changes } from './engine/changes.js';
 import { Engine } from './engine/engine.js';
+import { createKeyView } from './engine/key-view.js';
 import { serveRead, useAll } from './engine/ops.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
 import { DIGESTS_KEPT_MAX, EVICTIONS_PER_ENTRY_MAX, EXPIRE_PER_ENTRY_MAX } from './limits.js';
+import type { DecodedOutcome } from './log/round.js';
 import { count, scan } from './order/scan.js';
 import type { RecencyHints } from './recency-hints.js';
+import { applyRound, rejectRound } from './round.js';
+import { TableAdmission } from './sessions/round-admission.js';
 import { SessionTable } from './sessions/session-table.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
@@ -55,10 +60,12 @@ import type {
   ChangeObserver,
   DecodedEntry,
   IdleSession,
+  KeyListener,
   KeyRange,
   NodeRecord,
   NumberedBatch,
   PlacedReplica,
+  RoundAdmission,
   ScanQuery,
   SessionPosition,
   SessionWatcher,
@@ -112,6 +119,8 @@ export class Store implements StateMachine {
     const { header } = payload;
     const { engine } = this;
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
+    // A round was evaluated against exactly this state, so nothing may expire or be evicted first.
+    const round = decoded.outcomes && this.applyRound(index, payload, decoded.outcomes);
     if (header.restartLeases) engine.restartLeases();
     engine.maintain();
     engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
@@ -120,7 +129,7 @@ export class Store implements StateMachine {
     useAll(engine, header.recencyHints);
     const { command } = header;
     const answer = command === undefined ? undefined : this.execute(command, index, payload);
-    const answers = this.applyBatches(decoded);
+    const answers = round ?? this.applyBatches(decoded);
     this.digests.put(index, this.sum());
     const metaChanged = answer !== undefined && answer.code === Code.OK && isMeta(command);
     return { answers, command: answer, metaChanged, digest: header.digest };
@@ -173,6 +182,18 @@ export class Store implements StateMachine {
 
   needsClock(): boolean {
     return this.engine.hasTtls || this.sessions.size > 0;
+  }
+
+  keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView {
+    return createKeyView(this.engine, Math.max(this.engine.nowMs, clusterTimeMs), hints);
+  }
+
+  listenToKeys(listener: KeyListener | undefined): void {
+    this.engine.keyListener = listener;
+  }
+
+  admitRound(): RoundAdmission {
+    return new TableAdmission(this.sessions);
   }
 
   session(id: number): SessionPosition | undefined {
@@ -411,6 +432,15 @@ export class Store implements StateMachine {
     this.engine.revision = Math.max(this.engine.revision, command.revision);
     this.share();
     return answer;
+  }
+
+  private applyRound(
+    index: number,
+    { header }: EntryPayload,
+    outcomes: readonly (readonly DecodedOutcome[])[],
+  ): readonly BatchResponse[] {
+    if (header.evaluatedAfter !== index - 1) return rejectRound(header.envelopes);
+    return applyRound(this, header.envelopes, outcomes);
   }
 
   private applyBatches({ payload, ops }: DecodedEntry): readonly BatchResponse[] {

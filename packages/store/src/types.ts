@@ -11,6 +11,7 @@ import type {
   DecodedOp,
   EntryPayload,
   KeySpan,
+  KeyView,
   OpException,
   ReadResult,
   ScanPage,
@@ -18,6 +19,7 @@ import type {
   Settings,
   StateDigest,
 } from '@cashe/codec';
+import type { DecodedOutcome } from './log/round.js';
 import type { RecencyHints } from './recency-hints.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';
 
@@ -87,6 +89,8 @@ export interface DecodedEntry {
   readonly payload: EntryPayload;
   /** The ops of each batch; undefined for ops that the leader rejected. */
   readonly ops: readonly (readonly (DecodedOp | undefined)[])[];
+  /** In a round, which has no ops: the outcomes of each batch. */
+  readonly outcomes?: readonly (readonly DecodedOutcome[])[];
 }
 
 export interface StoreStats {
@@ -111,6 +115,20 @@ export type NumberedBatch = Pick<
   BatchEnvelope,
   'session' | 'sequence' | 'firstOutstanding' | 'crc' | 'principal'
 >;
+
+/** Decides which batches of a round the leader may evaluate. */
+export interface RoundAdmission {
+  /** Whether the batch is new and its session accepts it, after the batches `executed` so far. */
+  admits(batch: NumberedBatch): boolean;
+  /** The room for the admitted batch's large replies, which are cached for retries. */
+  replyBytesLeft(batch: NumberedBatch): number;
+  executed(batch: NumberedBatch, responseBytes: number): void;
+}
+
+export type KeyChangeKind = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush';
+
+/** Receives every change of a key. `isEffect` is true if a command made it. */
+export type KeyListener = (kind: KeyChangeKind, key: KeySpan, isEffect: boolean) => void;
 
 export interface IdleSession {
   readonly id: number;
@@ -198,6 +216,15 @@ export interface StateMachine {
   nextExpiryMs(): number;
   /** Whether any TTL or session exists, in which case the leader logs cluster time periodically. */
   needsClock(): boolean;
+  /**
+   * Returns the keys as commands see them at max(applied cluster time, `clusterTimeMs`). The view
+   * is valid until the next entry is applied.
+   */
+  keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView;
+  /** Reports all future changes of keys to the listener. Undefined unsubscribes. */
+  listenToKeys(listener: KeyListener | undefined): void;
+  /** Starts admitting the batches of a round. Valid until the next entry is applied. */
+  admitRound(): RoundAdmission;
   session(id: number): SessionPosition | undefined;
   /**
    * Returns the batch's cached response, or an error if its session can never execute it. Returns

@@ -13,11 +13,17 @@ export const SplitHold = {
   OLD_CLIENT: 1,
   /** The cluster was bootstrapped by a release whose SDK cannot follow a split. */
   OLD_CLUSTER: 2,
+  /** A member serves the Redis port, whose clients expect transactions across any keys. */
+  REDIS_PORT: 4,
+  /** A command, transaction or script has been atomic across slots, which needs a single shard. */
+  SPANNED_SLOTS: 8,
 } as const;
 
 const descriptions: ReadonlyMap<number, string> = new Map([
   [SplitHold.OLD_CLIENT, 'an SDK that is too old to follow a split has connected'],
   [SplitHold.OLD_CLUSTER, 'the cluster was created by a release whose SDK cannot follow a split'],
+  [SplitHold.REDIS_PORT, 'a member serves the Redis port'],
+  [SplitHold.SPANNED_SLOTS, 'a command, transaction or script has used keys of several slots'],
 ]);
 
 /**

@@ -73,7 +73,7 @@ export class DecodedEffect implements KeySpan {
 }
 
 /**
- * Decodes concatenated effects, which form a `cashe.raft.v1.Change`. Throws a CodecError if they
+ * Decodes concatenated effects, which form a `cashe.raft.v1.EffectList`. Throws a CodecError if they
  * are malformed.
  */
 export function decodeEffects(

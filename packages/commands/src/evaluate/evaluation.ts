@@ -52,9 +52,11 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   readonly scripts: ScriptEngine | undefined;
   keyspace: Keyspace;
   protocol: Protocol = 2;
+  /** The work of all units so far. */
+  stepsUsed = 0;
   readonly #databases: (Keyspace | undefined)[] = [];
   #caller: Caller = { authorizer: undefined, isReadOnly: true };
-  #stepsLeft = 0;
+  #stepsLimit = 0;
   /** The unit's first key, and its slot once that is needed. */
   #firstKey: Bytes | undefined;
   #slot = -1;
@@ -86,7 +88,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   /** Throws a LimitError or ForeignSlot, after which the caller must roll the overlay back. */
   runUnit({ commands, isTransaction, watches }: CommandUnit): Reply {
-    this.#stepsLeft = STEPS_MAX;
+    this.#stepsLimit = ++this.stepsUsed + STEPS_MAX;
     this.#firstKey = undefined;
     this.#slot = -1;
     this.#spansSlots = false;
@@ -253,8 +255,11 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   charge(steps: number): void {
-    this.#stepsLeft -= steps;
-    if (this.#stepsLeft < 0) throw new LimitError(OVER_BUDGET);
+    this.stepsUsed += steps;
+    if (this.stepsUsed <= this.#stepsLimit) return;
+    // Work may be charged in advance, and is then never done.
+    this.stepsUsed = this.#stepsLimit + 1;
+    throw new LimitError(OVER_BUDGET);
   }
 
   notify(

@@ -10,7 +10,7 @@ import {
   encodeReply,
   errorReply,
 } from '@cashe/codec';
-import { CommandError, LimitError } from '../errors.js';
+import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
 import type { Environment, Publication } from './environment.js';
@@ -33,8 +33,6 @@ export interface EvaluatedRequest extends CommandResult {
   readonly changes: readonly Bytes[];
   /** An upper bound on the encoded size of the replies and changes. */
   readonly bytes: number;
-  /** The first unit that was left undone belongs to another group. */
-  readonly isMisrouted: boolean;
 }
 
 /** An upper bound on the framing of one reply and one change. */
@@ -42,6 +40,12 @@ const FRAMING_BYTES = 12;
 /** Replies up to this size are not subject to `replyBytesLeft`, so plain writes always succeed. */
 const SMALL_REPLY_BYTES = 256;
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
+const MISROUTED =
+  "CROSSSLOT the keys are in another shard than the command: list all of a script's keys in KEYS";
+/** A result lists at most this many missing scripts. */
+const MISSING_SCRIPTS_MAX = 16;
+const DIGEST_BYTES = 42;
+const ABORTED_STEPS = 2000;
 const none: readonly Bytes[] = Object.freeze([]);
 
 export class Evaluator {
@@ -59,6 +63,16 @@ export class Evaluator {
     this.#entriesLeft = environment.view.entriesLeft;
   }
 
+  /** The work done so far, in steps of about 0.2 µs. */
+  get steps(): number {
+    return this.#evaluation.stepsUsed;
+  }
+
+  /** Whether a result depends on an expiry that is not in the log yet. */
+  get metUnloggedExpiry(): boolean {
+    return this.#environment.view.metUnloggedExpiry;
+  }
+
   /** What to publish once all evaluated requests have committed. */
   get publications(): readonly Publication[] {
     return this.#overlay.publications;
@@ -71,22 +85,21 @@ export class Evaluator {
     const replies: Bytes[] = [];
     const changes: Bytes[] = [];
     let missingScripts = none;
-    let isMisrouted = false;
     let bytes = 0;
     let replyBytes = 0;
-    for (const source of request.scripts) this.#load(source);
+    for (const source of request.scripts) if (!budget.isOverdue()) this.#load(source);
     this.#evaluation.begin(caller, request.database, protocol);
     for (const unit of units) {
       if (replies.length > 0 && budget.isOverdue()) break;
+      const mayList = bytes + MISSING_SCRIPTS_MAX * DIGEST_BYTES <= budget.bytesLeft;
+      if (request.suppliesScripts && !mayList) break;
       if (request.suppliesScripts) missingScripts = this.#missingScripts(unit);
       // A watch must not start before the round's earlier writes are applied: they would end it.
       if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
       const savepoint = overlay.savepoint();
       let reply = this.#run(unit, savepoint, budget.unitBytesMax);
-      if (reply === undefined) {
-        isMisrouted = true;
-        break;
-      }
+      if (reply === undefined && replies.length > 0) break;
+      reply ??= encodeReply(errorReply(MISROUTED), protocol);
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
       const isDeferred = isLarge && !caller.isReadOnly && isReadOnlyUnit(unit);
@@ -111,7 +124,12 @@ export class Evaluator {
       replies.push(reply);
       if (overlay.effects.length > savepoint.effectCount) changes.push(this.#change(savepoint));
     }
-    return { replies, missingScripts, changes, bytes, isMisrouted };
+    return {
+      replies,
+      missingScripts,
+      changes,
+      bytes: bytes + missingScripts.length * DIGEST_BYTES,
+    };
   }
 
   /** Returns the unit's encoded reply, or undefined if the unit belongs to another group. */
@@ -127,6 +145,10 @@ export class Evaluator {
     } catch (error) {
       this.#overlay.rollBack(savepoint);
       if (error instanceof ForeignSlot) return undefined;
+      // A script that a watchdog ended has taken longer than its steps show.
+      if (error instanceof LimitError && error.message !== CROSS_SLOT) {
+        evaluation.stepsUsed += ABORTED_STEPS;
+      }
       if (error instanceof LimitError) return encodeReply(errorReply(error.message), protocol);
       // A bug in a command must not stop the leader: the retry would stop the next one too.
       return encodeReply(errorReply(`ERR internal error: ${describe(error)}`), protocol);
@@ -156,6 +178,7 @@ export class Evaluator {
 
   /** A source that does not compile is ignored. The unit that needs it then gets NOSCRIPT. */
   #load(source: Bytes): void {
+    this.#evaluation.stepsUsed += source.length / 4;
     try {
       this.#environment.scripts?.load(source);
     } catch (error) {
@@ -167,7 +190,8 @@ export class Evaluator {
     let missing = none;
     for (const args of commands) {
       const digest = args.length > 1 ? commandNamed(args[0]!)?.scriptOf?.(args) : undefined;
-      if (digest === undefined || missing.includes(digest)) continue;
+      if (digest?.length !== 40 || missing.includes(digest)) continue;
+      if (missing.length === MISSING_SCRIPTS_MAX) break;
       if (this.#environment.scripts?.has(digest) === false) missing = [...missing, digest];
     }
     return missing;

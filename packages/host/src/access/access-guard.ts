@@ -8,6 +8,8 @@ import {
   AccessChecks,
   type AccessPermission,
   type AccessPolicy,
+  type Bytes,
+  binaryOfText,
   Code,
   type DecodedOp,
   decodeTransaction,
@@ -19,7 +21,9 @@ import {
   opRule,
   type Permissions,
   type RejectedOp,
+  textOfBinary,
 } from '@cashe/codec';
+import type { Authorizer } from '@cashe/commands';
 import type { AdminCall } from '../ports.js';
 import type { Changes } from './audited-changes.js';
 
@@ -107,6 +111,32 @@ export class AccessGuard {
   permit<Write extends CheckedOps & { readonly origin: Origin }>(write: Write): Write {
     const checked = this.checkOps(write.origin, 'write', write);
     return checked === write ? write : { ...write, ...checked };
+  }
+
+  /** Returns the checks for the keys of commands, or undefined if none are needed. */
+  authorizer(origin: Origin): Authorizer | undefined {
+    const audit = this.#audit;
+    const permissions = this.#dataRightsOf(origin.principal);
+    if (permissions === undefined && !audit.withDataOps) return undefined;
+    return {
+      allows: (permission, key) => permissions?.allows(permission, grantedText(key)) ?? true,
+      check: (action, key) => {
+        const target = grantedText(key);
+        const isAllowed = permissions?.allows(action, target) ?? true;
+        if (!isAllowed || audit.withDataOps) {
+          audit.record({
+            origin,
+            action,
+            target,
+            ops: 1,
+            outcome: isAllowed ? 'allowed' : 'denied',
+          });
+        }
+        if (isAllowed) return undefined;
+        const missing = missingPermission(action, target === '' ? 'prefix' : 'key', target);
+        return binaryOfText(denial(origin.principal, missing));
+      },
+    };
   }
 
   /** Counts the ops that the principal may not write under the current policy, without auditing. */
@@ -223,7 +253,7 @@ export class AccessGuard {
   ): void {
     const [denied, allowed] = [emptyTally(), emptyTally()];
     for (const [index, op] of before.entries()) {
-      if (op === undefined) continue;
+      if (op === undefined || opRule(op.kind).isEvaluated) continue;
       const tally = after[index] === undefined ? denied : allowed;
       if (tally.ops === 0) tally.target = firstKeyOf(op);
       tally.ops += 1;
@@ -253,6 +283,11 @@ function firstKeyOf(op: DecodedOp): string {
   if (op.kind !== 'transaction') return op.key;
   const { conditions, ops, elseOps } = decodeTransaction(op);
   return (conditions[0] ?? ops[0] ?? elseOps[0] ?? op).key;
+}
+
+/** Grants are text, so a key that is not UTF-8 is matched by the ASCII text that it starts with. */
+function grantedText(key: Bytes): string {
+  return textOfBinary(key) ?? key.slice(0, key.search(/[\x80-\xff]/));
 }
 
 function emptyTally(): { target: string; ops: number } {
@@ -286,7 +321,9 @@ function missingFor(
 ): string | undefined {
   if (op.kind === 'transaction') return missingInside(op, permissions);
   const { key, returnPrevious } = op;
-  const { isRange, isRemoval } = opRule(op.kind);
+  const { isEvaluated, isRange, isRemoval } = opRule(op.kind);
+  // The evaluator checks the keys of each command.
+  if (isEvaluated) return undefined;
   const kind = isRange ? 'prefix' : 'key';
   if (!permissions.allows(permission, key)) return missingPermission(permission, kind, key);
   // A deleting op also needs write permission on its whole key or prefix. Without it, nothing is

@@ -206,7 +206,9 @@ const leftBehind: Origin = originAt(ANONYMOUS, UNKNOWN);
  * value.
  */
 function exceptionBytesMax({ kind, ifAbsent, ifPresent, ifRevision, returnPrevious }: Op): number {
-  const { isCount, needsKey } = opRule(kind);
+  const { isCount, isEvaluated, needsKey } = opRule(kind);
+  // The leader limits large replies when it evaluates the commands.
+  if (isEvaluated) return REJECTED_OP_BYTES;
   if (returnPrevious) return PREVIOUS_BYTES;
   if (isCount) return REJECTED_OP_BYTES;
   return needsKey || ifAbsent || ifPresent || ifRevision > 0 ? EXCEPTION_BYTES : 0;

@@ -7,6 +7,7 @@
 import type { InstallSnapshotRequest, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
+import type { CommandPorts } from '../commands/command-ports.js';
 import { RunningReplicas } from '../node/running-replicas.js';
 import type {
   Clock,
@@ -36,6 +37,9 @@ interface HostPorts {
   readonly transport: Transport;
   readonly wal: Wal;
   readonly access: AccessPorts;
+  readonly commands?: CommandPorts;
+  readonly random: () => number;
+  readonly holdSplits: ReplicaContext['holdSplits'];
   /** The member records that this node has applied. */
   readonly members: () => readonly NodeRecord[];
   /** Whether the replica belongs to a current or recent member. */
@@ -106,6 +110,9 @@ export class Host {
       transport: ports.transport,
       commit: this.commit,
       access: ports.access,
+      commands: ports.commands ?? {},
+      random: ports.random,
+      holdSplits: ports.holdSplits,
       members: ports.members,
       delaysNewReplicas: ports.delaysNewReplicas,
       watchedIn: (group) => this.replicas.get(group)?.changes.watched ?? [],

@@ -3,6 +3,7 @@ import type { ConfigurationCodec, ReplicaId } from '@cashe/raft';
 import type { NodeRecord, StoreGenesis } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { SettingsRule } from '../admin/desired-state.js';
+import type { CommandPorts } from '../commands/command-ports.js';
 import type { HostConfig } from '../loop/host-config.js';
 import type { Clock, Logger, Scheduler, Transport } from '../ports.js';
 import type { ApplyObserver } from '../replica/replica-context.js';
@@ -40,6 +41,7 @@ export interface ClusterPorts {
   readonly configurationCodec: ConfigurationCodec;
   readonly calls: NodeCalls;
   readonly access: AccessPorts;
+  readonly commands?: CommandPorts;
   /** Returns a random number between 0 and 1. */
   readonly random: () => number;
   readonly fatal: (error: Error) => void;

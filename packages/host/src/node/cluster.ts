@@ -145,6 +145,7 @@ export class Cluster {
       members: () => metaOf(host).store.nodes(),
       isKnown: (replica) => cluster?.knows(replica) === true,
       delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
+      holdSplits: (holds) => ports.calls.holdSplits(holds),
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),
       onNotice: (notice) => cluster?.onNotice(notice),

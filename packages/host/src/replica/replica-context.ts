@@ -9,6 +9,7 @@ import type {
 } from '@cashe/raft';
 import type { AppliedEntry, NodeRecord, StateMachine } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
+import type { CommandPorts } from '../commands/command-ports.js';
 import type { GroupCommit } from '../loop/group-commit.js';
 import type { HostConfig } from '../loop/host-config.js';
 import type { Clock, Logger, PeerMessage, Transport } from '../ports.js';
@@ -52,6 +53,10 @@ export interface ReplicaContext {
   readonly transport: Pick<Transport, 'sendSnapshot' | 'forward'>;
   readonly commit: GroupCommit;
   readonly access: AccessPorts;
+  readonly commands: CommandPorts;
+  readonly random: () => number;
+  /** Reports reasons to block automatic splits, as a bit set. */
+  holdSplits(holds: number): void;
   readonly members: () => readonly NodeRecord[];
   /**
    * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.

@@ -4,6 +4,7 @@
  * main loop.
  */
 import {
+  COMMANDS_FORMAT,
   Code,
   type DerivedLimits,
   deriveLimits,
@@ -22,6 +23,8 @@ import type {
 } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
 import { AccessGuard } from '../access/access-guard.js';
+import { ReplicaCommands } from '../commands/replica-commands.js';
+import { Round } from '../commands/round.js';
 import { isForCore } from '../loop/message-delay.js';
 import { Outbox } from '../loop/outbox.js';
 import { takeDecoded } from '../loop/received-entries.js';
@@ -65,6 +68,7 @@ export class Replica implements ReplicaView {
   readonly lookups = { hits: 0, misses: 0 };
   /** Serves watch queries. */
   readonly changes: ChangeReads;
+  readonly commands: ReplicaCommands;
   readonly #context: ReplicaContext;
   readonly #writes: Writes;
   readonly #reads: Reads;
@@ -122,6 +126,7 @@ export class Replica implements ReplicaView {
     this.#leases = new LeasePermission(this);
     this.#term = options.raft.status().currentTerm;
     this.changes = new ChangeReads(this, options.context, options.history);
+    this.commands = new ReplicaCommands(this, options.context);
   }
 
   get store(): StateMachine {
@@ -294,6 +299,7 @@ export class Replica implements ReplicaView {
     this.#maybeClock(false);
     this.snapshots.tick();
     this.changes.tick();
+    this.commands.tick(nowMs);
   }
 
   /**
@@ -315,7 +321,9 @@ export class Replica implements ReplicaView {
       const stamp = (room: number): EntryStamp => this.#leaderStamp.next(room);
       const permit = (write: QueuedWrite): QueuedWrite =>
         knownToAll(this.access.permit(write), this.#context.members());
-      this.#append(this.#writes.take(this.#limits, stamp, permit));
+      const takePlain = (): BuiltEntry[] => this.#writes.take(this.#limits, stamp, permit);
+      if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
+      else this.#append(takePlain());
     }
     this.#reads.startRound((id) => this.raft.readIndex(id, this.#context.clock.nowMs()));
   }
@@ -346,7 +354,8 @@ export class Replica implements ReplicaView {
     if (applied > 0) {
       this.raft.applied(this.#store.appliedIndex);
       this.#leases.applied();
-      if (this.#leaderStamp.applied(this.#store.appliedIndex)) this.#context.wake();
+      const isSettledNow = this.#leaderStamp.applied(this.#store.appliedIndex);
+      if (isSettledNow || this.#writes.awaitsRound) this.#context.wake();
       this.changes.applied();
     }
     this.#freshness.applied(this.#store.appliedIndex);
@@ -360,6 +369,31 @@ export class Replica implements ReplicaView {
     this.#writes.refuse(this.#held, code, message);
     this.#held = [];
     this.#writes.rejectQueued(code, message);
+  }
+
+  /**
+   * Whether commands wait for a round. During a rolling upgrade they do not: they go through the
+   * plain path, where the version gate rejects them.
+   */
+  get #awaitsRound(): boolean {
+    if (!this.#writes.awaitsRound) return false;
+    return this.#context.members().every((node) => node.formatVersionMax >= COMMANDS_FORMAT);
+  }
+
+  /**
+   * Commands must see every earlier write, so the leader proposes nothing until it has applied its
+   * whole log. It then evaluates them at the cluster time that their entry will carry.
+   */
+  #proposeRound(stamp: (room: number) => EntryStamp, takePlain: () => BuiltEntry[]): void {
+    if (this.clusterClock.isProvisional) {
+      // TTLs are about to restart, so it is not yet known which keys have expired.
+      this.#maybeClock(true);
+      return;
+    }
+    if (this.raft.status().lastIndex > this.#store.appliedIndex) return;
+    const clusterTimeMs = this.clusterClock.stamp(this.#context.clock.nowMs());
+    const round = new Round(this, clusterTimeMs, this.#leaderStamp.hints);
+    this.#append(this.#writes.takeRound(round, stamp, takePlain));
   }
 
   #append(built: BuiltEntry[]): LogIndex {
@@ -387,6 +421,8 @@ export class Replica implements ReplicaView {
   /** Proposes an entry that only advances cluster time, if one is due. */
   #maybeClock(readWaits: boolean): void {
     if (!this.leads || this.#held.length > 0 || !this.#leaderStamp.clockDue(readWaits)) return;
+    // A waiting round will carry the time, and a stream of clock entries would starve it.
+    if (this.#awaitsRound && !this.clusterClock.isProvisional) return;
     this.#leaderStamp.clockProposed(this.#append([clockEntry(this.#leaderStamp.next(0))]));
   }
 
@@ -400,6 +436,7 @@ export class Replica implements ReplicaView {
     if (led && !this.leads) {
       this.abandonCalls();
       this.#leaderStamp.stepDown();
+      this.commands.stepDown();
     }
     this.#context.onLeadership(this, state);
   }
@@ -445,6 +482,7 @@ export class Replica implements ReplicaView {
     const { due, more } = this.#reads.serve({
       store: this.#store,
       access: this.access,
+      commands: this.commands,
       clusterTimeMs: this.clusterClock.stamp(nowMs),
       nowMs,
       hints: this.#leaderStamp.hints,

@@ -111,6 +111,11 @@ export interface Calls {
    * splits.
    */
   oldClientConnected(origin: Origin): void;
+  /**
+   * Blocks automatic splits for these reasons, a bit set of `SplitHold`. Has no effect until the
+   * node belongs to a cluster.
+   */
+  holdSplits(holds: number): void;
   /** Executes locally if this node leads the group, and otherwise forwards to the leader once. */
   write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void;
   read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void;

@@ -107,6 +107,9 @@ export class NodeCalls implements Calls {
     // A caller without any permission must not be able to block automatic splits.
     if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.holdSplits(SplitHold.OLD_CLIENT);
   }
+  holdSplits(holds: number): void {
+    this.#cluster?.holdSplits(holds);
+  }
   access(): AccessPolicy | undefined {
     return this.#cluster?.isNew() === false ? this.#cluster.guard.policy() : undefined;
   }

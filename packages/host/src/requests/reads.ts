@@ -21,9 +21,9 @@ import {
   type RejectedOp,
 } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
-import type { RecencyHints, StateMachine } from '@cashe/store';
-import type { AccessGuard } from '../access/access-guard.js';
+import type { StateMachine } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
+import { Queries, type QueryView } from '../commands/queries.js';
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
 
@@ -48,7 +48,7 @@ interface WaitingRead extends QueuedRead {
   /**
    * The cluster time at which a batch with scans was first considered, or 0. The scan runs as of
    * that time. Otherwise it could wait forever, since in a large range some key has always just
-   * expired.
+   * expired. The same holds for commands, once they have met an expired key.
    */
   scannedAtMs: number;
 }
@@ -70,14 +70,9 @@ function waitingFor(read: QueuedRead, index: LogIndex): WaitingRead {
 }
 
 /** The replica state needed to serve reads. */
-interface ReadView {
+interface ReadView extends QueryView {
   readonly store: StateMachine;
-  readonly access: AccessGuard;
-  /** The current cluster time in ms, against which expiry is checked. */
-  readonly clusterTimeMs: number;
   readonly nowMs: number;
-  /** Leader only: collects the keys that get and getMany find, as LRU recency hints. */
-  readonly hints: RecencyHints | undefined;
   /** Counts a hit or miss of a get or getMany. */
   looked(found: boolean): void;
 }
@@ -202,15 +197,29 @@ export class Reads {
       } else if (read.scans > 0 && !isOrdered) {
         this.#waiting.push(read);
       } else {
-        const seen = read.scans > 0 ? viewOfScan(read, view) : view;
+        const seen = read.scans > 0 || read.scannedAtMs > 0 ? viewOfScan(read, view) : view;
         if (read.ops.some((op) => op && view.store.isDue(op, seen.clusterTimeMs))) {
           due = true;
           this.#waiting.push(read);
           continue;
         }
-        opsLeft -= read.ops.length + read.scans * OPS_PER_SCAN;
+        const queries = queriesOf(read, seen);
+        if (queries !== undefined && read.scannedAtMs > view.store.stats().clusterTimeMs) {
+          due = true;
+          this.#waiting.push(read);
+          continue;
+        }
+        const response = serveRead(read, seen, this.#config.readAnswerBytesMax, queries);
+        opsLeft -=
+          read.ops.length + read.scans * OPS_PER_SCAN + (queries?.steps ?? 0) / STEPS_PER_OP;
+        if (queries?.metUnloggedExpiry) {
+          read.scannedAtMs = seen.clusterTimeMs;
+          due = true;
+          this.#waiting.push(read);
+          continue;
+        }
         this.#quotas.give(read.origin, 1);
-        read.done(serveRead(read, seen, this.#config.readAnswerBytesMax));
+        read.done(response);
       }
     }
     return { due, more: (opsLeft <= 0 || !isOrdered) && this.#waiting.length > 0 };
@@ -235,6 +244,8 @@ export class Reads {
 const SCANS_PER_BATCH_MAX = 4;
 /** The cost of one scan, in single-key reads of about 0.5 µs each. */
 const OPS_PER_SCAN = 4096;
+/** The steps of the command layer that take as long as one single-key read. */
+const STEPS_PER_OP = 3;
 const NOT_LEADER = 'this node does not lead the group';
 const TOO_LATE = 'deadline passed before the read was served';
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -264,8 +275,18 @@ function viewOfScan(read: WaitingRead, view: ReadView): ReadView {
   return { ...view, clusterTimeMs: read.scannedAtMs };
 }
 
+/** Returns the evaluator for the batch's commands, or undefined if it has none. */
+export function queriesOf({ ops, origin }: QueuedRead, view: QueryView): Queries | undefined {
+  return ops.some((op) => op?.kind === 'query') ? new Queries(view, origin) : undefined;
+}
+
 /** Executes the batch's ops against the currently applied state and access policy. */
-export function serveRead(read: QueuedRead, view: ReadView, bytesMax: number): ReadAnswer {
+export function serveRead(
+  read: QueuedRead,
+  view: ReadView,
+  bytesMax: number,
+  queries?: Queries,
+): ReadAnswer {
   const { ops, verdicts } = view.access.checkOps(read.origin, 'read', read);
   const results: ReadResult[] = [];
   let bytes = 0;
@@ -283,7 +304,10 @@ export function serveRead(read: QueuedRead, view: ReadView, bytesMax: number): R
       results.push(opRejection(Code.RETRY, 'too many scans in one batch: retry this scan'));
       continue;
     }
-    const result = view.store.read(op, view.clusterTimeMs, view.hints);
+    const result =
+      queries !== undefined && op.kind === 'query'
+        ? queries.serve(op)
+        : view.store.read(op, view.clusterTimeMs, view.hints);
     if (bytes > 0 && bytes + result.value.length > bytesMax) {
       results.push(opRejection(Code.RETRY, 'the response size limit was reached: retry this op'));
       continue;

@@ -3,6 +3,7 @@
  * queued. A batch rejected here was never proposed.
  */
 import {
+  COMMANDS_FORMAT,
   Code,
   Consistency,
   type DecodedOp,
@@ -22,7 +23,7 @@ import {
 import type { GroupQuotas } from '../access/group-quotas.js';
 import { responseBytesMax } from '../access/session-quotas.js';
 import type { Replica } from '../replica/replica.js';
-import { type BarrierDone, rejectedRead, serveRead } from './reads.js';
+import { type BarrierDone, queriesOf, rejectedRead, serveRead } from './reads.js';
 import {
   type CommandResult,
   type QueuedWrite,
@@ -53,6 +54,12 @@ export function submitWrite(
     return;
   }
   const { ops, verdicts, format, weight } = decoded;
+  const isEvaluated = format >= COMMANDS_FORMAT && ops.some((op) => op?.kind === 'execute');
+  if (isEvaluated && ops.some((op) => op !== undefined && op.kind !== 'execute')) {
+    const message = 'commands cannot share a write batch with other ops';
+    done(rejectedWrite({ batch }, Code.INVALID_ARGUMENT, message));
+    return;
+  }
   const { quotas } = context;
   const released = quotas.takeWrite(origin, batch.ops.length);
   if (released === undefined) {
@@ -61,7 +68,7 @@ export function submitWrite(
   }
   const crc = context.crc32(batch.ops);
   const deadlineMs = context.nowMs + batch.remainingMs;
-  const decodedOps = { ops, verdicts, format, weight };
+  const decodedOps = { ops, verdicts, format, weight, isEvaluated };
   const write = { batch, origin, ...decodedOps, crc, deadlineMs, done, released };
   const deniedCount = replica.access.countDenied(origin, ops);
   const rejectedCount = verdicts.length + deniedCount;
@@ -228,12 +235,13 @@ function serveStale(
   const view = {
     store: replica.store,
     access: replica.access,
+    commands: replica.commands,
     clusterTimeMs: replica.clusterClock.hiddenUntil(context.nowMs),
     nowMs: context.nowMs,
     hints: undefined,
     looked: (found: boolean) => replica.countLookup(found),
   };
-  const response = serveRead(read, view, replica.config.readAnswerBytesMax);
+  const response = serveRead(read, view, replica.config.readAnswerBytesMax, queriesOf(read, view));
   return { ...response, ageMs: Math.round(ageMs) };
 }
 

@@ -50,6 +50,8 @@ export interface QueuedWrite {
   readonly format: number;
   /** The batch's cost in ops, counted against `entryOpsMax`. */
   readonly weight: number;
+  /** The batch holds commands, which the leader evaluates in a round. */
+  readonly isEvaluated: boolean;
   readonly crc: number;
   readonly deadlineMs: number;
   /** Responds to the caller, at the deadline at the latest. */
@@ -80,6 +82,14 @@ export interface BuiltEntry {
   readonly decoded: DecodedEntry;
   readonly writes: readonly QueuedWrite[];
   readonly command: QueuedCommand | undefined;
+  /** Called if the entry is a round, and `apply` has accepted it. */
+  readonly onAccepted?: (() => void) | undefined;
+}
+
+/** The part of a round that the queue uses. */
+interface OpenRound {
+  add(write: QueuedWrite): boolean;
+  build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined;
 }
 
 interface Waiter extends BuiltEntry {
@@ -91,6 +101,8 @@ export class Writes {
   #queue: QueuedWrite[] = [];
   #head = 0;
   #queueBytes = 0;
+  /** How many of the queued batches hold commands. */
+  #evaluatedCount = 0;
   #commands: QueuedCommand[] = [];
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
@@ -105,6 +117,11 @@ export class Writes {
     return this.#queue.length > this.#head || this.#commands.length > 0;
   }
 
+  /** Whether a queued batch holds commands, and so waits for a round. */
+  get awaitsRound(): boolean {
+    return this.#evaluatedCount > 0;
+  }
+
   /** Returns false if the queue is full, in which case the caller responds BUSY. */
   push(write: QueuedWrite): boolean {
     const queued = this.#queue.length - this.#head;
@@ -113,6 +130,7 @@ export class Writes {
     if (bytes > this.#config.proposalBytesMax && queued > 0) return false;
     this.#queue.push(write);
     this.#queueBytes = bytes;
+    if (write.isEvaluated) this.#evaluatedCount += 1;
     this.#deadlines.note(write.deadlineMs);
     return true;
   }
@@ -138,9 +156,7 @@ export class Writes {
       this.#deadlines.awaits(one, nowMs);
     const queue = this.#queue.slice(this.#head);
     const commands = this.#commands;
-    this.#queue = queue.filter(isAwaited);
-    this.#head = 0;
-    this.#queueBytes = this.#queue.reduce((sum, { batch }) => sum + batch.ops.length, 0);
+    this.#replaceQueue(queue.filter(isAwaited));
     this.#commands = commands.filter(isAwaited);
     for (const write of queue) {
       if (write.deadlineMs <= nowMs)
@@ -150,6 +166,17 @@ export class Writes {
       if (command.deadlineMs <= nowMs) command.done(rejectedCommand(TOO_LATE, UNSENT));
     }
     for (const entry of [...this.#waiters.values(), ...held]) this.#timeOut(entry, nowMs);
+  }
+
+  #replaceQueue(queue: QueuedWrite[]): void {
+    this.#queue = queue;
+    this.#head = 0;
+    this.#queueBytes = 0;
+    this.#evaluatedCount = 0;
+    for (const { batch, isEvaluated } of queue) {
+      this.#queueBytes += batch.ops.length;
+      if (isEvaluated) this.#evaluatedCount += 1;
+    }
   }
 
   #timeOut({ writes, command }: BuiltEntry, nowMs: number): void {
@@ -200,6 +227,42 @@ export class Writes {
     return built;
   }
 
+  /**
+   * Builds a round from the queued batches of commands, and lets `takePlain` build entries from the
+   * other requests, which follow it in the log. A batch never overtakes one of its own session.
+   */
+  takeRound(
+    round: OpenRound,
+    stamp: (roomBytes: number) => EntryStamp,
+    takePlain: () => BuiltEntry[],
+  ): BuiltEntry[] {
+    const plain: QueuedWrite[] = [];
+    const later: QueuedWrite[] = [];
+    /** The sessions that have a batch in `plain`, and those that have one in `later`. */
+    const afterRound = new Set<number>();
+    const blocked = new Set<number>();
+    let isFull = false;
+    for (let at = this.#head; at < this.#queue.length; at++) {
+      const write = this.#queue[at] as QueuedWrite;
+      const { session } = write.batch;
+      if (!write.isEvaluated && !blocked.has(session)) {
+        plain.push(write);
+        afterRound.add(session);
+        continue;
+      }
+      const isNext = write.isEvaluated && !blocked.has(session) && !afterRound.has(session);
+      if (isNext && !isFull) isFull = !round.add(write);
+      if (isNext && !isFull) continue;
+      later.push(write);
+      blocked.add(session);
+    }
+    const first = round.build(stamp);
+    this.#replaceQueue(plain);
+    const built = this.hasQueued ? takePlain() : [];
+    this.#replaceQueue([...this.#queue.slice(this.#head), ...later]);
+    return first === undefined ? built : [first, ...built];
+  }
+
   #takeBatches(limits: DerivedLimits, permit: (write: QueuedWrite) => QueuedWrite): QueuedWrite[] {
     const writes: QueuedWrite[] = [];
     let bytes = 0;
@@ -212,6 +275,7 @@ export class Writes {
       if (writes.length > 0 && weight + next.weight > this.#config.entryOpsMax) break;
       this.#head += 1;
       this.#queueBytes -= next.batch.ops.length;
+      if (next.isEvaluated) this.#evaluatedCount -= 1;
       writes.push(next);
       bytes += size;
       weight += next.weight;
@@ -229,8 +293,8 @@ export class Writes {
    * to be applied.
    */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
-    for (const [i, { data, decoded, writes, command }] of built.entries()) {
-      this.#waiters.set(firstIndex + i, { data, decoded, writes, command, term });
+    for (const [i, { data, decoded, writes, command, onAccepted }] of built.entries()) {
+      this.#waiters.set(firstIndex + i, { data, decoded, writes, command, onAccepted, term });
     }
   }
 
@@ -248,9 +312,7 @@ export class Writes {
   rejectQueued(code: Code, message: string): void {
     const queued = this.#queue.slice(this.#head);
     const commands = this.#commands;
-    this.#queue = [];
-    this.#head = 0;
-    this.#queueBytes = 0;
+    this.#replaceQueue([]);
     this.#commands = [];
     for (const write of queued) this.#completeWrite(write, rejectedWrite(write, code, message));
     for (const command of commands) command.done(rejectedCommand(code, message));
@@ -276,6 +338,7 @@ export class Writes {
       this.refuse([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
     }
+    if (waiter.decoded.payload.header.evaluatedAfter === index - 1) waiter.onAccepted?.();
     for (const [i, write] of waiter.writes.entries()) {
       this.#completeWrite(write, responseOf(write, result.answers[i] as BatchResponse));
     }
@@ -441,6 +504,7 @@ const REJECTIONS: Partial<Record<Code, string>> = {
   [Code.STALE]: 'the sequence is below first_outstanding',
   [Code.TOO_MANY]: "the sequence is beyond the session's window",
   [Code.SESSION_CONFLICT]: 'the sequence number was used for another batch or by another principal',
+  [Code.BUSY]: 'the commands were not evaluated against the latest state',
   [Code.OUT_OF_ORDER]: 'an earlier sequence is missing',
   [Code.RESOURCE_EXHAUSTED]: 'the session table is full of unacknowledged responses',
 };

@@ -157,6 +157,10 @@ export class FakeCalls implements Calls {
     return { sources: [], isReceiving: false };
   }
 
+  holds = 0;
+  holdSplits(holds: number): void {
+    this.holds |= holds;
+  }
   oldClientConnected(): void {
     this.oldClients += 1;
   }

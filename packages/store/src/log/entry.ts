@@ -34,7 +34,7 @@ import {
 import { encodeCommand, readCommand } from './commands.js';
 
 /** Upper bound on an entry's fixed overhead: framing, the header's scalar fields and the digest. */
-const BASE_BYTES_MAX = 96;
+const BASE_BYTES_MAX = 112;
 /** Upper bound on a batch's fixed overhead: framing and its envelope's scalar fields. */
 const ENVELOPE_BASE_BYTES_MAX = 64;
 const VERDICT_BYTES_MAX = 10;
@@ -100,6 +100,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   for (const key of header.recencyHints) writer.keyAlways(5, key);
   if (header.digest !== undefined) writeStateDigest(writer, 6, header.digest);
   if (command !== undefined) writer.raw(command);
+  writer.uint(24, header.evaluatedAfter ?? 0);
   writer.end();
   for (const batch of payload.batches) writer.bytesAlways(2, batch);
   return ownedBytes(writer.finish());
@@ -129,6 +130,7 @@ function readHeader(reader: WireReader): EntryHeader {
   let restartLeases = false;
   let digest: EntryHeader['digest'];
   let command: EntryCommand | undefined;
+  let evaluatedAfter = 0;
   let seen = 0;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -139,11 +141,21 @@ function readHeader(reader: WireReader): EntryHeader {
     else if (tag === 0x22) envelopes.push(readEnvelope(reader));
     else if (tag === 0x2a) recencyHints.push(readHint(reader));
     else if (tag === 0x32) digest = readStateDigest(reader);
+    else if (tag === 0xc0) evaluatedAfter = reader.uint();
     else if (command === undefined) command = readCommand(reader, tag);
     else throw new CodecError('entry: more than one command');
   }
   reader.leave(outer);
-  return { formatVersion, clusterTimeMs, restartLeases, envelopes, recencyHints, digest, command };
+  const header = {
+    formatVersion,
+    clusterTimeMs,
+    restartLeases,
+    envelopes,
+    recencyHints,
+    digest,
+    command,
+  };
+  return evaluatedAfter === 0 ? header : { ...header, evaluatedAfter };
 }
 
 /**
@@ -163,6 +175,10 @@ function checkEntry({ header, batches }: EntryPayload): void {
   check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'a known format version');
   check(formatVersion >= formatVersionOf(command), 'a format that supports the command');
   check(formatVersion >= formatOfHints(recencyHints), 'a format that supports extended keys');
+  if (header.evaluatedAfter !== undefined) {
+    check(formatVersion >= COMMANDS_FORMAT, 'a format that supports rounds');
+    check(command === undefined && !header.restartLeases, 'only batches in a round');
+  }
   check(envelopes.length === batches.length, 'one envelope per batch');
   check(command === undefined || batches.length === 0, 'no batches with a command');
   check(recencyHints.length <= RECENCY_HINTS_MAX, `at most ${RECENCY_HINTS_MAX} recency hints`);

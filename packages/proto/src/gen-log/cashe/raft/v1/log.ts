@@ -43,6 +43,7 @@ export interface EntryHeader {
     | { $case: "moveSlots"; value: MoveSlotsCommand }
     | { $case: "moveKeys"; value: MoveKeysCommand }
     | undefined;
+  evaluatedAfter: number;
 }
 
 export interface BatchEnvelope {
@@ -189,6 +190,7 @@ function createBaseEntryHeader(): EntryHeader {
     recencyHints: [],
     digest: undefined,
     command: undefined,
+    evaluatedAfter: 0,
   };
 }
 
@@ -255,6 +257,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "moveKeys":
         MoveKeysCommand.encode(message.command.value, writer.uint32(186).fork()).join();
         break;
+    }
+    if (message.evaluatedAfter !== 0) {
+      writer.uint32(192).uint64(message.evaluatedAfter);
     }
     return writer;
   },
@@ -430,6 +435,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             }
 
             message.command = { $case: "moveKeys", value: MoveKeysCommand.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 24: {
+            if (tag !== 192) {
+              break;
+            }
+
+            message.evaluatedAfter = longToNumber(reader.uint64());
             continue;
           }
         }

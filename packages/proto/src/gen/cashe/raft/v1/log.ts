@@ -105,7 +105,10 @@ export interface EntryPayload {
   header:
     | EntryHeader
     | undefined;
-  /** One per header.envelopes, in the same order: length-delimited Ops, then an 8-byte nonce. */
+  /**
+   * One per header.envelopes, in the same order: length-delimited Ops, then an 8-byte nonce. In a
+   * round, each is a BatchOutcome instead.
+   */
   batches: Uint8Array[];
 }
 
@@ -177,6 +180,54 @@ export interface EntryHeader {
     /** A chunk of keys of a slot migration. Format 11. */
     { $case: "moveKeys"; value: MoveKeysCommand }
     | undefined;
+  /**
+   * Makes the entry a round: the leader evaluated its batches against the state after this index.
+   * Unless the entry directly follows that index, all its batches are rejected. Format 16.
+   */
+  evaluatedAfter: number;
+}
+
+/** BatchOutcome holds the results and effects of a batch of commands in a round. */
+export interface BatchOutcome {
+  /**
+   * One per op. Empty if the batch was not evaluated, because it is a retry or its session rejects
+   * it.
+   */
+  ops: OpOutcome[];
+}
+
+/** OpOutcome is the outcome of one cashe.v1.CommandOp. */
+export interface OpOutcome {
+  /** An encoded cashe.v1.CommandResult, which is cached for retries. */
+  result: Uint8Array;
+  /** One per command, transaction or script that wrote. Each takes one revision. */
+  changes: EffectList[];
+  /** If the op was rejected, the numeric value of cashe.v1.Code. */
+  code: number;
+  /** With WRONG_GROUP, the group that owns the op's slot. */
+  group: number;
+}
+
+/** EffectList holds effects that are applied atomically. */
+export interface EffectList {
+  effects: Effect[];
+}
+
+/**
+ * Effect is one primitive write. EffectKind in packages/codec/src/commands/effects.ts lists the
+ * kinds and the fields that each uses.
+ */
+export interface Effect {
+  kind: number;
+  /** A stored key: one that is not UTF-8, or not in database 0, follows 0xff and its database. */
+  key: Uint8Array;
+  /** An element, or the target of a copy. */
+  argument: Uint8Array;
+  value: Uint8Array;
+  /** A TTL in ms, an offset, the first rank of a range, or a database. */
+  first: number;
+  /** A collection's type, or the end of a range. */
+  second: number;
 }
 
 /** BatchEnvelope holds a batch's metadata. */
@@ -575,6 +626,7 @@ function createBaseEntryHeader(): EntryHeader {
     recencyHints: [],
     digest: undefined,
     command: undefined,
+    evaluatedAfter: 0,
   };
 }
 
@@ -641,6 +693,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "moveKeys":
         MoveKeysCommand.encode(message.command.value, writer.uint32(186).fork()).join();
         break;
+    }
+    if (message.evaluatedAfter !== 0) {
+      writer.uint32(192).uint64(message.evaluatedAfter);
     }
     return writer;
   },
@@ -818,6 +873,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             message.command = { $case: "moveKeys", value: MoveKeysCommand.decode(reader, reader.uint32()) };
             continue;
           }
+          case 24: {
+            if (tag !== 192) {
+              break;
+            }
+
+            message.evaluatedAfter = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -913,6 +976,11 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         : isSet(object.move_keys)
         ? { $case: "moveKeys", value: MoveKeysCommand.fromJSON(object.move_keys) }
         : undefined,
+      evaluatedAfter: isSet(object.evaluatedAfter)
+        ? globalThis.Number(object.evaluatedAfter)
+        : isSet(object.evaluated_after)
+        ? globalThis.Number(object.evaluated_after)
+        : 0,
     };
   },
 
@@ -964,6 +1032,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       obj.moveSlots = MoveSlotsCommand.toJSON(message.command.value);
     } else if (message.command?.$case === "moveKeys") {
       obj.moveKeys = MoveKeysCommand.toJSON(message.command.value);
+    }
+    if (message.evaluatedAfter !== 0) {
+      obj.evaluatedAfter = Math.round(message.evaluatedAfter);
     }
     return obj;
   },
@@ -1067,6 +1138,416 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         break;
       }
     }
+    message.evaluatedAfter = object.evaluatedAfter ?? 0;
+    return message;
+  },
+};
+
+function createBaseBatchOutcome(): BatchOutcome {
+  return { ops: [] };
+}
+
+export const BatchOutcome: MessageFns<BatchOutcome> = {
+  encode(message: BatchOutcome, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.ops) {
+      OpOutcome.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BatchOutcome {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBatchOutcome();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ops.push(OpOutcome.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): BatchOutcome {
+    return { ops: globalThis.Array.isArray(object?.ops) ? object.ops.map((e: any) => OpOutcome.fromJSON(e)) : [] };
+  },
+
+  toJSON(message: BatchOutcome): unknown {
+    const obj: any = {};
+    if (message.ops?.length) {
+      obj.ops = message.ops.map((e) => OpOutcome.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<BatchOutcome>): BatchOutcome {
+    return BatchOutcome.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BatchOutcome>): BatchOutcome {
+    const message = createBaseBatchOutcome();
+    message.ops = object.ops?.map((e) => OpOutcome.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseOpOutcome(): OpOutcome {
+  return { result: new Uint8Array(0), changes: [], code: 0, group: 0 };
+}
+
+export const OpOutcome: MessageFns<OpOutcome> = {
+  encode(message: OpOutcome, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.result.length !== 0) {
+      writer.uint32(10).bytes(message.result);
+    }
+    for (const v of message.changes) {
+      EffectList.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.code !== 0) {
+      writer.uint32(24).uint32(message.code);
+    }
+    if (message.group !== 0) {
+      writer.uint32(32).uint32(message.group);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OpOutcome {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOpOutcome();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.changes.push(EffectList.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.code = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): OpOutcome {
+    return {
+      result: isSet(object.result) ? bytesFromBase64(object.result) : new Uint8Array(0),
+      changes: globalThis.Array.isArray(object?.changes) ? object.changes.map((e: any) => EffectList.fromJSON(e)) : [],
+      code: isSet(object.code) ? globalThis.Number(object.code) : 0,
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+    };
+  },
+
+  toJSON(message: OpOutcome): unknown {
+    const obj: any = {};
+    if (message.result.length !== 0) {
+      obj.result = base64FromBytes(message.result);
+    }
+    if (message.changes?.length) {
+      obj.changes = message.changes.map((e) => EffectList.toJSON(e));
+    }
+    if (message.code !== 0) {
+      obj.code = Math.round(message.code);
+    }
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<OpOutcome>): OpOutcome {
+    return OpOutcome.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OpOutcome>): OpOutcome {
+    const message = createBaseOpOutcome();
+    message.result = object.result ?? new Uint8Array(0);
+    message.changes = object.changes?.map((e) => EffectList.fromPartial(e)) || [];
+    message.code = object.code ?? 0;
+    message.group = object.group ?? 0;
+    return message;
+  },
+};
+
+function createBaseEffectList(): EffectList {
+  return { effects: [] };
+}
+
+export const EffectList: MessageFns<EffectList> = {
+  encode(message: EffectList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.effects) {
+      Effect.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EffectList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEffectList();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.effects.push(Effect.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): EffectList {
+    return {
+      effects: globalThis.Array.isArray(object?.effects) ? object.effects.map((e: any) => Effect.fromJSON(e)) : [],
+    };
+  },
+
+  toJSON(message: EffectList): unknown {
+    const obj: any = {};
+    if (message.effects?.length) {
+      obj.effects = message.effects.map((e) => Effect.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<EffectList>): EffectList {
+    return EffectList.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EffectList>): EffectList {
+    const message = createBaseEffectList();
+    message.effects = object.effects?.map((e) => Effect.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseEffect(): Effect {
+  return {
+    kind: 0,
+    key: new Uint8Array(0),
+    argument: new Uint8Array(0),
+    value: new Uint8Array(0),
+    first: 0,
+    second: 0,
+  };
+}
+
+export const Effect: MessageFns<Effect> = {
+  encode(message: Effect, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== 0) {
+      writer.uint32(8).uint32(message.kind);
+    }
+    if (message.key.length !== 0) {
+      writer.uint32(18).bytes(message.key);
+    }
+    if (message.argument.length !== 0) {
+      writer.uint32(26).bytes(message.argument);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(34).bytes(message.value);
+    }
+    if (message.first !== 0) {
+      writer.uint32(40).uint64(message.first);
+    }
+    if (message.second !== 0) {
+      writer.uint32(48).uint64(message.second);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Effect {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEffect();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.argument = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.first = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.second = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): Effect {
+    return {
+      kind: isSet(object.kind) ? globalThis.Number(object.kind) : 0,
+      key: isSet(object.key) ? bytesFromBase64(object.key) : new Uint8Array(0),
+      argument: isSet(object.argument) ? bytesFromBase64(object.argument) : new Uint8Array(0),
+      value: isSet(object.value) ? bytesFromBase64(object.value) : new Uint8Array(0),
+      first: isSet(object.first) ? globalThis.Number(object.first) : 0,
+      second: isSet(object.second) ? globalThis.Number(object.second) : 0,
+    };
+  },
+
+  toJSON(message: Effect): unknown {
+    const obj: any = {};
+    if (message.kind !== 0) {
+      obj.kind = Math.round(message.kind);
+    }
+    if (message.key.length !== 0) {
+      obj.key = base64FromBytes(message.key);
+    }
+    if (message.argument.length !== 0) {
+      obj.argument = base64FromBytes(message.argument);
+    }
+    if (message.value.length !== 0) {
+      obj.value = base64FromBytes(message.value);
+    }
+    if (message.first !== 0) {
+      obj.first = Math.round(message.first);
+    }
+    if (message.second !== 0) {
+      obj.second = Math.round(message.second);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<Effect>): Effect {
+    return Effect.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Effect>): Effect {
+    const message = createBaseEffect();
+    message.kind = object.kind ?? 0;
+    message.key = object.key ?? new Uint8Array(0);
+    message.argument = object.argument ?? new Uint8Array(0);
+    message.value = object.value ?? new Uint8Array(0);
+    message.first = object.first ?? 0;
+    message.second = object.second ?? 0;
     return message;
   },
 };

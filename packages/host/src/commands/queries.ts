@@ -1,0 +1,70 @@
+/** Serves the `query` ops of one read batch: commands that only read, and so log nothing. */
+import {
+  bytesOfBinary,
+  Code,
+  type DecodedOp,
+  encodeCommandResult,
+  type Origin,
+  type ReadResult,
+} from '@cashe/codec';
+import type { Caller, Evaluator } from '@cashe/commands';
+import type { RecencyHints } from '@cashe/store';
+import type { AccessGuard } from '../access/access-guard.js';
+import { type ReplicaCommands, requestOf } from './replica-commands.js';
+import { BatchBudget } from './work-budget.js';
+
+/** The replica state that queries need. */
+export interface QueryView {
+  readonly commands: ReplicaCommands;
+  readonly access: AccessGuard;
+  /** The current cluster time in ms, against which expiry is checked. */
+  readonly clusterTimeMs: number;
+  /** Leader only: collects the keys that reads find, as LRU recency hints. */
+  readonly hints: RecencyHints | undefined;
+}
+
+const noValue: Uint8Array = new Uint8Array(0);
+
+export class Queries {
+  readonly #commands: ReplicaCommands;
+  readonly #evaluator: Evaluator;
+  readonly #caller: Caller;
+  readonly #budget: BatchBudget;
+
+  constructor({ access, clusterTimeMs, commands, hints }: QueryView, origin: Origin) {
+    const { unitBytesMax } = commands;
+    this.#commands = commands;
+    this.#evaluator = commands.evaluator(clusterTimeMs, hints);
+    this.#caller = { authorizer: access.authorizer(origin), isReadOnly: true };
+    this.#budget = new BatchBudget(this.#evaluator, commands, unitBytesMax, unitBytesMax);
+  }
+
+  /** The work so far, in steps of about 0.2 µs. */
+  get steps(): number {
+    return this.#evaluator.steps;
+  }
+
+  /** Whether a result depends on an expiry that is not in the log yet. */
+  get metUnloggedExpiry(): boolean {
+    return this.#evaluator.metUnloggedExpiry;
+  }
+
+  serve(op: DecodedOp): ReadResult {
+    const owner = this.#commands.otherOwnerOf(op);
+    if (owner !== undefined) return resultOf(Code.WRONG_GROUP, '', noValue, owner);
+    if (this.#budget.isOverdue()) {
+      return resultOf(Code.RETRY, 'the batch has used its work budget: retry this op', noValue, 0);
+    }
+    const request = requestOf(op);
+    if (request === undefined) {
+      return resultOf(Code.INVALID_ARGUMENT, 'malformed command request', noValue, 0);
+    }
+    const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
+    return resultOf(Code.UNSPECIFIED, '', bytesOfBinary(encodeCommandResult(evaluated)), 0);
+  }
+}
+
+function resultOf(code: Code, message: string, value: Uint8Array, revision: number): ReadResult {
+  const found = code === Code.UNSPECIFIED;
+  return { found, value, revision, version: 0, ttlMs: undefined, code, message };
+}

@@ -1,0 +1,130 @@
+/** The command layer of one replica: the state that outlasts a round, and its evaluators. */
+import {
+  CodecError,
+  type CommandRequest,
+  type DecodedOp,
+  type DerivedLimits,
+  decodeCommandRequest,
+  SplitHold,
+  slotOfKeyAt,
+} from '@cashe/codec';
+import { type Environment, Evaluator, type Publication } from '@cashe/commands';
+import type { RecencyHints } from '@cashe/store';
+import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
+import { type KeyChangeListener, KeyChanges } from './key-changes.js';
+import { WatchRegistry } from './watch-registry.js';
+
+/**
+ * The offset between wall time and cluster time is kept until it is off by this much, so that an
+ * absolute expiry reads back exactly as it was set.
+ */
+const WALL_DRIFT_MS_MAX = 100;
+/** Room in an entry or a response for everything but the largest command. */
+const FRAMING_BYTES = 64 * 1024;
+
+interface CommandsOwner extends ReplicaView {
+  readonly limits: DerivedLimits;
+  countLookup(found: boolean): void;
+}
+
+export class ReplicaCommands {
+  readonly keyChanges: KeyChanges;
+  readonly #replica: CommandsOwner;
+  readonly #context: ReplicaContext;
+  readonly #watches: WatchRegistry;
+  #wallOffsetMs = Number.NEGATIVE_INFINITY;
+
+  constructor(replica: CommandsOwner, context: ReplicaContext) {
+    this.#replica = replica;
+    this.#context = context;
+    this.keyChanges = new KeyChanges(() => replica.store);
+    this.#watches = new WatchRegistry(replica, this.keyChanges);
+  }
+
+  /** The limit on the reply and the effects of one command, transaction or script. */
+  get unitBytesMax(): number {
+    const { batchBytesMax, entryBytesMax } = this.#replica.limits;
+    return Math.max(batchBytesMax, entryBytesMax - FRAMING_BYTES);
+  }
+
+  nowMs(): number {
+    return this.#context.clock.nowMs();
+  }
+
+  /** Returns an evaluator of the applied state at `clusterTimeMs`. */
+  evaluator(clusterTimeMs: number, hints: RecencyHints | undefined): Evaluator {
+    const { group, store } = this.#replica;
+    const { pubsub, scripts } = this.#context.commands;
+    const { defaultTtlMs, valueBytesMax, splitHolds, autoSplit } = store.settings();
+    const { map } = store.slots.state;
+    const isSharded = group !== 0 || store.groups().count > 1;
+    const isHeld = autoSplit === 'on' || (splitHolds & SplitHold.SPANNED_SLOTS) !== 0;
+    const environment: Environment = {
+      view: store.keyView(clusterTimeMs, hints),
+      wallOffsetMs: this.#wallOffset(),
+      defaultTtlMs,
+      valueBytesMax,
+      ownsSlot: isSharded ? (slot) => map[slot] === group : undefined,
+      onSpannedSlots: isSharded || isHeld ? undefined : this.#holdSplits,
+      scripts,
+      watches: this.#watches,
+      wantsEvents: pubsub?.wantsEvents === true,
+      subscribers: this.#subscribers,
+      random: this.#context.random,
+      looked: this.#looked,
+    };
+    return new Evaluator(environment);
+  }
+
+  /** Returns the group that owns the op's routing key, or undefined if this one does. */
+  otherOwnerOf({ bytes, keyStart, keyEnd }: DecodedOp): number | undefined {
+    const { group, store } = this.#replica;
+    if (!store.slots.isPartial) return undefined;
+    const owner = store.slots.state.map[slotOfKeyAt(bytes, keyStart, keyEnd)];
+    return owner === group ? undefined : owner;
+  }
+
+  /** Called when a round of this leader has been applied. */
+  publish(publications: readonly Publication[]): void {
+    this.#context.commands.pubsub?.publish(publications);
+  }
+
+  tick(nowMs: number): void {
+    const { pubsub } = this.#context.commands;
+    this.#watches.tick(nowMs);
+    this.keyChanges.listen(this.#notify, this.#replica.isSettled && pubsub?.wantsEvents === true);
+  }
+
+  stepDown(): void {
+    this.#watches.clear();
+    this.keyChanges.listen(this.#notify, false);
+  }
+
+  #wallOffset(): number {
+    const { clock } = this.#context;
+    const offsetMs = Math.round(clock.wallMs()) - this.#replica.clusterClock.stamp(clock.nowMs());
+    if (Math.abs(offsetMs - this.#wallOffsetMs) > WALL_DRIFT_MS_MAX) this.#wallOffsetMs = offsetMs;
+    return this.#wallOffsetMs;
+  }
+
+  readonly #holdSplits = (): void => this.#context.holdSplits(SplitHold.SPANNED_SLOTS);
+
+  readonly #looked = (found: boolean): void => this.#replica.countLookup(found);
+
+  readonly #subscribers: Environment['subscribers'] = (channel, isSharded) =>
+    this.#context.commands.pubsub?.subscribers(channel, isSharded) ?? 0;
+
+  readonly #notify: KeyChangeListener = (kind, key, isEffect) => {
+    if (!isEffect) this.#context.commands.pubsub?.keyChanged(kind, key);
+  };
+}
+
+/** Returns the op's request, or undefined if it is malformed. */
+export function requestOf({ bytes, valueStart, valueEnd }: DecodedOp): CommandRequest | undefined {
+  try {
+    return decodeCommandRequest(bytes, valueStart, valueEnd);
+  } catch (error) {
+    if (error instanceof CodecError) return undefined;
+    throw error;
+  }
+}

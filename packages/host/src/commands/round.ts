@@ -1,0 +1,159 @@
+/**
+ * A round: the leader evaluates waiting batches of commands in order, against its applied state,
+ * and logs their results and effects as one entry. See docs/internals.md#commands.
+ */
+import {
+  type BatchEnvelope,
+  type Bytes,
+  COMMANDS_FORMAT,
+  Code,
+  type DecodedOp,
+  type EntryPayload,
+  encodeCommandResult,
+} from '@cashe/codec';
+import type { Caller, Evaluator } from '@cashe/commands';
+import {
+  decodeRound,
+  encodeEntry,
+  encodeOutcomes,
+  envelopeBytesMax,
+  type OpOutcome,
+  OUTCOME_OVERHEAD_BYTES,
+  type RecencyHints,
+  type RoundAdmission,
+} from '@cashe/store';
+import type { Replica } from '../replica/replica.js';
+import type { BuiltEntry, EntryStamp, QueuedWrite } from '../requests/writes.js';
+import { requestOf } from './replica-commands.js';
+import { BatchBudget } from './work-budget.js';
+
+type Outcome = OpOutcome<Bytes, Bytes>;
+type Leader = Pick<Replica, 'store' | 'access' | 'commands' | 'limits' | 'config'>;
+
+/** A round takes no further batch beyond these limits. Those batches wait for the next round. */
+const ROUND_STEPS_MAX = 50_000;
+const ROUND_MS_MAX = 20;
+const ROUND_BYTES_MAX = 1024 * 1024;
+/** Upper bounds on the entry's header without hints, and on the cache's overhead per op. */
+const HEADER_BYTES = 128;
+const CACHED_OP_BYTES = 64;
+
+const noChanges: readonly Bytes[] = Object.freeze([]);
+const leftUndone: Outcome = { code: Code.OK, group: 0, result: '', changes: noChanges };
+
+export class Round {
+  readonly #leader: Leader;
+  readonly #clusterTimeMs: number;
+  readonly #startedMs: number;
+  readonly #evaluator: Evaluator;
+  readonly #admission: RoundAdmission;
+  readonly #writes: QueuedWrite[] = [];
+  readonly #envelopes: BatchEnvelope[] = [];
+  readonly #batches: Uint8Array[] = [];
+  #bytes = HEADER_BYTES;
+  #ops = 0;
+
+  /** The leader must have applied its whole log, and must propose the round before anything else. */
+  constructor(leader: Leader, clusterTimeMs: number, hints: RecencyHints) {
+    this.#leader = leader;
+    this.#clusterTimeMs = clusterTimeMs;
+    this.#startedMs = leader.commands.nowMs();
+    this.#evaluator = leader.commands.evaluator(clusterTimeMs, hints);
+    this.#admission = leader.store.admitRound();
+  }
+
+  /** Evaluates the batch. Returns false if the round is full. */
+  add(write: QueuedWrite): boolean {
+    if (this.#writes.length > 0 && !this.#hasRoomFor(write)) return false;
+    const { batch, crc, origin, ops } = write;
+    const envelope = {
+      session: batch.session,
+      sequence: batch.sequence,
+      firstOutstanding: batch.firstOutstanding,
+      crc,
+      principal: origin.principal,
+      opCount: ops.length,
+      verdicts: [],
+    };
+    this.#bytes += envelopeBytesMax(origin.principal, 0);
+    // A retried or rejected batch is logged without outcomes, so that `apply` decides its response.
+    const outcomes = this.#admission.admits(envelope) ? this.#evaluate(write, envelope) : [];
+    const encoded = encodeOutcomes(outcomes);
+    this.#writes.push(write);
+    this.#envelopes.push(envelope);
+    this.#batches.push(encoded);
+    this.#bytes += encoded.length;
+    this.#ops += ops.length;
+    return true;
+  }
+
+  /** Returns the round's entry, or undefined if it has no batch. */
+  build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined {
+    if (this.#writes.length === 0) return undefined;
+    const { commands, limits, store } = this.#leader;
+    const { recencyHints, digest } = stamp(limits.entryBytesMax - this.#bytes);
+    const payload: EntryPayload = {
+      header: {
+        formatVersion: COMMANDS_FORMAT,
+        clusterTimeMs: this.#clusterTimeMs,
+        restartLeases: false,
+        envelopes: this.#envelopes,
+        recencyHints,
+        digest,
+        command: undefined,
+        evaluatedAfter: store.appliedIndex,
+      },
+      batches: this.#batches,
+    };
+    const { publications } = this.#evaluator;
+    return {
+      data: encodeEntry(payload),
+      decoded: decodeRound(payload),
+      writes: this.#writes,
+      command: undefined,
+      onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
+    };
+  }
+
+  #hasRoomFor({ batch, ops }: QueuedWrite): boolean {
+    const { commands, config, limits } = this.#leader;
+    if (this.#evaluator.steps > ROUND_STEPS_MAX || this.#bytes > ROUND_BYTES_MAX) return false;
+    if (this.#ops + ops.length > config.entryOpsMax) return false;
+    // Effects are usually smaller than their request, so the batch will not be cut short.
+    const needed = 2 * batch.ops.length + ROUND_BYTES_MAX;
+    if (this.#bytes + needed > limits.entryBytesMax) return false;
+    return commands.nowMs() - this.#startedMs <= ROUND_MS_MAX;
+  }
+
+  #evaluate({ ops, origin, verdicts }: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
+    const { access, commands, limits } = this.#leader;
+    const caller = { authorizer: access.authorizer(origin), isReadOnly: false };
+    const room = limits.entryBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
+    const replyBytes = this.#admission.replyBytesLeft(envelope);
+    const budget = new BatchBudget(this.#evaluator, commands, room, replyBytes);
+    const outcomes = ops.map((op) => {
+      return op === undefined ? leftUndone : this.#evaluateOp(op, caller, budget);
+    });
+    for (const { index, code } of verdicts) outcomes[index] = rejected(code, 0);
+    const cachedBytes = replyBytes - budget.replyBytesLeft + (ops.length + 1) * CACHED_OP_BYTES;
+    this.#admission.executed(envelope, cachedBytes);
+    return outcomes;
+  }
+
+  #evaluateOp(op: DecodedOp, caller: Caller, budget: BatchBudget): Outcome {
+    const owner = this.#leader.commands.otherOwnerOf(op);
+    if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
+    if (budget.isOverdue()) return leftUndone;
+    const request = requestOf(op);
+    if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
+    const evaluated = this.#evaluator.evaluate(request, caller, budget);
+    const result = encodeCommandResult(evaluated);
+    budget.bytesLeft -= evaluated.bytes;
+    budget.replyBytesLeft -= result.length;
+    return { code: Code.OK, group: 0, result, changes: evaluated.changes };
+  }
+}
+
+function rejected(code: Code, group: number): Outcome {
+  return { code, group, result: '', changes: noChanges };
+}

@@ -1,0 +1,67 @@
+/**
+ * The keys that clients WATCH, on the leader. A registration ends when its key changes, and a
+ * transaction runs only if all its registrations still exist. Losing one, in a leader change or at
+ * the size limit, therefore only aborts a transaction, which the client retries.
+ */
+import type { Bytes } from '@cashe/codec';
+import type { WatchedKeys } from '@cashe/commands';
+import type { KeyChangeListener, KeyChanges } from './key-changes.js';
+
+/** Beyond this many keys, the one watched longest ago is dropped. */
+export const WATCHED_KEYS_MAX = 65_536;
+/** Clients do not report UNWATCH, so all keys are dropped after this long without a WATCH. */
+const IDLE_MS = 600_000;
+
+interface RegistryOwner {
+  readonly group: number;
+  readonly term: number;
+  readonly leads: boolean;
+}
+
+export class WatchRegistry implements WatchedKeys {
+  readonly #owner: RegistryOwner;
+  readonly #changes: KeyChanges;
+  /** The stamp of each key's registration, in the order of the last WATCH. */
+  readonly #stamps = new Map<Bytes, Bytes>();
+  #count = 0;
+  #isUsed = false;
+  #usedAtMs = 0;
+
+  constructor(owner: RegistryOwner, changes: KeyChanges) {
+    this.#owner = owner;
+    this.#changes = changes;
+  }
+
+  register(key: Bytes): Bytes {
+    const { group, term, leads } = this.#owner;
+    if (!leads) return 'stale';
+    const stamps = this.#stamps;
+    const stamp = stamps.get(key) ?? `${group}.${term}.${++this.#count}`;
+    stamps.delete(key);
+    // The key is a slice of its request, which the map must not retain.
+    stamps.set([...key].join(''), stamp);
+    if (stamps.size > WATCHED_KEYS_MAX) stamps.delete(stamps.keys().next().value!);
+    this.#isUsed = true;
+    this.#changes.listen(this.#changed, true);
+    return stamp;
+  }
+
+  isUnchanged(key: Bytes, stamp: Bytes): boolean {
+    return this.#stamps.get(key) === stamp;
+  }
+
+  tick(nowMs: number): void {
+    if (this.#isUsed) this.#usedAtMs = nowMs;
+    this.#isUsed = false;
+    if (this.#stamps.size === 0 || nowMs - this.#usedAtMs > IDLE_MS) this.clear();
+  }
+
+  clear(): void {
+    if (this.#stamps.size > 0) this.#stamps.clear();
+    this.#changes.listen(this.#changed, false);
+  }
+
+  readonly #changed: KeyChangeListener = (kind, key) => {
+    if (kind !== 'flush') this.#stamps.delete(key);
+  };
+}

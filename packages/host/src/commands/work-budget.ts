@@ -1,0 +1,48 @@
+/**
+ * Bounds how long one batch of commands can block the event loop. A single command has its own
+ * budget (`STEPS_MAX` in the command layer), which comes on top.
+ */
+import type { Evaluator, RequestBudget } from '@cashe/commands';
+import type { ReplicaCommands } from './replica-commands.js';
+
+/**
+ * The rest of a batch is left undone beyond this work, in steps of about 0.2 µs. Counting steps
+ * keeps a busy machine from cutting batches short.
+ */
+const BATCH_STEPS_MAX = 150_000;
+/** The backstop for work that takes far longer than its steps suggest. */
+const BATCH_MS_MAX = 100;
+/** The clock is read once per this many steps. */
+const STEPS_PER_CLOCK_READ = 1000;
+
+export class BatchBudget implements RequestBudget {
+  bytesLeft: number;
+  replyBytesLeft: number;
+  readonly unitBytesMax: number;
+  readonly #evaluator: Evaluator;
+  readonly #commands: ReplicaCommands;
+  readonly #firstStep: number;
+  readonly #startedMs: number;
+  #clockStep: number;
+  #isLate = false;
+
+  constructor(evaluator: Evaluator, commands: ReplicaCommands, bytes: number, replyBytes: number) {
+    this.#evaluator = evaluator;
+    this.#commands = commands;
+    this.bytesLeft = bytes;
+    this.replyBytesLeft = replyBytes;
+    this.unitBytesMax = commands.unitBytesMax;
+    this.#firstStep = evaluator.steps;
+    this.#clockStep = evaluator.steps;
+    this.#startedMs = commands.nowMs();
+  }
+
+  isOverdue(): boolean {
+    const { steps } = this.#evaluator;
+    if (steps - this.#clockStep > STEPS_PER_CLOCK_READ) {
+      this.#clockStep = steps;
+      this.#isLate = this.#commands.nowMs() - this.#startedMs > BATCH_MS_MAX;
+    }
+    return this.#isLate || steps - this.#firstStep > BATCH_STEPS_MAX;
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * Codec of `BatchOutcome`, which stands in for a batch's ops in a round: the leader has evaluated
+ * the commands, and logs only their results and effects. See docs/internals.md#commands.
+ */
+import {
+  type Bytes,
+  bytesField,
+  bytesOfBinary,
+  Code,
+  CodecError,
+  codeOf,
+  createReader,
+  type DecodedEffect,
+  decodeEffects,
+  uintField,
+  type WireReader,
+} from '@cashe/codec';
+
+export interface OpOutcome<Result, Change> {
+  /** Any other code than OK means that the op was not evaluated. */
+  readonly code: Code;
+  /** With WRONG_GROUP, the group that owns the op's slot. */
+  readonly group: number;
+  /** An encoded `CommandResult`. */
+  readonly result: Result;
+  /** The effects of each command or transaction that wrote. */
+  readonly changes: readonly Change[];
+}
+
+export type DecodedOutcome = OpOutcome<Uint8Array, readonly DecodedEffect[]>;
+
+/** An upper bound on what an op adds to a batch's outcome, besides its result and changes. */
+export const OUTCOME_OVERHEAD_BYTES = 12;
+
+/** A batch that was not evaluated has no outcomes. */
+export function encodeOutcomes(outcomes: readonly OpOutcome<Bytes, Bytes>[]): Uint8Array {
+  let message = '';
+  for (const { code, group, result, changes } of outcomes) {
+    let op = code === Code.OK ? bytesField(1, result) : uintField(3, code) + uintField(4, group);
+    for (const change of changes) op += bytesField(2, change);
+    message += bytesField(1, op);
+  }
+  return bytesOfBinary(message);
+}
+
+/** Results and effects are views into `batch`. Throws a CodecError if it is malformed. */
+export function decodeOutcomes(batch: Uint8Array, opCount: number): DecodedOutcome[] {
+  const reader = createReader(batch);
+  const outcomes: DecodedOutcome[] = [];
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag !== 0x0a) throw new CodecError(`BatchOutcome: tag ${tag} is unknown`);
+    outcomes.push(readOutcome(reader, batch));
+  }
+  if (outcomes.length > 0 && outcomes.length !== opCount) {
+    throw new CodecError(`the batch does not hold the outcomes of ${opCount} ops`);
+  }
+  return outcomes;
+}
+
+const noResult: Uint8Array = new Uint8Array(0);
+
+function readOutcome(reader: WireReader, batch: Uint8Array): DecodedOutcome {
+  const changes: DecodedEffect[][] = [];
+  let result = noResult;
+  let code: Code | undefined = Code.OK;
+  let group = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x0a) result = reader.view();
+    else if (tag === 0x12) changes.push(decodeEffects(batch, reader.start(), reader.pos));
+    else if (tag === 0x18) code = codeOf(reader.uint32());
+    else if (tag === 0x20) group = reader.uint32();
+    else throw new CodecError(`OpOutcome: tag ${tag} is unknown`);
+  }
+  reader.leave(outer);
+  if (code === undefined || (code !== Code.OK && changes.length > 0)) {
+    throw new CodecError('OpOutcome: the code is unknown, or a rejected op has effects');
+  }
+  return { code, group, result, changes };
+}

@@ -1,0 +1,54 @@
+/**
+ * Applies a round: batches of commands that the leader evaluated against the state right before
+ * this entry. See docs/internals.md#commands.
+ */
+import { type BatchEnvelope, Code, type DecodedEffect, type OpException } from '@cashe/codec';
+import { applyChanges } from './engine/effects.js';
+import type { Engine } from './engine/engine.js';
+import type { DecodedOutcome } from './log/round.js';
+import { exceptionOf, rejectionOf } from './sessions/results.js';
+import type { SessionTable } from './sessions/session-table.js';
+import type { BatchResponse } from './types.js';
+
+interface RoundState {
+  readonly engine: Engine;
+  readonly sessions: SessionTable;
+}
+
+/** Rejects a round that does not directly follow the state it was evaluated against. */
+export function rejectRound(envelopes: readonly BatchEnvelope[]): BatchResponse[] {
+  return envelopes.map(() => rejectionOf(Code.BUSY));
+}
+
+/**
+ * The leader has admitted the evaluated batches, and later commands have seen their writes, so none
+ * of them can be rejected here. They go first, because admitting the others may evict sessions.
+ */
+export function applyRound(
+  { engine, sessions }: RoundState,
+  envelopes: readonly BatchEnvelope[],
+  batches: readonly (readonly DecodedOutcome[])[],
+): BatchResponse[] {
+  const changes: (readonly DecodedEffect[])[] = [];
+  const responses = batches.map((outcomes, at) => {
+    if (outcomes.length === 0) return undefined;
+    const before = changes.length;
+    for (const outcome of outcomes) for (const change of outcome.changes) changes.push(change);
+    const firstRevision = changes.length > before ? engine.revision + before + 1 : 0;
+    const response = { code: Code.OK, firstRevision, exceptions: outcomes.map(resultOf) };
+    sessions.remember(envelopes[at]!, response, engine.nowMs);
+    return response;
+  });
+  applyChanges(engine, changes);
+  // A batch that was not evaluated is a retry or is rejected. If it has only now become admissible,
+  // the client sends it again.
+  return responses.map((response, at) => {
+    return response ?? sessions.admit(envelopes[at]!, engine.nowMs) ?? rejectionOf(Code.BUSY);
+  });
+}
+
+/** The result is copied, because the cached response must not pin the log entry. */
+function resultOf({ code, group, result }: DecodedOutcome, index: number): OpException {
+  if (code !== Code.OK) return exceptionOf(index, code, group);
+  return { index, code, message: '', revision: 0, result: new Uint8Array(result) };
+}
