@@ -159,7 +159,8 @@ describe('a TTL', () => {
   });
 
   it('is neither restarted nor shortened by a failover', async () => {
-    const { sim, client, leader } = await ready();
+    // With `continue`, a restart of TTLs would not affect this key, and so would go unnoticed.
+    const { sim, client, leader } = await ready({ settings: { ttlAfterRestart: 'reset' } });
     await client.write(leader, [set('a', '1', 3_000)]);
     await sim.time.run(1_000);
     leader.crash();

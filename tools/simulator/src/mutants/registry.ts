@@ -1,5 +1,6 @@
 /** All mutants. Each must be killed by a simulator seed or by a test. */
 import { clientMutants } from './client-mutants.js';
+import { commandMutants } from './command-mutants.js';
 import { coreMutants } from './core-mutants.js';
 import { edgeMutants } from './edge-mutants.js';
 import { groupMutants } from './group-mutants.js';
@@ -22,6 +23,7 @@ export const mutants: readonly Mutant[] = [
   ...groupMutants,
   ...storeMutants,
   ...transactionMutants,
+  ...commandMutants,
   ...watchMutants,
   ...clientMutants,
   ...regressionMutants,

@@ -1,0 +1,239 @@
+import { Code, opFor, SplitHold } from '@cashe/codec';
+import { encodeEntry } from '@cashe/store';
+import { describe, expect, it } from '@jest/globals';
+import { execute, multi, query, repliesOf, startCommands } from '../support/command-client.js';
+import { HostClient, set } from '../support/host-client.js';
+
+function digestsOf(sim) {
+  return new Set(sim.nodes.map(({ replica }) => JSON.stringify(replica.store.digest())));
+}
+
+describe('a round', () => {
+  it('evaluates the batches of many sessions in one entry, each after the one before', async () => {
+    const { sim, leader, connect, together } = await startCommands();
+    const clients = [await connect(), await connect(), await connect()];
+    const before = leader.replica.store.appliedIndex;
+    const responses = await together(...clients.map((client) => [client, [execute('INCR n')]]));
+    expect(responses.map(repliesOf)).toEqual([[1], [2], [3]]);
+    expect(responses.map(({ firstRevision }) => firstRevision)).toEqual([1, 2, 3]);
+    expect(leader.replica.store.appliedIndex).toBe(before + 1);
+    await sim.converge();
+    expect(digestsOf(sim).size).toBe(1);
+  });
+
+  it('keeps the order of plain batches and commands within a session', async () => {
+    const { client, leader, together } = await startCommands();
+    const responses = await together(
+      [client, [set('n', '10')]],
+      [client, [execute('INCR n')]],
+      [client, [set('n', '20')]],
+      [client, [execute('INCR n')]],
+    );
+    expect([responses[1], responses[3]].map(repliesOf)).toEqual([[11], [21]]);
+    expect(responses.map(({ code }) => code)).toEqual(Array(4).fill(Code.OK));
+    expect(await client.text(leader, 'n')).toBe('21');
+  });
+
+  it('waits until the writes that are already in the log are applied', async () => {
+    const { sim, client, leader, connect } = await startCommands();
+    const other = await connect();
+    leader.holdApplying(true);
+    const appended = leader.replica.raft.status().lastIndex + 1;
+    other.send(leader, [set('n', '41')], () => undefined);
+    await sim.time.until(() => leader.replica.raft.status().commitIndex === appended, 1000, 'commit');
+    sim.time.at(sim.time.nowMs + 50, () => leader.holdApplying(false));
+    expect(repliesOf(await client.write(leader, [execute('INCR n')]))).toEqual([42]);
+  });
+
+  it('executes a batch once if its retry is in the same round or a later one', async () => {
+    const { client, leader, together } = await startCommands();
+    const retry = [client, [execute('INCR n')], { sequence: 1 }];
+    expect((await together(retry, retry)).map(repliesOf)).toEqual([[1], [1]]);
+    expect((await together(retry)).map(repliesOf)).toEqual([[1]]);
+    expect(await client.text(leader, 'n')).toBe('1');
+  });
+
+  it('hides the writes of a batch that its session rejects from later commands', async () => {
+    const { client, connect, together } = await startCommands();
+    const [gap, other] = await together(
+      [client, [execute('INCR n')], { sequence: 2 }],
+      [await connect(), [execute('INCR n')]],
+    );
+    expect(gap.code).toBe(Code.OUT_OF_ORDER);
+    expect(repliesOf(other)).toEqual([1]);
+  });
+
+  it('is rejected whole if another entry gets into the log before it', async () => {
+    const { client, leader, connect } = await startCommands();
+    const { raft } = leader.replica;
+    const { propose } = raft;
+    // The log is full for a moment, and another entry is appended meanwhile.
+    raft.propose = () => {
+      raft.propose = propose;
+      propose.call(raft, [emptyEntry(leader)]);
+      return { kind: 'full' };
+    };
+    const response = await client.write(leader, [execute('INCR n')]);
+    expect(response.code).toBe(Code.BUSY);
+    expect(await (await connect()).text(leader, 'n')).toBeUndefined();
+    const retried = await client.write(leader, [execute('INCR n')], { sequence: 1 });
+    expect(repliesOf(retried)).toEqual([1]);
+  });
+
+  it('applies its effects before anything is evicted', async () => {
+    const { sim, write, read } = await startCommands({ settings: { entriesMax: 2 } });
+    await write('HSET h a 1');
+    expect(await write('SET x 1', 'SET y 1', 'HSET h b 2')).toEqual(['OK', 'OK', 1]);
+    expect(await read('HLEN h', 'EXISTS x', 'EXISTS y')).toEqual([2, 0, 1]);
+    await sim.converge();
+    expect(digestsOf(sim).size).toBe(1);
+  });
+
+  it('rejects only the command that does not fit under noeviction', async () => {
+    const settings = { entriesMax: 2, eviction: 'noeviction' };
+    const { write } = await startCommands({ settings });
+    const replies = await write('SET a 1', 'SET b 1', 'SET c 1', 'DEL a', 'SET d 1');
+    expect(replies).toEqual(['OK', 'OK', expect.stringMatching(/^OOM/), 1, 'OK']);
+  });
+
+  it('returns the cached replies from the next leader', async () => {
+    const { sim, client, leader, write } = await startCommands();
+    await write('RPUSH q a b');
+    const pop = [execute('LPOP q')];
+    expect(repliesOf(await client.write(leader, pop))).toEqual(['a']);
+    leader.crash();
+    const next = await sim.waitForLeader(leader);
+    expect(repliesOf(await client.write(next, pop, { sequence: 2 }))).toEqual(['a']);
+    expect(repliesOf(await client.write(next, pop))).toEqual(['b']);
+  });
+
+  it('does not run before TTLs have been restarted after a restart of all nodes', async () => {
+    const settings = { ttlAfterRestart: 'reset' };
+    const { sim, client, write } = await startCommands({ settings });
+    await write('SET n 5 PX 1000');
+    await sim.converge();
+    for (const node of sim.nodes) node.crash();
+    for (const node of sim.nodes) node.wallOffsetMs = 60_000;
+    for (const node of sim.nodes) await node.start();
+    const next = await sim.waitForLeader();
+    expect(repliesOf(await client.write(next, [execute('INCR n')]))).toEqual([6]);
+  });
+
+  it('leaves a read with a large reply to a request that need not log it', async () => {
+    const { client, leader, write } = await startCommands();
+    await client.write(leader, [set('big', 'x'.repeat(100_000))]);
+    expect(await write('SET a 1', 'GET big', 'DEL big')).toEqual(['OK']);
+  });
+
+  it('rejects a batch that mixes commands with other writes', async () => {
+    const { client, leader } = await startCommands();
+    const response = await client.write(leader, [set('a', '1'), execute('INCR a')]);
+    expect(response).toMatchObject({ code: Code.INVALID_ARGUMENT });
+  });
+
+  it('rejects a malformed request alone', async () => {
+    const { client, leader } = await startCommands();
+    const ops = [opFor.execute('a', Uint8Array.of(0xff)), execute('INCR a')];
+    const { exceptions } = await client.write(leader, ops);
+    expect(exceptions.map(({ code }) => code)).toEqual([Code.INVALID_ARGUMENT, Code.OK]);
+  });
+
+  it('holds automatic splits once a transaction has spanned slots', async () => {
+    const { sim, leader, write } = await startCommands();
+    const holds = () => leader.replica.store.settings().splitHolds;
+    await write(multi(['SET {u}a 1', 'SET {u}b 1']), 'MSET a 1 b 1');
+    await sim.converge();
+    expect(holds()).toBe(0);
+    await write(multi(['SET a 1', 'SET b 1']));
+    await sim.time.until(() => holds() === SplitHold.SPANNED_SLOTS, 5000, 'the hold');
+  });
+});
+
+describe('a query', () => {
+  it('logs nothing, and rejects writes', async () => {
+    const { leader, write, read } = await startCommands();
+    await write('SET a 1');
+    const before = leader.replica.store.appliedIndex;
+    expect(await read('GET a', 'DEL a')).toEqual(['1', expect.stringMatching(/^READONLY/)]);
+    expect(leader.replica.store.appliedIndex).toBe(before);
+  });
+
+  it('reports a key as expired only after the log has recorded that', async () => {
+    const { sim, client, leader, write } = await startCommands({ config: { tickMs: 10 } });
+    await write('SET a 1 PX 95');
+    const { store, clusterClock } = leader.replica;
+    const expiry = store.nextExpiryMs();
+    // Keep the tick from logging the time first.
+    store.nextExpiryMs = () => Infinity;
+    await sim.time.until(() => clusterClock.stamp(sim.time.nowMs) > expiry + 20, 1000, 'expiry');
+    expect(store.stats().clusterTimeMs).toBeLessThan(expiry);
+    expect(repliesOf(await client.read(leader, [query('GET a')]))).toEqual([null]);
+    expect(store.stats().clusterTimeMs).toBeGreaterThanOrEqual(expiry);
+  });
+
+  it('reads back an absolute expiry exactly', async () => {
+    const { write, read } = await startCommands();
+    await write('SET a 1 PXAT 4102444800123');
+    expect(await read('PEXPIRETIME a')).toEqual([4102444800123]);
+  });
+});
+
+describe('WATCH', () => {
+  it.each([
+    ['nothing', [], ['OK']],
+    ['another key', ['SET other 1'], ['OK']],
+    ['a write of the same value', ['SET k 1'], 'aborted'],
+    ['a new TTL', ['EXPIRE k 100'], 'aborted'],
+    ['a key that came and went', ['SET absent 1', 'DEL absent'], 'aborted'],
+    ['a flush', ['FLUSHALL'], 'aborted'],
+  ])('after %s', async (_name, between, expected) => {
+    const { write, read } = await startCommands();
+    await write('SET k 1');
+    const [tokens] = await read('WATCH k absent');
+    for (const command of between) await write(command);
+    expect(await write(multi(['SET k 2'], tokens))).toEqual([expected]);
+  });
+
+  it('sees a change earlier in the same round', async () => {
+    const { write, read } = await startCommands();
+    await write('SET k 1');
+    const [tokens] = await read('WATCH k');
+    expect(await write('INCR k', multi(['SET k 9'], tokens))).toEqual([2, 'aborted']);
+  });
+
+  it('aborts after a leader change', async () => {
+    const { sim, client, leader, read } = await startCommands();
+    const [tokens] = await read('WATCH k');
+    leader.crash();
+    const next = await sim.waitForLeader(leader);
+    await client.read(next, [query('WATCH k')]);
+    const response = await client.write(next, [execute(multi(['SET k 2'], tokens))]);
+    expect(repliesOf(response)).toEqual(['aborted']);
+  });
+});
+
+describe('permissions', () => {
+  it('are checked for the keys of each command, not for the routing key', async () => {
+    const grants = [
+      { verb: 'write', prefix: 'w/' },
+      { verb: 'read', prefix: 'r/' },
+    ];
+    const access = {
+      roles: [{ name: 'app', grants }],
+      bindings: [{ principal: 'alice', role: 'app' }],
+      tokens: [],
+    };
+    const { sim, leader, write, read } = await startCommands({ access }, { principal: 'alice', address: 'a:1' });
+    const denied = expect.stringMatching(/^NOPERM alice needs/);
+    expect(await write('SET r/a 1', 'SET w/a 1', 'GETDEL w/a', 'FLUSHALL')).toEqual([denied, 'OK', denied, denied]);
+    expect(await read('GET w/a', 'GET r/a', 'KEYS *')).toEqual([denied, null, []]);
+    const stranger = new HostClient(sim, { principal: 'bob', address: 'b:1' });
+    expect(repliesOf(await stranger.read(leader, [query('GET r/a')]))[0]).toMatch(/^NOPERM bob/);
+  });
+});
+
+function emptyEntry({ replica }) {
+  const { clusterTimeMs } = replica.store.stats();
+  const header = { formatVersion: 1, clusterTimeMs, restartLeases: false, envelopes: [], recencyHints: [] };
+  return encodeEntry({ header, batches: [] });
+}

@@ -1,0 +1,75 @@
+/** Mutants of the command layer: rounds, queries and WATCH. */
+import type { Mutant } from './mutant.js';
+
+export const commandMutants: readonly Mutant[] = [
+  {
+    name: 'round-before-applied',
+    breaks: 'commands are evaluated before earlier entries are applied',
+    test: 'waits until the writes that are already in the log are applied',
+    find: 'if (this.raft.status().lastIndex > this.#store.appliedIndex) return;',
+    put: '',
+  },
+  {
+    name: 'round-at-any-index',
+    breaks: 'a round is applied although another entry came before it',
+    test: 'is rejected whole if another entry gets into the log before it',
+    find: 'if (header.evaluatedAfter !== index - 1) return rejectRound(header.envelopes);',
+    put: '',
+  },
+  {
+    name: 'round-overtakes-session',
+    breaks: 'commands overtake an earlier plain batch of their session',
+    test: 'keeps the order of plain batches and commands within a session',
+    find: '&& !blocked.has(session) && !afterRound.has(session);',
+    put: '&& !blocked.has(session);',
+  },
+  {
+    name: 'round-repeats-retry',
+    breaks: 'a retry in the same round is evaluated again',
+    test: 'executes a batch once if its retry is in the same round or a later one',
+    find: 'this.#pending.get(batch.session) ?? session;',
+    put: 'session;',
+  },
+  {
+    name: 'round-ignores-gap',
+    breaks: 'a batch is evaluated although an earlier one of its session is missing',
+    test: 'hides the writes of a batch that its session rejects from later commands',
+    find: 'if (sequence > Math.max(appliedSequence + 1, first)) return false;',
+    put: '',
+  },
+  {
+    name: 'round-before-ttl-restart',
+    breaks: 'commands are evaluated while TTLs are about to restart',
+    test: 'does not run before TTLs have been restarted after a restart of all nodes',
+    find: 'if (this.clusterClock.isProvisional) { // TTLs are about',
+    put: 'if (false) { // TTLs are about',
+  },
+  {
+    name: 'round-overfills',
+    breaks: 'a round ignores the memory that its earlier commands have taken',
+    test: 'rejects only the command that does not fit under noeviction',
+    find: 'this.#entriesLeft -= entries;',
+    put: '',
+  },
+  {
+    name: 'query-unlogged-expiry',
+    breaks: 'a command reports an expiry that a later leader could undo',
+    test: 'reports a key as expired only after the log has recorded that',
+    find: 'if (queries?.metUnloggedExpiry) {',
+    put: 'if (false) {',
+  },
+  {
+    name: 'watch-misses-round',
+    breaks: 'EXEC runs although a command earlier in its round changed a watched key',
+    test: 'sees a change earlier in the same round',
+    find: 'if (this.overlay.hasChanged(stored)) return false;',
+    put: '',
+  },
+  {
+    name: 'watch-outlives-leader',
+    breaks: "EXEC trusts another client's registration with a new leader",
+    test: 'aborts after a leader change',
+    find: 'return this.#stamps.get(key) === stamp;',
+    put: 'return this.#stamps.has(key);',
+  },
+];
