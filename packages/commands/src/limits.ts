@@ -6,9 +6,11 @@
  */
 export const STEPS_MAX = 400_000;
 /** The steps that one command costs before it does anything. */
-export const STEPS_PER_COMMAND = 5;
-/** The steps for a lookup or a change of a key or an element. */
+export const STEPS_PER_COMMAND = 10;
+/** The steps for a lookup of a key or an element. */
 export const STEPS_PER_ACCESS = 4;
+/** The steps for a change of an element, or the deletion of a range. */
+export const STEPS_PER_EDIT = 16;
 /** The bytes that one step copies. */
 export const BYTES_PER_STEP = 256;
 

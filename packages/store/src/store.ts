@@ -35,7 +35,7 @@ import { decodeCommitted } from './decoded-entry.js';
 import { DigestSum, type Hashed } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import { Changes } from './engine/changes.js';
-import { Engine } from './engine/engine.js';
+import { Engine, type KeyListener } from './engine/engine.js';
 import { createKeyView } from './engine/key-view.js';
 import { serveRead, useAll } from './engine/ops.js';
 import { NONE } from './engine/records.js';
@@ -60,7 +60,6 @@ import type {
   ChangeObserver,
   DecodedEntry,
   IdleSession,
-  KeyListener,
   KeyRange,
   NodeRecord,
   NumberedBatch,
@@ -351,6 +350,7 @@ export class Store implements StateMachine {
     sum.add(this.settingsTable.hash);
     sum.add(this.accessTable.hash);
     sum.add(this.hashOfNodes);
+    if (engine.databases.isFlushing) sum.add(engine.databases.hash());
     if (!this.slots.isInitial) sum.add(this.slots.hash());
     return sum;
   }

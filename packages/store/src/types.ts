@@ -19,6 +19,7 @@ import type {
   Settings,
   StateDigest,
 } from '@cashe/codec';
+import type { KeyListener } from './engine/engine.js';
 import type { DecodedOutcome } from './log/round.js';
 import type { RecencyHints } from './recency-hints.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';
@@ -124,11 +125,6 @@ export interface RoundAdmission {
   replyBytesLeft(batch: NumberedBatch): number;
   executed(batch: NumberedBatch, responseBytes: number): void;
 }
-
-export type KeyChangeKind = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush';
-
-/** Receives every change of a key. `isEffect` is true if a command made it. */
-export type KeyListener = (kind: KeyChangeKind, key: KeySpan, isEffect: boolean) => void;
 
 export interface IdleSession {
   readonly id: number;

@@ -63,6 +63,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** The unit is a single command that may run per shard, so its slots may differ. */
   #fansOut = false;
   #spansSlots = false;
+  /** The caller runs the unit on every shard, so it may cover a whole database. */
+  #isPerShard = false;
   #isReading = false;
   #edited: OpenCollection[] = [];
 
@@ -93,6 +95,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#slot = -1;
     this.#spansSlots = false;
     this.#fansOut = false;
+    this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
     this.#edited.length = 0;
     if (!isTransaction) {
       const args = commands[0]!;
@@ -149,6 +152,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       return errorReply('ERR Write commands are not allowed from read-only scripts.');
     }
     const outer = this.protocol;
+    this.#isPerShard = false;
     this.protocol = protocol;
     try {
       return this.#run(command, args, this.#caller.isReadOnly);
@@ -191,6 +195,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const { authorizer } = this.#caller;
     const isSharded = this.environment.ownsSlot !== undefined;
     if (authorizer === undefined && !isSharded) return undefined;
+    if (isSharded && command.isGlobal && !this.#isPerShard && command.group !== 'scripting') {
+      throw new LimitError(`CROSSSLOT '${command.name}' covers all shards, so it cannot be atomic`);
+    }
     const keys = keysOf(command, args);
     // Check the declared keys first, so that a misrouted script does not start.
     if (isSharded) for (const key of keys) this.useKey(key);

@@ -16,7 +16,7 @@ import {
 } from '@cashe/codec';
 import type { Collection, Expiry, Keyspace } from '../command.js';
 import { CommandError, LimitError, WRONG_TYPE } from '../errors.js';
-import { BYTES_PER_STEP, STEPS_PER_ACCESS } from '../limits.js';
+import { BYTES_PER_STEP, STEPS_PER_ACCESS, STEPS_PER_EDIT } from '../limits.js';
 import type { Environment } from './environment.js';
 import { CollectionValue, type Overlay, stringValue, withExpiry } from './overlay.js';
 
@@ -258,7 +258,7 @@ export class OpenCollection implements Collection {
     const elements = this.#value()?.elements;
     const last = Math.min(end, elements?.size ?? 0);
     const items: Bytes[] = [];
-    this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * 2);
+    this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * 3);
     for (let at = Math.max(0, start); elements !== undefined && at < last; at += RANGE_RUN) {
       let bytes = 0;
       for (const item of elements.range(at, Math.min(last, at + RANGE_RUN))) {
@@ -274,7 +274,7 @@ export class OpenCollection implements Collection {
     const { environment, overlay } = this.#user;
     const bytesMax = environment.valueBytesMax + ELEMENT_OVERHEAD_BYTES;
     checkSize(Math.max(element.length, value.length), bytesMax);
-    this.#user.charge(2 * STEPS_PER_ACCESS + (element.length + value.length) / BYTES_PER_STEP);
+    this.#user.charge(STEPS_PER_EDIT + (element.length + value.length) / BYTES_PER_STEP);
     const isAdded = this.#editable().put(element, value);
     overlay.record(encodeEffect(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0));
     return isAdded;
@@ -290,7 +290,7 @@ export class OpenCollection implements Collection {
   deleteRange(start: number, end: number): void {
     const [first, last] = [Math.max(0, start), Math.min(end, this.size)];
     if (first >= last) return;
-    this.#user.charge(2 * STEPS_PER_ACCESS);
+    this.#user.charge(STEPS_PER_EDIT);
     this.#editable().deleteRange(first, last);
     const effect = encodeEffect(EffectKind.DELETE_ELEMENTS, this.#key, '', '', first, last);
     this.#user.overlay.record(effect);

@@ -1,7 +1,7 @@
 /** What the node provides to the command layer. Without a part, its commands are unavailable. */
 import type { Bytes } from '@cashe/codec';
 import type { Publication, ScriptEngine } from '@cashe/commands';
-import type { KeyChangeKind } from '@cashe/store';
+import type { KeyEvent } from '@cashe/store';
 
 export interface CommandPorts {
   readonly scripts?: ScriptEngine | undefined;
@@ -20,5 +20,5 @@ export interface PubSubPort {
    * While `wantsEvents`, receives each change that no command made: ops, expiry and eviction. `key`
    * is a stored key.
    */
-  keyChanged(kind: KeyChangeKind, key: Bytes): void;
+  keyChanged(kind: KeyEvent, key: Bytes): void;
 }

@@ -1,9 +1,9 @@
 /** Shares the store's key-change hook, which is installed only while something listens. */
 import { type Bytes, binaryOf } from '@cashe/codec';
-import type { KeyChangeKind, KeyListener, StateMachine } from '@cashe/store';
+import type { KeyEvent, KeyListener, StateMachine } from '@cashe/store';
 
 /** Called while an entry is being applied, so it must not use the store. `key` is a stored key. */
-export type KeyChangeListener = (kind: KeyChangeKind, key: Bytes, isEffect: boolean) => void;
+export type KeyChangeListener = (kind: KeyEvent, key: Bytes, isEffect: boolean) => void;
 
 export class KeyChanges {
   readonly #store: () => StateMachine;

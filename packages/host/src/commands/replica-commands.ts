@@ -61,6 +61,7 @@ export class ReplicaCommands {
     const isHeld = autoSplit === 'on' || (splitHolds & SplitHold.SPANNED_SLOTS) !== 0;
     const environment: Environment = {
       view: store.keyView(clusterTimeMs, hints),
+      group,
       wallOffsetMs: this.#wallOffset(),
       defaultTtlMs,
       valueBytesMax,

@@ -40,7 +40,11 @@ describe('a round', () => {
     leader.holdApplying(true);
     const appended = leader.replica.raft.status().lastIndex + 1;
     other.send(leader, [set('n', '41')], () => undefined);
-    await sim.time.until(() => leader.replica.raft.status().commitIndex === appended, 1000, 'commit');
+    await sim.time.until(
+      () => leader.replica.raft.status().commitIndex === appended,
+      1000,
+      'commit',
+    );
     sim.time.at(sim.time.nowMs + 50, () => leader.holdApplying(false));
     expect(repliesOf(await client.write(leader, [execute('INCR n')]))).toEqual([42]);
   });
@@ -120,8 +124,8 @@ describe('a round', () => {
   });
 
   it('leaves a read with a large reply to a request that need not log it', async () => {
-    const { client, leader, write } = await startCommands();
-    await client.write(leader, [set('big', 'x'.repeat(100_000))]);
+    const { write } = await startCommands();
+    await write('SET big x', 'SETRANGE big 100000 x');
     expect(await write('SET a 1', 'GET big', 'DEL big')).toEqual(['OK']);
   });
 
@@ -159,7 +163,7 @@ describe('a query', () => {
   });
 
   it('reports a key as expired only after the log has recorded that', async () => {
-    const { sim, client, leader, write } = await startCommands({ config: { tickMs: 10 } });
+    const { sim, client, leader, write } = await startCommands();
     await write('SET a 1 PX 95');
     const { store, clusterClock } = leader.replica;
     const expiry = store.nextExpiryMs();
@@ -220,20 +224,36 @@ describe('permissions', () => {
     ];
     const access = {
       roles: [{ name: 'app', grants }],
-      bindings: [{ principal: 'alice', role: 'app' }],
+      bindings: [{ principal: 'client/alice', role: 'app' }],
       tokens: [],
     };
-    const { sim, leader, write, read } = await startCommands({ access }, { principal: 'alice', address: 'a:1' });
-    const denied = expect.stringMatching(/^NOPERM alice needs/);
-    expect(await write('SET r/a 1', 'SET w/a 1', 'GETDEL w/a', 'FLUSHALL')).toEqual([denied, 'OK', denied, denied]);
+    const { sim, leader, write, read } = await startCommands(
+      { access },
+      { principal: 'client/alice', address: 'a:1' },
+    );
+    const denied = expect.stringMatching(/^NOPERM client\/alice needs/);
+    expect(await write('SET r/a 1', 'SET w/a 1', 'GETDEL w/a', 'FLUSHALL')).toEqual([
+      denied,
+      'OK',
+      denied,
+      denied,
+    ]);
     expect(await read('GET w/a', 'GET r/a', 'KEYS *')).toEqual([denied, null, []]);
-    const stranger = new HostClient(sim, { principal: 'bob', address: 'b:1' });
-    expect(repliesOf(await stranger.read(leader, [query('GET r/a')]))[0]).toMatch(/^NOPERM bob/);
+    const stranger = new HostClient(sim, { principal: 'client/bob', address: 'b:1' });
+    expect(repliesOf(await stranger.read(leader, [query('GET r/a')]))[0]).toMatch(
+      /^NOPERM client\/bob/,
+    );
   });
 });
 
 function emptyEntry({ replica }) {
   const { clusterTimeMs } = replica.store.stats();
-  const header = { formatVersion: 1, clusterTimeMs, restartLeases: false, envelopes: [], recencyHints: [] };
+  const header = {
+    formatVersion: 1,
+    clusterTimeMs,
+    restartLeases: false,
+    envelopes: [],
+    recencyHints: [],
+  };
   return encodeEntry({ header, batches: [] });
 }

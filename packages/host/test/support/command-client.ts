@@ -1,6 +1,12 @@
 /** Sends commands to a host cluster, and decodes their replies. */
 import {
-  Code, decodeCommandResult, decodeReply, encodeCommandRequest, errorTextOf, opFor, unitOf,
+  Code,
+  decodeCommandResult,
+  decodeReply,
+  encodeCommandRequest,
+  errorTextOf,
+  opFor,
+  unitOf,
 } from '@cashe/codec';
 import { HostClient } from './host-client.js';
 import { HostCluster } from './host-cluster.js';
@@ -34,7 +40,8 @@ function plain(reply) {
 /** Returns the replies to the first op of a batch. */
 export function repliesOf(response) {
   if (response.code !== Code.OK) throw new Error(`rejected: ${response.code} ${response.message}`);
-  const bytes = response.kind === 'read' ? response.results[0].value : response.exceptions[0].result;
+  const bytes =
+    response.kind === 'read' ? response.results[0].value : response.exceptions[0].result;
   return decodeCommandResult(bytes).replies.map((reply) => plain(decodeReply(reply)));
 }
 
