@@ -111,6 +111,8 @@ export function deepImports(repository: Repository): string[] {
  * its users. Fastify's light-my-request pulls in a `cookie` that needs Node.js 22 from 6.8 on.
  */
 const pinnedForNode20: ReadonlySet<string> = new Set(['light-my-request']);
+/** Dependencies of which a package reads a file, without importing their code. */
+const readAsFiles: ReadonlySet<string> = new Set(['wasmoon-lua5.1']);
 
 /** npm imports that the package's own package.json does not declare, and the other way round. */
 export function undeclaredDependencies(repository: Repository): string[] {
@@ -129,7 +131,8 @@ export function undeclaredDependencies(repository: Repository): string[] {
   for (const [pkg, { dependencies }] of repository.manifests) {
     if (pkg === 'proto') continue; // Generated sources are not parsed.
     const idle = [...dependencies].filter(
-      (name) => used.get(pkg)?.has(name) !== true && !pinnedForNode20.has(name),
+      (name) =>
+        used.get(pkg)?.has(name) !== true && !pinnedForNode20.has(name) && !readAsFiles.has(name),
     );
     offenders.push(...idle.map((name) => `${folderOf(pkg)}/package.json: ${name} is not imported`));
   }

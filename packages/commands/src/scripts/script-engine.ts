@@ -10,8 +10,11 @@ export interface ScriptCall {
 }
 
 export interface ScriptEngine {
-  /** Compiles and caches a script, and returns its SHA-1 digest. Throws a CommandError if invalid. */
-  load(source: Bytes): Bytes;
+  /**
+   * Caches a script and returns its SHA-1 digest. With a context, it also compiles the script at
+   * the context's expense, and throws a CommandError if it is invalid. Otherwise `run` does that.
+   */
+  load(source: Bytes, context?: CommandContext): Bytes;
   has(digest: Bytes): boolean;
   flush(): void;
   /** Runs a loaded script. An error in the script is returned as a reply, and its writes stay. */

@@ -1,0 +1,52 @@
+/** The script engine of a node: the cache of sources, and an interpreter that starts on demand. */
+import type { Bytes, Reply } from '@cashe/codec';
+import type { CommandContext, ScriptCall, ScriptEngine } from '@cashe/commands';
+import { Interpreter, type Script } from './interpreter.js';
+import { sha1 } from './libraries/redis.js';
+import { CACHED_BYTES_MAX, CACHED_SCRIPTS_MAX, MOVED_BYTES_PER_STEP } from './limits.js';
+import { ScriptLru } from './lru.js';
+import { ScriptLog, type ScriptLogLine } from './script-log.js';
+
+const STEPS_PER_LOAD = 15;
+
+export class LuaEngine implements ScriptEngine {
+  readonly #scripts = new ScriptLru<Script>(CACHED_SCRIPTS_MAX, CACHED_BYTES_MAX);
+  readonly #log: ScriptLog;
+  #interpreter: Interpreter | undefined;
+
+  constructor(onLog: (line: ScriptLogLine) => void) {
+    this.#log = new ScriptLog(onLog);
+  }
+
+  load(source: Bytes, context?: CommandContext): Bytes {
+    context?.charge(STEPS_PER_LOAD + source.length / MOVED_BYTES_PER_STEP);
+    const digest = sha1(source);
+    if (context !== undefined) this.#started().compile(digest, source, context);
+    if (this.#scripts.use(digest) === undefined) {
+      this.#scripts.add({ digest, source: detached(source), bytes: source.length });
+    }
+    return digest;
+  }
+
+  has(digest: Bytes): boolean {
+    return this.#scripts.has(digest);
+  }
+
+  flush(): void {
+    this.#scripts.clear();
+  }
+
+  run(call: ScriptCall, context: CommandContext): Reply {
+    return this.#started().run(this.#scripts.use(call.digest)!, call, context);
+  }
+
+  #started(): Interpreter {
+    this.#interpreter ??= new Interpreter(this.#log);
+    return this.#interpreter;
+  }
+}
+
+/** Copies a string, which may be a slice that keeps a whole request in memory. */
+function detached(text: Bytes): Bytes {
+  return Buffer.from(text, 'latin1').toString('latin1');
+}

@@ -1,0 +1,24 @@
+/** Decides whether a Lua table is an array, for the JSON and MessagePack encoders. */
+import { LuaType, type State } from '../lua/api.js';
+import type { Lua } from '../lua/lua.js';
+
+/**
+ * Returns the number of keys and the largest one if all are positive integers, and otherwise
+ * undefined. The table is on top of the stack, which needs two free slots.
+ */
+export function arrayShape(lua: Lua, L: State): { count: number; last: number } | undefined {
+  const { api } = lua;
+  let count = 0;
+  let last = 0;
+  for (api.lua_pushnil(L); api.lua_next(L, -2) !== 0; lua.pop(L)) {
+    const key = api.lua_type(L, -2) === LuaType.NUMBER ? api.lua_tonumber(L, -2) : 0;
+    if (!(key >= 1 && Number.isInteger(key))) {
+      lua.pop(L, 2);
+      return undefined;
+    }
+    lua.charge(0.5);
+    count++;
+    last = Math.max(last, key);
+  }
+  return { count, last };
+}

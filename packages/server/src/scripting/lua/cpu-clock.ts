@@ -1,0 +1,45 @@
+/** Measures synchronous work in CPU time, which does not advance while a busy machine runs others. */
+import { readFileSync } from 'node:fs';
+
+/** The CPU time of all threads. It is precise and cheap to read. */
+export function processCpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
+/** The CPU time without that of the compiler's and the GC's threads, where the system reports it. */
+export function threadCpuMs(): number {
+  const usage = (process as { threadCpuUsage?(): NodeJS.CpuUsage }).threadCpuUsage?.();
+  if (usage !== undefined) return (usage.user + usage.system) / 1000;
+  try {
+    const ns = Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10);
+    return ns > 0 ? ns / 1e6 : processCpuMs();
+  } catch {
+    return processCpuMs();
+  }
+}
+
+export class CpuClock {
+  readonly #cpuMs: () => number;
+  readonly #allowedMs: number;
+  readonly #startCpuMs: number;
+  readonly #startMs = performance.now();
+  /** The wall time before which the allowance cannot be used up. */
+  #earliestMs: number;
+
+  constructor(cpuMs: () => number, allowedMs: number) {
+    this.#cpuMs = cpuMs;
+    this.#allowedMs = allowedMs;
+    this.#startCpuMs = cpuMs();
+    this.#earliestMs = this.#startMs + allowedMs;
+  }
+
+  /** Returns how far the work has exceeded the allowance, or 0. */
+  excessMs(): number {
+    const nowMs = performance.now();
+    if (nowMs <= this.#earliestMs) return 0;
+    const usedMs = Math.min(nowMs - this.#startMs, this.#cpuMs() - this.#startCpuMs);
+    this.#earliestMs = nowMs + this.#allowedMs - usedMs;
+    return Math.max(0, usedMs - this.#allowedMs);
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Instantiates the Lua interpreter of the wasmoon-lua5.1 package. The package's JavaScript is not
+ * used: it loads asynchronously, and it would connect the interpreter to files and processes.
+ */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import type { LuaApi, LuaFunction } from './api.js';
+import { leb128, metered } from './metering.js';
+
+type Imports = Record<string, Record<string, unknown>>;
+
+/** TypeScript declares WebAssembly only together with the DOM. */
+declare const WebAssembly: {
+  readonly Module: {
+    new (binary: Uint8Array): object;
+    imports(module: object): { readonly module: string; readonly name: string }[];
+  };
+  readonly Instance: new <Exports>(
+    module: object,
+    imports: Imports,
+  ) => { readonly exports: Exports };
+};
+
+/** Everything that the interpreter can reach outside its own memory. */
+export interface Runtime {
+  /** Returns more fuel, or throws. */
+  refuel(): number;
+  /** Calls a function pointer and catches `longjmp`. */
+  invoke(pointer: number, first: number, second: number): void;
+  longjmp(): never;
+  copy(to: number, from: number, bytes: number): void;
+  /** Grows the memory to at least this size and returns 1, or throws. */
+  grow(bytes: number): number;
+}
+
+/**
+ * A new import would renumber all functions, so the metering calls an existing one that has the
+ * right type. Only `os.clock`, which scripts do not get, uses it otherwise.
+ */
+const REFUEL_IMPORT = { index: 5, name: '_emscripten_get_now_is_monotonic' };
+
+export function instantiateLua(runtime: Runtime): LuaApi {
+  const path = createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm');
+  const module = new WebAssembly.Module(metered(readFileSync(path), REFUEL_IMPORT.index));
+  const wanted = WebAssembly.Module.imports(module);
+  if (wanted[REFUEL_IMPORT.index]?.name !== REFUEL_IMPORT.name) {
+    throw new Error(`${path} is not the build of Lua that Cashe depends on`);
+  }
+  const provided: Record<string, unknown> = {
+    [REFUEL_IMPORT.name]: runtime.refuel,
+    invoke_vii: runtime.invoke,
+    _emscripten_throw_longjmp: runtime.longjmp,
+    emscripten_memcpy_js: runtime.copy,
+    emscripten_resize_heap: runtime.grow,
+    // The C library asks for the environment when it starts, and accepts an error.
+    environ_sizes_get: () => 1,
+  };
+  const imports: Imports = {};
+  for (const { module: group, name } of wanted) {
+    const unavailable = (): never => {
+      throw new Error(`Lua called ${name}, which is not available`);
+    };
+    imports[group] = { ...imports[group], [name]: provided[name] ?? unavailable };
+  }
+  const api = new WebAssembly.Instance<LuaApi>(module, imports).exports;
+  api.emscripten_stack_init();
+  api.__wasm_call_ctors();
+  return api;
+}
+
+/**
+ * Returns a function that gives a JavaScript function a C function pointer. A table accepts only
+ * WebAssembly functions, so each passes through a module that exports its one import.
+ */
+export function functionLinker(api: LuaApi): (callback: LuaFunction) => number {
+  const section = (id: number, ...bytes: number[]): number[] => [
+    id,
+    ...leb128(bytes.length),
+    ...bytes,
+  ];
+  const name = [1, 'f'.charCodeAt(0)];
+  const adapter = new WebAssembly.Module(
+    Uint8Array.of(
+      ...[0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
+      ...section(1, 1, 0x60, 1, 0x7f, 1, 0x7f), // The type (i32) -> i32
+      ...section(2, 1, ...name, ...name, 0, 0), // The import
+      ...section(7, 1, ...name, 0, 0), // The export
+    ),
+  );
+  return (f) => {
+    const table = api.__indirect_function_table;
+    const pointer = table.grow(1);
+    table.set(pointer, new WebAssembly.Instance<{ f: unknown }>(adapter, { f: { f } }).exports.f);
+    return pointer;
+  };
+}
