@@ -3,8 +3,9 @@ import type { Family, Generated, Generator, Normalizer } from '../harness/family
 import { blanked, count, disturbance, key, name } from './collection-parts.js';
 
 const MAX = '18446744073709551615';
+/** XADD never gets `*` for the time 200: Redis 7.0 misreports an exhausted sequence. */
 const ODD_IDS = [
-  ...[`${MAX}-${MAX}`, MAX, `9-${MAX}`, '18446744073709551616', '0-0', '0-1', '1-', '1-2-3'],
+  ...[`${MAX}-${MAX}`, MAX, `200-${MAX}`, '18446744073709551616', '0-0', '0-1', '1-', '1-2-3'],
   ...['-', '+', '$', '>', '007-+1', '5--0', '(', '1-*1'],
 ] as const;
 /** The key whose IDs come from each server's clock. */
