@@ -66,7 +66,7 @@ describe('imports', () => {
 });
 
 describe('sources', () => {
-  it('of raft, store, codec and commands see no clock, timer, promise, randomness, locale or Node', () => {
+  it('of pure packages see no clock, timer, promise, randomness, locale or Node', () => {
     const pure = inArea('src').filter(({ pkg }) => /^(raft|store|codec|commands)$/.test(pkg));
     expect(pure.flatMap(impurities)).toEqual([]);
   });

@@ -1,7 +1,7 @@
 export { slotsPerNode } from './cluster/group-budget.js';
 export { beginHistory, type ClusterStart } from './cluster/new-history.js';
 export { decodeForApply, decodeRound } from './decoded-entry.js';
-export type { KeyEvent, KeyListener } from './engine/engine.js';
+export type { KeyEvent, KeyListener } from './engine/key-listener.js';
 export { StateMachineError } from './error.js';
 export { checkInvariants } from './invariants.js';
 export {

@@ -19,7 +19,7 @@ import type {
   Settings,
   StateDigest,
 } from '@cashe/codec';
-import type { KeyListener } from './engine/engine.js';
+import type { KeyListener } from './engine/key-listener.js';
 import type { DecodedOutcome } from './log/round.js';
 import type { RecencyHints } from './recency-hints.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';

@@ -1,4 +1,4 @@
-/** Reads and writes protobuf fields in binary strings, for messages that consist of such strings. */
+/** Reads and writes protobuf fields in binary strings. */
 import { CodecError } from '../errors.js';
 import type { Bytes } from './binary.js';
 

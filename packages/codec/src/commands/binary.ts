@@ -10,7 +10,7 @@ import { isUtf8, textAt, utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 /** A binary string. */
 export type Bytes = string;
 
-/** The methods of Node's Buffer that convert binary strings natively. They accept any Uint8Array. */
+/** Native methods of Node's Buffer, which accept any Uint8Array. */
 interface NativeLatin1 {
   latin1Slice?(this: Uint8Array, start: number, end: number): string;
   latin1Write?(this: Uint8Array, text: string, start: number, length: number): number;

@@ -13,7 +13,7 @@ export interface Environment {
   readonly group?: number;
   /** Whether this group serves the slot. Undefined while the cluster has one shard. */
   readonly ownsSlot: ((slot: number) => boolean) | undefined;
-  /** Called when an atomic unit spans slots, which only one shard allows. Undefined to not check. */
+  /** Called when an atomic unit spans slots. Undefined skips that check. */
   readonly onSpannedSlots: (() => void) | undefined;
   readonly scripts: ScriptEngine | undefined;
   readonly watches: WatchedKeys;

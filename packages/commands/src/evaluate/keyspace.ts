@@ -296,7 +296,7 @@ export class OpenCollection implements Collection {
     this.#user.overlay.record(effect);
   }
 
-  /** Called after the command. Deletes the key if the collection is empty, and returns true then. */
+  /** Called after the command. Deletes an empty collection, and returns whether it did. */
   finish(): boolean {
     const { overlay } = this.#user;
     const value = this.#value();

@@ -8,6 +8,7 @@ import {
   COMMANDS_FORMAT,
   Code,
   type DecodedOp,
+  type DerivedLimits,
   type EntryPayload,
   encodeCommandResult,
 } from '@cashe/codec';
@@ -21,14 +22,23 @@ import {
   OUTCOME_OVERHEAD_BYTES,
   type RecencyHints,
   type RoundAdmission,
+  type StateMachine,
 } from '@cashe/store';
-import type { Replica } from '../replica/replica.js';
+import type { AccessGuard } from '../access/access-guard.js';
+import type { HostConfig } from '../loop/host-config.js';
 import type { BuiltEntry, EntryStamp, QueuedWrite } from '../requests/writes.js';
-import { requestOf } from './replica-commands.js';
+import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { BatchBudget } from './work-budget.js';
 
 type Outcome = OpOutcome<Bytes, Bytes>;
-type Leader = Pick<Replica, 'store' | 'access' | 'commands' | 'limits' | 'config'>;
+
+interface Leader {
+  readonly store: StateMachine;
+  readonly access: AccessGuard;
+  readonly commands: ReplicaCommands;
+  readonly limits: DerivedLimits;
+  readonly config: HostConfig;
+}
 
 /** A round takes no further batch beyond these limits. Those batches wait for the next round. */
 const ROUND_STEPS_MAX = 50_000;
@@ -53,7 +63,7 @@ export class Round {
   #bytes = HEADER_BYTES;
   #ops = 0;
 
-  /** The leader must have applied its whole log, and must propose the round before anything else. */
+  /** The leader must have applied its whole log, and must propose the round next. */
   constructor(leader: Leader, clusterTimeMs: number, hints: RecencyHints) {
     this.#leader = leader;
     this.#clusterTimeMs = clusterTimeMs;

@@ -8,7 +8,7 @@ import type { WatchedKeys } from '@cashe/commands';
 import type { KeyChangeListener, KeyChanges } from './key-changes.js';
 
 /** Beyond this many keys, the one watched longest ago is dropped. */
-export const WATCHED_KEYS_MAX = 65_536;
+const WATCHED_KEYS_MAX = 65_536;
 /** Clients do not report UNWATCH, so all keys are dropped after this long without a WATCH. */
 const IDLE_MS = 600_000;
 

@@ -32,6 +32,7 @@ import type { Changes } from './changes.js';
 import { Databases } from './databases.js';
 import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
+import type { KeyListener } from './key-listener.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
 import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
@@ -43,15 +44,6 @@ import { later, TtlRestart } from './ttl-restart.js';
 import { TtlTable } from './ttl-table.js';
 import { Victims } from './victims.js';
 import { type Content, hashContent, type RestoredRecord, type Write } from './written.js';
-
-/** 'touch' is a change of the TTL. */
-export type KeyEvent = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush';
-
-/**
- * Is told of each change of a key while it happens, so it must not read the engine or keep `key`.
- * `isEffect` is true if an effect asked for the change. A flush is reported once, with no key.
- */
-export type KeyListener = (kind: KeyEvent, key: KeySpan, isEffect: boolean) => void;
 
 export class Engine {
   /**
@@ -80,7 +72,7 @@ export class Engine {
   readonly order: KeyOrder = new KeyOrder(this.records, this.pages);
   /** Receives every change; undefined while nothing is watched. */
   changes: Changes | undefined = undefined;
-  /** Local to this replica. It is not told of keys in slots that another group owns. */
+  /** Local to this replica. It is not called for keys in slots that another group owns. */
   keyListener: KeyListener | undefined = undefined;
   readonly index: KeyIndex = new KeyIndex(this.pages);
   private readonly hashes: KeyHashes;

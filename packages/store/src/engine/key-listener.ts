@@ -1,0 +1,10 @@
+import type { KeySpan } from '@cashe/codec';
+
+/** 'touch' is a change of the TTL. */
+export type KeyEvent = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush';
+
+/**
+ * Is called during each change of a key, so it must not read the engine or keep `key`.
+ * `isEffect` is true if an effect made the change. A flush is reported once, with no key.
+ */
+export type KeyListener = (kind: KeyEvent, key: KeySpan, isEffect: boolean) => void;
