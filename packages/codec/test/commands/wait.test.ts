@@ -1,0 +1,51 @@
+import { expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import {
+  CodecError,
+  type CommandWait,
+  decodeCommandRequest,
+  decodeCommandWait,
+  encodeCommandWait,
+  isCommandWait,
+  WAIT_KEYS_MAX,
+} from '../../src/index.js';
+
+const wait: CommandWait = {
+  id: 'a.1',
+  database: 3,
+  keys: ['', 'k\xff'],
+  type: 'zset',
+  consumes: true,
+  waitMs: 4000,
+};
+
+it('a wait survives encoding, and is not a request that could be evaluated', () => {
+  const bytes = encodeCommandWait(wait);
+  expect([isCommandWait(bytes), decodeCommandWait(bytes)]).toEqual([true, wait]);
+  expect(() => decodeCommandRequest(bytes)).toThrow(CodecError);
+});
+
+it.each([
+  [{ id: '' }, /id of a wait/],
+  [{ database: 16 }, /database/],
+  [{ keys: new Array<string>(WAIT_KEYS_MAX + 1).fill('k') }, /at most 1024 keys/],
+])('an invalid wait is rejected (%#)', (change, message) => {
+  expect(() => decodeCommandWait(encodeCommandWait({ ...wait, ...change }))).toThrow(message);
+});
+
+it('a damaged wait decodes or throws a CodecError', () => {
+  const valid = encodeCommandWait(wait);
+  const damage = fc.array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { maxLength: 3 });
+  fc.assert(
+    fc.property(damage, (edits) => {
+      const bytes = Uint8Array.from(valid);
+      for (const [at, byte] of edits) bytes[at] = byte;
+      try {
+        expect(decodeCommandWait(bytes).database).toBeLessThan(16);
+      } catch (error) {
+        expect(error).toBeInstanceOf(CodecError);
+      }
+    }),
+    { numRuns: 500 },
+  );
+});
