@@ -3,6 +3,7 @@
  * client. See docs/internals.md#blocking-commands.
  */
 import { CodecError } from '../errors.js';
+import { KEY_BYTES_MAX } from '../limits.js';
 import { type Bytes, binaryOf, bytesOfBinary } from './binary.js';
 import { bytesField, FieldReader, uintField } from './binary-fields.js';
 import { type ValueType, valueTypes } from './key-view.js';
@@ -53,9 +54,9 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
   let waitMs = 0;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x0a) id = reader.bytes();
+    if (tag === 0x0a) id = copyOf(reader.bytes());
     else if (tag === 0x10) database = reader.uint();
-    else if (tag === 0x1a) keys.push(reader.bytes());
+    else if (tag === 0x1a) keys.push(copyOf(reader.bytes()));
     else if (tag === 0x20) type = valueTypes[reader.uint()];
     else if (tag === 0x28) consumes = reader.uint() !== 0;
     else if (tag === 0x30) waitMs = reader.uint();
@@ -72,6 +73,14 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
   if (database >= DATABASE_COUNT) {
     throw new CodecError(`the database must be from 0 to ${DATABASE_COUNT - 1}`);
   }
+  if (keys.some((key) => key.length > KEY_BYTES_MAX)) {
+    throw new CodecError(`a key has more than ${KEY_BYTES_MAX} bytes`);
+  }
   if (type === undefined) throw new CodecError('a wait has an unknown type');
   return { id, database, keys, type, consumes, waitMs };
+}
+
+/** The leader keeps ids and keys for long, and a slice would keep the whole request with them. */
+function copyOf(slice: Bytes): Bytes {
+  return binaryOf(bytesOfBinary(slice));
 }

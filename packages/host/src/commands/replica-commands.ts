@@ -6,12 +6,15 @@ import {
   type DerivedLimits,
   decodeCommandRequest,
   SplitHold,
+  slotOfBinary,
   slotOfKeyAt,
 } from '@cashe/codec';
 import { type Environment, Evaluator, type Publication } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
+import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
+import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';
 
 /**
@@ -23,12 +26,14 @@ const WALL_DRIFT_MS_MAX = 100;
 const FRAMING_BYTES = 64 * 1024;
 
 interface CommandsOwner extends ReplicaView {
+  readonly access: Pick<AccessGuard, 'authorizer'>;
   readonly limits: DerivedLimits;
   countLookup(found: boolean): void;
 }
 
 export class ReplicaCommands {
   readonly keyChanges: KeyChanges;
+  readonly waiters: Waiters;
   readonly #replica: CommandsOwner;
   readonly #context: ReplicaContext;
   readonly #watches: WatchRegistry;
@@ -39,6 +44,22 @@ export class ReplicaCommands {
     this.#context = context;
     this.keyChanges = new KeyChanges(() => replica.store);
     this.#watches = new WatchRegistry(replica, this.keyChanges);
+    const wake: KeyChangeListener = (_kind, key) => this.waiters.keyChanged(key);
+    this.waiters = new Waiters({
+      nowMs: () => this.nowMs(),
+      leads: () => replica.leads,
+      owns: (key) => {
+        const { slots } = replica.store;
+        return !slots.isPartial || slots.state.map[slotOfBinary(key)] === replica.group;
+      },
+      mayRead: (origin, key) => replica.access.authorizer(origin)?.allows('read', key) ?? true,
+      lookup: (key) => {
+        const clusterTimeMs = replica.clusterClock.stamp(this.nowMs());
+        return replica.store.keyView(clusterTimeMs, undefined).lookup(key, false);
+      },
+      listen: (isWanted) => this.keyChanges.listen(wake, isWanted),
+      keysMax: context.config.waitedKeysMax,
+    });
   }
 
   /** The limit on the reply and the effects of one command, transaction or script. */
@@ -93,6 +114,7 @@ export class ReplicaCommands {
   tick(nowMs: number): void {
     const { pubsub } = this.#context.commands;
     this.#watches.tick(nowMs);
+    this.waiters.tick(nowMs);
     this.keyChanges.listen(this.#notify, this.#replica.isSettled && pubsub?.wantsEvents === true);
   }
 

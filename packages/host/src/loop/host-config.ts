@@ -31,6 +31,8 @@ export interface HostConfig extends CoreConfig {
   readonly applyStepMs: number;
   /** Limit on waiting read batches, per replica. Further ones get BUSY. */
   readonly readBatchesMax: number;
+  /** Limit on the keys that blocked commands wait for, per replica. */
+  readonly waitedKeysMax: number;
   /** Limit on read ops that a replica serves in one main loop iteration. */
   readonly readOpsPerStepMax: number;
   /** Value bytes in one read response. Ops beyond the limit get RETRY. */
@@ -116,6 +118,7 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     appliedOpsPerStepMax: 16_384,
     applyStepMs: 4,
     readBatchesMax: 8192,
+    waitedKeysMax: 65_536,
     readOpsPerStepMax: 16_384,
     readAnswerBytesMax: 4 * MIB,
     readWaitMs: 50,

@@ -357,6 +357,7 @@ export class Replica implements ReplicaView {
       const isSettledNow = this.#leaderStamp.applied(this.#store.appliedIndex);
       if (isSettledNow || this.#writes.awaitsRound) this.#context.wake();
       this.changes.applied();
+      this.commands.waiters.applied();
     }
     this.#freshness.applied(this.#store.appliedIndex);
     const more = this.#serveReads();
@@ -446,6 +447,7 @@ export class Replica implements ReplicaView {
     this.#rejectWrites(Code.NOT_LEADER, 'this node no longer leads');
     this.#writes.abandon();
     this.#reads.abandon();
+    this.commands.waiters.abandon();
   }
 
   /**

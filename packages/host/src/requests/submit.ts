@@ -11,6 +11,7 @@ import {
   decodeOps,
   type EntryCommand,
   groupOfSlot,
+  isCommandWait,
   type OpsKind,
   type Origin,
   opRule,
@@ -164,6 +165,10 @@ export function submitRead(
   const read = { batch, origin, ops, verdicts, deadlineMs, done };
   if (ops.some((op) => op?.kind === 'changes')) {
     replica.changes.read(read);
+    return;
+  }
+  if (ops.some((op) => op?.kind === 'query' && isCommandWait(op.value))) {
+    replica.commands.waiters.read(read);
     return;
   }
   if (batch.consistency === Consistency.STALE) {

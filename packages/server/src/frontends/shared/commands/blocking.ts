@@ -58,8 +58,8 @@ export interface BlockedCall {
 
 interface BlockingOptions {
   readonly calls: Pick<Calls, 'read' | 'groupsWith' | 'onLeader'>;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly scheduler: Pick<Scheduler, 'after'>;
   /** Distinguishes this process's waiters from those of all others. */
   readonly processId: string;
   readonly blockedMax?: number;
@@ -67,6 +67,8 @@ interface BlockingOptions {
 
 /** Half the calls that a node may forward to a peer, since each poll holds one of those. */
 const BLOCKED_MAX = 2048;
+/** The limit on the arguments of a command that waits. */
+const ARGUMENT_BYTES_MAX = 64 * 1024;
 const WAIT_MS = 4000;
 /** The deadline of a poll: the longest wait plus the round trip. */
 const POLL_MS = 6000;
@@ -183,8 +185,10 @@ class Call implements BlockedCall {
     const { keys, consumes, timeoutMs, timeoutReply, pin } = blocking;
     this.#timeoutReply = encodeReply(timeoutReply, protocol);
     if (this.#hasEnded()) return;
-    if (keys.length > WAIT_KEYS_MAX) {
-      this.#fail(`a command may wait for at most ${WAIT_KEYS_MAX} keys`);
+    const bytes = this.#args.reduce((sum, arg) => sum + arg.length, 0);
+    if (keys.length > WAIT_KEYS_MAX || bytes > ARGUMENT_BYTES_MAX) {
+      const limits = `${WAIT_KEYS_MAX} keys and ${ARGUMENT_BYTES_MAX} bytes of arguments`;
+      this.#fail(`a command that waits may have at most ${limits}`);
       return;
     }
     if (!quotas.take(origin, 1)) {

@@ -1,0 +1,285 @@
+/**
+ * The leader's queues of blocked clients. A waiter long-polls until its command is worth trying
+ * again, and then sends that command like any other. Nothing here is logged, and the leader never
+ * pops on a waiter's behalf. See docs/internals.md#blocking-commands.
+ */
+import {
+  type Bytes,
+  Code,
+  CodecError,
+  type CommandWait,
+  decodeCommandWait,
+  type Origin,
+  type StoredValue,
+  storedKeyOf,
+  type ValueType,
+} from '@cashe/codec';
+import { Quotas } from '../access/quotas.js';
+import { type QueuedRead, rejectedRead } from '../requests/reads.js';
+
+export interface WaiterPorts {
+  nowMs(): number;
+  leads(): boolean;
+  /** Whether this group serves the key, which is given without its database. */
+  owns(key: Bytes): boolean;
+  mayRead(origin: Origin, key: Bytes): boolean;
+  lookup(storedKey: Bytes): StoredValue | undefined;
+  /** Starts or stops the calls of `keyChanged`. */
+  listen(isWanted: boolean): void;
+  /** The limit on the keys of all waiters. */
+  readonly keysMax: number;
+}
+
+interface KeyQueue {
+  readonly storedKey: Bytes;
+  /** Waiters that take elements, in arrival order. */
+  readonly consumers: Set<Waiter>;
+  readonly readers: Set<Waiter>;
+  /** The number of elements set aside for consumers that have been woken. */
+  reserved: number;
+}
+
+interface Waiter {
+  readonly name: string;
+  readonly origin: Origin;
+  readonly type: ValueType;
+  readonly consumes: boolean;
+  readonly firstKey: Bytes;
+  readonly queues: readonly KeyQueue[];
+  poll: QueuedRead | undefined;
+  /** When the poll ends or, between polls, when the waiter is forgotten. */
+  untilMs: number;
+  /** A consumer's reservation. */
+  reservedIn: KeyQueue | undefined;
+  reservedUntilMs: number;
+  /** A consumer let its reservation lapse, so it is skipped until it polls again. */
+  isAbsent: boolean;
+  /** A reader's key may have changed since the reader was last woken. */
+  isStale: boolean;
+}
+
+const WAIT_MS_MAX = 30_000;
+/** How long a woken consumer holds up the next one if it neither leaves nor polls again. */
+export const GRACE_MS = 500;
+/** How long a waiter keeps its place between polls. */
+export const PLACE_KEPT_MS = 10_000;
+const CHECK_MS = 100;
+const NOT_LEADER = 'this node does not lead the group';
+const MOVED = 'the key belongs to another group';
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+export class Waiters {
+  readonly #ports: WaiterPorts;
+  readonly #quotas: Quotas;
+  readonly #waiters = new Map<string, Waiter>();
+  readonly #queues = new Map<Bytes, KeyQueue>();
+  readonly #changed = new Set<KeyQueue>();
+  #checkedMs = 0;
+
+  constructor(ports: WaiterPorts) {
+    this.#ports = ports;
+    this.#quotas = new Quotas('waitedKeys', () => ports.keysMax);
+  }
+
+  /** Handles a read batch that contains a wait. */
+  read(read: QueuedRead): void {
+    const wait = waitOf(read);
+    if (typeof wait === 'string') {
+      reject(read, Code.INVALID_ARGUMENT, wait);
+      return;
+    }
+    const name = `${read.origin.principal} ${wait.id}`;
+    const known = this.#waiters.get(name);
+    // The waiter has given up on its previous poll, if that is still open.
+    if (known !== undefined) this.#respond(known, false);
+    const rejection = this.#rejectionOf(read.origin, wait);
+    if (rejection !== undefined || wait.keys.length === 0) {
+      if (known !== undefined) this.#remove(known);
+      if (rejection === undefined) respond(read, false);
+      else reject(read, ...rejection);
+      return;
+    }
+    const waiter = known ?? this.#add(name, read.origin, wait);
+    if (waiter === undefined) {
+      reject(read, Code.RESOURCE_EXHAUSTED, this.#quotas.refusal);
+      return;
+    }
+    const waitMs = Math.min(wait.waitMs, WAIT_MS_MAX);
+    waiter.poll = read;
+    waiter.untilMs = Math.min(this.#ports.nowMs() + waitMs, read.deadlineMs);
+    waiter.isAbsent = false;
+    // Looking at the keys now covers whatever was written since the waiter's last attempt.
+    if (waiter.consumes) this.#release(waiter);
+    else if (waiter.isStale) this.#wakeReader(waiter);
+  }
+
+  /** Called while an entry is being applied, so the store is not read until `applied`. */
+  keyChanged(storedKey: Bytes): void {
+    const queue = this.#queues.get(storedKey);
+    if (queue !== undefined) this.#changed.add(queue);
+  }
+
+  applied(): void {
+    if (this.#changed.size === 0) return;
+    const changed = [...this.#changed];
+    this.#changed.clear();
+    for (const queue of changed) {
+      this.#wakeConsumers(queue);
+      const type = queue.readers.size > 0 ? this.#ports.lookup(queue.storedKey)?.type : undefined;
+      for (const reader of [...queue.readers]) if (reader.type === type) this.#wakeReader(reader);
+    }
+  }
+
+  tick(nowMs: number): void {
+    if (this.#waiters.size === 0 || nowMs - this.#checkedMs < CHECK_MS) return;
+    this.#checkedMs = nowMs;
+    for (const waiter of this.#waiters.values()) {
+      if (!this.#ports.owns(waiter.firstKey)) {
+        this.#fail(waiter, Code.WRONG_GROUP, MOVED);
+      } else if (nowMs >= waiter.untilMs) {
+        if (waiter.poll === undefined) this.#remove(waiter);
+        else this.#respond(waiter, false);
+      } else if (waiter.reservedIn !== undefined && nowMs >= waiter.reservedUntilMs) {
+        waiter.isAbsent = true;
+        this.#release(waiter);
+      }
+    }
+  }
+
+  /** Ends all polls, because the replica no longer leads. The waiters go to the next leader. */
+  abandon(): void {
+    const waiters = [...this.#waiters.values()];
+    for (const { consumers } of this.#queues.values()) consumers.clear();
+    for (const waiter of waiters) this.#fail(waiter, Code.NOT_LEADER, NOT_LEADER);
+  }
+
+  #rejectionOf(origin: Origin, { keys }: CommandWait): [Code, string] | undefined {
+    const ports = this.#ports;
+    if (!ports.leads()) return [Code.NOT_LEADER, NOT_LEADER];
+    if (!keys.every((key) => ports.mayRead(origin, key))) {
+      return [Code.PERMISSION_DENIED, `${origin.principal} needs read on the keys it waits for`];
+    }
+    return keys.every((key) => ports.owns(key)) ? undefined : [Code.WRONG_GROUP, MOVED];
+  }
+
+  #add(name: string, origin: Origin, wait: CommandWait): Waiter | undefined {
+    const { database, type, consumes } = wait;
+    const keys = [...new Set(wait.keys)];
+    if (!this.#quotas.take(origin, keys.length)) return undefined;
+    const queues = keys.map((key) => this.#queueOf(storedKeyOf(database, key)));
+    const waiter: Waiter = {
+      name,
+      origin,
+      type,
+      consumes,
+      firstKey: keys[0]!,
+      queues,
+      poll: undefined,
+      untilMs: 0,
+      reservedIn: undefined,
+      reservedUntilMs: 0,
+      isAbsent: false,
+      // The leader cannot tell what a new reader has seen, so it has the reader look once more.
+      isStale:
+        !consumes && queues.some(({ storedKey }) => this.#ports.lookup(storedKey)?.type === type),
+    };
+    for (const queue of queues) (consumes ? queue.consumers : queue.readers).add(waiter);
+    this.#waiters.set(name, waiter);
+    this.#ports.listen(true);
+    return waiter;
+  }
+
+  #queueOf(storedKey: Bytes): KeyQueue {
+    const known = this.#queues.get(storedKey);
+    if (known !== undefined) return known;
+    const queue: KeyQueue = { storedKey, consumers: new Set(), readers: new Set(), reserved: 0 };
+    this.#queues.set(storedKey, queue);
+    return queue;
+  }
+
+  #remove(waiter: Waiter): void {
+    if (!this.#waiters.delete(waiter.name)) return;
+    this.#quotas.give(waiter.origin, waiter.queues.length);
+    for (const { storedKey, consumers, readers } of waiter.queues) {
+      consumers.delete(waiter);
+      readers.delete(waiter);
+      if (consumers.size + readers.size === 0) this.#queues.delete(storedKey);
+    }
+    if (this.#waiters.size === 0) this.#ports.listen(false);
+    if (waiter.reservedIn !== undefined) this.#release(waiter);
+  }
+
+  /** Drops the consumer's reservation, and offers the elements of its keys in arrival order. */
+  #release(waiter: Waiter): void {
+    if (waiter.reservedIn !== undefined) waiter.reservedIn.reserved--;
+    waiter.reservedIn = undefined;
+    for (const queue of waiter.queues) this.#wakeConsumers(queue);
+  }
+
+  #wakeConsumers(queue: KeyQueue): void {
+    if (queue.consumers.size === 0) return;
+    const value = this.#ports.lookup(queue.storedKey);
+    if (value?.elements === undefined) return;
+    // A sorted set stores each member twice.
+    const count = value.type === 'zset' ? value.elements.size / 2 : value.elements.size;
+    for (const waiter of queue.consumers) {
+      if (queue.reserved >= count) return;
+      if (waiter.type !== value.type || waiter.isAbsent || waiter.reservedIn !== undefined)
+        continue;
+      // A consumer that is between two polls gets the reservation too, and so keeps its turn.
+      queue.reserved++;
+      waiter.reservedIn = queue;
+      waiter.reservedUntilMs = this.#ports.nowMs() + GRACE_MS;
+      this.#respond(waiter, true);
+    }
+  }
+
+  #wakeReader(reader: Waiter): void {
+    reader.isStale = reader.poll === undefined;
+    this.#respond(reader, true);
+  }
+
+  #respond(waiter: Waiter, isReady: boolean): void {
+    const { poll } = waiter;
+    if (poll === undefined) return;
+    waiter.poll = undefined;
+    waiter.untilMs = this.#ports.nowMs() + PLACE_KEPT_MS;
+    respond(poll, isReady);
+  }
+
+  #fail(waiter: Waiter, code: Code, message: string): void {
+    const { poll } = waiter;
+    waiter.poll = undefined;
+    this.#remove(waiter);
+    if (poll !== undefined) reject(poll, code, message);
+  }
+}
+
+/** Returns the batch's wait, or an error message. */
+function waitOf({ ops }: QueuedRead): CommandWait | string {
+  const [op] = ops;
+  if (op === undefined || ops.length > 1) return 'a wait must be the only op in its batch';
+  try {
+    return decodeCommandWait(op.value);
+  } catch (error) {
+    if (error instanceof CodecError) return error.message;
+    throw error;
+  }
+}
+
+function reject({ batch, done }: QueuedRead, code: Code, message: string): void {
+  done(rejectedRead(batch, code, message));
+}
+
+function respond({ batch, done }: QueuedRead, found: boolean): void {
+  const result = {
+    found,
+    value: EMPTY,
+    revision: 0,
+    version: 0,
+    ttlMs: undefined,
+    code: Code.UNSPECIFIED,
+    message: '',
+  };
+  done({ ...rejectedRead(batch, Code.OK, ''), results: [result] });
+}

@@ -1,0 +1,178 @@
+// Tests blocking commands on virtual time: the leader's queues together with the node's side.
+import { Code, encodeCommandWait, opFor, slotOfKey } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { anonymous, originOf } from '../../../server/test/support/origins.js';
+import { GRACE_MS, PLACE_KEPT_MS } from '../../src/commands/waiters.js';
+import { type Blocked, BlockedClients } from '../support/blocked-clients.js';
+import { startCommands, unit } from '../support/command-client.js';
+import { HostClient } from '../support/host-client.js';
+import type { HostClusterOptions } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+import { groupsOf, split, untilSplit } from '../support/splits.js';
+
+async function start(options: HostClusterOptions = {}) {
+  const started = await startCommands(options, originOf('admin/a'));
+  const { sim, leader } = started;
+  const clients = new BlockedClients(sim);
+  const followers = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
+  const served = (blocked: Blocked, withinMs = 100): Promise<void> =>
+    sim.time.until(() => blocked.reply !== undefined, withinMs, 'the reply');
+  const writeAt = (node: SimNode, command: string): Promise<string> =>
+    started.client.wait((done) => clients.execute(node, unit(command), anonymous, done));
+  return { ...started, clients, followers, served, writeAt };
+}
+
+describe('consumers', () => {
+  it('are served in arrival order, one per element, also after several polls', async () => {
+    const { sim, clients, write, served } = await start();
+    const all: Blocked[] = [];
+    for (let at = 0; at < 5; at++) {
+      all.push(await clients.block(sim.nodes[at % 3]!, 'blpop q 0'));
+      await sim.time.run(1700);
+    }
+    for (const [at, blocked] of all.entries()) {
+      await write(`rpush q ${at}`);
+      await served(blocked);
+    }
+    expect(all.map(({ reply }) => reply)).toEqual(all.map((_, at) => ['q', `${at}`]));
+    expect(all.map(({ attempts }) => attempts)).toEqual([2, 2, 2, 2, 2]);
+  });
+
+  it('of a sorted set are woken once per member, and not by another type', async () => {
+    const { sim, clients, leader, write } = await start({ nodes: 1 });
+    const all: Blocked[] = [];
+    for (let at = 0; at < 3; at++) all.push(await clients.block(leader, 'bzpopmin z 0'));
+    await write('rpush z 1');
+    await sim.time.run(100);
+    await write('del z', 'zadd z 1 a 2 b');
+    await sim.time.run(100);
+    expect(all.map(({ attempts, reply }) => [attempts, reply !== undefined])).toEqual([
+      [2, true],
+      [2, true],
+      [1, false],
+    ]);
+  });
+
+  it('miss no element, whenever it arrives between the attempt and the poll', async () => {
+    const { sim, clients, followers, leader, served } = await start();
+    for (let delayMs = 0; delayMs < 16; delayMs += 0.5) {
+      const waiters = [`blpop q${delayMs} 0`, `xread block 0 streams s${delayMs} 0`].map(
+        (command) => clients.start(followers[0], command),
+      );
+      await sim.time.run(delayMs);
+      for (const command of [`rpush q${delayMs} x`, `xadd s${delayMs} * f v`]) {
+        clients.execute(leader, unit(command), anonymous, () => undefined);
+      }
+      for (const waiter of waiters) await served(waiter);
+    }
+  });
+
+  it('keep their place if another client takes the element first', async () => {
+    const { sim, clients, followers, write, served } = await start();
+    const first = await clients.block(followers[0], 'blpop q 0');
+    const second = await clients.block(followers[1], 'blpop q 0');
+    first.delayMs = 50;
+    await write('rpush q stolen');
+    await write('lpop q');
+    await sim.time.run(200);
+    await write('rpush q x');
+    await served(first);
+    expect([first.reply, first.attempts, second.attempts]).toEqual([['q', 'x'], 3, 1]);
+  });
+
+  it('are skipped after a grace period if they do not pop, and at once if they left', async () => {
+    const { sim, clients, followers, write, served } = await start();
+    const all: Blocked[] = [];
+    for (let at = 0; at < 3; at++) all.push(await clients.block(followers[0], 'blpop q 0'));
+    const [gone, stuck, last] = all as [Blocked, Blocked, Blocked];
+    gone.call.cancel();
+    stuck.delayMs = 2 * PLACE_KEPT_MS;
+    await write('rpush q x');
+    await sim.time.run(GRACE_MS - 50);
+    expect(all.map(({ attempts }) => attempts)).toEqual([1, 2, 1]);
+    await served(last, 300);
+    expect(last.reply).toEqual(['q', 'x']);
+  });
+
+  it('get a pop that was in flight when their time ran out', async () => {
+    const { sim, clients, followers, write, served } = await start();
+    const late = await clients.block(followers[0], 'blpop q 0.2');
+    const idle = await clients.block(followers[0], 'blpop none 0.2');
+    late.delayMs = 400;
+    await write('rpush q x');
+    await sim.time.run(250);
+    expect([late.reply, idle.reply]).toEqual([undefined, null]);
+    await served(late, 400);
+    expect(late.reply).toEqual(['q', 'x']);
+  });
+});
+
+it('readers of a stream all get the entry that follows `$`', async () => {
+  const { sim, leader, clients, write, served } = await start();
+  await write('xadd s 1-0 f old');
+  const readers: Blocked[] = [];
+  for (const node of sim.nodes) {
+    readers.push(await clients.block(node, 'xread block 0 streams other s $ $'));
+  }
+  await sim.time.run(9000);
+  // The first attempt, the read of the last IDs, and one more attempt for the new waiter.
+  expect(readers[sim.nodes.indexOf(leader)]?.attempts).toBe(3);
+  await write('xadd s 2-0 f new');
+  for (const reader of readers) {
+    await served(reader);
+    expect(reader.reply).toEqual([['s', [['2-0', ['f', 'new']]]]]);
+  }
+});
+
+describe('waiters keep waiting', () => {
+  it('when the leader is cut off', async () => {
+    const { sim, clients, leader, followers, served, writeAt } = await start();
+    const consumer = await clients.block(followers[0], 'blpop q 0');
+    const reader = await clients.block(followers[1], 'xread block 0 streams s 0');
+    sim.isolate(leader, true);
+    const next = await sim.waitForLeader(leader);
+    await writeAt(next, 'rpush q x');
+    await writeAt(next, 'xadd s 1-0 f v');
+    await served(consumer);
+    await served(reader);
+    expect(consumer.reply).toEqual(['q', 'x']);
+  });
+
+  it('when their keys move in a split', async () => {
+    const { sim, clients, leader, followers, served, writeAt } = await start();
+    const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
+    const all: Blocked[] = [];
+    for (const key of keys) all.push(await clients.block(followers[0], `blpop ${key} 0`));
+    const across = await clients.block(followers[0], `blpop ${keys.join(' ')} 0`);
+    await split(sim, leader, 0, 2);
+    await untilSplit(sim, 3);
+    await sim.time.run(6000);
+    expect(new Set(keys.map((key) => groupsOf(sim).slots[slotOfKey(key)])).size).toBe(2);
+    expect(across.reply).toEqual({ kind: 'error', text: expect.stringMatching(/^CROSSSLOT/) });
+    for (const [at, key] of keys.entries()) {
+      await writeAt(leader, `rpush ${key} x`);
+      await served(all[at]!);
+      expect(all[at]!.reply).toEqual([key, 'x']);
+    }
+  });
+});
+
+describe('the leader rejects', () => {
+  const wait = { id: 'w', database: 0, keys: ['q'], type: 'list', consumes: true } as const;
+  const op = opFor.query('q', encodeCommandWait({ ...wait, waitMs: 10 }));
+
+  it('a wait that shares its batch or is malformed', async () => {
+    const { client, leader } = await start({ nodes: 1 });
+    for (const ops of [[op, 'k'], [opFor.query('q', op.value.subarray(0, 5))]]) {
+      expect((await client.read(leader, ops)).code).toBe(Code.INVALID_ARGUMENT);
+    }
+    expect((await client.read(leader, [op])).results).toMatchObject([{ found: false }]);
+  });
+
+  it('a wait without read permission', async () => {
+    const roles = [{ name: 'r', grants: [{ verb: 'read', prefix: 'other' } as const] }];
+    const access = { roles, bindings: [{ principal: '*', role: 'r' }], tokens: [] };
+    const { sim, leader } = await start({ nodes: 1, access });
+    expect((await new HostClient(sim).read(leader, [op])).code).toBe(Code.PERMISSION_DENIED);
+  });
+});

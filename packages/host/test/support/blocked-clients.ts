@@ -1,0 +1,100 @@
+/** Blocked clients of a host cluster: the real node-side code, on virtual time. */
+import {
+  Code,
+  type CommandUnit,
+  decodeCommandResult,
+  decodeReply,
+  type Origin,
+  type Reply,
+} from '@cashe/codec';
+import { isReadOnlyUnit } from '@cashe/commands';
+import {
+  type BlockedCall,
+  BlockingCommands,
+} from '../../../server/src/frontends/shared/commands/blocking.js';
+import { anonymous } from '../../../server/test/support/origins.js';
+import { execute, query } from './command-client.js';
+import { HostClient } from './host-client.js';
+import type { HostCluster } from './host-cluster.js';
+import type { SimNode } from './sim-node.js';
+
+export interface Blocked {
+  call: BlockedCall;
+  /** Undefined while the client is blocked. */
+  reply: Reply | undefined;
+  attempts: number;
+  /** Delays each attempt, as a slow or dead node would. */
+  delayMs: number;
+}
+
+const TRY_AGAIN = '-TRYAGAIN\r\n';
+
+export class BlockedClients {
+  readonly #sim: HostCluster;
+  readonly #blockedMax: number;
+  readonly #byNode = new Map<SimNode, BlockingCommands>();
+
+  constructor(sim: HostCluster, blockedMax = 1000) {
+    this.#sim = sim;
+    this.#blockedMax = blockedMax;
+  }
+
+  /** Starts the command, and runs long enough for it to have a place in the leader's queue. */
+  async block(node: SimNode, command: string, origin: Origin = anonymous): Promise<Blocked> {
+    const blocked = this.start(node, command, origin);
+    await this.#sim.time.run(30);
+    return blocked;
+  }
+
+  start(node: SimNode, command: string, origin: Origin = anonymous): Blocked {
+    const blocked = { reply: undefined, attempts: 0, delayMs: 0 } as Blocked;
+    blocked.call = this.#blockingOf(node).run({
+      origin,
+      database: 0,
+      protocol: 3,
+      args: command.split(' '),
+      execute: (unit, done) => {
+        blocked.attempts++;
+        this.#sim.time.after(blocked.delayMs, () =>
+          this.execute(node, unit, origin, (reply) => done(reply, reply === TRY_AGAIN)),
+        );
+      },
+      done: (reply) => {
+        blocked.reply = decodeReply(reply);
+      },
+    });
+    return blocked;
+  }
+
+  /** Runs the unit once, in a session of its own. */
+  execute(node: SimNode, unit: CommandUnit, origin: Origin, done: (reply: string) => void): void {
+    const group = node.calls!.groupsWith(unit.commands[0]![1])[0];
+    const client = new HostClient(this.#sim, origin, group);
+    const finish = (result: Uint8Array | undefined): void =>
+      done((result?.length && decodeCommandResult(result).replies[0]) || TRY_AGAIN);
+    if (isReadOnlyUnit(unit)) {
+      client.sendRead(node, [query(unit)], ({ results }) => finish(results[0]?.value));
+      return;
+    }
+    client.sendOpen(node, ({ code, session }) => {
+      client.session = session;
+      if (code !== Code.OK) done(TRY_AGAIN);
+      else client.send(node, [execute(unit)], ({ exceptions }) => finish(exceptions[0]?.result));
+    });
+  }
+
+  #blockingOf(node: SimNode): BlockingCommands {
+    const { time } = this.#sim;
+    const blocking =
+      this.#byNode.get(node) ??
+      new BlockingCommands({
+        calls: node.calls!,
+        clock: { nowMs: () => time.nowMs },
+        scheduler: { after: (ms, run) => time.after(ms, run) },
+        processId: node.nodeId,
+        blockedMax: this.#blockedMax,
+      });
+    this.#byNode.set(node, blocking);
+    return blocking;
+  }
+}
