@@ -36,6 +36,10 @@ export interface Client {
   readonly database: number;
   /** The number of channels and patterns. Above 0, a RESP2 connection is in subscriber mode. */
   subscriptions: number;
+  /** Set during a blocking command. Ends its wait, and returns whether it was still waiting. */
+  unblock: ((withError: boolean) => boolean) | undefined;
+  /** Closes the connection once the commands that it has parsed have their replies. */
+  close(): void;
   /** Completes the command whose handler returned LATER. It may be called before that return. */
   reply(reply: Reply): void;
   /** Like `reply`, with any number of replies that are already encoded in `protocol`. */

@@ -44,6 +44,7 @@ export class Connection implements Client, PipelineOwner {
   protocol: Protocol = 2;
   database = 0;
   subscriptions = 0;
+  unblock: Client['unblock'] = undefined;
   name: Bytes = '';
   libraryName: Bytes = '';
   libraryVersion: Bytes = '';

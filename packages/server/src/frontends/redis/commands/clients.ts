@@ -59,6 +59,7 @@ export function clientCommand(connections: ReadonlySet<Connection>): PortCommand
         run: (client, args) => textReply(listed(visibleTo(client), args).map(describe).join('')),
       },
       kill: { arity: -3, run: (client, args) => kill(client, visibleTo(client), args) },
+      unblock: { arity: -3, run: (client, args) => unblock(visibleTo(client), args) },
       'no-evict': ignoredSwitch,
       'no-touch': ignoredSwitch,
     }),
@@ -89,7 +90,7 @@ function describe(client: Connection): Bytes {
     name: client.name,
     age: Math.floor((nowMs - client.openedMs) / 1000),
     idle: Math.floor((nowMs - client.activeMs) / 1000),
-    flags: flags || 'N',
+    flags: flags + (client.unblock === undefined ? '' : 'b') || 'N',
     db: client.database,
     sub: subscriptions,
     psub: 0,
@@ -146,6 +147,15 @@ function kill(caller: Connection, clients: readonly Connection[], args: CommandA
   if (isOldForm && killed.length === 0) throw new CommandError('ERR No such client');
   for (const client of killed) client.close();
   return isOldForm ? OK_REPLY : killed.length;
+}
+
+function unblock(clients: readonly Connection[], args: CommandArgs): Reply {
+  const reason = args[3]?.toLowerCase() ?? 'timeout';
+  if (args.length > 4 || (reason !== 'timeout' && reason !== 'error')) {
+    throw new CommandError('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
+  }
+  const id = integerOf(args[2]!);
+  return clients.find((client) => client.id === id)?.unblock?.(reason === 'error') ? 1 : 0;
 }
 
 function killFilter(caller: Connection, option: string, value: Bytes): Filter {

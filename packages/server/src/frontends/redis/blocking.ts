@@ -1,0 +1,44 @@
+/** The blocking commands of the Redis port. In a transaction or script they do not block. */
+import { type Bytes, type CommandArgs, encodeReply, errorReply } from '@cashe/codec';
+import { commands } from '@cashe/commands';
+import { type BlockingCommands, mayBlock } from '../shared/commands/blocking.js';
+import { type Client, type ConnectionCommand, LATER } from './client.js';
+import { detached } from './parser.js';
+
+const UNBLOCKED: Bytes = encodeReply(
+  errorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK'),
+  2,
+);
+
+export function blockingCommands(blocking: BlockingCommands): ConnectionCommand[] {
+  return commands
+    .filter((command) => command.blocking !== undefined)
+    .map(({ name, group, summary, syntax, arity }) => ({
+      name,
+      group,
+      summary,
+      syntax,
+      arity,
+      applies: mayBlock,
+      run: (client, args) => block(blocking, client, args),
+    }));
+}
+
+function block(blocking: BlockingCommands, client: Client, args: CommandArgs): typeof LATER {
+  const removeHook = client.onClose(() => call.cancel());
+  client.unblock = (withError) => call.unblock(withError ? UNBLOCKED : undefined);
+  const call = blocking.run({
+    origin: client.origin,
+    database: client.database,
+    protocol: client.protocol,
+    args: args.map(detached),
+    execute: (unit, done) =>
+      client.execute(unit.commands, (reply) => done(reply, reply.startsWith('-TRYAGAIN'))),
+    done: (reply) => {
+      removeHook();
+      client.unblock = undefined;
+      client.replyEncoded(reply);
+    },
+  });
+  return LATER;
+}

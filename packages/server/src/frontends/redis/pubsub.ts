@@ -1,0 +1,237 @@
+/** The pub/sub commands of the Redis port. */
+import {
+  type Bytes,
+  type CommandArgs,
+  encodeReply,
+  errorReply,
+  type Origin,
+  type Reply,
+  statusReply,
+} from '@cashe/codec';
+import { CommandError, wrongArity } from '@cashe/commands';
+import type { PubSub, Subscriber } from '../../pubsub/pubsub.js';
+import {
+  type ChannelMessage,
+  type SubscriptionKind,
+  subscriptionKinds,
+} from '../../wire/pubsub.js';
+import { type Client, type ConnectionCommand, LATER } from './client.js';
+
+/** The letter that starts the names of a kind's commands and pushes. */
+const LETTERS: Record<SubscriptionKind, string> = { channel: '', pattern: 'p', shard: 's' };
+const NOUNS: Record<SubscriptionKind, string> = {
+  channel: 'channel',
+  pattern: 'pattern',
+  shard: 'shardchannel',
+};
+/** Messages held for a client until its SUBSCRIBE is confirmed. More disconnect the client. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+
+const HELP: readonly string[] = [
+  'PUBSUB <subcommand> [<arg> ...]. Every subcommand covers the whole cluster:',
+  'CHANNELS [<pattern>], SHARDCHANNELS [<pattern>]',
+  '    List the channels that have subscribers.',
+  'NUMSUB [<channel> ...], SHARDNUMSUB [<shardchannel> ...]',
+  '    Count the subscribers of each channel, without those of patterns.',
+  'NUMPAT',
+  '    Count the distinct patterns that have subscribers.',
+];
+
+/** The subscriptions of one connection, from its first SUBSCRIBE until it closes or resets. */
+class ClientSubscriber implements Subscriber {
+  readonly #client: Client;
+  readonly #pubsub: PubSub;
+  origin: Origin;
+  /** Messages must not overtake the confirmation of their subscription. */
+  #held: Bytes | undefined;
+
+  constructor(client: Client, pubsub: PubSub) {
+    this.#client = client;
+    this.#pubsub = pubsub;
+    this.origin = client.origin;
+  }
+
+  expel(error: Bytes): void {
+    this.#client.push(encodeReply(errorReply(error), this.#client.protocol));
+    this.#client.close();
+  }
+
+  deliver(kind: SubscriptionKind, name: Bytes, { channel, message }: ChannelMessage): void {
+    const type = `${LETTERS[kind]}message`;
+    const items = kind === 'pattern' ? [type, name, channel, message] : [type, channel, message];
+    const push = this.#encode(items);
+    if (this.#held === undefined) this.#client.push(push);
+    else if (this.#held.length < HELD_BYTES_MAX) this.#held += push;
+    else this.expel('ERR too many messages arrived before the subscription was confirmed');
+  }
+
+  subscribe(kind: SubscriptionKind, names: readonly Bytes[]): void {
+    const pubsub = this.#pubsub;
+    if (this.#client.subscriptions === 0) this.origin = this.#client.origin;
+    if (this.origin.principal !== this.#client.origin.principal) {
+      throw new CommandError('ERR the connection has subscriptions of another user: unsubscribe');
+    }
+    const known = pubsub.namesOf(this, kind);
+    const added = new Set<Bytes>();
+    const before = this.#countFor(kind);
+    let replies = '';
+    for (const name of names) {
+      if (!known.has(name)) added.add(name);
+      replies += this.#encode([`${LETTERS[kind]}subscribe`, name, before + added.size]);
+    }
+    const error = pubsub.subscribe(this, kind, names);
+    if (error !== undefined) throw new CommandError(error);
+    this.#updateMode();
+    this.#held = '';
+    pubsub.confirm(() => {
+      const held = this.#held ?? '';
+      this.#held = undefined;
+      this.#client.replyEncoded(replies + held);
+    });
+  }
+
+  unsubscribe(kind: SubscriptionKind, given: readonly Bytes[]): void {
+    const type = `${LETTERS[kind]}unsubscribe`;
+    const names = given.length > 0 ? given : [...this.#pubsub.namesOf(this, kind)];
+    let replies = names.length === 0 ? this.#encode([type, null, this.#countFor(kind)]) : '';
+    for (const name of names) {
+      this.#pubsub.unsubscribe(this, kind, name);
+      replies += this.#encode([type, name, this.#countFor(kind)]);
+    }
+    this.#updateMode();
+    // Waiting for the other nodes makes their counts exact once the client has the reply.
+    this.#pubsub.confirm(() => this.#client.replyEncoded(replies));
+  }
+
+  /** Redis counts shard channels apart from channels and patterns. */
+  #countFor(kind: SubscriptionKind): number {
+    const count = (one: SubscriptionKind): number => this.#pubsub.namesOf(this, one).size;
+    return kind === 'shard' ? count('shard') : count('channel') + count('pattern');
+  }
+
+  #updateMode(): void {
+    this.#client.subscriptions = this.#countFor('channel') + this.#countFor('shard');
+  }
+
+  #encode(items: readonly Reply[]): Bytes {
+    return encodeReply({ kind: 'push', items }, this.#client.protocol);
+  }
+}
+
+export function pubsubCommands(pubsub: PubSub): ConnectionCommand[] {
+  const subscribers = new WeakMap<Client, ClientSubscriber>();
+  const subscriberOf = (client: Client): ClientSubscriber => {
+    const known = subscribers.get(client);
+    if (known !== undefined) return known;
+    const subscriber = new ClientSubscriber(client, pubsub);
+    subscribers.set(client, subscriber);
+    client.onClose(() => {
+      subscribers.delete(client);
+      pubsub.unsubscribeAll(subscriber);
+      client.subscriptions = 0;
+    });
+    return subscriber;
+  };
+  return [
+    ...subscriptionKinds.flatMap((kind) => subscriptionCommands(kind, subscriberOf)),
+    publishCommand(pubsub, 'channel'),
+    publishCommand(pubsub, 'shard'),
+    {
+      name: 'pubsub',
+      group: 'pubsub',
+      summary: 'Lists the channels of the cluster, or counts subscribers and patterns.',
+      syntax: 'CHANNELS | NUMSUB | NUMPAT | SHARDCHANNELS | SHARDNUMSUB [argument ...]',
+      arity: -2,
+      inTransaction: 'queue',
+      run: (client, args) => inspect(pubsub, client, args),
+    },
+  ];
+}
+
+function subscriptionCommands(
+  kind: SubscriptionKind,
+  subscriberOf: (client: Client) => ClientSubscriber,
+): ConnectionCommand[] {
+  const noun = NOUNS[kind];
+  const plural = kind === 'shard' ? 'shard channels' : `${noun}s`;
+  return [
+    {
+      name: `${LETTERS[kind]}subscribe`,
+      group: 'pubsub',
+      summary: `Subscribes to ${plural}.`,
+      syntax: `${noun} [${noun} ...]`,
+      arity: -2,
+      isAllowedSubscribed: true,
+      run: (client, args) => {
+        subscriberOf(client).subscribe(kind, args.slice(1));
+        return LATER;
+      },
+    },
+    {
+      name: `${LETTERS[kind]}unsubscribe`,
+      group: 'pubsub',
+      summary: `Unsubscribes from the given ${plural}, or from all.`,
+      syntax: `[${noun} ...]`,
+      arity: -1,
+      isAllowedSubscribed: true,
+      run: (client, args) => {
+        subscriberOf(client).unsubscribe(kind, args.slice(1));
+        return LATER;
+      },
+    },
+  ];
+}
+
+/** Outside a transaction, a message goes straight to the subscribers and not through the leader. */
+function publishCommand(pubsub: PubSub, kind: 'channel' | 'shard'): ConnectionCommand {
+  const isSharded = kind === 'shard';
+  return {
+    name: `${LETTERS[kind]}publish`,
+    group: 'pubsub',
+    summary: `Sends a message to the subscribers of a ${isSharded ? 'shard ' : ''}channel.`,
+    syntax: `${NOUNS[kind]} message`,
+    arity: 3,
+    run: (client, args) => {
+      const message = { channel: args[1]!, message: args[2]!, isSharded, key: undefined };
+      pubsub.publishAs(client.origin, message, (result) => client.reply(replyOf(result)));
+      return LATER;
+    },
+  };
+}
+
+function replyOf(result: Bytes | number | readonly Reply[]): Reply {
+  return typeof result === 'string' ? errorReply(result) : result;
+}
+
+function inspect(pubsub: PubSub, client: Client, args: CommandArgs): Reply | typeof LATER {
+  const subcommand = args[1]!.toLowerCase();
+  const rest = args.slice(2);
+  const kind = subcommand.startsWith('shard') ? 'shard' : 'channel';
+  const allow = (countMax: number): void => {
+    if (rest.length > countMax) throw new CommandError(wrongArity(`pubsub|${subcommand}`));
+  };
+  switch (subcommand) {
+    case 'channels':
+    case 'shardchannels':
+      allow(1);
+      pubsub.channels(client.origin, kind, rest[0], (result) => client.reply(replyOf(result)));
+      return LATER;
+    case 'numsub':
+    case 'shardnumsub':
+      pubsub.counts(client.origin, kind, rest, (counts) => {
+        if (typeof counts === 'string') client.reply(errorReply(counts));
+        else client.reply(rest.flatMap((name, at) => [name, counts[at]!]));
+      });
+      return LATER;
+    case 'numpat':
+      allow(0);
+      pubsub.patternCount((result) => client.reply(replyOf(result)));
+      return LATER;
+    case 'help':
+      return HELP.map(statusReply);
+    default:
+      throw new CommandError(
+        `ERR unknown subcommand '${args[1]!.slice(0, 128)}'. Try PUBSUB HELP.`,
+      );
+  }
+}

@@ -1,0 +1,91 @@
+// Tests the Publish RPC between real transports.
+import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { afterEach, expect, it } from '@jest/globals';
+import { defaultTransportLimits } from '../../src/rpc/index.js';
+import { PubSubStreams } from '../../src/rpc/pubsub-streams.js';
+import type { FrameReceiver, MessageFrame, SubscriptionFrame } from '../../src/wire/pubsub.js';
+import { realScheduler, type TestNode, TestNodes, until } from './support/nodes.js';
+
+const nodes = new TestNodes();
+afterEach(() => nodes.stopAll());
+
+class Recorder<Frame> implements FrameReceiver<Frame> {
+  readonly frames: Frame[] = [];
+  closed: 'unsupported' | 'failed' | undefined;
+
+  onFrame(frame: Frame): void {
+    this.frames.push(frame);
+  }
+
+  onClosed(isUnsupported: boolean): void {
+    this.closed = isUnsupported ? 'unsupported' : 'failed';
+  }
+}
+
+const subscriptions: SubscriptionFrame = {
+  subscriptions: [{ kind: 'pattern', name: '\xff*', count: 2 }],
+  version: 3,
+};
+
+function serve({ transport }: TestNode): Recorder<MessageFrame>[] {
+  const accepted: Recorder<MessageFrame>[] = [];
+  transport.pubsub.serve({
+    onPeersChanged: () => undefined,
+    accept: (_peer, sender) => {
+      sender.send(subscriptions, () => undefined);
+      accepted.push(new Recorder());
+      return accepted.at(-1)!;
+    },
+  });
+  return accepted;
+}
+
+it('carries binary frames both ways, until the caller is no longer a member', async () => {
+  const [one, two] = (await nodes.startConnected(2)) as [TestNode, TestNode];
+  const accepted = serve(two);
+  const opener = new Recorder<SubscriptionFrame>();
+  const frame: MessageFrame = {
+    messages: [
+      { channel: '\x00\xfe', message: '', isSharded: true, key: undefined },
+      { channel: '', message: '\x80', isSharded: false, key: '' },
+    ],
+    acknowledgedVersion: 7,
+  };
+  one.transport.pubsub.open(two.identity.nodeUid, opener)?.send(frame, () => undefined);
+  await until(() => opener.frames.length + (accepted[0]?.frames.length ?? 0) === 2, 'both frames');
+  expect([opener.frames, accepted[0]!.frames]).toEqual([[subscriptions], [frame]]);
+  two.transport.setPeers([]);
+  expect(accepted[0]!.closed).toBe('failed');
+  await until(() => opener.closed === 'failed', 'the stream to end');
+});
+
+it('rejects a node that is not a member', async () => {
+  const [one, two] = [await nodes.start(1), await nodes.start(2)];
+  const accepted = serve(two);
+  one.transport.setPeers([two.identity]);
+  await until(() => one.transport.pubsub.connectedPeers().length === 1, 'the Raft connection');
+  const opener = new Recorder<SubscriptionFrame>();
+  one.transport.pubsub.open(two.identity.nodeUid, opener);
+  await until(() => opener.closed !== undefined, 'the rejection');
+  expect([opener.closed, opener.frames, accepted]).toEqual(['failed', [], []]);
+});
+
+it('recognizes a release without the RPC', async () => {
+  const server = new Server();
+  const port = await new Promise<number>((resolve) => {
+    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, bound) =>
+      resolve(bound),
+    );
+  });
+  const target = { ip: '127.0.0.1', host: '127.0.0.1', port };
+  const parts = [
+    { scheduler: realScheduler, limits: defaultTransportLimits, tls: undefined },
+    { hello: () => undefined },
+    { nodeByUid: () => ({ peer: { nodeId: 'old' }, link: { target } }) },
+  ] as unknown as ConstructorParameters<typeof PubSubStreams>;
+  const opener = new Recorder<SubscriptionFrame>();
+  new PubSubStreams(...parts).open('uid', opener);
+  await until(() => opener.closed !== undefined, 'the stream to end');
+  server.forceShutdown();
+  expect(opener.closed).toBe('unsupported');
+});
