@@ -28,7 +28,7 @@ import {
   textOfBinary,
   unitOf,
 } from '@cashe/codec';
-import { CommandRequest, CommandResult } from '@cashe/proto';
+import { CommandRequest, CommandResult, EffectList } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 
@@ -143,9 +143,18 @@ describe('requests and results', () => {
 });
 
 describe('effects', () => {
-  it('round-trip', () => {
+  it('encode like generated code and round-trip', () => {
     check(
       fc.property(effects, (list) => {
+        const generated = list.map(({ key, argument, value, ...numbers }) => ({
+          ...numbers,
+          key: buffer(key),
+          argument: buffer(argument),
+          value: buffer(value),
+        }));
+        expect(encodeEffects(list)).toBe(
+          binaryOf(EffectList.encode({ effects: generated }).finish()),
+        );
         const decoded = decodeEffects(buffer(encodeEffects(list))).map((effect) => ({
           kind: effect.kind,
           key: binaryOf(effect.bytes, effect.keyStart, effect.keyEnd),
