@@ -216,7 +216,11 @@ describe('slots', () => {
 
   it('of another shard end the request', () => {
     const result = serverWith({ environment }).send(['INCR a', 'INCR foreign', 'INCR a'].map(unit));
-    expect([repliesOf(result), result.isMisrouted]).toEqual([[1], true]);
+    expect(repliesOf(result)).toEqual([1]);
+  });
+
+  it('of another shard are an error in the first unit, by which the request was routed', () => {
+    expect(round(serverWith({ environment }), 'INCR foreign')).toEqual([crossSlot]);
   });
 
   it('that one atomic unit spans are reported while there is one shard', () => {
