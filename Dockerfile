@@ -68,7 +68,7 @@ WORKDIR /var/lib/cashe
 VOLUME /var/lib/cashe/data
 USER 1000:1000
 
-EXPOSE 3000 4000 9464
+EXPOSE 3000 4000 6379 9464
 STOPSIGNAL SIGTERM
 # The timeouts are generous, because the node and this check are slow when CPU is scarce.
 HEALTHCHECK --interval=5s --timeout=30s --start-period=60s --retries=3 \

@@ -6,7 +6,9 @@
 #   docker-compose run --rm cli status --endpoint=cashe0:3000    the command line, as admin
 #   docker-compose down --volumes         stops all and deletes the data
 # Local clients reach cashe0 to cashe3 on 127.0.0.1, ports 3000 to 3003. CASHE_PORT0 and so on
-# override the ports; an empty value picks a free port. Needs docker-compose 1.29 or newer.
+# override the ports; an empty value picks a free port. The Redis ports are free ones, which
+# "docker-compose port cashe0 6379" shows, unless REDIS_PORT0 and so on are set.
+# Needs docker-compose 1.29 or newer.
 
 x-common: &common
   image: ${CASHE_IMAGE:-cashe}
@@ -56,7 +58,7 @@ services:
     <<: *node
     hostname: cashe0
     command: ["--config=/etc/cashe/cashe.yaml", "--id=cashe0"]
-    ports: ["127.0.0.1:${CASHE_PORT0-3000}:3000"]
+    ports: ["127.0.0.1:${CASHE_PORT0-3000}:3000", "127.0.0.1:${REDIS_PORT0-}:6379"]
     volumes:
       - ./configs/docker-mtls.yaml:/etc/cashe/cashe.yaml:ro
       - cashe0-tls:/run/cashe/tls:ro
@@ -66,7 +68,7 @@ services:
     <<: *node
     hostname: cashe1
     command: ["--config=/etc/cashe/cashe.yaml", "--id=cashe1"]
-    ports: ["127.0.0.1:${CASHE_PORT1-3001}:3000"]
+    ports: ["127.0.0.1:${CASHE_PORT1-3001}:3000", "127.0.0.1:${REDIS_PORT1-}:6379"]
     volumes:
       - ./configs/docker-mtls.yaml:/etc/cashe/cashe.yaml:ro
       - cashe1-tls:/run/cashe/tls:ro
@@ -76,7 +78,7 @@ services:
     <<: *node
     hostname: cashe2
     command: ["--config=/etc/cashe/cashe.yaml", "--id=cashe2"]
-    ports: ["127.0.0.1:${CASHE_PORT2-3002}:3000"]
+    ports: ["127.0.0.1:${CASHE_PORT2-3002}:3000", "127.0.0.1:${REDIS_PORT2-}:6379"]
     volumes:
       - ./configs/docker-mtls.yaml:/etc/cashe/cashe.yaml:ro
       - cashe2-tls:/run/cashe/tls:ro
@@ -91,7 +93,7 @@ services:
       - --id=cashe3
       - --advertise-addr=cashe3:3000
       - --advertise-raft-addr=cashe3:4000
-    ports: ["127.0.0.1:${CASHE_PORT3-3003}:3000"]
+    ports: ["127.0.0.1:${CASHE_PORT3-3003}:3000", "127.0.0.1:${REDIS_PORT3-}:6379"]
     volumes:
       - ./configs/docker-mtls.yaml:/etc/cashe/cashe.yaml:ro
       - cashe3-tls:/run/cashe/tls:ro

@@ -4,6 +4,8 @@
 listen:
   client: ":3000"
   raft: ":4000"
+redis:
+  listen: ":6379"
 cluster:
   genesis:
     - { id: cashe0, client: "cashe0:3000", raft: "cashe0:4000" }

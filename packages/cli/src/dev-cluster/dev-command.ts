@@ -1,7 +1,7 @@
 /** Flags and help of `cashe dev`, which `npm start` also runs. */
 import { groupsMax } from '@cashe/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { basePortMax, type LocalOptions, nodesMax } from './local-plan.js';
+import { basePortMax, DEFAULT_BASE_PORT, type LocalOptions, nodesMax } from './local-plan.js';
 
 export interface DevActions {
   /** Runs a local cluster until a signal stops it. */
@@ -22,7 +22,12 @@ export function addDevCommand(
       '--base-port <PORT>',
       'first client port; peer ports are 1000 higher',
       upTo(basePortMax, 'port'),
-      3000,
+      DEFAULT_BASE_PORT,
+    )
+    .option(
+      '--redis-port <PORT>',
+      'first Redis port (default: 6379; any free ports if that is busy or --base-port is set)',
+      upTo(basePortMax, 'port'),
     )
     .option('--data-dir <DIR>', "parent of the nodes' data directories", './data/local')
     .addOption(

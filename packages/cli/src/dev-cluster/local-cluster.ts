@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { describeFailure } from '@cashe/server/calls';
 import { greeting, type LocalOptions, localPlan, welcome } from './local-plan.js';
 import { LocalCluster } from './local-supervisor.js';
-import { firstTakenPort } from './ports.js';
+import { firstTakenPort, redisPorts } from './ports.js';
 
 const serveTimeoutMs = 30_000;
 const secondSignalMs = 500;
@@ -27,13 +27,18 @@ const printError = (line: string): void => {
 };
 
 async function run(options: LocalOptions): Promise<number> {
-  const plan = localPlan(options);
+  const plan = localPlan(options, await redisPorts(options));
   const ports = plan.nodes.flatMap((node) => [node.clientPort, node.raftPort]);
   const taken = await firstTakenPort(ports);
   if (taken !== undefined) {
     const other = options.basePort === 3100 ? 3200 : 3100;
     const launcher = process.env['npm_lifecycle_event'] === 'start' ? 'npm start --' : 'cashe dev';
     printError(`port ${taken} is in use; free it or run: ${launcher} --base-port ${other}`);
+    return 1;
+  }
+  const takenRedis = await firstTakenPort(plan.nodes.flatMap((node) => node.redisPort ?? []));
+  if (takenRedis !== undefined) {
+    printError(`port ${takenRedis} is in use; free it or choose another --redis-port`);
     return 1;
   }
   mkdirSync(options.dataDir, { recursive: true });

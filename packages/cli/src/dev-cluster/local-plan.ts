@@ -4,6 +4,8 @@ import type { Founder } from '@cashe/server/config';
 
 export interface LocalOptions {
   readonly basePort: number;
+  /** The first Redis port, if the user chose it. */
+  readonly redisPort?: number | undefined;
   /** The number of initial members. An existing cluster keeps its members. */
   readonly nodes: number;
   readonly groups: number;
@@ -17,6 +19,7 @@ export interface LocalNode {
   readonly id: string;
   readonly clientPort: number;
   readonly raftPort: number;
+  readonly redisPort: number | undefined;
   /** Arguments of the `cashe` command. */
   readonly args: readonly string[];
 }
@@ -27,13 +30,15 @@ export interface LocalPlan {
   readonly foundersJson: string;
 }
 
+export const DEFAULT_BASE_PORT = 3000;
 const raftPortOffset = 1000;
 /** Enough for one machine, and small enough that client and peer ports cannot overlap. */
 export const nodesMax = 9;
 /** Keeps the last peer port at or below 65535. */
 export const basePortMax: number = 65535 - raftPortOffset - (nodesMax - 1);
 
-export function localPlan(options: LocalOptions): LocalPlan {
+/** `redisPorts` has one port for each node that serves Redis clients. */
+export function localPlan(options: LocalOptions, redisPorts: readonly number[] = []): LocalPlan {
   const foundersFile = join(options.dataDir, 'cluster.json');
   const founders = Array.from({ length: options.nodes }, (_, index): Founder => {
     const port = options.basePort + index;
@@ -46,6 +51,7 @@ export function localPlan(options: LocalOptions): LocalPlan {
   const nodes = founders.map((founder, index): LocalNode => {
     const clientPort = options.basePort + index;
     const raftPort = clientPort + raftPortOffset;
+    const redisPort = redisPorts[index];
     // Data from an earlier run may record different peer ports; --peer-route overrides them.
     const routes = founders
       .filter((other) => other.id !== founder.id)
@@ -56,13 +62,14 @@ export function localPlan(options: LocalOptions): LocalPlan {
       `--id=${founder.id}`,
       `--listenaddr=:${clientPort}`,
       `--raftaddr=:${raftPort}`,
+      ...(redisPort === undefined ? [] : [`--redisaddr=:${redisPort}`]),
       `--data-dir=${join(options.dataDir, founder.id)}`,
       `--log-level=${options.logLevel}`,
       '--log-format=pretty',
       ...(options.verbose ? [] : [`--log-file=${logFile(options, founder.id)}`]),
       ...routes,
     ];
-    return { id: founder.id, clientPort, raftPort, args };
+    return { id: founder.id, clientPort, raftPort, redisPort, args };
   });
   const cluster = { genesis: founders, groups: options.groups, auto_split: 'on' };
   const foundersJson = `${JSON.stringify({ cluster }, null, 2)}\n`;
@@ -88,12 +95,18 @@ export function welcome(
 ): string {
   const port = running[0]?.clientPort ?? options.basePort;
   const endpoint = `localhost:${port}`;
-  const at = port === 3000 ? '' : ` --endpoint=${endpoint}`;
+  const at = port === DEFAULT_BASE_PORT ? '' : ` --endpoint=${endpoint}`;
   const nodes = running.map((node) => {
     const leads = node.id === leaderId ? '   leads' : '';
     const clients = `clients ${clientAddress(node)}`;
-    return `  ${node.id}   ${clients}   peers localhost:${node.raftPort}${leads}`;
+    const redis = node.redisPort === undefined ? '' : `   Redis localhost:${node.redisPort}`;
+    return `  ${node.id}   ${clients}   peers localhost:${node.raftPort}${redis}${leads}`;
   });
+  const redisPort = running[0]?.redisPort;
+  const redis =
+    redisPort === undefined
+      ? ''
+      : `From any Redis client:\n  redis-cli -u redis://localhost:${redisPort} GET greeting\n\n`;
   return `
 Cashe serves: ${running.length} nodes, data in ${options.dataDir}
 ${nodes.join('\n')}
@@ -108,7 +121,7 @@ From a program:
   const cashe = await connect({ endpoints: ['${endpoint}'] });
   await cashe.set('greeting', 'hello', { ttlMs: 60_000 });
 
-From any gRPC client (the server has reflection):
+${redis}From any gRPC client (the server has reflection):
   grpcurl -plaintext -d '{"key":"greeting"}' ${endpoint} cashe.v1.KV/Get
 
 Ctrl-C stops it; the data stays.

@@ -65,6 +65,12 @@ describe('the ready message', () => {
     expect(text).toContain('grpcurl -plaintext');
   });
 
+  it('shows the Redis URL of a node that serves it', () => {
+    const { nodes } = localPlan(options, [7001, 7002, 7003]);
+    expect(nodes[1]?.args).toContain('--redisaddr=:7002');
+    expect(welcome(nodes, 'raft1', options)).toContain('redis-cli -u redis://localhost:7001 ');
+  });
+
   it('omits --endpoint for the default port', () => {
     const plain = { ...options, basePort: 3000 };
     const { nodes } = localPlan(plain);

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
-import { firstTakenPort } from '../../src/dev-cluster/ports.js';
+import { firstTakenPort, redisPorts } from '../../src/dev-cluster/ports.js';
 
 const hasIpv6 = Object.values(networkInterfaces())
   .flat()
@@ -18,5 +18,23 @@ describe('firstTakenPort', () => {
     } finally {
       server.close();
     }
+  });
+});
+
+describe('redisPorts', () => {
+  it('counts up from a chosen port', async () => {
+    expect(await redisPorts({ basePort: 3000, nodes: 2, redisPort: 7000 })).toEqual([7000, 7001]);
+  });
+
+  it('takes the usual port only while it is free', async () => {
+    const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address();
+    const options = { basePort: 3000, nodes: 1 };
+    const whileBusy = await redisPorts(options, port);
+    await once(server.close(), 'close');
+    expect(whileBusy).toEqual([expect.any(Number)]);
+    expect(whileBusy).not.toContain(port);
+    expect(await redisPorts(options, port)).toEqual([port]);
   });
 });
