@@ -61,6 +61,8 @@ export interface NodeView {
   readonly nodeUid: string;
   readonly clientAddress: string;
   readonly raftAddress: string;
+  /** Undefined if the node does not serve Redis clients. */
+  readonly redisAddress?: string | undefined;
   readonly formatVersionMax: number;
   /** What the node is waiting for. Empty while it is serving. */
   readonly waitingFor: string;

@@ -488,6 +488,7 @@ export class NodeRuntime implements RunningNode {
       nodeUid: this.#storage.nodeUid,
       clientAddress: this.clientAddress,
       raftAddress: this.raftAddress,
+      redisAddress: this.redisAddress,
       formatVersionMax: FORMAT_VERSION,
       waitingFor: this.#cluster?.historyError ?? this.#rediscovery?.waitingFor ?? this.#waitingFor,
       groups: this.#cluster?.groups() ?? [],

@@ -1,5 +1,5 @@
 /** Real in-process nodes that serve the Redis port. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
@@ -26,12 +26,18 @@ export interface RedisNodes {
   stop(): Promise<void>;
 }
 
-/** Starts a cluster and waits until all its nodes serve. Their ids are n0, n1 and so on. */
+/**
+ * Starts a cluster and waits until all its nodes serve. Their ids are n0, n1 and so on.
+ * `configuration` is the content of their config file.
+ */
 export async function startRedisNodes(
   count: number,
   options: EmbeddedNodeOptions = {},
+  configuration: object = {},
 ): Promise<RedisNodes> {
   const home = mkdtempSync(join(tmpdir(), 'cashe-redis-'));
+  const config = join(home, 'config.json');
+  writeFileSync(config, JSON.stringify(configuration));
   const ports = await freePorts(count * 2);
   const founders = Array.from({ length: count }, (_, at) => ({
     id: `n${at}`,
@@ -47,7 +53,7 @@ export async function startRedisNodes(
   };
   try {
     for (const { id } of founders) {
-      const own = { id, founders, dataDir: join(home, id), redis: '127.0.0.1:0' };
+      const own = { id, config, founders, dataDir: join(home, id), redis: '127.0.0.1:0' };
       nodes.push(await startNode({ ...own, ...options, tuning: { ...tuning, ...options.tuning } }));
     }
     await Promise.all(nodes.map(({ ready }) => ready));

@@ -140,6 +140,8 @@ export interface StatusResponse {
   cache: CacheSettings | undefined;
   /** Milliseconds since the process started serving. */
   uptimeMs: number;
+  /** Address for Redis clients, host:port; empty if the node does not serve them. */
+  redisAddress: string;
 }
 
 /** GroupStatus describes one replica. */

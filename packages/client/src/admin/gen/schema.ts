@@ -20,6 +20,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":11,"name":"limits","kind":"message","message":"Limits","isOptional":true},
     {"number":12,"name":"cache","kind":"message","message":"CacheSettings","isOptional":true},
     {"number":13,"name":"uptimeMs","kind":"uint64"},
+    {"number":14,"name":"redisAddress","kind":"string"},
   ],
   GroupStatus: [
     {"number":1,"name":"group","kind":"uint32"},

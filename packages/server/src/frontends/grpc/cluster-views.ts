@@ -28,6 +28,7 @@ export function statusResponse({ node, limits, version }: StatusParts): StatusRe
     nodeUid: node.nodeUid,
     clientAddress: node.clientAddress,
     raftAddress: node.raftAddress,
+    redisAddress: node.redisAddress ?? '',
     version,
     formatVersionMax: node.formatVersionMax,
     waitingFor: node.waitingFor,

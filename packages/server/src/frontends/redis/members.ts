@@ -70,7 +70,7 @@ export class RedisMembers {
       this.#relay(nodeId, { $case: 'status', value: {} }, byNode(ownId), {
         write: (response, written) => {
           const status = response.$case === 'status' ? response.value : undefined;
-          resolve(status?.waitingFor === '' ? redisAddressOf(status) : undefined);
+          resolve(status?.waitingFor === '' ? status.redisAddress : undefined);
           written();
         },
         end: () => {
@@ -82,8 +82,4 @@ export class RedisMembers {
       });
     });
   }
-}
-
-function redisAddressOf(status: object): string | undefined {
-  return (status as { redisAddress?: string }).redisAddress;
 }

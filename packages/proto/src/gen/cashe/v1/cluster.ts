@@ -489,6 +489,8 @@ export interface StatusResponse {
     | undefined;
   /** Milliseconds since the process started serving. */
   uptimeMs: number;
+  /** Address for Redis clients, host:port; empty if the node does not serve them. */
+  redisAddress: string;
 }
 
 /**
@@ -1262,6 +1264,7 @@ function createBaseStatusResponse(): StatusResponse {
     limits: undefined,
     cache: undefined,
     uptimeMs: 0,
+    redisAddress: "",
   };
 }
 
@@ -1305,6 +1308,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.uptimeMs !== 0) {
       writer.uint32(104).uint64(message.uptimeMs);
+    }
+    if (message.redisAddress !== "") {
+      writer.uint32(114).string(message.redisAddress);
     }
     return writer;
   },
@@ -1426,6 +1432,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.uptimeMs = longToNumber(reader.uint64());
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.redisAddress = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1489,6 +1503,11 @@ export const StatusResponse: MessageFns<StatusResponse> = {
         : isSet(object.uptime_ms)
         ? globalThis.Number(object.uptime_ms)
         : 0,
+      redisAddress: isSet(object.redisAddress)
+        ? globalThis.String(object.redisAddress)
+        : isSet(object.redis_address)
+        ? globalThis.String(object.redis_address)
+        : "",
     };
   },
 
@@ -1533,6 +1552,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.uptimeMs !== 0) {
       obj.uptimeMs = Math.round(message.uptimeMs);
     }
+    if (message.redisAddress !== "") {
+      obj.redisAddress = message.redisAddress;
+    }
     return obj;
   },
 
@@ -1558,6 +1580,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       ? CacheSettings.fromPartial(object.cache)
       : undefined;
     message.uptimeMs = object.uptimeMs ?? 0;
+    message.redisAddress = object.redisAddress ?? "";
     return message;
   },
 };

@@ -54,8 +54,8 @@ function describe(route: Found): Reply {
 
 function docsOf(route: Found): readonly Reply[] {
   if (route === undefined) return [];
-  const { name, summary, group } = route.definition;
-  return [name, mapReply(['summary', summary, 'since', '1.0.0', 'group', group])];
+  const { name, summary, group, syntax } = route.definition;
+  return [name, mapReply(['summary', summary, 'since', '1.0.0', 'group', group, 'syntax', syntax])];
 }
 
 function getKeys({ routes }: Connection, args: CommandArgs): Reply {
