@@ -143,7 +143,12 @@ export const scripts: Family = {
 /** In a transaction, Redis rejects these when it queues them, and Cashe when it runs them. */
 function isMalformedScriptCommand([name, subcommand = '', ...rest]: CommandArgs): boolean {
   if (name!.toLowerCase() !== 'script') return false;
-  const fits = { load: rest.length === 1, exists: rest.length > 0, flush: true, kill: !rest.length };
+  const fits = {
+    load: rest.length === 1,
+    exists: rest.length > 0,
+    flush: true,
+    kill: !rest.length,
+  };
   return fits[subcommand.toLowerCase()] !== true;
 }
 
@@ -152,7 +157,8 @@ const JSON_PIECES = [
   ...['1', '-', '0', '.5', 'e3', '+', '0x1f', 'Infinity', '"\\u00e9\\n\\/"', '"\\ud83d\\ude00"'],
   ...['"\\ud83d"', '"\\u12"', '"\\u0000"', '"\xff"', '\0', '{"k":', '[1,', '[]', '{}'],
 ] as const;
-const MESSAGE_PACK_BYTES = '\0\x01\x02a\x81\x91\x92\xa1\xc0\xc1\xc3\xc4\xcc\xcd\xd0\xd1\xd9\xdc\xff';
+const MESSAGE_PACK_BYTES =
+  '\0\x01\x02a\x81\x91\x92\xa1\xc0\xc1\xc3\xc4\xcc\xcd\xd0\xd1\xd9\xdc\xff';
 
 function structFormat(draw: Draw): string {
   const option = () =>
@@ -199,7 +205,9 @@ export const scriptLibraries: Family = {
       );
       return `show({cmsgpack.${call}})`;
     }),
-    returning((draw) => `struct.pack("${structFormat(draw)}",${draw.many(3, 4, () => number(draw))})`),
+    returning(
+      (draw) => `struct.pack("${structFormat(draw)}",${draw.many(3, 4, () => number(draw))})`,
+    ),
     returning((draw) => {
       const data = quoted(draw.bytes(24, '\0\x01\x02a\x80\xc0'));
       const format = draw.pick(structFormat(draw), structFormat(draw), 'Bc0', 'c0');

@@ -2,12 +2,16 @@
 import type { LuaFunction, State } from '../lua/api.js';
 import type { Lua } from '../lua/lua.js';
 
-/** Adding this rounds to an integer, with ties to even. */
+/** Adding this rounds to an integer, with ties to even, and leaves it in the double's low bits. */
 const ROUNDER = 2 ** 52 + 2 ** 51;
 
 export function pushBitLibrary(lua: Lua): void {
   const { api } = lua;
-  const bits = (L: State, index: number): number => (api.luaL_checknumber(L, index) + ROUNDER) | 0;
+  const double = new DataView(new ArrayBuffer(8));
+  const bits = (L: State, index: number): number => {
+    double.setFloat64(0, api.luaL_checknumber(L, index) + ROUNDER);
+    return double.getInt32(4);
+  };
   const returning =
     (compute: (L: State) => number): LuaFunction =>
     (L) => {

@@ -104,6 +104,8 @@ class Format {
 function pack(lua: Lua, L: State): number {
   let packed = '';
   let argument = 1;
+  // Redis reports the first missing argument as nil.
+  lua.api.lua_pushnil(L);
   for (const format = new Format(lua, L); format.next(); ) {
     packed += '\0'.repeat(format.padding(packed.length));
     packed += format.option === 'x' ? '\0' : packField(lua, L, format, ++argument);

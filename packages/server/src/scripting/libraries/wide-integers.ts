@@ -24,7 +24,7 @@ export function wideFormat(lua: Lua, format: LuaFunction): LuaFunction {
       if (directive === '%%') return directive;
       argument++;
       if (radixes[conversion] === undefined || argument > api.lua_gettop(L)) return directive;
-      const value = api.lua_tonumber(L, argument);
+      const value = Math.trunc(api.lua_tonumber(L, argument));
       if (value >= 0 && value < 2 ** 31) return directive;
       lua.charge(STEPS_PER_WIDE_INTEGER);
       lua.pushString(L, formatInteger(value, flags, Number(width), precision, conversion));
@@ -51,12 +51,15 @@ function formatInteger(
   const isLargeUnsigned = !isSigned && value >= 2 ** 63 && value < 2 ** 64;
   const whole = BigInt(isLargeUnsigned ? value : toInt64(value));
   const magnitude = isSigned && whole < 0n ? -whole : BigInt.asUintN(64, whole);
+  const radix = radixes[conversion];
   let prefix = '';
   if (isSigned) prefix = whole < 0n ? '-' : (['+', ' '].find((sign) => flags.includes(sign)) ?? '');
-  else if (flags.includes('#') && conversion !== 'u') prefix = conversion === 'o' ? '0' : '0x';
+  else if (flags.includes('#') && radix === 16) prefix = '0x';
+  const needsZero = flags.includes('#') && radix === 8;
+  const digits = (needsZero ? '0' : '') + magnitude.toString(radix);
   const isZeroPadded = precision === undefined && flags.includes('0') && !flags.includes('-');
   const digitCount = isZeroPadded ? width - prefix.length : Number(precision ?? 0);
-  const text = prefix + magnitude.toString(radixes[conversion]).padStart(digitCount, '0');
+  const text = prefix + digits.padStart(digitCount, '0');
   const padded = flags.includes('-') ? text.padEnd(width) : text.padStart(width);
   return conversion === 'X' ? padded.toUpperCase() : padded;
 }

@@ -1,0 +1,27 @@
+// A model server with the real Lua engine.
+import { errorTextOf } from '@cashe/codec';
+import { ModelServer } from '../../../commands/test/support/model-server.js';
+import { LuaEngine } from '../../src/scripting/engine.js';
+
+export class ScriptServer extends ModelServer {
+  constructor(engine = new LuaEngine(() => undefined)) {
+    super();
+    this.environment = { scripts: engine };
+  }
+
+  /** Runs a script without keys. */
+  eval(source, ...args) {
+    return this.run('EVAL', source, 0, ...args);
+  }
+
+  /** Runs a script and returns the text of its error, or undefined. */
+  errorOf(source, ...args) {
+    return errorTextOf(this.eval(source, ...args));
+  }
+}
+
+/** Returns a function that makes empty servers with one shared engine, which is slow to start. */
+export function serversSharingAnEngine() {
+  const engine = new LuaEngine(() => undefined);
+  return () => new ScriptServer(engine);
+}
