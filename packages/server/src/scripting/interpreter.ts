@@ -82,7 +82,8 @@ export class Interpreter {
     try {
       return work();
     } catch (error) {
-      isIntact = error instanceof CommandError;
+      // A script that is rejected before it starts has interrupted nothing.
+      isIntact = error instanceof CommandError && this.#run === undefined;
       throw isNativeStackOverflow(error) ? overBudget('stack') : error;
     } finally {
       lua.chargeTo(undefined);

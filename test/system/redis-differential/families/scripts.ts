@@ -71,7 +71,8 @@ function innerCommand(draw: Draw): string {
 
 /** Returns a Lua value as text, which shows more of it than its conversion to a reply. */
 const SHOW = `local function show(v)
-  if type(v) ~= "table" then return type(v) .. ":" .. (type(v) == "userdata" and "" or tostring(v)) end
+  if type(v) == "userdata" then return "null" end
+  if type(v) ~= "table" then return type(v) .. ":" .. tostring(v) end
   local parts = {}
   for k, item in pairs(v) do
     if k ~= "ignore_error_stats_update" then parts[#parts + 1] = show(k) .. "=" .. show(item) end

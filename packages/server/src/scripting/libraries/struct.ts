@@ -141,6 +141,7 @@ function unpack(lua: Lua, L: State): number {
     at += size;
     return data.slice(at - size, at);
   };
+  take(0); // Checks the offset.
   while (format.next()) {
     const { option, size } = format;
     at += format.padding(at);
