@@ -20,6 +20,7 @@ import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
 import type { RedisLimits } from '../frontends/redis/limits.js';
 import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
 import type { TlsMaterial } from '../net/tls-material.js';
+import type { PubSub } from '../pubsub/pubsub.js';
 import { realClock, realScheduler, turnScheduler } from '../real-time.js';
 import {
   configurationCodec,
@@ -57,6 +58,7 @@ import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
 import { warnAtStart } from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
 import { HttpPorts } from './wiring/http-ports.js';
+import { createPubSub } from './wiring/pubsub.js';
 import type { RedisPort } from './wiring/redis.js';
 import type { Storage, StorageSizes } from './wiring/storage.js';
 import { Observation } from './wiring/telemetry.js';
@@ -102,6 +104,7 @@ export class NodeRuntime implements RunningNode {
   readonly #limits: GrpcLimits;
   readonly #grpc: GrpcServer;
   readonly #transport: PeerTransport;
+  readonly #pubsub: PubSub;
   readonly #addresses: AddressBook;
   readonly #genesisTerms: GenesisTerms;
   readonly #introductions: Introductions;
@@ -190,6 +193,13 @@ export class NodeRuntime implements RunningNode {
       random: Math.random,
     });
     this.#transport.serveRelayed(this.#grpc.serveRelayed);
+    this.#pubsub = createPubSub({
+      network: this.#transport.pubsub,
+      calls: this.#calls,
+      access: this.#access.ports,
+      log,
+      eventFlags: () => this.#cluster?.settings().notifyKeyspaceEvents ?? 0,
+    });
     this.#introductions = new Introductions(this.#addresses);
     this.#transport.serveIntroductions(this.#introductions);
   }
@@ -271,6 +281,7 @@ export class NodeRuntime implements RunningNode {
       dispatcher: this.#dispatcher,
       relay: (...args) => this.#transport.relay(...args),
       material: this.#material,
+      pubsub: this.#pubsub,
       portLimits: this.#limits,
       tuning,
     });
@@ -341,6 +352,7 @@ export class NodeRuntime implements RunningNode {
       configurationCodec,
       calls: this.#calls,
       access: this.#access.ports,
+      commands: { pubsub: this.#pubsub },
       settingsError: requestedSettingsError,
       roomBytes: this.#addresses.roomBytes,
       random: Math.random,
@@ -587,6 +599,7 @@ export class NodeRuntime implements RunningNode {
   async #closePorts(graceMs: number): Promise<void> {
     this.#grpc.forceClose();
     this.#redis?.server.close();
+    this.#pubsub.close();
     await this.#transport.stop(graceMs);
     await this.#http?.close();
     this.#observation.close();

@@ -3,13 +3,17 @@
 import type { Logger } from '@cashe/host';
 import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { NodeOptions } from '../../config/options.js';
+import { blockingCommands } from '../../frontends/redis/blocking.js';
+import { keyspaceEventsParameter } from '../../frontends/redis/keyspace-events.js';
 import type { RedisLimits } from '../../frontends/redis/limits.js';
 import { defaultRedisLimits, type PortLimits } from '../../frontends/redis/limits.js';
 import { RedisMembers } from '../../frontends/redis/members.js';
+import { pubsubCommands } from '../../frontends/redis/pubsub.js';
 import { RedisServer } from '../../frontends/redis/redis-server.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
+import type { PubSub } from '../../pubsub/pubsub.js';
 import { packageVersion } from '../../version.js';
 import type { Relay } from '../../wire/relay.js';
 
@@ -27,6 +31,7 @@ interface RedisWiring {
   readonly log: Logger;
   readonly dispatcher: Dispatcher;
   readonly relay: Relay;
+  readonly pubsub: PubSub;
   readonly material: TlsMaterial | undefined;
   readonly portLimits: PortLimits;
   readonly tuning: Partial<RedisLimits> | undefined;
@@ -46,8 +51,8 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     version: packageVersion(),
     sentinelName,
     members: () => members.live(),
-    commands: [],
-    parameters: [],
+    commands: [...pubsubCommands(wiring.pubsub), ...blockingCommands(dispatcher.blocking)],
+    parameters: [keyspaceEventsParameter(dispatcher.calls)],
   });
   const plan = bindPlan(listen, options.insecure || material !== undefined, thisMachine());
   try {
