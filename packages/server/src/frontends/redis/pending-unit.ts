@@ -64,6 +64,10 @@ export class PendingUnit implements CommandUnit {
   }
 
   #byDigest(command: Command, args: CommandArgs, cache: ScriptCache): CommandArgs {
+    // SCRIPT LOAD in a transaction does not pass through the connection command.
+    if (this.isTransaction && command.name === 'script' && /^load$/i.test(args[1]!) && args[2]) {
+      cache.add(args[2], true);
+    }
     const isEval = command.name === 'eval' || command.name === 'eval_ro';
     const script = isEval ? cache.add(args[1]!, false) : cache.get(command.scriptOf?.(args) ?? '');
     if (script === undefined) return args;

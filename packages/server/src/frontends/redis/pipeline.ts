@@ -129,7 +129,6 @@ export class Pipeline implements Caller {
     this.#sentCount = units.length;
     if (units[0]!.bytes > port.requestBytesMax) {
       this.#finish([encodeError(tooLarge('command', port.requestBytesMax))]);
-      this.#owner.resume();
     } else if (nowMs > this.deadlineMs) {
       this.#fail(timedOut);
     } else if (this.#mustFanOut || this.#fansOut(units[0]!)) {
@@ -186,7 +185,6 @@ export class Pipeline implements Caller {
     }
     this.#report('OK');
     this.#finish([encodeReply(reply, protocol)]);
-    this.#owner.resume();
   }
 
   #submit(units: readonly PendingUnit[]): void {
@@ -273,9 +271,10 @@ export class Pipeline implements Caller {
       last?.mayFanOut === true && !last.isTransaction && result.replies.at(-1)!.startsWith(CROSS);
     const replies = mustFanOut ? result.replies.slice(0, -1) : result.replies;
     const wasCut = replies.length < this.#sentCount;
+    const units = this.#units;
     if (replies.length > 0) {
       this.#report('OK');
-      this.#finish(replies);
+      this.#remove(replies.length);
     } else if (missingScripts.length === 0) {
       // A script without declared keys may need a key of any shard.
       this.#slot = Math.floor(Math.random() * SLOT_COUNT);
@@ -284,7 +283,7 @@ export class Pipeline implements Caller {
     this.#wasCut = wasCut;
     this.#mustFanOut = mustFanOut;
     if (wasCut && !mustFanOut && missingScripts.length > 0) this.#supply(missingScripts);
-    this.#owner.resume();
+    this.#deliver(units, replies);
   }
 
   /** Prepares the first unit's next attempt, after the leader has reported missing scripts. */
@@ -312,13 +311,17 @@ export class Pipeline implements Caller {
     this.#report(failure.code);
     const failed = this.#units.slice(0, this.#sentCount);
     this.#finish(failed.map((unit) => encodeError(failureText(failure, !unit.isReadOnly))));
-    this.#owner.resume();
   }
 
-  /** Delivers the replies of the first units. */
+  /** Ends the first units with these replies. */
   #finish(replies: readonly Bytes[]): void {
     const units = this.#units;
-    const count = replies.length;
+    this.#remove(replies.length);
+    this.#deliver(units, replies);
+  }
+
+  #remove(count: number): void {
+    const units = this.#units;
     this.#units = count === units.length ? [] : units.slice(count);
     this.#sentCount = 0;
     this.deadlineMs = 0;
@@ -328,12 +331,17 @@ export class Pipeline implements Caller {
     this.#sources = none;
     this.#misses = 0;
     this.#suppliesScripts = true;
-    for (let at = 0; at < count; at++) {
+  }
+
+  /** A `done` callback may start the next request, so call this after all changes of state. */
+  #deliver(units: readonly PendingUnit[], replies: readonly Bytes[]): void {
+    for (let at = 0; at < replies.length; at++) {
       const { done, after, heldBytes } = units[at]!;
       this.heldBytes -= heldBytes;
       if (done === undefined) this.#owner.write(replies[at]! + after);
       else done(replies[at]!);
     }
+    this.#owner.resume();
   }
 
   #report(code: string): void {

@@ -1,6 +1,7 @@
 /** The Redis frontend: accepts connections and closes them when they may no longer be served. */
 import type { Server, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { SplitHold } from '@cashe/codec';
 import { ANONYMOUS, originAt } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
 import { remoteOf } from '../../net/connection-origins.js';
@@ -167,6 +168,8 @@ export class RedisServer {
   #refresh(): void {
     const { dispatcher, needsAuthentication } = this.#port;
     this.#port.refresh();
+    // Clients run transactions and scripts on any keys, which a split would break.
+    dispatcher.calls.holdSplits(SplitHold.REDIS_PORT);
     const isNowClosed = this.#port.needsAuthentication && !needsAuthentication;
     for (const connection of this.#connections) {
       const isRevoked = dispatcher.authenticator.revocation(connection.caller) !== undefined;
