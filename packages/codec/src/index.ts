@@ -132,6 +132,7 @@ export {
 export {
   DATABASE_COUNT,
   databaseOfStored,
+  isStoredKey,
   keyOfStored,
   RoutingKeys,
   slotOfBinary,

@@ -17,7 +17,13 @@ import { countedBy, executeWrite, revisionOf } from './engine/ops.js';
 import { Counter, NONE } from './engine/records.js';
 import { executeTransaction, type OpResponse } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
-import { exceptionOf, noExceptions, noRoomForPrevious, notACount } from './sessions/results.js';
+import {
+  exceptionOf,
+  noExceptions,
+  noRoomForPrevious,
+  notACount,
+  wrongType,
+} from './sessions/results.js';
 import type { SessionTable } from './sessions/session-table.js';
 import { slotsPayload } from './slots/results.js';
 import type { SlotTable } from './slots/slot-table.js';
@@ -57,6 +63,11 @@ export function executeBatch(
       if (response.code === Code.OK && firstRevision === 0) firstRevision = engine.revision;
       exceptions ??= [];
       exceptions.push({ index, ...response });
+      continue;
+    }
+    if ((op.returnPrevious || op.kind === 'increment') && engine.isCollection(op)) {
+      exceptions ??= [];
+      exceptions.push({ index, code: Code.INVALID_ARGUMENT, message: wrongType, revision: 0 });
       continue;
     }
     const previous = op.returnPrevious ? previousOf(engine, op) : undefined;

@@ -2,7 +2,9 @@
  * Checks the store's incrementally maintained counters, digests and structures against a full
  * recount. This visits every record, so only tests and the simulator use it.
  */
-import { type Settings, settingRules } from '@cashe/codec';
+import { DATABASE_COUNT, EXTENDED_KEY_MARK, type Settings, settingRules } from '@cashe/codec';
+import { checkRun } from './collections/packed.js';
+import { checkTree } from './collections/tree-check.js';
 import { DigestSum } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import type { Capacity } from './engine/capacity.js';
@@ -78,9 +80,48 @@ function checkRecords(engine: Engine, hashSeed: number): void {
   equal('TTLs in the heap', ttlTable.size, heaped);
   checkTags(engine, live);
   checkLocks(engine, live);
+  checkCollections(engine, live);
+  checkDatabases(engine, live);
   holds('the heap is ordered', ttlTable.isOrdered());
   holds('the digest is the sum of the records', sum.equals(engine.sum));
   checkOrder(engine, live);
+}
+
+function checkCollections(engine: Engine, live: readonly number[]): void {
+  const { capacity, collections, pages, records } = engine;
+  let [trees, treeBytes] = [0, 0];
+  for (const record of live) {
+    const tree = collections.treeOf(record);
+    if (records.typeOf(record) === STRING_TYPE) {
+      holds('a string has no elements', tree === undefined);
+      continue;
+    }
+    const { bytes, valueStart, valueEnd } = pages.peek(record);
+    checkRun(bytes.subarray(valueStart, valueEnd));
+    holds('only small collections are packed', engine.elementsOf(record).isSmall === !tree);
+    if (tree === undefined) continue;
+    checkTree(tree);
+    trees++;
+    treeBytes += tree.bytes;
+  }
+  equal('large collections', collections.size, trees);
+  equal('bytes of large collections', capacity.treeBytes, treeBytes);
+}
+
+function checkDatabases({ databases, pages, records }: Engine, live: readonly number[]): void {
+  const sizes = new Array<number>(DATABASE_COUNT).fill(0);
+  let flushed = 0;
+  for (const record of live) {
+    const { bytes, keyStart } = pages.peek(record);
+    const database = bytes[keyStart] === EXTENDED_KEY_MARK ? bytes[keyStart + 1]! : 0;
+    equal('the database of a record', records.databaseOf(record), database);
+    if (databases.isFlushed(record)) flushed++;
+    else sizes[database]!++;
+  }
+  for (const [database, size] of sizes.entries()) {
+    equal('keys of a database', databases.size(database), size);
+  }
+  holds('a flush is pending while its records remain', databases.isFlushing === flushed > 0);
 }
 
 function checkLocks(engine: Engine, live: readonly number[]): void {

@@ -51,7 +51,7 @@ import { TableAdmission } from './sessions/round-admission.js';
 import { SessionTable } from './sessions/session-table.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
-import { elsewhere, moveKeys, withSlots } from './slots/results.js';
+import { abortImport, elsewhere, moveKeys, withSlots } from './slots/results.js';
 import { SlotTable } from './slots/slot-table.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/types.js';
 import { SealedScan } from './snapshot/sealed-scan.js';
@@ -105,6 +105,7 @@ export class Store implements StateMachine {
     const share = this.shareOf(genesis.settings);
     this.engine = new Engine(share, genesis.hashSeed);
     if (this.slots.isPartial) this.engine.isForeign = (key) => !this.slots.has(key);
+    this.engine.onFlush = () => abortImport(this);
     this.sessions = new SessionTable(share);
     this.nodeTable = new NodeTable(genesis);
     this.settingsTable = new SettingsTable(genesis.settings);

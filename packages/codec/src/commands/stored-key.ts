@@ -5,6 +5,7 @@
  */
 import { EXTENDED_KEY_MARK, SLOT_COUNT, slotOfKey, slotOfKeyAt } from '../cluster/slot.js';
 import { KEY_BYTES_MAX } from '../limits.js';
+import { isUtf8 } from '../wire/utf8.js';
 import { type Bytes, bytesOfBinary, textOfBinary } from './binary.js';
 
 export const DATABASE_COUNT = 16;
@@ -12,6 +13,12 @@ export const DATABASE_COUNT = 16;
 export function storedKeyOf(database: number, key: Bytes): Bytes {
   if (database === 0 && key !== '' && textOfBinary(key) !== undefined) return key;
   return String.fromCharCode(EXTENDED_KEY_MARK, database) + key;
+}
+
+/** Whether the bytes are UTF-8 or an extended key. */
+export function isStoredKey(bytes: Uint8Array, start: number, end: number): boolean {
+  if (start === end || bytes[start] !== EXTENDED_KEY_MARK) return isUtf8(bytes, start, end);
+  return end - start >= 2 && bytes[start + 1]! < DATABASE_COUNT;
 }
 
 export function databaseOfStored(stored: Bytes): number {

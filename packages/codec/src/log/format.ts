@@ -2,10 +2,13 @@
  * Log format versions: the oldest format that supports each command and cluster feature. See
  * docs/internals.md#format-versions.
  */
+
 import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
 import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
+import { COMMANDS_FORMAT } from '../commands/effects.js';
 import { opsFormat } from '../ops/ops.js';
 import type { EntryCommand } from '../types.js';
+import { movesCommandKeys } from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
 interface Place {
@@ -56,6 +59,7 @@ export function formatVersionOf(command: EntryCommand | undefined): number {
   }
   if (command?.kind === 'placeReplica' || command?.kind === 'dropReplica') return PLACES_FORMAT;
   if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
+  if (command?.kind === 'moveKeys' && movesCommandKeys(command.keys)) return COMMANDS_FORMAT;
   if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
   if (command?.kind !== 'changeSettings') return 1;
   const { changes } = command;

@@ -2,9 +2,12 @@
  * Codec of one chunk of a slot migration: keys that are read from the source group's state and
  * written to the target group's log. Decoded offsets point into the input buffer.
  */
+
+import { EXTENDED_KEY_MARK } from '../cluster/slot.js';
+import { valueTypes } from '../commands/key-view.js';
+import { isStoredKey } from '../commands/stored-key.js';
 import { CodecError } from '../errors.js';
 import { tagsError } from '../ops/key.js';
-import { isUtf8 } from '../wire/utf8.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
 
@@ -25,6 +28,12 @@ export interface MovedKey extends KeyPlace {
   readonly expireAtMs: number;
   readonly tags: readonly string[];
   readonly lock: boolean;
+  /** An index of `valueTypes`. A collection's value is a run of packed elements. */
+  readonly type: number;
+  /** The elements are put into the collection that the target already has. */
+  readonly isEdit: boolean;
+  /** The start and end of each range of ranks that an edit first deletes, one after the other. */
+  readonly deleted: readonly number[];
 }
 
 export interface MovedKeys {
@@ -39,9 +48,13 @@ export interface MovedKeys {
 }
 
 const KEY_FRAMING_BYTES = 48;
+/** The tag of a flag that is set if the chunk has a collection or an extended key. */
+const COMMANDS_TAG = 0x20;
+const noRanks: readonly number[] = [];
 
 export class MovedKeysWriter {
   readonly #writer: ReturnType<typeof createWriter>;
+  #needsCommands = false;
   count = 0;
 
   constructor(bytesHint: number) {
@@ -54,6 +67,7 @@ export class MovedKeysWriter {
 
   gone({ bytes, keyStart, keyEnd }: KeyPlace): void {
     this.#writer.bytesAlways(1, bytes.subarray(keyStart, keyEnd));
+    this.#needsCommands ||= bytes[keyStart] === EXTENDED_KEY_MARK;
     this.count++;
   }
 
@@ -69,14 +83,29 @@ export class MovedKeysWriter {
     writer.uint(6, key.expireAtMs);
     for (const tag of key.tags) writer.string(7, tag);
     writer.bool(8, key.lock);
+    writer.uint(9, key.type);
+    writer.bool(10, key.isEdit);
+    writer.packed(11, key.deleted);
     writer.end();
+    this.#needsCommands ||= key.type !== 0 || bytes[keyStart] === EXTENDED_KEY_MARK;
     this.count++;
   }
 
   finish(nowMs: number): Uint8Array {
     this.#writer.uint(3, nowMs);
+    this.#writer.bool(COMMANDS_TAG >>> 3, this.#needsCommands);
     return this.#writer.finish();
   }
+}
+
+/** Whether the chunk has a collection or an extended key. Does not decode its keys. */
+export function movesCommandKeys(bytes: Uint8Array): boolean {
+  const reader = createReader(bytes);
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === COMMANDS_TAG) return true;
+    reader.skip(tag);
+  }
+  return false;
 }
 
 /**
@@ -94,6 +123,7 @@ export function decodeMovedKeys(bytes: Uint8Array): MovedKeys {
       gone.push(checked({ bytes, keyStart, keyEnd: reader.pos }));
     } else if (tag === 0x12) keys.push(readKey(reader));
     else if (tag === 0x18) nowMs = reader.uint();
+    else if (tag === COMMANDS_TAG) reader.bool();
     else throw unknownField('MovedKeys', tag);
   }
   return { gone, keys, nowMs };
@@ -110,6 +140,9 @@ function readKey(reader: WireReader): MovedKey {
   let expireAtMs = 0;
   const tags: string[] = [];
   let lock = false;
+  let type = 0;
+  let isEdit = false;
+  let deleted = noRanks;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) {
@@ -124,12 +157,16 @@ function readKey(reader: WireReader): MovedKey {
     else if (tag === 0x30) expireAtMs = reader.uint();
     else if (tag === 0x3a) tags.push(reader.string());
     else if (tag === 0x40) lock = reader.bool();
+    else if (tag === 0x48) type = reader.uint();
+    else if (tag === 0x50) isEdit = reader.bool();
+    else if (tag === 0x5a) deleted = readRanks(reader);
     else throw unknownField('MovedKey', tag);
   }
   reader.leave(outer);
   const isWhole = version >= 1 && revision >= version && ttlMs > 0 === expireAtMs > 0;
   if (!isWhole || (lock && ttlMs === 0) || tagsError(tags) !== undefined)
     throw new CodecError('MovedKey: invalid revision, version, TTL or tags');
+  if (type >= valueTypes.length) throw new CodecError(`MovedKey: type ${type} is unknown`);
   const { bytes } = reader;
   // The fields are listed one by one: this runs for every key, and an object spread is much slower.
   return checked({
@@ -144,12 +181,22 @@ function readKey(reader: WireReader): MovedKey {
     expireAtMs,
     tags,
     lock,
+    type,
+    isEdit,
+    deleted,
   });
+}
+
+function readRanks(reader: WireReader): number[] {
+  const ranks: number[] = [];
+  reader.packed(ranks);
+  if (ranks.length % 2 === 0) return ranks;
+  throw new CodecError('MovedKey: a range of ranks has no end');
 }
 
 function checked<P extends KeyPlace>(place: P): P {
   const { bytes, keyEnd, keyStart } = place;
-  if (keyEnd > keyStart && isUtf8(bytes, keyStart, keyEnd)) return place;
+  if (keyEnd > keyStart && isStoredKey(bytes, keyStart, keyEnd)) return place;
   throw new CodecError('a migrated key is empty or not UTF-8');
 }
 

@@ -355,7 +355,7 @@ const movedKeys: fc.Arbitrary<Uint8Array> = fc
       const place = { keyStart: 0, keyEnd, valueStart: keyEnd, valueEnd: keyEnd + value.length };
       const expireAtMs = ttlMs === 0 ? 0 : 1 + Math.floor(nowMs / 2);
       const whole = new Uint8Array([...start, ...value]);
-      const written = { revision: 7, version: 2, tags: [name] };
+      const written = { revision: 7, version: 2, tags: [name], type: 0, deleted: [] };
       writer.key({ bytes: whole, ...place, ...written, ttlMs, expireAtMs });
     }
     return writer.finish(nowMs);

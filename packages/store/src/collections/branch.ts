@@ -56,23 +56,36 @@ export class Branch extends Totals {
   /** Returns the nodes that replace this one after the element is set: one, unless it is full. */
   put(owner: Owner, element: Bytes, value: Bytes): Branch | Branch[] {
     const branch = this.ownedBy(owner);
-    const { children, separators } = branch;
     const index = branch.route(element);
-    const child = children[index]!;
+    const child = branch.children[index]!;
     branch.exclude(child);
-    const changed = child.put(owner, element, value);
+    return branch.replace(index, child.put(owner, element, value));
+  }
+
+  /** Like `put`, for a leaf whose elements are greater than all others. */
+  append(owner: Owner, leaf: Leaf): Branch | Branch[] {
+    const branch = this.ownedBy(owner);
+    const index = branch.children.length - 1;
+    const child = branch.children[index]!;
+    branch.exclude(child);
+    return branch.replace(index, child instanceof Leaf ? [child, leaf] : child.append(owner, leaf));
+  }
+
+  /** Replaces a child whose totals have been excluded, and splits the branch if it is overfull. */
+  private replace(index: number, changed: Node | Node[]): Branch | Branch[] {
+    const { children, owner, separators } = this;
     if (!Array.isArray(changed)) {
-      const hasShrunk = changed.bytes < LEAF_BYTES_MAX / 4;
+      const isSmall = changed.bytes < LEAF_BYTES_MAX / 4;
       children[index] = changed;
-      branch.include(changed);
-      if (hasShrunk) branch.merge(index, index + 1);
-      return branch;
+      this.include(changed);
+      if (isSmall) this.merge(index, index + 1);
+      return this;
     }
-    for (const node of changed) branch.include(node);
+    for (const node of changed) this.include(node);
     children.splice(index, 1, ...changed);
     separators.splice(index, 0, ...separate(changed));
-    branch.merge(index, index + changed.length);
-    if (children.length <= CHILDREN_MAX) return branch;
+    this.merge(index, index + changed.length);
+    if (children.length <= CHILDREN_MAX) return this;
     const half = children.length >>> 1;
     return [
       Branch.of(owner, children.slice(0, half), separators.slice(0, half - 1)),
@@ -106,7 +119,7 @@ export class Branch extends Totals {
     return branch;
   }
 
-  /** Merges small neighbours among the children from `start` up to `end` and the two next to them. */
+  /** Merges small neighbours among the children from `start - 1` up to and including `end`. */
   private merge(start: number, end: number): void {
     const { children, owner, separators } = this;
     for (let at = Math.min(end, children.length - 1); at >= Math.max(1, start); at--) {

@@ -3,11 +3,11 @@
  * size, charge and digest depend only on its content, so the shape may differ between replicas. See
  * docs/internals.md#collections.
  */
-import type { Bytes, OrderedMap } from '@cashe/codec';
+import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';
 import { Branch, type Node } from './branch.js';
-import { Leaf, type Owner } from './leaf.js';
-import { countEntries, skipEntries, unpack, valueAt } from './packed.js';
+import { LEAF_BYTES_MAX, Leaf, type Owner } from './leaf.js';
+import { countEntries, elementAt, skipEntries, unpack, valueAt } from './packed.js';
 
 /**
  * A collection up to this size is stored as its record's value. This and the two overheads below
@@ -102,13 +102,18 @@ export class ElementTree implements OrderedMap {
 
   put(element: Bytes, value: Bytes): boolean {
     const { size } = this.root;
-    const changed = this.root.put(this.owner, element, value);
-    this.setRoot(Array.isArray(changed) ? Branch.of(this.owner, changed) : changed);
+    this.setRoot(this.root.put(this.owner, element, value));
     return this.root.size > size;
   }
 
   /** Puts the entries of a run. */
   putRun(run: Uint8Array): void {
+    const size = countEntries(run);
+    const isLeaf = size === 1 || run.length <= LEAF_BYTES_MAX;
+    if (size > 0 && isLeaf && this.rank(elementAt(run, 0)) === this.size) {
+      this.append(Leaf.of(this.owner, run, 0, run.length, size));
+      return;
+    }
     const items: Bytes[] = [];
     unpack(run, 0, run.length, items);
     for (let at = 0; at < items.length; at += 2) this.put(items[at]!, items[at + 1]!);
@@ -136,6 +141,33 @@ export class ElementTree implements OrderedMap {
     return new ElementTree(this.root, false);
   }
 
+  /**
+   * Returns as many entries from the rank on as fit in a leaf, and at least one. The run may be a
+   * view that is valid until the tree changes.
+   */
+  runFrom(rank: number): { readonly run: Uint8Array; readonly size: number } {
+    const run = allocate(LEAF_BYTES_MAX);
+    let length = 0;
+    let size = 0;
+    for (let isFull = false; !isFull && rank + size < this.size; ) {
+      const { index, leaf } = this.locate(rank + size);
+      if (size === 0 && leaf.bytes > LEAF_BYTES_MAX) {
+        return { run: leaf.run.subarray(0, leaf.bytes), size: 1 };
+      }
+      const start = leaf.offsetOf(index);
+      let end = start;
+      for (; end < leaf.bytes; size++) {
+        const next = skipEntries(leaf.run, end, 1);
+        isFull = length + next - start > LEAF_BYTES_MAX;
+        if (isFull) break;
+        end = next;
+      }
+      run.set(leaf.run.subarray(start, end), length);
+      length += end - start;
+    }
+    return { run: run.subarray(0, length), size };
+  }
+
   /** Writes all entries as one run of `root.bytes` bytes. */
   pack(into: Uint8Array, start: number): void {
     for (let rank = 0, at = start; rank < this.size; ) {
@@ -156,8 +188,14 @@ export class ElementTree implements OrderedMap {
     return tree;
   }
 
-  private setRoot(root: Node): void {
-    let node = root;
+  private append(leaf: Leaf): void {
+    const { root } = this;
+    if (root instanceof Branch) this.setRoot(root.append(this.owner, leaf));
+    else this.setRoot(root.size === 0 ? leaf : [root, leaf]);
+  }
+
+  private setRoot(root: Node | Node[]): void {
+    let node = Array.isArray(root) ? Branch.of(this.owner, root) : root;
     while (node instanceof Branch && node.children.length === 1) node = node.children[0]!;
     this.root = node;
   }

@@ -102,6 +102,20 @@ export function compareElement(run: Uint8Array, entry: number, element: Bytes): 
   return length - element.length;
 }
 
+/** Whether two runs have the same bytes at these offsets. */
+export function isSameRange(
+  one: Uint8Array,
+  start: number,
+  end: number,
+  other: Uint8Array,
+  otherStart: number,
+): boolean {
+  for (let at = start | 0, to = otherStart | 0; at < end; at++, to++) {
+    if (one[at] !== other[to]) return false;
+  }
+  return true;
+}
+
 /** Returns the sum of the hashes of the entries between two offsets. */
 export function digestOfRun(run: Uint8Array, start: number, end: number): DigestSum {
   const sum = new DigestSum();

@@ -7,7 +7,7 @@ import { LEGACY_ENTRY_BYTES, TTL_BYTES } from '../record-bytes.js';
 import type { Engine } from './engine.js';
 import type { Item } from './pages.js';
 import { NONE, STRING_TYPE } from './records.js';
-import { type Content, collectionItem, itemFor, type Write } from './written.js';
+import { type Content, collectionItem, contentOf, itemFor, type Write } from './written.js';
 
 /** An effect adds at most this much besides its bytes in the log, unless it is a COPY or PATCH. */
 const EFFECT_OVERHEAD_BYTES: number = 2 * LEGACY_ENTRY_BYTES + TTL_BYTES;
@@ -15,8 +15,8 @@ const noTags: readonly string[] = [];
 const noEntries: Uint8Array = new Uint8Array(0);
 
 /**
- * Applies each change under one revision, and evicts only after the last one. The leader has checked
- * that the changes fit. Throws a StateMachineError if an effect does not match the state.
+ * Applies each change under one revision, and evicts only after the last one. The leader has
+ * checked that they fit. Throws a StateMachineError if an effect does not match the state.
  */
 export function applyChanges(engine: Engine, changes: readonly (readonly DecodedEffect[])[]): void {
   if (changes.length === 0) return;
@@ -191,6 +191,6 @@ function editCollection(
   const item = collectionItem(first, elements);
   const type = isNew ? first.second : engine.records.typeOf(record);
   const write = isNew ? replacing(item, first.first, noTags) : updating(item);
-  engine.set(write, { type, tree: elements.isSmall ? undefined : elements });
+  engine.set(write, contentOf(type, elements));
   return first.keyEnd - first.keyStart + addedBytes;
 }

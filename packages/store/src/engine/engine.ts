@@ -7,6 +7,7 @@
 import {
   type Bytes,
   type ChangeKind,
+  COMMANDS_FORMAT,
   Code,
   EXTENDED_KEY_MARK,
   KEY_BYTES_MAX,
@@ -84,6 +85,8 @@ export class Engine {
   /** Has space for any stored key. */
   private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
   walk: KeyWatcher | undefined = undefined;
+  /** Lets the store change its own replicated state when a database is flushed. */
+  onFlush: (() => void) | undefined = undefined;
   /** Whether another group owns the key's slot. Undefined until a split affects this group. */
   isForeign: ((key: KeySpan) => boolean) | undefined = undefined;
   /**
@@ -119,6 +122,12 @@ export class Engine {
     return this.digests.sum;
   }
 
+  /** The oldest snapshot format that can hold the current records. */
+  get format(): number {
+    if (this.records.kindCount > 0 || this.databases.isFlushing) return COMMANDS_FORMAT;
+    return Math.max(this.tags.format, this.locks.format);
+  }
+
   get hasTtls(): boolean {
     return this.ttlTable.size > 0 || this.restart.isInProgress;
   }
@@ -147,6 +156,13 @@ export class Engine {
     if (key.length > keyBuffer.length) return NONE;
     const end = writeBinary(key, keyBuffer, 0);
     return this.index.find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
+  }
+
+  /** Whether the key is live and is not a string. */
+  isCollection(key: KeySpan): boolean {
+    if (!this.records.hasKinds) return false;
+    const record = this.find(key, this.nowMs);
+    return record !== NONE && this.records.typeOf(record) !== STRING_TYPE;
   }
 
   /** Returns the size of the record's key and its value or elements. */
@@ -210,7 +226,7 @@ export class Engine {
     if (old === NONE) {
       const record = this.records.create();
       this.index.insert(keyHash, record);
-      if (this.inEffects) this.records.setKind(record, STRING_TYPE, databaseOf(write));
+      if (this.inEffects) this.setDatabase(record, write);
       this.write(record, write, content, this.ttlOf(write), 0);
       if (this.inEffects) this.databases.added(record);
       this.order.added(record);
@@ -298,6 +314,7 @@ export class Engine {
   /** Logically deletes all keys of the database. `effect` is only passed on to the listener. */
   flush(database: number, effect: KeySpan): void {
     this.databases.flush(database);
+    this.onFlush?.();
     this.keyListener?.('flush', effect, true);
   }
 
@@ -343,9 +360,9 @@ export class Engine {
   /**
    * Imports a migrated key, replacing any existing copy. Any eviction is left to later log entries.
    */
-  take(key: RestoredRecord): void {
+  take(key: RestoredRecord, content?: Content): void {
     this.forget(key);
-    this.restore(key);
+    this.restore(key, content);
     this.order.added(this.stored(key));
     this.revision = Math.max(this.revision, key.revision);
   }
@@ -421,7 +438,7 @@ export class Engine {
     records.setCounter(record, Counter.version, restored.version - 1);
     if (!this.list.appendRestored(record, restored.stamp)) return false;
     this.index.insert(keyHash, record);
-    records.setKind(record, STRING_TYPE, databaseOf(restored));
+    this.setDatabase(record, restored);
     this.place(record, restored, content);
     this.databases.added(record);
     this.databases.restored(record);
@@ -632,9 +649,13 @@ export class Engine {
     if (content !== undefined || this.records.hasKinds) this.setContent(record, content);
   }
 
+  private setDatabase(record: number, { bytes, keyStart }: KeySpan): void {
+    if (bytes[keyStart] !== EXTENDED_KEY_MARK) return;
+    this.records.setExtended(record, bytes[keyStart + 1]!);
+  }
+
   private setContent(record: number, content: Content | undefined): void {
-    const { records } = this;
-    records.setKind(record, content?.type ?? STRING_TYPE, records.databaseOf(record));
+    this.records.setType(record, content?.type ?? STRING_TYPE);
     this.collections.replace(record, content?.tree);
     if (content !== undefined) hashContent(this.hash, content);
   }
@@ -648,8 +669,4 @@ export class Engine {
   private discount(record: number): void {
     this.capacity.remove(this.pages.dataBytes(record), this.hasTtl(record));
   }
-}
-
-function databaseOf({ bytes, keyStart }: KeySpan): number {
-  return bytes[keyStart] === EXTENDED_KEY_MARK ? bytes[keyStart + 1]! : 0;
 }

@@ -27,8 +27,9 @@ import { StateMachineError } from '../error.js';
 import { SCANNED_BYTES_MAX } from '../limits.js';
 import { count, scan } from '../order/scan.js';
 import type { RecencyHints } from '../recency-hints.js';
+import { wrongType } from '../sessions/results.js';
 import type { Engine } from './engine.js';
-import { Counter, NONE } from './records.js';
+import { Counter, NONE, STRING_TYPE } from './records.js';
 import type { Write } from './written.js';
 
 export function executeWrite(engine: Engine, op: DecodedOp): Code {
@@ -148,6 +149,7 @@ export function serveRead(
     case 'get': {
       const record = engine.find(op, atMs);
       if (record === NONE) return miss;
+      if (engine.records.typeOf(record) !== STRING_TYPE) return notAValue;
       const result = hit(engine, record, atMs);
       hints?.note(record, result.revision);
       return result;
@@ -262,6 +264,7 @@ const miss: ReadResult = Object.freeze({
 const present: ReadResult = Object.freeze({ ...miss, found: true });
 const notARead: ReadResult = refusal(Code.INVALID_ARGUMENT, 'the op is not a read');
 const notAlone: ReadResult = refusal(Code.INVALID_ARGUMENT, 'a changes op needs its own batch');
+const notAValue: ReadResult = refusal(Code.INVALID_ARGUMENT, wrongType);
 const notARange: ReadResult = refusal(Code.INVALID_ARGUMENT, 'malformed scan range');
 const notInOrder: ReadResult = refusal(Code.RETRY, 'this node is still building its scan index');
 

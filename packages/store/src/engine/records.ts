@@ -16,9 +16,10 @@ const WORD_RANGE = 0x1_0000_0000;
 export const NONE = 0;
 /** The index of 'string' in `valueTypes`. */
 export const STRING_TYPE = 0;
-/** A record's kind has its type in the low bits, and its database above them. */
-const TYPE_BITS = 4;
-const TYPE_MASK: number = (1 << TYPE_BITS) - 1;
+/** A record's kind. Bits 0-2: its type. Bit 3: whether its key is extended. Bits 4-7: database. */
+const TYPE_MASK = 7;
+const EXTENDED = 8;
+const DATABASE_SHIFT = 4;
 
 /** Word offsets of a record's 32-bit fields. */
 export const Word = {
@@ -83,8 +84,10 @@ export class Records {
    * skips the handling of all these.
    */
   arePlain = true;
-  /** False as long as every record has been a string in database 0. */
+  /** False as long as every record has been a string with a plain key. */
   hasKinds = false;
+  /** Records in use that are collections or have an extended key. */
+  kindCount = 0;
   private readonly words: Int32Array[] = [];
   /** Each record's TTL id. A chunk's array is allocated on first use. */
   private readonly ttlTable: (Int32Array | undefined)[] = [];
@@ -129,12 +132,12 @@ export class Records {
     words[at + UPPERS] = 0;
     words[at + LAST] = 0;
     if (!this.arePlain) this.setTtlId(record, NONE);
-    if (this.hasKinds) this.setKind(record, STRING_TYPE, 0);
     return record;
   }
 
   release(record: number): void {
     this.count--;
+    if (this.hasKinds) this.setKind(record, 0);
     this.setWord(record, NEXT, this.released);
     this.released = record;
   }
@@ -266,11 +269,19 @@ export class Records {
   }
 
   databaseOf(record: number): number {
-    return this.hasKinds ? this.kindOf(record) >>> TYPE_BITS : 0;
+    return this.hasKinds ? this.kindOf(record) >>> DATABASE_SHIFT : 0;
   }
 
-  setKind(record: number, type: number, database: number): void {
-    const kind = (database << TYPE_BITS) | type;
+  setType(record: number, type: number): void {
+    this.setKind(record, (this.kindOf(record) & ~TYPE_MASK) | type);
+  }
+
+  /** Marks a new record as having an extended key of the database. */
+  setExtended(record: number, database: number): void {
+    this.setKind(record, (database << DATABASE_SHIFT) | EXTENDED);
+  }
+
+  private setKind(record: number, kind: number): void {
     let chunk = this.kinds[record >>> CHUNK_BITS];
     if (chunk === undefined) {
       if (kind === 0) return;
@@ -279,6 +290,7 @@ export class Records {
       this.arePlain = false;
       this.hasKinds = true;
     }
+    this.kindCount += Math.sign(kind) - Math.sign(chunk[record & CHUNK_MASK]!);
     chunk[record & CHUNK_MASK] = kind;
   }
 
@@ -352,7 +364,7 @@ export class Records {
     const into = (to & CHUNK_MASK) * WORDS;
     for (let at = 0; at < WORDS; at++) target[into + at] = source[start + at]!;
     this.setTtlId(to, this.ttlIdOf(from));
-    this.setKind(to, this.typeOf(from), this.databaseOf(from));
+    this.setKind(to, this.kindOf(from));
   }
 }
 

@@ -19,10 +19,10 @@ import {
 } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
 import { recordBytes } from '../record-bytes.js';
-import { noRoom, notACount } from '../sessions/results.js';
+import { noRoom, notACount, wrongType } from '../sessions/results.js';
 import type { Engine } from './engine.js';
 import { countedBy, countWrite, executeWrite, serveRead, sumOf } from './ops.js';
-import { Counter, NONE } from './records.js';
+import { Counter, NONE, STRING_TYPE } from './records.js';
 import type { Write } from './written.js';
 
 /** A per-op result without its index in the batch. */
@@ -67,7 +67,8 @@ function holds(engine: Engine, { exists, key, revision, value, version }: KeyCon
   const isVersion = version === (isThere ? records.counter(record, Counter.version) : 0);
   if (version !== undefined && !isVersion) return false;
   if (value === undefined) return true;
-  return isThere && isSame(engine.pages.valueOf(record), value);
+  const isString = isThere && records.typeOf(record) === STRING_TYPE;
+  return isString && isSame(engine.pages.valueOf(record), value);
 }
 
 /** Dry run: returns the first op that would fail if all ops before it had been executed. */
@@ -77,6 +78,10 @@ function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undef
   const written = new Map<string, number>();
   let returnedBytes = 0;
   for (const [index, op] of ops.entries()) {
+    const needsValue = op.kind === 'increment' || (op.kind === 'get' && !written.has(op.key));
+    if (needsValue && engine.isCollection(op)) {
+      return { index, code: Code.INVALID_ARGUMENT, why: wrongType };
+    }
     if (op.kind === 'get') {
       returnedBytes += written.get(op.key) ?? valueBytesOf(engine, op);
       if (returnedBytes <= TRANSACTION_VALUE_BYTES_MAX) continue;
@@ -101,13 +106,13 @@ interface Change {
 }
 
 function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'index'> {
-  const { capacity, pages, records, tags } = engine;
+  const { capacity, records, tags } = engine;
   const record = engine.find(write, engine.nowMs);
   // An expired record still occupies memory, which overwriting it frees.
   const old = kind === 'set' || kind === 'increment' ? engine.stored(write) : record;
   const sizeOf = (dataBytes: number, hasTtl: boolean): number =>
     recordBytes(capacity.settings, dataBytes, hasTtl);
-  const oldBytes = old === NONE ? 0 : pages.dataBytes(old) + tags.bytesOfRecord(old);
+  const oldBytes = old === NONE ? 0 : engine.dataBytesOf(old) + tags.bytesOfRecord(old);
   const before = old === NONE ? 0 : sizeOf(oldBytes, records.ttlIdOf(old) !== NONE);
   if (kind === 'delete' || old === NONE) {
     if (kind === 'delete' || kind === 'touch') return { before, after: 0 };

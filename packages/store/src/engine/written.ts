@@ -40,6 +40,10 @@ export interface Content {
   readonly tree: ElementTree | undefined;
 }
 
+export function contentOf(type: number, elements: ElementTree): Content {
+  return { type, tree: elements.isSmall ? undefined : elements };
+}
+
 /** Continues the hash of a record's key and value. */
 export function hashContent(hash: Hash64, { type, tree }: Content): void {
   hash.threeWords(type, tree?.digest.high ?? 0, tree?.digest.low ?? 0);

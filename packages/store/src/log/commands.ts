@@ -25,6 +25,8 @@ import {
   EntryHeader,
   SlotStep as StepNumber,
 } from '@cashe/proto/log';
+import { checkRun } from '../collections/packed.js';
+import { STRING_TYPE } from '../engine/records.js';
 import { policyMessage, policyOf } from './access-policy.js';
 import { decodeCanonical, withCodecErrors } from './canonical.js';
 
@@ -162,6 +164,8 @@ function readMoveKeys(reader: WireReader): MoveKeys {
   }
   reader.leave(outer);
   // Validate now: an entry that cannot be applied must never enter a log.
-  decodeMovedKeys(keys);
+  for (const { bytes, type, valueStart, valueEnd } of decodeMovedKeys(keys).keys) {
+    if (type !== STRING_TYPE) checkRun(bytes.subarray(valueStart, valueEnd));
+  }
   return { kind: 'moveKeys', attempt, portion, keys };
 }

@@ -20,7 +20,7 @@ import {
   EXTENDED_KEY_MARK,
   FORMAT_VERSION,
   formatVersionOf,
-  isUtf8,
+  isStoredKey,
   type KeySpan,
   ownedBytes,
   RECENCY_HINTS_MAX,
@@ -61,7 +61,7 @@ function isExtended({ bytes, keyStart, keyEnd }: KeySpan): boolean {
 
 function readHint(reader: WireReader): KeySpan {
   const key = { bytes: reader.bytes, keyStart: reader.start(), keyEnd: reader.pos };
-  if (isExtended(key) || isUtf8(key.bytes, key.keyStart, key.keyEnd)) return key;
+  if (isStoredKey(key.bytes, key.keyStart, key.keyEnd)) return key;
   throw new CodecError('entry: a recency hint is not UTF-8');
 }
 

@@ -1,5 +1,5 @@
 /** Iterates over the live keys of a range in order, with a work limit and a resumable cursor. */
-import type { KeySpan } from '@cashe/codec';
+import { EXTENDED_KEY_MARK, type KeySpan } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
 import { NONE } from '../engine/records.js';
 import { EXAMINED_PER_PAGE_MAX } from '../limits.js';
@@ -14,8 +14,8 @@ export class RangeWalk {
   private readonly tree: KeyTree;
   /** Keys that have expired by this time are skipped. */
   private readonly atMs: number;
-  /** The exclusive upper bound; undefined if the range is unbounded. */
-  private readonly end: KeySpan | undefined;
+  /** The exclusive upper bound. Extended keys sort last, and are always beyond it. */
+  private readonly end: KeySpan;
   private place: Place;
   /** Keys left to examine under the client's `limit`. */
   private left: number;
@@ -38,7 +38,8 @@ export class RangeWalk {
     const behind = beyond(prefix);
     const isStated = end.length > 0 && (behind.length === 0 || isBefore(end, behind));
     const first = isStated ? end : behind;
-    this.end = first.length > 0 ? spanOf(first) : undefined;
+    const isBounded = first.length > 0 && first[0] !== EXTENDED_KEY_MARK;
+    this.end = spanOf(isBounded ? first : Uint8Array.of(EXTENDED_KEY_MARK));
     this.place = tree.placeOf(spanOf(isBefore(start, prefix) ? prefix : start));
     this.left = limit || examinedMax;
     this.budget = examinedMax;
@@ -83,7 +84,7 @@ export class RangeWalk {
 
   private here(): number {
     const record = this.tree.recordAt(this.place);
-    if (record === NONE || this.end === undefined) return record;
+    if (record === NONE) return record;
     return this.engine.pages.compareKey(record, this.end) < 0 ? record : NONE;
   }
 }

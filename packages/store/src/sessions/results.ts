@@ -36,3 +36,7 @@ export const noRoomForPrevious =
 export function rejectionOf(code: Code): BatchResponse {
   return { code, firstRevision: 0, exceptions: noExceptions };
 }
+
+/** Returned by an op that needs a value, if its key is a collection. */
+export const wrongType =
+  'WRONGTYPE the key holds a collection, not a value: use the commands of its type';

@@ -2,10 +2,17 @@
  * Reads the keys of migrating slots in LRU order while writes continue. A key that is written or
  * used moves to the end of the list and is visited again, and deletions are recorded, so the walk
  * ends with every key's final state. The walk is local to this replica and is not replicated.
+ *
+ * A large collection is copied from a frozen fork, over as many chunks as it takes. When it is
+ * visited again, only its differences from that fork are sent.
  */
-import { type KeyPlace, MovedKeysWriter, slotOfKeyAt } from '@cashe/codec';
+import { type Bytes, binaryOf, type KeyPlace, MovedKeysWriter, slotOfKeyAt } from '@cashe/codec';
+import { ElementTree } from '../collections/element-tree.js';
+import { TreeDiff } from '../collections/tree-diff.js';
 import type { Engine } from '../engine/engine.js';
+import type { Item } from '../engine/pages.js';
 import { Counter, NONE } from '../engine/records.js';
+import { itemFor } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
 import {
   GONE_KEYS_MAX,
@@ -15,12 +22,27 @@ import {
 } from '../limits.js';
 import type { KeyWalk, KeyWalkOptions, KeyWatcher } from './types.js';
 
+/** The target takes about as long to apply this many changed elements as to import one key. */
+const EDITS_PER_KEY = 4;
+const noRanks: readonly number[] = [];
+
+/** The copying of one large collection. */
+interface Transfer {
+  readonly key: Bytes;
+  readonly diff: TreeDiff;
+  /** Whether the target already has a copy to change. */
+  isEdit: boolean;
+}
+
 export class EngineWalk implements KeyWalk, KeyWatcher {
   isBroken = false;
   readonly #engine: Engine;
   readonly #options: KeyWalkOptions;
   #gone: KeyPlace[] = [];
   #writer: MovedKeysWriter | undefined;
+  /** The content of each large collection that the target has, or is being sent. */
+  readonly #sent = new Map<Bytes, ElementTree>();
+  #transfer: Transfer | undefined;
 
   /** An engine supports only one walk at a time. */
   constructor(engine: Engine, options: KeyWalkOptions) {
@@ -32,15 +54,18 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   get isAtEnd(): boolean {
-    return this.#gone.length === 0 && !this.#awaitsTags && this.#engine.list.isCopied;
+    const isIdle = this.#gone.length === 0 && this.#transfer === undefined;
+    const isSent = (this.#writer?.count ?? 0) === 0;
+    return isIdle && isSent && !this.#awaitsReclaim && this.#engine.list.isCopied;
   }
 
   /**
-   * Whether keys deleted by a tag invalidation have yet to be reclaimed. The walk learns of their
-   * deletion only then, so it cannot finish earlier.
+   * Whether keys deleted by a tag invalidation or a flush have yet to be reclaimed. The walk learns
+   * of their deletion only then, so it cannot finish earlier.
    */
-  get #awaitsTags(): boolean {
-    return this.#engine.tags.areInvalid && !this.#options.keysOnly;
+  get #awaitsReclaim(): boolean {
+    const { databases, tags } = this.#engine;
+    return (tags.areInvalid || databases.isFlushing) && !this.#options.keysOnly;
   }
 
   stop(): void {
@@ -55,6 +80,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     const { isWanted, keysOnly } = this.#options;
     const { bytes, keyEnd, keyStart } = key;
     if (keysOnly || !isWanted(slotOfKeyAt(bytes, keyStart, keyEnd))) return;
+    this.#forget(key);
     if (this.#gone.length >= GONE_KEYS_MAX) {
       this.isBroken = true;
       return;
@@ -86,10 +112,14 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
       if (writer.length >= MIGRATION_CHUNK_BYTES || writer.count >= KEYS_PER_CHUNK_MAX) {
         return this.#finish(writer, nowMs);
       }
+      if (this.#transfer !== undefined) {
+        visits += this.#sendEdit(this.#transfer, writer);
+        continue;
+      }
       const record = this.#engine.list.nextCopied();
       if (record === NONE) {
         if (writer.count > 0) return this.#finish(writer, nowMs);
-        return this.#awaitsTags ? 'more' : 'end';
+        return this.#awaitsReclaim ? 'more' : 'end';
       }
       this.#visit(record, writer);
     }
@@ -102,15 +132,66 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   #visit(record: number, writer: MovedKeysWriter): void {
-    const { ttlTable, locks, pages, records, tags } = this.#engine;
+    const { collections, databases, pages, tags } = this.#engine;
     const item = pages.peek(record);
     if (!this.#options.isWanted(slotOfKeyAt(item.bytes, item.keyStart, item.keyEnd))) return;
     if (this.#options.keysOnly) {
       writer.gone(item);
       return;
     }
-    if (tags.isInvalid(record)) return;
-    const { bytes, keyEnd, keyStart, valueEnd, valueStart } = item;
+    if (tags.isInvalid(record) || databases.isFlushed(record)) return;
+    const tree = collections.treeOf(record)?.fork();
+    if (tree === undefined) {
+      this.#forget(item);
+      this.#write(writer, record, item, false, noRanks);
+      return;
+    }
+    const key = binaryOf(item.bytes, item.keyStart, item.keyEnd);
+    const sent = this.#sent.get(key);
+    const diff = new TreeDiff(sent ?? ElementTree.stored(), tree);
+    this.#transfer = { key, diff, isEdit: sent !== undefined };
+    this.#sent.set(key, tree);
+  }
+
+  /** Forgets that a large collection was sent, because the target's copy will be replaced. */
+  #forget({ bytes, keyStart, keyEnd }: KeyPlace): void {
+    if (this.#sent.size === 0) return;
+    const key = binaryOf(bytes, keyStart, keyEnd);
+    this.#sent.delete(key);
+    if (this.#transfer?.key === key) this.#transfer = undefined;
+  }
+
+  /**
+   * Writes the next part of a large collection, and returns the visits that it is worth. Every part
+   * has the key's current TTL, so that the copy does not expire during a long transfer.
+   */
+  #sendEdit(transfer: Transfer, writer: MovedKeysWriter): number {
+    const engine = this.#engine;
+    const record = engine.storedBinary(transfer.key);
+    const key = engine.pages.peek(record);
+    if (engine.collections.treeOf(record) === undefined) {
+      // The key was overwritten, so it will be visited again.
+      this.#forget(key);
+      return 0;
+    }
+    const { changeCount, deleted, leafCount, run } = transfer.diff.next();
+    const item = itemFor(key, run.length);
+    item.bytes.set(run, item.valueStart);
+    this.#write(writer, record, item, transfer.isEdit, deleted);
+    writer.count += Math.floor(changeCount / EDITS_PER_KEY);
+    transfer.isEdit = true;
+    if (transfer.diff.isDone) this.#transfer = undefined;
+    return leafCount;
+  }
+
+  #write(
+    writer: MovedKeysWriter,
+    record: number,
+    { bytes, keyEnd, keyStart, valueEnd, valueStart }: Item,
+    isEdit: boolean,
+    deleted: readonly number[],
+  ): void {
+    const { ttlTable, locks, records, tags } = this.#engine;
     const ttlId = records.ttlIdOf(record);
     writer.key({
       bytes,
@@ -124,6 +205,9 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
       expireAtMs: ttlId === NONE ? 0 : this.#engine.expiryOf(record),
       tags: tags.namesOf(record),
       lock: locks.has(record),
+      type: records.typeOf(record),
+      isEdit,
+      deleted,
     });
   }
 }

@@ -48,7 +48,8 @@ export class LostCopies {
   importing(encoded: Uint8Array): void {
     if (this.#keys.size === 0) return;
     const { gone, keys } = decodeMovedKeys(encoded);
-    for (const key of [...gone, ...keys]) this.#keys.delete(idOf(key));
+    const replaced = keys.filter((key) => !key.isEdit);
+    for (const key of [...gone, ...replaced]) this.#keys.delete(idOf(key));
   }
 
   /**

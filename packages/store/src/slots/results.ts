@@ -12,23 +12,31 @@ import {
   packSlots,
   type ReadResult,
 } from '@cashe/codec';
+import { ElementTree } from '../collections/element-tree.js';
 import { type CommandResponse, commandDone } from '../command-response.js';
 import type { Engine } from '../engine/engine.js';
 import { UNKNOWN_HOLDER } from '../engine/locks.js';
+import { NONE, STRING_TYPE } from '../engine/records.js';
 import { later } from '../engine/ttl-restart.js';
-import type { RestoredRecord } from '../engine/written.js';
+import { collectionItem, contentOf, type RestoredRecord } from '../engine/written.js';
 import type { SlotTable } from './slot-table.js';
 
 type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
+
+interface Importer {
+  readonly engine: Engine;
+  readonly slots: SlotTable;
+}
 
 /**
  * Imports the next chunk of a slot migration. If `attempt` is 0, instead deletes the listed keys,
  * whose slots this group does not own.
  */
 export function moveKeys(
-  { engine, slots }: { readonly engine: Engine; readonly slots: SlotTable },
+  importer: Importer,
   { attempt, keys: encoded, portion }: MoveKeys,
 ): CommandResponse {
+  const { engine, slots } = importer;
   const { gone, keys, nowMs } = decodeMovedKeys(encoded);
   if (attempt === 0) {
     if (!slots.state.hasStrays) return outOfSequence;
@@ -37,8 +45,38 @@ export function moveKeys(
   }
   if (!slots.countChunk(attempt, portion)) return outOfSequence;
   for (const key of gone) if (slots.takes(key)) engine.forget(key);
-  for (const key of keys) if (slots.takes(key)) engine.take(arrived(engine, key, nowMs));
+  for (const key of keys) {
+    if (!slots.takes(key)) continue;
+    if (key.type === STRING_TYPE) engine.take(arrived(engine, key, nowMs));
+    else if (!takeCollection(engine, key, nowMs)) {
+      abortImport(importer);
+      return lostCollection;
+    }
+  }
   return commandDone;
+}
+
+/** Ends any import in progress because its copies cannot be trusted. The migration starts over. */
+export function abortImport({ engine, slots }: Importer): void {
+  engine.changes?.lostCopies.ended(false);
+  slots.dropImport();
+}
+
+/** Returns false if the key is an edit of a copy that is gone, although nothing is ever evicted. */
+function takeCollection(engine: Engine, key: MovedKey, sourceMs: number): boolean {
+  const record = key.isEdit ? engine.stored(key) : NONE;
+  if (key.isEdit && (record === NONE || engine.records.typeOf(record) === STRING_TYPE)) {
+    return engine.capacity.isEvicting;
+  }
+  const elements = key.isEdit ? engine.editable(record).toStored() : ElementTree.stored();
+  const { deleted } = key;
+  for (let at = 0; at < deleted.length; at += 2) {
+    elements.deleteRange(deleted[at]!, Math.min(deleted[at + 1]!, elements.size));
+  }
+  elements.putRun(key.bytes.subarray(key.valueStart, key.valueEnd));
+  const restored = { ...arrived(engine, key, sourceMs), ...collectionItem(key, elements) };
+  engine.take(restored, contentOf(key.type, elements));
+  return true;
 }
 
 /** Converts a migrated key to a local record. `sourceMs` is the source group's cluster time. */
@@ -67,6 +105,11 @@ function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecor
 const outOfSequence: CommandResponse = {
   code: Code.ABORTED,
   message: 'the chunk is out of sequence for the slot migration',
+};
+
+const lostCollection: CommandResponse = {
+  code: Code.ABORTED,
+  message: 'a collection expired in the target before its new TTL arrived',
 };
 
 /** Builds the WRONG_GROUP result that redirects a read to `group`. */

@@ -99,6 +99,12 @@ export class SlotTable implements SlotsView {
     return true;
   }
 
+  /** Ends any import as the `drop` step does, so that its chunks and its `open` are rejected. */
+  dropImport(): void {
+    if (this.#state.taking === undefined) return;
+    this.#state = { ...this.#state, taking: undefined, hasStrays: true };
+  }
+
   /** `index` is the command's log index. */
   apply(command: MoveSlots, index: number): CommandResponse {
     const state = this.#after(command, index);

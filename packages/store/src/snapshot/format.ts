@@ -6,12 +6,13 @@
  * - nodes (2), banned node ids (7) and shard replicas (8)
  * - invalidated tags (14), slot state (12) and groups (13)
  * - sessions (3) in LRU order, each followed by its cached responses (4)
- * - records (5) in LRU order
+ * - records (5) in LRU order, each large collection followed by runs of its elements (15)
  *
  * A snapshot declares the oldest format that can hold its contents: bans need format 2, zones and
- * cordons 10, tags and splits 11, 64-bit counters 14 and locks 15. The header's counts show whether
- * it is complete, and the restored state must match the header's digest. Any change here requires a
- * new FORMAT_VERSION. See docs/internals.md#on-disk-formats.
+ * cordons 10, tags and splits 11, 64-bit counters 14, locks 15, and collections, extended keys and
+ * pending flushes 16. The header's counts show whether it is complete, and the restored state must
+ * match the header's digest. Any change here requires a new FORMAT_VERSION.
+ * See docs/internals.md#on-disk-formats.
  *
  * Nodes and the access policy use generated code. Records and sessions are hand-written for speed,
  * and the other messages because they are private to this package and have no .proto definition.
@@ -22,16 +23,17 @@ import {
   CodecError,
   createReader,
   type createWriter,
-  isUtf8,
+  isStoredKey,
   keyBytesOf,
   type OpException,
   parseCounter,
   telling,
+  valueTypes,
   writeException,
 } from '@cashe/codec';
 import { NodeRecord as NodeMessage } from '@cashe/proto/log';
 import type { Engine } from '../engine/engine.js';
-import { Counter, NONE } from '../engine/records.js';
+import { Counter, NONE, STRING_TYPE } from '../engine/records.js';
 import type { InvalidTag } from '../engine/tags.js';
 import type { RestoredRecord } from '../engine/written.js';
 import { encodeAccessPolicy } from '../log/access-policy.js';
@@ -55,6 +57,7 @@ export const SnapshotField = {
   slots: 12,
   groups: 13,
   invalidTag: 14,
+  elements: 15,
 } as const;
 
 /** Approximate encoded size of a record, excluding its key and value. */
@@ -62,8 +65,17 @@ const RECORD_FRAMING_BYTES = 16;
 /** Field numbers within a record message. */
 const TAG_FIELD = 17;
 const LOCK_HOLDER_FIELD = 18;
+const TYPE_FIELD = 19;
+const TREE_SIZE_FIELD = 20;
 const noTags: readonly string[] = [];
 const codes: ReadonlySet<number> = new Set(Object.values(Code));
+
+export interface SnapshotRecord extends RestoredRecord {
+  /** An index of `valueTypes`. */
+  readonly type: number;
+  /** The number of elements that follow the record; 0 unless it is a large collection. */
+  readonly treeSize: number;
+}
 
 /** A session read from a snapshot, before its cached responses have been read. */
 export interface RestoredSession {
@@ -200,7 +212,7 @@ export function readBatch(body: Uint8Array): { crc: number; answer: BatchRespons
 
 export function writeRecord(
   writer: Writer,
-  { ttlTable, locks, pages, records, tags }: Engine,
+  { collections, ttlTable, locks, pages, records, tags }: Engine,
   record: number,
 ): void {
   const { bytes, keyStart, keyEnd, valueStart, valueEnd } = pages.peek(record);
@@ -218,11 +230,13 @@ export function writeRecord(
   for (const name of tags.namesOf(record)) writer.stringAlways(TAG_FIELD, name);
   const holder = locks.holderOf(record);
   if (holder !== undefined) writer.uintAlways(LOCK_HOLDER_FIELD, holder);
+  writer.uint(TYPE_FIELD, records.typeOf(record));
+  writer.uint(TREE_SIZE_FIELD, collections.treeOf(record)?.size ?? 0);
   writer.end();
 }
 
 /** The record's key and value point into the message's buffer. */
-export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredRecord {
+export function readRecord({ bytes, start, end }: SnapshotMessage): SnapshotRecord {
   const reader = createReader(bytes, start, end);
   let keyStart = 0;
   let keyEnd = 0;
@@ -235,6 +249,8 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredReco
   let expireAtMs = 0;
   let tags = noTags;
   let lockHolder: number | undefined;
+  let type = STRING_TYPE;
+  let treeSize = 0;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) {
       keyStart = reader.start();
@@ -249,9 +265,14 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredReco
     else if (tag === 0x38) expireAtMs = reader.uint();
     else if (tag === 8 * TAG_FIELD + 2) tags = [...tags, reader.string()];
     else if (tag === 8 * LOCK_HOLDER_FIELD) lockHolder = reader.uint();
+    else if (tag === 8 * TYPE_FIELD) type = reader.uint();
+    else if (tag === 8 * TREE_SIZE_FIELD) treeSize = reader.uint();
     else throw unknownField('record', tag);
   }
-  if (!isUtf8(bytes, keyStart, keyEnd)) throw new CodecError('snapshot record: key is not UTF-8');
+  if (!isStoredKey(bytes, keyStart, keyEnd)) {
+    throw new CodecError('snapshot record: key is not UTF-8');
+  }
+  if (type >= valueTypes.length) throw new CodecError(`snapshot record: type ${type} is unknown`);
   return {
     bytes,
     keyStart,
@@ -265,6 +286,8 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredReco
     expireAtMs,
     tags,
     lockHolder,
+    type,
+    treeSize,
   };
 }
 

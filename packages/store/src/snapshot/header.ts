@@ -1,6 +1,7 @@
 import {
   CodecError,
   createReader,
+  DATABASE_COUNT,
   FORMAT_VERSION,
   openPolicy,
   type SettingName,
@@ -10,6 +11,7 @@ import {
   settingRules,
   settingsFrom,
 } from '@cashe/codec';
+import type { PendingFlushes } from '../engine/databases.js';
 import type { StoreGenesis } from '../types.js';
 import { SnapshotField, unknownField, type Writer } from './format.js';
 
@@ -39,9 +41,10 @@ export interface SnapshotHeader {
   /** 0 means one group, as in snapshots from releases that supported only one. */
   readonly groupCount: number;
   readonly settings: Settings;
+  readonly flushes: PendingFlushes | undefined;
 }
 
-type Scalar = Exclude<keyof SnapshotHeader, 'settings'>;
+type Scalar = Exclude<keyof SnapshotHeader, 'settings' | 'flushes'>;
 
 /** The header's numeric fields, in the order of their protobuf field numbers, starting at 1. */
 const scalars: readonly Scalar[] = [
@@ -68,6 +71,8 @@ const scalars: readonly Scalar[] = [
   'groupCount',
 ];
 const SETTINGS_FIELD = 30;
+/** Packed integers: the position of the flush walk, then each database's boundary. */
+const FLUSHES_FIELD = 31;
 const settingFields: ReadonlyMap<number, SettingName> = new Map(
   settingNames
     .map((name) => [settingRules[name].snapshotField ?? settingRules[name].field, name] as const)
@@ -84,6 +89,8 @@ export function writeHeader(writer: Writer, header: SnapshotHeader): void {
     writer.uint(field, settingNumber(name, header.settings[name]) - firstNumber(name));
   }
   writer.end();
+  const { flushes } = header;
+  if (flushes !== undefined) writer.packed(FLUSHES_FIELD, [flushes.walked, ...flushes.boundaries]);
   writer.end();
 }
 
@@ -91,7 +98,12 @@ export function readHeader(body: Uint8Array): SnapshotHeader {
   const values: Record<Scalar, number> = zeros(scalars);
   const numbers: Record<SettingName, number> = zeros(settingNames);
   const reader = createReader(body);
+  const flushed: number[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === FLUSHES_FIELD * 8 + 2) {
+      reader.packed(flushed);
+      continue;
+    }
     if (tag !== SETTINGS_FIELD * 8 + 2) {
       const name = scalars[tag / 8 - 1];
       if (name === undefined) throw unknownField('header', tag);
@@ -108,7 +120,13 @@ export function readHeader(body: Uint8Array): SnapshotHeader {
     reader.leave(outer);
   }
   checkFormat(values.formatVersion);
-  return { ...values, settings: settingsFrom(numbers) };
+  return { ...values, settings: settingsFrom(numbers), flushes: flushesOf(flushed) };
+}
+
+function flushesOf([walked, ...boundaries]: readonly number[]): PendingFlushes | undefined {
+  if (walked === undefined) return undefined;
+  if (boundaries.length === DATABASE_COUNT) return { boundaries, walked };
+  throw new CodecError('snapshot header: the pending flushes are malformed');
 }
 
 /**

@@ -1,5 +1,8 @@
 import { CodecError, formatOfGroups } from '@cashe/codec';
-import type { RestoredRecord } from '../engine/written.js';
+import { ElementTree } from '../collections/element-tree.js';
+import { checkRun } from '../collections/packed.js';
+import { STRING_TYPE } from '../engine/records.js';
+import { type Content, itemFor } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
 import { RESTORE_BYTES_PER_STEP_MAX, RESTORE_PER_STEP_MAX } from '../limits.js';
 import { decodeAccessPolicy } from '../log/access-policy.js';
@@ -15,6 +18,7 @@ import {
   readReplica,
   readSession,
   SnapshotField,
+  type SnapshotRecord,
 } from './format.js';
 import { genesisOf, readHeader, type SnapshotHeader } from './header.js';
 import { bodyOf, MessageBuffer, type SnapshotMessage } from './message-buffer.js';
@@ -22,6 +26,8 @@ import { readGroups, readSlots } from './slots-format.js';
 
 /** Records are inserted in batches of this size, so that their cache misses overlap. */
 const RECORD_BATCH_MAX = 64;
+/** A run of elements takes as long to restore as this many other messages. */
+const MESSAGES_PER_RUN = 4;
 /** Limit on presizing the index, in case the header's key count is corrupt. */
 const EXPECTED_MAX = 20_000_000;
 
@@ -38,7 +44,9 @@ class SnapshotRestorer implements Restorer {
   /** True while the index is being presized, right after the header. */
   private isPreparing = false;
   /** Records that are decoded but not yet inserted. Empty between steps. */
-  private readonly records: RestoredRecord[] = [];
+  private readonly records: SnapshotRecord[] = [];
+  /** The large collection whose elements are being read. */
+  private large: { readonly record: SnapshotRecord; readonly tree: ElementTree } | undefined;
 
   push(bytes: Uint8Array): void {
     this.buffer.push(bytes);
@@ -56,6 +64,7 @@ class SnapshotRestorer implements Restorer {
       message = this.buffer.take();
       if (message === undefined) break;
       bytes += message.end - message.start;
+      if (message.field === SnapshotField.elements) done += MESSAGES_PER_RUN - 1;
       this.restore(message);
     }
     this.restoreRecords();
@@ -92,9 +101,11 @@ class SnapshotRestorer implements Restorer {
 
   private restoreMessage(message: SnapshotMessage): void {
     const { field } = message;
+    if (this.large !== undefined && field !== SnapshotField.elements) {
+      throw damaged('a collection lacks elements');
+    }
     if (field === SnapshotField.record && this.store !== undefined) {
-      this.records.push(readRecord(message));
-      if (this.records.length === RECORD_BATCH_MAX) this.restoreRecords();
+      this.queueRecord(readRecord(message));
       return;
     }
     const body = bodyOf(message);
@@ -134,6 +145,9 @@ class SnapshotRestorer implements Restorer {
       case SnapshotField.batch:
         this.restoreBatch(store, body);
         return;
+      case SnapshotField.elements:
+        this.restoreElements(store, body);
+        return;
       default:
         throw damaged(`field ${field} is unknown`);
     }
@@ -162,6 +176,7 @@ class SnapshotRestorer implements Restorer {
     engine.restart.atMs = header.restartAtMs;
     engine.restart.walked = header.restartWalked;
     engine.restart.boundary = header.restartBoundary;
+    if (header.flushes !== undefined) engine.databases.restore(header.flushes);
     sessions.list.moves = header.sessionMoves;
     this.isPreparing = true;
     this.header = header;
@@ -178,9 +193,27 @@ class SnapshotRestorer implements Restorer {
     if (store === undefined || records.length === 0) return;
     store.engine.prefetch.next(records, 0, false);
     for (const record of records) {
-      if (!store.engine.restore(record)) throw damaged('a record is a duplicate or out of order');
+      const { type } = record;
+      restoreRecord(store, record, type === STRING_TYPE ? undefined : { type, tree: undefined });
     }
     records.length = 0;
+  }
+
+  private queueRecord(record: SnapshotRecord): void {
+    if (record.treeSize > 0) {
+      this.restoreRecords();
+      this.large = { record: { ...record, ...itemFor(record, 0) }, tree: ElementTree.stored() };
+    } else if (this.records.push(record) === RECORD_BATCH_MAX) this.restoreRecords();
+  }
+
+  private restoreElements(store: Store, run: Uint8Array): void {
+    if (this.large === undefined) throw damaged('elements belong to no collection');
+    const { record, tree } = this.large;
+    checkRun(run);
+    tree.putRun(run);
+    if (tree.size < record.treeSize) return;
+    restoreRecord(store, record, { type: record.type, tree });
+    this.large = undefined;
   }
 
   private restoreSession(store: Store, body: Uint8Array): void {
@@ -214,6 +247,14 @@ class SnapshotRestorer implements Restorer {
     const { session, batchCount } = this.session;
     check('batches of a session', session.batches.length, batchCount);
   }
+}
+
+function restoreRecord(
+  { engine }: Store,
+  record: SnapshotRecord,
+  content: Content | undefined,
+): void {
+  if (!engine.restore(record, content)) throw damaged('a record is a duplicate or out of order');
 }
 
 function check(what: string, found: number, stated: number): void {

@@ -8,6 +8,7 @@ import {
   SLOTS_FORMAT,
   settingsInUse,
 } from '@cashe/codec';
+import type { ElementTree } from '../collections/element-tree.js';
 import type { Hashed } from '../digest/digest-sum.js';
 import type { Engine } from '../engine/engine.js';
 import { NONE } from '../engine/records.js';
@@ -18,6 +19,7 @@ import type { SlotTable } from '../slots/slot-table.js';
 import type { GroupsState, SlotState } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';
 import {
+  SnapshotField,
   type Writer,
   writeAccess,
   writeBanned,
@@ -74,6 +76,9 @@ export class SealedScan {
   /** A copy of the current session's cached responses, as the session may change between chunks. */
   private batches: readonly CachedBatch[] = [];
   private batchOffset = 0;
+  /** A frozen copy of the large collection that is being written, and the rank reached in it. */
+  private tree: ElementTree | undefined = undefined;
+  private rank = 0;
 
   constructor(source: SealSource) {
     this.engine = source.engine;
@@ -107,11 +112,24 @@ export class SealedScan {
     }
     while (!this.sessionsDone && writer.length < bytesMax) this.writeNextSession(writer);
     while (writer.length < bytesMax) {
+      if (this.tree !== undefined) {
+        this.writeNextElements(writer, this.tree);
+        continue;
+      }
       const record = this.engine.list.nextSealed();
       if (record === NONE) break;
       writeRecord(writer, this.engine, record);
+      this.tree = this.engine.collections.treeOf(record)?.fork();
+      this.rank = 0;
     }
     return writer.length === 0 ? undefined : writer.finish();
+  }
+
+  private writeNextElements(writer: Writer, tree: ElementTree): void {
+    const { run, size } = tree.runFrom(this.rank);
+    writer.bytesAlways(SnapshotField.elements, run);
+    this.rank += size;
+    if (this.rank === tree.size) this.tree = undefined;
   }
 
   private writeNextSession(writer: Writer): void {
@@ -149,8 +167,7 @@ function headerOf(source: SealSource): SnapshotHeader {
       isInitial(source) ? 1 : SLOTS_FORMAT,
       formatOfNodes(source.nodes()),
       sessions.format,
-      engine.tags.format,
-      engine.locks.format,
+      engine.format,
     ),
     groupId: genesis.groupId,
     hashSeed: genesis.hashSeed,
@@ -173,5 +190,6 @@ function headerOf(source: SealSource): SnapshotHeader {
     accessRevision: source.accessRevision(),
     groupCount: genesis.groupCount === 1 ? 0 : genesis.groupCount,
     settings,
+    flushes: engine.databases.pending,
   };
 }

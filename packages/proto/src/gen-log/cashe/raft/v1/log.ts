@@ -146,6 +146,7 @@ export interface MovedKeys {
   gone: Uint8Array[];
   keys: MovedKey[];
   nowMs: number;
+  hasCommandKeys: boolean;
 }
 
 export interface MovedKey {
@@ -157,6 +158,9 @@ export interface MovedKey {
   expireAtMs: number;
   tags: string[];
   lock: boolean;
+  type: number;
+  isEdit: boolean;
+  deleted: number[];
 }
 
 export interface SetAccessCommand {
@@ -1553,7 +1557,7 @@ export const MoveKeysCommand: MessageFns<MoveKeysCommand> = {
 };
 
 function createBaseMovedKeys(): MovedKeys {
-  return { gone: [], keys: [], nowMs: 0 };
+  return { gone: [], keys: [], nowMs: 0, hasCommandKeys: false };
 }
 
 export const MovedKeys: MessageFns<MovedKeys> = {
@@ -1566,6 +1570,9 @@ export const MovedKeys: MessageFns<MovedKeys> = {
     }
     if (message.nowMs !== 0) {
       writer.uint32(24).uint64(message.nowMs);
+    }
+    if (message.hasCommandKeys !== false) {
+      writer.uint32(32).bool(message.hasCommandKeys);
     }
     return writer;
   },
@@ -1607,6 +1614,14 @@ export const MovedKeys: MessageFns<MovedKeys> = {
             message.nowMs = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.hasCommandKeys = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1630,6 +1645,9 @@ function createBaseMovedKey(): MovedKey {
     expireAtMs: 0,
     tags: [],
     lock: false,
+    type: 0,
+    isEdit: false,
+    deleted: [],
   };
 }
 
@@ -1658,6 +1676,19 @@ export const MovedKey: MessageFns<MovedKey> = {
     }
     if (message.lock !== false) {
       writer.uint32(64).bool(message.lock);
+    }
+    if (message.type !== 0) {
+      writer.uint32(72).uint32(message.type);
+    }
+    if (message.isEdit !== false) {
+      writer.uint32(80).bool(message.isEdit);
+    }
+    if (message.deleted.length !== 0) {
+      writer.uint32(90).fork();
+      for (const v of message.deleted) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -1738,6 +1769,40 @@ export const MovedKey: MessageFns<MovedKey> = {
 
             message.lock = reader.bool();
             continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.type = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.isEdit = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag === 88) {
+              message.deleted.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 90) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.deleted.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -402,6 +402,8 @@ export interface MovedKeys {
   keys: MovedKey[];
   /** Cluster time of the source group, in ms. */
   nowMs: number;
+  /** The chunk has a collection or an extended key (format 16). */
+  hasCommandKeys: boolean;
 }
 
 /** MovedKey is a key with its value and metadata. */
@@ -419,6 +421,15 @@ export interface MovedKey {
   tags: string[];
   /** The key is a lock (format 15). */
   lock: boolean;
+  /**
+   * 0 string, 1 hash, 2 set, 3 sorted set, 4 list, 5 stream. A collection's value is a run of packed
+   * elements (format 16).
+   */
+  type: number;
+  /** The elements are put into the collection that the target already has. */
+  isEdit: boolean;
+  /** The start and end of each range of ranks that an edit first deletes, one after the other. */
+  deleted: number[];
 }
 
 /** SetAccessCommand replaces the access policy by compare-and-set on its revision. */
@@ -3236,7 +3247,7 @@ export const MoveKeysCommand: MessageFns<MoveKeysCommand> = {
 };
 
 function createBaseMovedKeys(): MovedKeys {
-  return { gone: [], keys: [], nowMs: 0 };
+  return { gone: [], keys: [], nowMs: 0, hasCommandKeys: false };
 }
 
 export const MovedKeys: MessageFns<MovedKeys> = {
@@ -3249,6 +3260,9 @@ export const MovedKeys: MessageFns<MovedKeys> = {
     }
     if (message.nowMs !== 0) {
       writer.uint32(24).uint64(message.nowMs);
+    }
+    if (message.hasCommandKeys !== false) {
+      writer.uint32(32).bool(message.hasCommandKeys);
     }
     return writer;
   },
@@ -3290,6 +3304,14 @@ export const MovedKeys: MessageFns<MovedKeys> = {
             message.nowMs = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.hasCommandKeys = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3311,6 +3333,11 @@ export const MovedKeys: MessageFns<MovedKeys> = {
         : isSet(object.now_ms)
         ? globalThis.Number(object.now_ms)
         : 0,
+      hasCommandKeys: isSet(object.hasCommandKeys)
+        ? globalThis.Boolean(object.hasCommandKeys)
+        : isSet(object.has_command_keys)
+        ? globalThis.Boolean(object.has_command_keys)
+        : false,
     };
   },
 
@@ -3325,6 +3352,9 @@ export const MovedKeys: MessageFns<MovedKeys> = {
     if (message.nowMs !== 0) {
       obj.nowMs = Math.round(message.nowMs);
     }
+    if (message.hasCommandKeys !== false) {
+      obj.hasCommandKeys = message.hasCommandKeys;
+    }
     return obj;
   },
 
@@ -3336,6 +3366,7 @@ export const MovedKeys: MessageFns<MovedKeys> = {
     message.gone = object.gone?.map((e) => e) || [];
     message.keys = object.keys?.map((e) => MovedKey.fromPartial(e)) || [];
     message.nowMs = object.nowMs ?? 0;
+    message.hasCommandKeys = object.hasCommandKeys ?? false;
     return message;
   },
 };
@@ -3350,6 +3381,9 @@ function createBaseMovedKey(): MovedKey {
     expireAtMs: 0,
     tags: [],
     lock: false,
+    type: 0,
+    isEdit: false,
+    deleted: [],
   };
 }
 
@@ -3378,6 +3412,19 @@ export const MovedKey: MessageFns<MovedKey> = {
     }
     if (message.lock !== false) {
       writer.uint32(64).bool(message.lock);
+    }
+    if (message.type !== 0) {
+      writer.uint32(72).uint32(message.type);
+    }
+    if (message.isEdit !== false) {
+      writer.uint32(80).bool(message.isEdit);
+    }
+    if (message.deleted.length !== 0) {
+      writer.uint32(90).fork();
+      for (const v of message.deleted) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -3459,6 +3506,40 @@ export const MovedKey: MessageFns<MovedKey> = {
             message.lock = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.type = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.isEdit = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag === 88) {
+              message.deleted.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 90) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.deleted.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3489,6 +3570,15 @@ export const MovedKey: MessageFns<MovedKey> = {
         : 0,
       tags: globalThis.Array.isArray(object?.tags) ? object.tags.map((e: any) => globalThis.String(e)) : [],
       lock: isSet(object.lock) ? globalThis.Boolean(object.lock) : false,
+      type: isSet(object.type) ? globalThis.Number(object.type) : 0,
+      isEdit: isSet(object.isEdit)
+        ? globalThis.Boolean(object.isEdit)
+        : isSet(object.is_edit)
+        ? globalThis.Boolean(object.is_edit)
+        : false,
+      deleted: globalThis.Array.isArray(object?.deleted)
+        ? object.deleted.map((e: any) => globalThis.Number(e))
+        : [],
     };
   },
 
@@ -3518,6 +3608,15 @@ export const MovedKey: MessageFns<MovedKey> = {
     if (message.lock !== false) {
       obj.lock = message.lock;
     }
+    if (message.type !== 0) {
+      obj.type = Math.round(message.type);
+    }
+    if (message.isEdit !== false) {
+      obj.isEdit = message.isEdit;
+    }
+    if (message.deleted?.length) {
+      obj.deleted = message.deleted.map((e) => Math.round(e));
+    }
     return obj;
   },
 
@@ -3534,6 +3633,9 @@ export const MovedKey: MessageFns<MovedKey> = {
     message.expireAtMs = object.expireAtMs ?? 0;
     message.tags = object.tags?.map((e) => e) || [];
     message.lock = object.lock ?? false;
+    message.type = object.type ?? 0;
+    message.isEdit = object.isEdit ?? false;
+    message.deleted = object.deleted?.map((e) => e) || [];
     return message;
   },
 };

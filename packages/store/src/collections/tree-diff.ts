@@ -1,0 +1,127 @@
+/**
+ * Finds the edits that turn one frozen tree into another, a bounded part at a time. Subtrees that
+ * both share are skipped, so the work is proportional to what has changed between two forks.
+ */
+import { Branch, type Node } from './branch.js';
+import type { ElementTree } from './element-tree.js';
+import { LEAF_BYTES_MAX } from './leaf.js';
+import { compareElement, elementAt, isSameRange, skipEntries } from './packed.js';
+
+/** The limit on the steps for one edit. A step skips a subtree or compares at most a leaf. */
+const STEPS_PER_EDIT_MAX = 64;
+
+export interface Edit {
+  /** The start and end of each range of ranks to delete first, one after the other. */
+  readonly deleted: readonly number[];
+  /** The entries to put. */
+  readonly run: Uint8Array;
+  /** The number of tree operations that applying the edit takes. */
+  readonly changeCount: number;
+  /** The number of leaves that were read to find the edit, roughly. */
+  readonly leafCount: number;
+}
+
+export class TreeDiff {
+  private readonly before: ElementTree;
+  private readonly after: ElementTree;
+  /** The edits so far give `after` up to `afterRank`, followed by `before` from `beforeRank` on. */
+  private beforeRank = 0;
+  private afterRank = 0;
+  /** The parts of the edit that is being built. */
+  private deleted: number[] = [];
+  private entries: Uint8Array[] = [];
+  private entryBytes = 0;
+  /** The elements that the edit adds. They are not there yet when its deletions are applied. */
+  private addedCount = 0;
+
+  constructor(before: ElementTree, after: ElementTree) {
+    this.before = before;
+    this.after = after;
+  }
+
+  get isDone(): boolean {
+    return this.beforeRank === this.before.size && this.afterRank === this.after.size;
+  }
+
+  /** Returns the next edit, which may be empty. */
+  next(): Edit {
+    if (this.beforeRank === this.before.size && !this.isDone) {
+      const { run, size } = this.after.runFrom(this.afterRank);
+      this.afterRank += size;
+      return { deleted: [], run, changeCount: 1, leafCount: 1 };
+    }
+    this.deleted = [];
+    this.entries = [];
+    this.entryBytes = 0;
+    this.addedCount = 0;
+    let steps = 0;
+    for (; steps < STEPS_PER_EDIT_MAX && this.entryBytes < LEAF_BYTES_MAX; steps++) {
+      if (this.beforeRank === this.before.size) break;
+      if (this.afterRank === this.after.size) this.deleteUpTo(this.before.size);
+      else if (!this.skipShared()) this.compareLeaves();
+    }
+    const { deleted, entries } = this;
+    const run = new Uint8Array(this.entryBytes);
+    let at = 0;
+    for (const entry of entries) {
+      run.set(entry, at);
+      at += entry.length;
+    }
+    return { deleted, run, changeCount: entries.length + deleted.length / 2, leafCount: steps };
+  }
+
+  private skipShared(): boolean {
+    const candidates = nodesStartingAt(this.before.root, this.beforeRank);
+    const nodes = nodesStartingAt(this.after.root, this.afterRank);
+    const size = nodes.find((node) => candidates.includes(node))?.size ?? 0;
+    this.beforeRank += size;
+    this.afterRank += size;
+    return size > 0;
+  }
+
+  /** Advances to the end of either tree's current leaf, or past the next deleted range. */
+  private compareLeaves(): void {
+    const old = this.before.locate(this.beforeRank);
+    const { index, leaf } = this.after.locate(this.afterRank);
+    let oldAt = old.leaf.offsetOf(old.index);
+    for (let at = leaf.offsetOf(index); at < leaf.bytes && oldAt < old.leaf.bytes; ) {
+      const end = skipEntries(leaf.run, at, 1);
+      let order = 0;
+      if (!isSameRange(leaf.run, at, end, old.leaf.run, oldAt)) {
+        const element = elementAt(leaf.run, at);
+        order = compareElement(old.leaf.run, oldAt, element);
+        if (order < 0) {
+          this.deleteUpTo(this.before.rank(element));
+          return;
+        }
+        this.entries.push(leaf.run.subarray(at, end));
+        this.entryBytes += end - at;
+      }
+      at = end;
+      this.afterRank++;
+      if (order > 0) this.addedCount++;
+      else {
+        oldAt = skipEntries(old.leaf.run, oldAt, 1);
+        this.beforeRank++;
+      }
+    }
+  }
+
+  private deleteUpTo(beforeRank: number): void {
+    const start = this.afterRank - this.addedCount;
+    this.deleted.push(start, start + beforeRank - this.beforeRank);
+    this.beforeRank = beforeRank;
+  }
+}
+
+/** Returns the nodes whose first element has the rank, largest first. */
+function nodesStartingAt(root: Node, rank: number): Node[] {
+  const nodes: Node[] = [];
+  for (let node = root, index = rank; ; ) {
+    if (index === 0) nodes.push(node);
+    if (!(node instanceof Branch)) return nodes;
+    let at = 0;
+    while (index >= node.children[at]!.size) index -= node.children[at++]!.size;
+    node = node.children[at]!;
+  }
+}

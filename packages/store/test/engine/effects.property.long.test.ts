@@ -1,0 +1,38 @@
+import { expect, it } from '@jest/globals';
+import { checkInvariants } from '../../src/index.js';
+import { Driver, restore, scanAll } from '../support/driver.js';
+import { EffectModel } from '../support/effect-model.js';
+import { commit, contentsOf } from '../support/effects.js';
+import { seeded } from '../support/random.js';
+
+it.each([1, 2, 3])('matches a model, also in snapshots taken meanwhile: seed %d', (seed) => {
+  const random = seeded(seed);
+  const model = new EffectModel(random);
+  const driver = new Driver();
+  driver.session = driver.open();
+  const { machine } = driver;
+  for (let snapshot = 0; snapshot < 8; snapshot++) {
+    const [index, sealedContents] = [machine.appliedIndex, model.contents()];
+    const pieces: Uint8Array[] = [];
+    machine.seal();
+    for (let step = 0, isDone = false; step < 40; step++) {
+      driver.clusterTimeMs += random(5);
+      model.advance(driver.clusterTimeMs);
+      commit(driver, model.change(), model.change());
+      const piece = isDone ? undefined : machine.scanSealed(500);
+      if (piece === undefined) isDone = true;
+      else pieces.push(piece);
+      if (step === 39 && !isDone) pieces.push(...scanAll(machine));
+      if (step % 10 === 0) checkInvariants(machine);
+    }
+    expect(contentsOf(machine)).toEqual(model.contents());
+    const replica = restore(pieces, index);
+    checkInvariants(replica);
+    expect(contentsOf(replica)).toEqual(sealedContents);
+    for (const data of driver.log.slice(index)) {
+      replica.apply(replica.appliedIndex + 1, data, undefined);
+    }
+    expect(replica.digest()).toEqual(machine.digest());
+    expect(replica.stats()).toEqual(machine.stats());
+  }
+});

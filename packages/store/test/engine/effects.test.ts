@@ -1,0 +1,147 @@
+import { COMMANDS_FORMAT, Code, DecodedOp, decodeScanPage, opFor, storedKeyOf } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { checkInvariants, EXPIRE_PER_ENTRY_MAX, StateMachineError } from '../../src/index.js';
+import { readHeader } from '../../src/snapshot/header.js';
+import { bodyOf, MessageBuffer } from '../../src/snapshot/message-buffer.js';
+import { Driver, restore, sealed, setOp } from '../support/driver.js';
+import { commit, contentsOf, effectFor, largeHash } from '../support/effects.js';
+
+function opened(...settings: ConstructorParameters<typeof Driver>): Driver {
+  const driver = new Driver(...settings);
+  driver.session = driver.open();
+  return driver;
+}
+
+function formatOf({ machine }: Driver): number {
+  const buffer = new MessageBuffer();
+  buffer.push(sealed(machine));
+  return readHeader(bodyOf(buffer.take()!)).formatVersion;
+}
+
+const puts = (database: number, count: number): string[] =>
+  Array.from({ length: count }, (_, at) => effectFor.put(storedKeyOf(database, `k${at}`), 'v'));
+
+describe('effects', () => {
+  it('evict only after the last change', () => {
+    const driver = opened({ entriesMax: 2 });
+    commit(driver, largeHash('h', 1));
+    commit(driver, puts(0, 2), [effectFor.putElement('h', 'field', 'v')]);
+    expect(Object.keys(contentsOf(driver.machine)).sort()).toEqual(['h', 'k1']);
+  });
+
+  it('take one revision per change, and one version per key', () => {
+    const driver = opened();
+    commit(driver, [effectFor.put('k', '1'), effectFor.update('k', '2')], puts(0, 1));
+    expect(driver.read('k')).toMatchObject({ revision: 1, version: 1 });
+    expect(driver.read('k0')).toMatchObject({ revision: 2, version: 1 });
+  });
+
+  it.each([
+    ['a missing key', effectFor.delete('missing')],
+    ['an expired key', effectFor.expire('expired', 5)],
+    ['a string as a collection', effectFor.putElement('string', 'a', 'b')],
+    ['a collection as a string', effectFor.update('hash', 'v')],
+    ['missing elements', effectFor.deleteElements('hash', 0, 2)],
+  ])('must not name %s', (_, effect) => {
+    const driver = opened();
+    commit(driver, [effectFor.put('string', 'v'), effectFor.put('expired', 'v', 1)]);
+    commit(driver, largeHash('hash', 1));
+    driver.clusterTimeMs = 1;
+    expect(() => commit(driver, [effect])).toThrow(StateMachineError);
+  });
+
+  it('reach the key listener, as do ops, expiry and eviction', () => {
+    const driver = opened({ entriesMax: 2 });
+    const events: string[] = [];
+    driver.machine.listenToKeys((kind, { bytes, keyStart, keyEnd }, isEffect) => {
+      events.push(`${kind} ${Buffer.from(bytes.subarray(keyStart, keyEnd))} ${isEffect}`);
+    });
+    commit(driver, [effectFor.put('a', 'v'), effectFor.expire('a', 5)]);
+    driver.clock(5);
+    driver.write([setOp('b', 'v'), setOp('c', 'v'), setOp('d', 'v')]);
+    commit(driver, [effectFor.delete('c'), effectFor.flush(0)]);
+    expect(events).toEqual([
+      ...['set a true', 'touch a true', 'expire a false'],
+      ...['set b false', 'set c false', 'set d false', 'evict b false'],
+      ...['delete c true', 'flush  true'],
+    ]);
+  });
+});
+
+describe('a flush', () => {
+  it('is immediate, and is reclaimed identically by a replica restored half-way', () => {
+    const driver = opened();
+    const { machine } = driver;
+    commit(driver, puts(2, 10), puts(1, EXPIRE_PER_ENTRY_MAX + 50));
+    commit(driver, [effectFor.flush(1), ...puts(1, 1)]);
+    expect([1, 2].map((database) => machine.keyView(0).size(database))).toEqual([1, 10]);
+    expect(machine.stats().entries).toBeGreaterThan(11);
+    expect(machine.nextExpiryMs()).toBe(0);
+    const index = machine.appliedIndex;
+    const replica = restore([sealed(machine)], index);
+    // The keys of this second flush are behind the walk.
+    commit(driver, [effectFor.flush(2)]);
+    driver.clock(1);
+    driver.log.slice(index).forEach((data, at) => {
+      replica.apply(index + 1 + at, data, undefined);
+      expect(replica.digest()).toEqual(machine.digestAt(index + 1 + at));
+    });
+    expect(machine.stats()).toMatchObject({ entries: 1, expiries: 0, evictions: 0 });
+    checkInvariants(replica);
+  });
+});
+
+describe('a scan of the key view', () => {
+  it('misses no key while the index grows, and continues on another replica', () => {
+    const driver = opened();
+    commit(driver, puts(0, 300));
+    const first = driver.machine.keyView(0).scan(0, 0, 100);
+    commit(driver, puts(1, 4000));
+    const view = restore([sealed(driver.machine)], driver.machine.appliedIndex).keyView(0);
+    const keys = [...first.keys];
+    for (let { cursor } = first; cursor !== 0; ) {
+      const page = view.scan(0, cursor, 100);
+      keys.push(...page.keys);
+      ({ cursor } = page);
+    }
+    expect([keys.length, new Set(keys).size]).toEqual([300, 300]);
+    expect(view.scan(0, 2 ** 32, 10)).toEqual({ keys: [], cursor: 0 });
+  });
+});
+
+describe('a collection', () => {
+  it('needs the new snapshot format only while it or an extended key exists', () => {
+    const driver = opened();
+    for (const [key, effects] of [
+      ['h', largeHash('h', 1)] as const,
+      ['\xff\0', [effectFor.put('\xff\0', '')]] as const,
+    ]) {
+      commit(driver, effects);
+      expect(formatOf(driver)).toBe(COMMANDS_FORMAT);
+      commit(driver, [effectFor.delete(key)]);
+      // The response to this op replaces the round's in the session.
+      driver.set('k', 'v');
+      expect(formatOf(driver)).toBeLessThan(COMMANDS_FORMAT);
+    }
+  });
+
+  it.each([1, 300])('of %d elements has no value for ops, but can be touched and set', (size) => {
+    const driver = opened();
+    const { machine } = driver;
+    commit(driver, largeHash('h', size), [effectFor.put(storedKeyOf(1, 'h'), 'v')]);
+    const wrongType = { code: Code.INVALID_ARGUMENT, message: expect.stringMatching(/WRONGTYPE/) };
+    expect(driver.read('h')).toMatchObject(wrongType);
+    const rejected = [opFor.getAndTouch('h', 5), { ...setOp('h', 'v'), returnPrevious: true }];
+    expect(driver.write(rejected).exceptions).toMatchObject([wrongType, wrongType]);
+    expect(driver.write([opFor.touch('h', 50)]).exceptions).toEqual([]);
+    expect(machine.read(DecodedOp.of(opFor.ttl('h')), 0)).toMatchObject({ ttlMs: 50 });
+    const { value } = machine.read(DecodedOp.of(opFor.scan('', {})), 0);
+    const { keys } = decodeScanPage(value);
+    expect(keys.map((shown) => [`${Buffer.from(shown.key)}`, shown.value.length])).toEqual([
+      ['h', 0],
+    ]);
+    driver.set('h', 'plain');
+    expect(driver.get('h')).toBe('plain');
+    checkInvariants(machine);
+  });
+});

@@ -1,0 +1,108 @@
+import { type Bytes, databaseOfStored, storedKeyOf } from '@cashe/codec';
+import { described, effectFor } from './effects.js';
+import { MapModel } from './map-model.js';
+import type { seeded } from './random.js';
+
+interface Value {
+  readonly type: string;
+  text: Bytes;
+  readonly elements: MapModel;
+  expireAtMs: number;
+}
+
+const KEYS = [0, 1, 15].flatMap((database) =>
+  ['a', 'b', 'c', 'd', '', '\xf0\xff', 'k'.repeat(1024)].map((key) => storedKeyOf(database, key)),
+);
+
+/** A keyspace without eviction, which generates random effects that are valid for its state. */
+export class EffectModel {
+  readonly #values = new Map<Bytes, Value>();
+  readonly #random: ReturnType<typeof seeded>;
+  #nowMs = 0;
+
+  constructor(random: ReturnType<typeof seeded>) {
+    this.#random = random;
+  }
+
+  advance(nowMs: number): void {
+    this.#nowMs = nowMs;
+    for (const [key, { expireAtMs }] of this.#values) {
+      if (expireAtMs > 0 && expireAtMs <= nowMs) this.#values.delete(key);
+    }
+  }
+
+  contents(): Record<Bytes, string> {
+    const entries = [...this.#values].map(([key, { elements, expireAtMs, text, type }]) => {
+      return [
+        key,
+        described(type, expireAtMs, type === 'string' ? [text] : elements.entries.flat()),
+      ];
+    });
+    return Object.fromEntries(entries);
+  }
+
+  /** Makes a random change, and returns its effects. */
+  change(): Bytes[] {
+    return Array.from({ length: 1 + this.#random(3) }, () => this.#step()).flat();
+  }
+
+  #step(): Bytes[] {
+    const random = this.#random;
+    const key = KEYS[random(KEYS.length)]!;
+    const old = this.#values.get(key);
+    const ttlMs = random(4) === 0 ? 1 + random(200) : 0;
+    const expireAtMs = ttlMs && this.#nowMs + ttlMs;
+    const text = 'v'.repeat(random(20));
+    const choice = random(100);
+    if (old === undefined || choice < 4) {
+      const type = ['string', 'hash', 'list'][random(3)]!;
+      this.#values.set(key, { type, text, elements: new MapModel(), expireAtMs });
+      if (type === 'string') return [effectFor.put(key, text, ttlMs)];
+      return [effectFor.create(key, type, ttlMs), ...this.#edit(key)];
+    }
+    if (choice < 6) {
+      const database = databaseOfStored(key);
+      for (const one of KEYS) if (databaseOfStored(one) === database) this.#values.delete(one);
+      return [effectFor.flush(database)];
+    }
+    if (choice < 10) {
+      this.#values.delete(key);
+      return [effectFor.delete(key)];
+    }
+    if (choice < 20) {
+      old.expireAtMs = expireAtMs;
+      return [effectFor.expire(key, ttlMs)];
+    }
+    if (choice < 30) {
+      const to = KEYS.filter((one) => one !== key)[random(KEYS.length - 1)]!;
+      this.#values.set(to, { ...old, elements: new MapModel(old.elements.entries) });
+      return [effectFor.copy(key, to)];
+    }
+    if (old.type !== 'string') return this.#edit(key);
+    if (choice < 60) {
+      old.text = text;
+      return [effectFor.update(key, text)];
+    }
+    const offset = random(30);
+    old.text = `${old.text.slice(0, offset).padEnd(offset, '\0')}xy${old.text.slice(offset + 2)}`;
+    return [effectFor.patch(key, offset, 'xy')];
+  }
+
+  #edit(key: Bytes): Bytes[] {
+    const random = this.#random;
+    const { elements } = this.#values.get(key)!;
+    return Array.from({ length: 1 + random(random(3) === 0 ? 80 : 4) }, () => {
+      const size = elements.entries.length;
+      if (random(8) === 0) {
+        const start = random(size);
+        const end = Math.min(size, start + random(random(10) === 0 ? size : 3));
+        elements.deleteRange(start, end);
+        return effectFor.deleteElements(key, start, end);
+      }
+      const element = String(random(400));
+      const value = String(random(10)).repeat(random(random(100) === 0 ? 6000 : 200));
+      elements.put(element, value);
+      return effectFor.putElement(key, element, value);
+    });
+  }
+}

@@ -1,0 +1,77 @@
+import {
+  type Bytes,
+  COMMANDS_FORMAT,
+  Code,
+  DATABASE_COUNT,
+  EffectKind,
+  encodeEffect,
+  valueTypes,
+} from '@cashe/codec';
+import type { StateMachine } from '../../src/index.js';
+import { encodeOutcomes } from '../../src/log/round.js';
+import type { Driver } from './driver.js';
+
+export const effectFor = {
+  put: (key: Bytes, value: Bytes, ttlMs = 0) =>
+    encodeEffect(EffectKind.PUT, key, '', value, ttlMs, 0),
+  update: (key: Bytes, value: Bytes) => encodeEffect(EffectKind.UPDATE, key, '', value, 0, 0),
+  patch: (key: Bytes, offset: number, value: Bytes) =>
+    encodeEffect(EffectKind.PATCH, key, '', value, offset, 0),
+  delete: (key: Bytes) => encodeEffect(EffectKind.DELETE, key, '', '', 0, 0),
+  expire: (key: Bytes, ttlMs: number) => encodeEffect(EffectKind.EXPIRE, key, '', '', ttlMs, 0),
+  create: (key: Bytes, type: string, ttlMs = 0) =>
+    encodeEffect(EffectKind.CREATE, key, '', '', ttlMs, valueTypes.indexOf(type as 'hash')),
+  putElement: (key: Bytes, element: Bytes, value: Bytes) =>
+    encodeEffect(EffectKind.PUT_ELEMENT, key, element, value, 0, 0),
+  deleteElements: (key: Bytes, start: number, end: number) =>
+    encodeEffect(EffectKind.DELETE_ELEMENTS, key, '', '', start, end),
+  copy: (key: Bytes, to: Bytes) => encodeEffect(EffectKind.COPY, key, to, '', 0, 0),
+  flush: (database: number) => encodeEffect(EffectKind.FLUSH, '', '', '', database, 0),
+};
+
+/** Applies a round. Each argument is the effects of one change. */
+export function commit(driver: Driver, ...changes: readonly (readonly Bytes[])[]): void {
+  if (driver.session === 0) throw new Error('open a session first');
+  driver.sequence++;
+  const joined = changes.map((effects) => effects.join(''));
+  const batch = encodeOutcomes([{ code: Code.OK, group: 0, result: '', changes: joined }]);
+  const evaluatedAfter = driver.machine.appliedIndex;
+  const envelopes = [driver.envelope({})];
+  const { answers } = driver.entry({ formatVersion: COMMANDS_FORMAT, evaluatedAfter, envelopes }, [
+    batch,
+  ]);
+  if (answers[0]?.code !== Code.OK) throw new Error('the round was rejected');
+}
+
+/** The effects that create a hash with `size` numbered fields. */
+export function largeHash(key: Bytes, size: number, ttlMs = 0): Bytes[] {
+  const effects = [effectFor.create(key, 'hash', ttlMs)];
+  for (let at = 0; at < size; at++) effects.push(effectFor.putElement(key, numbered(at), 'value'));
+  return effects;
+}
+
+export function numbered(number: number): Bytes {
+  return String(number).padStart(8, '0');
+}
+
+/** Describes every live key, as found by scans. */
+export function contentsOf(machine: StateMachine, atMs = 0): Record<Bytes, string> {
+  const view = machine.keyView(atMs);
+  const contents: Record<Bytes, string> = {};
+  for (let database = 0; database < DATABASE_COUNT; database++) {
+    let cursor = 0;
+    do {
+      const page = view.scan(database, cursor, 5);
+      for (const key of page.keys) {
+        const { elements, expireAtMs, type, value } = view.lookup(key, false)!;
+        contents[key] = described(type, expireAtMs, elements?.range(0, elements.size) ?? [value]);
+      }
+      ({ cursor } = page);
+    } while (cursor !== 0);
+  }
+  return contents;
+}
+
+export function described(type: string, expireAtMs: number, items: readonly Bytes[]): string {
+  return `${type} until ${expireAtMs}: ${items.join()}`;
+}
