@@ -17,5 +17,5 @@ export {
   type RequestBudget,
 } from './evaluate/evaluator.js';
 export { globMatches } from './glob.js';
-export type { ScriptCall, ScriptEngine } from './scripts/script-engine.js';
+export type { ScriptCall, ScriptContext, ScriptEngine } from './scripts/script-engine.js';
 export { commandNamed, commands, resolveCommand } from './table.js';

@@ -1,6 +1,13 @@
 /** The interface to the Lua engine, which the server provides. */
-import type { Bytes, Reply } from '@cashe/codec';
-import type { CommandContext } from '../command.js';
+import type { Bytes, CommandArgs, Protocol, Reply } from '@cashe/codec';
+
+/** The part of a CommandContext that a script uses. */
+export interface ScriptContext {
+  readonly nowMs: number;
+  random(): number;
+  charge(steps: number): void;
+  call(args: CommandArgs, options: { protocol: Protocol; isReadOnly: boolean }): Reply;
+}
 
 export interface ScriptCall {
   readonly digest: Bytes;
@@ -14,9 +21,9 @@ export interface ScriptEngine {
    * Caches a script and returns its SHA-1 digest. With a context, it also compiles the script at
    * the context's expense, and throws a CommandError if it is invalid. Otherwise `run` does that.
    */
-  load(source: Bytes, context?: CommandContext): Bytes;
+  load(source: Bytes, context?: ScriptContext): Bytes;
   has(digest: Bytes): boolean;
   flush(): void;
   /** Runs a loaded script. An error in the script is returned as a reply, and its writes stay. */
-  run(call: ScriptCall, context: CommandContext): Reply;
+  run(call: ScriptCall, context: ScriptContext): Reply;
 }

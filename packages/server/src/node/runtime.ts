@@ -60,6 +60,7 @@ import { createAccess, type NodeAccess } from './wiring/access.js';
 import { HttpPorts } from './wiring/http-ports.js';
 import { createPubSub } from './wiring/pubsub.js';
 import type { RedisPort } from './wiring/redis.js';
+import { createScriptEngine } from './wiring/scripts.js';
 import type { Storage, StorageSizes } from './wiring/storage.js';
 import { Observation } from './wiring/telemetry.js';
 import { loadMaterial, openStorage, peerLimits, portTls } from './wiring/tls.js';
@@ -352,7 +353,7 @@ export class NodeRuntime implements RunningNode {
       configurationCodec,
       calls: this.#calls,
       access: this.#access.ports,
-      commands: { pubsub: this.#pubsub },
+      commands: { pubsub: this.#pubsub, scripts: createScriptEngine(this.#log) },
       settingsError: requestedSettingsError,
       roomBytes: this.#addresses.roomBytes,
       random: Math.random,

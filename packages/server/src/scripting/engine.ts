@@ -1,6 +1,6 @@
 /** The script engine of a node: the cache of sources, and an interpreter that starts on demand. */
 import type { Bytes, Reply } from '@cashe/codec';
-import type { CommandContext, ScriptCall, ScriptEngine } from '@cashe/commands';
+import type { ScriptCall, ScriptContext, ScriptEngine } from '@cashe/commands';
 import { Interpreter, type Script } from './interpreter.js';
 import { sha1 } from './libraries/redis.js';
 import { CACHED_BYTES_MAX, CACHED_SCRIPTS_MAX, MOVED_BYTES_PER_STEP } from './limits.js';
@@ -18,7 +18,7 @@ export class LuaEngine implements ScriptEngine {
     this.#log = new ScriptLog(onLog);
   }
 
-  load(source: Bytes, context?: CommandContext): Bytes {
+  load(source: Bytes, context?: ScriptContext): Bytes {
     context?.charge(STEPS_PER_LOAD + source.length / MOVED_BYTES_PER_STEP);
     const digest = sha1(source);
     if (context !== undefined) this.#started().compile(digest, source, context);
@@ -36,7 +36,7 @@ export class LuaEngine implements ScriptEngine {
     this.#scripts.clear();
   }
 
-  run(call: ScriptCall, context: CommandContext): Reply {
+  run(call: ScriptCall, context: ScriptContext): Reply {
     return this.#started().run(this.#scripts.use(call.digest)!, call, context);
   }
 

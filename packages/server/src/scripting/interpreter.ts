@@ -1,6 +1,6 @@
 /** Compiles and runs scripts in the sandbox, and recovers when a budget interrupts one. */
 import { type Bytes, errorReply, type Reply } from '@cashe/codec';
-import { type CommandContext, CommandError, type ScriptCall } from '@cashe/commands';
+import { CommandError, type ScriptCall, type ScriptContext } from '@cashe/commands';
 import {
   COMPILED_BYTES_MAX,
   COMPILED_SCRIPTS_MAX,
@@ -52,12 +52,12 @@ export class Interpreter {
   }
 
   /** Throws a CommandError if the script is invalid. */
-  compile(digest: Bytes, source: Bytes, context: CommandContext): void {
+  compile(digest: Bytes, source: Bytes, context: ScriptContext): void {
     if (this.#compiled.has(digest)) return;
     this.#metered(context, () => this.#compile(digest, source));
   }
 
-  run({ digest, source }: Script, call: ScriptCall, context: CommandContext): Reply {
+  run({ digest, source }: Script, call: ScriptCall, context: ScriptContext): Reply {
     return this.#metered(context, () => {
       const { reference, access } = this.#compiled.use(digest) ?? this.#compile(digest, source);
       if (call.isReadOnly && access === 'write') {
@@ -75,7 +75,7 @@ export class Interpreter {
     this.#compiled.clear();
   }
 
-  #metered<Result>(context: CommandContext, work: () => Result): Result {
+  #metered<Result>(context: ScriptContext, work: () => Result): Result {
     const lua = this.#lua;
     let isIntact = true;
     lua.chargeTo(context);

@@ -1,9 +1,9 @@
 /** The state of one run of a script. Nothing that a script changes outlives this object. */
 import type { Protocol } from '@cashe/codec';
-import type { CommandContext } from '@cashe/commands';
+import type { ScriptContext } from '@cashe/commands';
 
 export interface ScriptRun {
-  readonly context: CommandContext;
+  readonly context: ScriptContext;
   readonly isReadOnly: boolean;
   /** Set by `redis.setresp`. */
   protocol: Protocol;

@@ -3,7 +3,7 @@
  * which passes through Lua's `pcall` and leaves the memory inconsistent: call `reset` afterwards.
  */
 import { type Bytes, binaryOf, writeBinary } from '@cashe/codec';
-import { type CommandContext, LimitError } from '@cashe/commands';
+import { LimitError, type ScriptContext } from '@cashe/commands';
 import {
   COPIED_BYTES_PER_STEP,
   CPU_MS_MAX,
@@ -36,7 +36,7 @@ class LongJump {
   readonly clock = new CpuClock(processCpuMs, UNWINDING_MS_FREE);
 }
 
-type Payer = Pick<CommandContext, 'charge'>;
+type Payer = Pick<ScriptContext, 'charge'>;
 
 export interface Frame {
   readonly isLua: boolean;
