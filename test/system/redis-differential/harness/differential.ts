@@ -38,8 +38,9 @@ const READ_BY_TYPE: Readonly<Record<string, (key: Bytes) => CommandArgs>> = {
 export function compareWithRedis(
   families: readonly Family[],
   openSubject: () => Subject | Promise<Subject>,
+  seedCount: number = SEEDS_DEFAULT,
 ): void {
-  const { REDIS_SEED, REDIS_SEEDS = SEEDS_DEFAULT } = process.env;
+  const { REDIS_SEED, REDIS_SEEDS = seedCount } = process.env;
   const seeds = REDIS_SEED
     ? [Number(REDIS_SEED)]
     : Array.from({ length: Number(REDIS_SEEDS) }, (_, at) => at + 1);

@@ -1,0 +1,52 @@
+// The same sequences through the Redis port, the log and the store of a real node.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { freePorts } from '@cashe/bench';
+import { startNode } from '@cashe/server';
+import { hashes, lists, sets } from './families/collections.js';
+import { keys } from './families/keys.js';
+import { sortedSets } from './families/sorted-sets.js';
+import { streams } from './families/streams.js';
+import { bits, counters, strings } from './families/strings.js';
+import { compareWithRedis } from './harness/differential.js';
+import type { Family } from './harness/family.js';
+import { RespConnection, type Subject } from './harness/subject.js';
+
+/** Few, because the writes wait for the disk. */
+const SEEDS = 3;
+
+async function openNode(): Promise<Subject> {
+  const dataDir = mkdtempSync(join(tmpdir(), 'cashe-differential-'));
+  const [port] = (await freePorts(1)) as [number];
+  const anyPort = '127.0.0.1:0';
+  const node = await startNode({
+    dataDir,
+    listen: anyPort,
+    raftListen: anyPort,
+    redis: `127.0.0.1:${port}`,
+  });
+  await node.ready;
+  const connection = await RespConnection.open(port);
+  return {
+    send: (commands) => connection.send(commands),
+    async close() {
+      await connection.close();
+      await node.stop();
+      rmSync(dataDir, { recursive: true });
+    },
+  };
+}
+
+/** The connection handles SELECT, and words its error for an index beyond 32 bits differently. */
+const portKeys: Family = {
+  ...keys,
+  excludes: (args) =>
+    (/^select$/i.test(args[0]!) && Number(args[1]) >= 2 ** 31) || keys.excludes!(args),
+};
+
+compareWithRedis(
+  [strings, counters, bits, portKeys, hashes, sets, lists, sortedSets, streams],
+  openNode,
+  SEEDS,
+);
