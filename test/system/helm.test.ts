@@ -18,6 +18,7 @@ const chart = join(repository, 'deploy/helm/cashe');
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8');
 const run = promisify(execFile);
 const everyOption = [
+  'redis.enabled=true',
   'networkPolicy.enabled=true',
   'backup.enabled=true',
   'backup.existingClaim=backups',

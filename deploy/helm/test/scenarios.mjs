@@ -7,6 +7,7 @@ import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { connect as connectTls } from 'node:tls';
 import { connectAdmin } from '@cashe/client/admin';
 import { Cluster, ZONES } from './cluster.mjs';
 import { eventually, repository, run, WAIT_MS_MAX } from './support.mjs';
@@ -133,7 +134,7 @@ async function install() {
   );
   ok(podsOf(3).every(({ isReady }) => !isReady));
   cluster.network.isDnsFrozen = false;
-  for (const port of [3000, 8080]) {
+  for (const port of [3000, 8080, 6379]) {
     await cluster.network.proxy(LOAD_BALANCER, port, () => cluster.endpoints('cashe', port));
   }
   const tls = tlsIn(await download('cashe-admin'));
@@ -167,6 +168,10 @@ async function outsideClients() {
     });
   equal(await rest(tlsIn(files)), 'yes');
   await rejects(rest({ ca: tlsIn(files).ca }));
+  const redis = connectTls({ host: LOAD_BALANCER, port: 6379, ...tlsIn(files) });
+  redis.write('*2\r\n$3\r\nGET\r\n$9\r\nforwarded\r\n');
+  equal(String(await once(redis, 'data')), '$3\r\nyes\r\n');
+  redis.destroy();
 }
 
 async function rollingUpgrade() {
@@ -266,7 +271,7 @@ async function verify() {
 
 const scenarios = {
   'install with late DNS: three members in three zones, sized from the memory limit': install,
-  'outside clients: the CLI by port-forward, REST by load balancer': outsideClients,
+  'outside clients: the CLI by port-forward, REST and Redis by load balancer': outsideClients,
   'a rolling upgrade replaces every pod and no member': rollingUpgrade,
   'scale 3 to 5: the new pods join, the cluster shards, no pod restarts': scaleUp,
   'scale 5 to 3: the departing pods are drained and removed': scaleDown,

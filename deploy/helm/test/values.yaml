@@ -9,4 +9,5 @@ autoSplit: "off"
 tls:
   extraIpAddresses: [10.97.0.1]
 backup: { enabled: true, existingClaim: backups, keep: 1 }
+redis: { enabled: true }
 networkPolicy: { enabled: true }
