@@ -15,6 +15,7 @@ plugins:
       - annotateFilesWithVersion=false
       - exportCommonSymbols=false
       - forceLong=number
+      - useJsTypeOverride=true
       - oneof=unions-value
       - useOptionals=none
       - useExactTypes=false

@@ -117,6 +117,10 @@ function actions(io: Io): Actions {
     ...clusterHere(io),
     backup: async (file, options) => (await backups()).backup(file, options),
     restore: async (file, options) => (await backups()).restore(file, options),
+    exec: async (words, options) =>
+      (await import('./commands/exec/exec.js')).exec(openKeys, io, words, options),
+    importRedis: async (url, options) =>
+      (await import('./commands/import/import.js')).importRedis(openKeys, io, url, options),
     verify: async (directory) => (await verifyHere(io)).verify(directory),
     recover: async (flags, options) => (await recoveryHere(io)).recover(flags, options),
     printConfig: async (flags, options) => (await config()).printConfig(flags, options),

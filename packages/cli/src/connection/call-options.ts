@@ -186,7 +186,7 @@ function secureContextOf(tls: CallTls): SecureContext {
   }
 }
 
-function readPemFile(file: string | undefined): Buffer | undefined {
+export function readPemFile(file: string | undefined): Buffer | undefined {
   if (file === undefined) return undefined;
   if (/-----BEGIN|^LS0tLS1CRUdJTi/.test(file)) {
     const message =

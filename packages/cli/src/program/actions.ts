@@ -5,6 +5,8 @@ import type { BackupActions } from '../commands/backup/backup-command.js';
 import type { StatusFlags } from '../commands/cluster/status-command.js';
 import type { ConfigActions } from '../commands/config/config-command.js';
 import type { ConfigSetActions } from '../commands/config/config-set-command.js';
+import type { ExecActions } from '../commands/exec/exec-command.js';
+import type { ImportActions } from '../commands/import/import-command.js';
 import type { IncrementActions } from '../commands/keys/increment-command.js';
 import type { KeyActions } from '../commands/keys/kv-commands.js';
 import type { ManyActions } from '../commands/keys/many-commands.js';
@@ -25,7 +27,9 @@ export interface Actions
     WatchActions,
     IncrementActions,
     TransactionActions,
+    ExecActions,
     BackupActions,
+    ImportActions,
     ConfigActions,
     DevActions,
     RecoverActions,

@@ -3,6 +3,8 @@ import { type Command, Option } from 'commander';
 import { addAccessCommands } from '../commands/access/access-command.js';
 import { addBackupCommands } from '../commands/backup/backup-command.js';
 import type { StatusFlags } from '../commands/cluster/status-command.js';
+import { addExecCommand } from '../commands/exec/exec-command.js';
+import { addImportCommand } from '../commands/import/import-command.js';
 import { addIncrementCommand } from '../commands/keys/increment-command.js';
 import { addKeyCommands } from '../commands/keys/kv-commands.js';
 import { addManyCommands } from '../commands/keys/many-commands.js';
@@ -33,8 +35,10 @@ export function addClientCommands(program: Command, actions: Actions, finish: Fi
   addWatchCommand(program, actions, finish);
   addIncrementCommand(program, actions, finish);
   addTransactionCommands(program, actions, finish);
+  addExecCommand(program, actions, finish);
   addClusterCommands(program, actions, finish);
   addBackupCommands(program, actions, finish);
+  addImportCommand(program, actions, finish);
   addVerify(program, actions, finish);
   addAccessCommands(program, actions, finish);
 }

@@ -2,7 +2,7 @@
 // CLI share this code with the SDK, which loads it in `connect` to keep its import fast.
 export { createCommands } from './commands.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
-export { type JsonReply, numberOfDouble, replyJson } from './reply-json.js';
+export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
 export { runOnAllShards } from './routing/all-shards.js';
 export { sendUnit, type UnitRequest } from './routing/send-unit.js';
 export { GLOBAL_IN_TRANSACTION, isCrossSlot, type Shards } from './routing/shards.js';

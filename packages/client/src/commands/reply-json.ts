@@ -2,7 +2,7 @@
 import { type Bytes, isArrayReply, type Reply, textOfBinary } from '@cashe/codec';
 import { partsOfError } from './reply-errors.js';
 
-export type JsonReply =
+type JsonReply =
   | (null | boolean | number | string)
   | readonly JsonReply[]
   | { readonly base64: string }

@@ -66,9 +66,14 @@ export function isCrossSlot(reply: Reply): boolean {
 
 /** Converts the failure of one part of a write of which another part may have taken effect. */
 export function partlyApplied(error: unknown): unknown {
-  if (!(error instanceof CasheError) || error.outcome === 'unknown') return error;
-  const message = `the command may have run on only some shards (${error.message})`;
+  if (isUnknownOutcome(error)) return error;
+  const reason = error instanceof Error ? error.message : String(error);
+  const message = `the command may have run on only some shards (${reason})`;
   return new CasheError('UNKNOWN_OUTCOME', message, { outcome: 'unknown', cause: error });
+}
+
+export function isUnknownOutcome(error: unknown): boolean {
+  return error instanceof CasheError && error.outcome === 'unknown';
 }
 
 export function slotsKeepMoving(): CasheError {

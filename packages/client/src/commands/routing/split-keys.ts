@@ -8,7 +8,7 @@ import {
   slotOfBinary,
   unitOf,
 } from '@cashe/codec';
-import { isCrossSlot, itemsOf, partlyApplied, type Shards } from './shards.js';
+import { isCrossSlot, isUnknownOutcome, itemsOf, partlyApplied, type Shards } from './shards.js';
 
 /** A key, with its value in MSET. */
 interface Item {
@@ -66,9 +66,8 @@ export async function runPerShard(
 
   if (failures.length === 0) return merged(parts);
   if (!isWrite) throw failures[0];
-  // Among failures alone, one with an unknown outcome decides.
   if (parts.length > 0) throw partlyApplied(failures[0]);
-  throw failures.find((error) => partlyApplied(error) === error) ?? failures[0];
+  throw failures.find(isUnknownOutcome) ?? failures[0];
 }
 
 /**

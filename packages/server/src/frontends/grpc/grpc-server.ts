@@ -13,6 +13,7 @@ import { TrafficGuard, type TrafficRejection } from '../../net/traffic-guard.js'
 import { realScheduler } from '../../real-time.js';
 import { packageVersion } from '../../version.js';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
+import { CommandExecutor } from '../shared/commands/execute.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { CallFailure } from '../shared/failure.js';
 import { ClusterService } from './cluster-service.js';
@@ -103,6 +104,7 @@ export class GrpcServer {
       limits,
       unary,
       sessions: this.#sessions,
+      commands: new CommandExecutor(dispatcher),
       watches: new WatchService({ dispatcher, watches, principalOf }),
     });
     kv.addToServer(this.#server);

@@ -19,6 +19,7 @@ import {
   type DeleteManyResponse,
   type DeleteRequest,
   type DeleteResponse,
+  type ExecuteResponse,
   type GetAndTouchRequest,
   type GetAndTouchResponse,
   type GetManyRequest,
@@ -42,6 +43,7 @@ import {
   type TtlResponse,
 } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
+import type { CommandExecutor, ExecuteInput } from '../shared/commands/execute.js';
 import {
   clearOf,
   countedOf,
@@ -52,6 +54,7 @@ import {
   writtenOf,
 } from '../shared/ops.js';
 import { invalidationOp, transactionOp, transactionResultOf } from '../shared/transactions.js';
+import { decodeExecute, executeResponse } from './execute-messages.js';
 import {
   decodeClear,
   decodeDelete,
@@ -100,6 +103,7 @@ const definition = {
     decodeTransactionRequest,
     encodeTransactionResult,
   ),
+  execute: receivingBytes(KVService.execute, decodeExecute, KVService.execute.responseSerialize),
   invalidateTag: receiving(KVService.invalidateTag, decodeInvalidateTag),
   scan: receiving(KVService.scan, decodeScan),
   watch: watchMethod,
@@ -113,6 +117,7 @@ interface KvServiceOptions {
   readonly unary: UnaryMethods;
   readonly sessions: SessionService;
   readonly watches: WatchService;
+  readonly commands: CommandExecutor;
 }
 
 export class KvService {
@@ -137,6 +142,7 @@ export class KvService {
       setMany: unary.handle('setMany', this.#setMany),
       deleteMany: unary.handle('deleteMany', this.#deleteMany),
       transaction: unary.handle('transaction', this.#transaction),
+      execute: unary.handle('execute', this.#execute),
       invalidateTag: unary.handle('invalidateTag', this.#invalidateTag),
       scan: unary.handle('scan', this.#scan),
       watch: (call: WatchCall) => watches.handle(call),
@@ -238,6 +244,9 @@ export class KvService {
 
   readonly #transaction: UnaryHandler<Transaction, TransactionResult> = async (request, call) =>
     transactionResultOf((await call.run([transactionOp(request)]))[0]);
+
+  readonly #execute: UnaryHandler<ExecuteInput, ExecuteResponse> = async (input, call) =>
+    executeResponse(input, (await this.#options.commands.run(input, call)).reply);
 
   readonly #invalidateTag: UnaryHandler<InvalidateTagRequest, InvalidateTagResponse> = async (
     { tag },

@@ -7,6 +7,7 @@ import type { BrowserPolicy } from './browser-guard.js';
 import { addClusterRoutes } from './cluster-routes.js';
 import { addCompatRoutes, compatHint } from './compat/routes.js';
 import { addDesiredStateRoutes } from './desired-state-routes.js';
+import { addExecuteRoute } from './execute-route.js';
 import { HttpPort, type HttpTls } from './http-port.js';
 import { addKeyRoutes } from './key-routes.js';
 import type { HttpLimits, RestLimits } from './limits.js';
@@ -64,6 +65,7 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
     app.register(scope((watches) => addWatchRoute(watches, parts)));
     app.register(scope((batch) => addBatchRoute(batch, parts)));
     app.register(scope((atomic) => addTransactionRoutes(atomic, parts)));
+    app.register(scope((commands) => addExecuteRoute(commands, parts)));
     app.register(scope((cluster) => addClusterRoutes(cluster, parts)));
     app.register(scope((intended) => addDesiredStateRoutes(intended, parts)));
     app.register(scope(addOpenApiRoute));

@@ -253,6 +253,36 @@ export class CallContext {
     return settled;
   }
 
+  /**
+   * For a call that submits any number of ops over time. They share one cancellation listener, and
+   * `signal` is aborted when the caller has left.
+   */
+  inSteps(): { run(op: Op): Promise<SettledOp>; signal: AbortSignal; remainingMs: number } {
+    const caller = new AbortController();
+    const { signal } = caller;
+    const inFlight = new Set<() => void>();
+    this.#received.onCancelled(() => {
+      caller.abort();
+      for (const abort of inFlight) abort();
+    });
+    const run = async (op: Op): Promise<SettledOp> => {
+      if (signal.aborted) throw refused('ABORTED', 'the caller cancelled');
+      let abort = (): void => undefined;
+      const onCancelled = (listener: () => void): void => {
+        abort = listener;
+        inFlight.add(listener);
+      };
+      const options = { deadlineMs: this.#deadlineMs, isStale: false, trace: this.#trace };
+      const [settled] = await this.#node.sessions.run(this.origin, [op], {
+        ...options,
+        onCancelled,
+      });
+      inFlight.delete(abort);
+      return settled!;
+    };
+    return { run, signal, remainingMs: this.#remainingMs };
+  }
+
   /** Like `run`, but limits the total size of the previous values that writes return. */
   runWithin(
     ops: readonly Op[],

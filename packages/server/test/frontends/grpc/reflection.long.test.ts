@@ -92,6 +92,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
       'cashe.v1.KV/Count',
       'cashe.v1.KV/Delete',
       'cashe.v1.KV/DeleteMany',
+      'cashe.v1.KV/Execute',
       'cashe.v1.KV/Get',
       'cashe.v1.KV/GetAndTouch',
       'cashe.v1.KV/GetMany',

@@ -1189,6 +1189,93 @@ export interface Op {
     | undefined;
 }
 
+/** ExecuteRequest holds either one command or a transaction. */
+export interface ExecuteRequest {
+  /** The command's name, followed by its arguments, such as ["HSET", "h", "f", "v"]. */
+  args: string[];
+  /** Further arguments, which follow `args` and may be binary. */
+  binaryArgs: Uint8Array[];
+  /**
+   * Commands that run atomically. The reply is an array of their replies. If one of these is an
+   * error, the other commands have still run.
+   */
+  transaction: ExecuteCommand[];
+  /**
+   * The tokens that WATCH replied. If one of their keys has changed, the transaction does not run,
+   * and the reply is nil.
+   */
+  watches: Uint8Array[];
+  /** From 0 to 15. Database 0 holds the keys of all other RPCs. */
+  database: number;
+}
+
+/** ExecuteCommand is one command of a transaction. */
+export interface ExecuteCommand {
+  /** The command's name, followed by its arguments. */
+  args: string[];
+  /** Further arguments, which follow `args` and may be binary. */
+  binaryArgs: Uint8Array[];
+}
+
+/** ExecuteResponse holds the reply of the command or transaction. */
+export interface ExecuteResponse {
+  reply: Reply | undefined;
+}
+
+/** Reply is a reply in the types of RESP3. */
+export interface Reply {
+  kind:
+    | //
+    /** Always true: there is no value. */
+    { $case: "nil"; value: boolean }
+    | //
+    /** A status, such as OK. */
+    { $case: "status"; value: string }
+    | //
+    /** A string that is valid UTF-8. */
+    { $case: "text"; value: string }
+    | //
+    /** Any other string, or a token of WATCH. */
+    { $case: "binary"; value: Uint8Array }
+    | { $case: "integer"; value: string }
+    | //
+    /** A floating-point number, such as a score. */
+    { $case: "number"; value: number }
+    | { $case: "boolean"; value: boolean }
+    | //
+    /** An array or a set. */
+    { $case: "array"; value: ReplyArray }
+    | { $case: "map"; value: ReplyMap }
+    | //
+    /** Only inside the reply of a transaction or script. */
+    { $case: "error"; value: ReplyError }
+    | undefined;
+}
+
+/** ReplyArray is a list of replies. */
+export interface ReplyArray {
+  items: Reply[];
+}
+
+/** ReplyMap is a list of pairs, such as the fields of a hash with their values. */
+export interface ReplyMap {
+  entries: ReplyMapEntry[];
+}
+
+/** ReplyMapEntry is one pair of a ReplyMap. */
+export interface ReplyMapEntry {
+  key: Reply | undefined;
+  value: Reply | undefined;
+}
+
+/** ReplyError is an error reply. */
+export interface ReplyError {
+  /** The Redis error code, such as WRONGTYPE. */
+  code: string;
+  /** The whole text of the error. */
+  message: string;
+}
+
 /** CommandOp is a sequence of Redis commands in a batch. */
 export interface CommandOp {
   /** Any key in the slot of the first command's keys, used for routing. */
@@ -7553,6 +7640,878 @@ export const Op: MessageFns<Op> = {
   },
 };
 
+function createBaseExecuteRequest(): ExecuteRequest {
+  return { args: [], binaryArgs: [], transaction: [], watches: [], database: 0 };
+}
+
+export const ExecuteRequest: MessageFns<ExecuteRequest> = {
+  encode(message: ExecuteRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.args) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.binaryArgs) {
+      writer.uint32(18).bytes(v!);
+    }
+    for (const v of message.transaction) {
+      ExecuteCommand.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.watches) {
+      writer.uint32(34).bytes(v!);
+    }
+    if (message.database !== 0) {
+      writer.uint32(40).uint32(message.database);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExecuteRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExecuteRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.args.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.binaryArgs.push(reader.bytes());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.transaction.push(ExecuteCommand.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.watches.push(reader.bytes());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ExecuteRequest {
+    return {
+      args: globalThis.Array.isArray(object?.args) ? object.args.map((e: any) => globalThis.String(e)) : [],
+      binaryArgs: globalThis.Array.isArray(object?.binaryArgs)
+        ? object.binaryArgs.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.binary_args)
+        ? object.binary_args.map((e: any) => bytesFromBase64(e))
+        : [],
+      transaction: globalThis.Array.isArray(object?.transaction)
+        ? object.transaction.map((e: any) => ExecuteCommand.fromJSON(e))
+        : [],
+      watches: globalThis.Array.isArray(object?.watches) ? object.watches.map((e: any) => bytesFromBase64(e)) : [],
+      database: isSet(object.database) ? globalThis.Number(object.database) : 0,
+    };
+  },
+
+  toJSON(message: ExecuteRequest): unknown {
+    const obj: any = {};
+    if (message.args?.length) {
+      obj.args = message.args;
+    }
+    if (message.binaryArgs?.length) {
+      obj.binaryArgs = message.binaryArgs.map((e) => base64FromBytes(e));
+    }
+    if (message.transaction?.length) {
+      obj.transaction = message.transaction.map((e) => ExecuteCommand.toJSON(e));
+    }
+    if (message.watches?.length) {
+      obj.watches = message.watches.map((e) => base64FromBytes(e));
+    }
+    if (message.database !== 0) {
+      obj.database = Math.round(message.database);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ExecuteRequest>): ExecuteRequest {
+    return ExecuteRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExecuteRequest>): ExecuteRequest {
+    const message = createBaseExecuteRequest();
+    message.args = object.args?.map((e) => e) || [];
+    message.binaryArgs = object.binaryArgs?.map((e) => e) || [];
+    message.transaction = object.transaction?.map((e) => ExecuteCommand.fromPartial(e)) || [];
+    message.watches = object.watches?.map((e) => e) || [];
+    message.database = object.database ?? 0;
+    return message;
+  },
+};
+
+function createBaseExecuteCommand(): ExecuteCommand {
+  return { args: [], binaryArgs: [] };
+}
+
+export const ExecuteCommand: MessageFns<ExecuteCommand> = {
+  encode(message: ExecuteCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.args) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.binaryArgs) {
+      writer.uint32(18).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExecuteCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExecuteCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.args.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.binaryArgs.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ExecuteCommand {
+    return {
+      args: globalThis.Array.isArray(object?.args) ? object.args.map((e: any) => globalThis.String(e)) : [],
+      binaryArgs: globalThis.Array.isArray(object?.binaryArgs)
+        ? object.binaryArgs.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.binary_args)
+        ? object.binary_args.map((e: any) => bytesFromBase64(e))
+        : [],
+    };
+  },
+
+  toJSON(message: ExecuteCommand): unknown {
+    const obj: any = {};
+    if (message.args?.length) {
+      obj.args = message.args;
+    }
+    if (message.binaryArgs?.length) {
+      obj.binaryArgs = message.binaryArgs.map((e) => base64FromBytes(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ExecuteCommand>): ExecuteCommand {
+    return ExecuteCommand.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExecuteCommand>): ExecuteCommand {
+    const message = createBaseExecuteCommand();
+    message.args = object.args?.map((e) => e) || [];
+    message.binaryArgs = object.binaryArgs?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseExecuteResponse(): ExecuteResponse {
+  return { reply: undefined };
+}
+
+export const ExecuteResponse: MessageFns<ExecuteResponse> = {
+  encode(message: ExecuteResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reply !== undefined) {
+      Reply.encode(message.reply, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExecuteResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExecuteResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reply = Reply.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ExecuteResponse {
+    return { reply: isSet(object.reply) ? Reply.fromJSON(object.reply) : undefined };
+  },
+
+  toJSON(message: ExecuteResponse): unknown {
+    const obj: any = {};
+    if (message.reply !== undefined) {
+      obj.reply = Reply.toJSON(message.reply);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ExecuteResponse>): ExecuteResponse {
+    return ExecuteResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExecuteResponse>): ExecuteResponse {
+    const message = createBaseExecuteResponse();
+    message.reply = (object.reply !== undefined && object.reply !== null) ? Reply.fromPartial(object.reply) : undefined;
+    return message;
+  },
+};
+
+function createBaseReply(): Reply {
+  return { kind: undefined };
+}
+
+export const Reply: MessageFns<Reply> = {
+  encode(message: Reply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.kind?.$case) {
+      case "nil":
+        writer.uint32(8).bool(message.kind.value);
+        break;
+      case "status":
+        writer.uint32(18).string(message.kind.value);
+        break;
+      case "text":
+        writer.uint32(26).string(message.kind.value);
+        break;
+      case "binary":
+        writer.uint32(34).bytes(message.kind.value);
+        break;
+      case "integer":
+        writer.uint32(40).sint64(message.kind.value);
+        break;
+      case "number":
+        writer.uint32(49).double(message.kind.value);
+        break;
+      case "boolean":
+        writer.uint32(56).bool(message.kind.value);
+        break;
+      case "array":
+        ReplyArray.encode(message.kind.value, writer.uint32(66).fork()).join();
+        break;
+      case "map":
+        ReplyMap.encode(message.kind.value, writer.uint32(74).fork()).join();
+        break;
+      case "error":
+        ReplyError.encode(message.kind.value, writer.uint32(82).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Reply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = { $case: "nil", value: reader.bool() };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.kind = { $case: "status", value: reader.string() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.kind = { $case: "text", value: reader.string() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.kind = { $case: "binary", value: reader.bytes() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.kind = { $case: "integer", value: reader.sint64().toString() };
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.kind = { $case: "number", value: reader.double() };
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.kind = { $case: "boolean", value: reader.bool() };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.kind = { $case: "array", value: ReplyArray.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.kind = { $case: "map", value: ReplyMap.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.kind = { $case: "error", value: ReplyError.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): Reply {
+    return {
+      kind: isSet(object.nil)
+        ? { $case: "nil", value: globalThis.Boolean(object.nil) }
+        : isSet(object.status)
+        ? { $case: "status", value: globalThis.String(object.status) }
+        : isSet(object.text)
+        ? { $case: "text", value: globalThis.String(object.text) }
+        : isSet(object.binary)
+        ? { $case: "binary", value: bytesFromBase64(object.binary) }
+        : isSet(object.integer)
+        ? { $case: "integer", value: globalThis.String(object.integer) }
+        : isSet(object.number)
+        ? { $case: "number", value: globalThis.Number(object.number) }
+        : isSet(object.boolean)
+        ? { $case: "boolean", value: globalThis.Boolean(object.boolean) }
+        : isSet(object.array)
+        ? { $case: "array", value: ReplyArray.fromJSON(object.array) }
+        : isSet(object.map)
+        ? { $case: "map", value: ReplyMap.fromJSON(object.map) }
+        : isSet(object.error)
+        ? { $case: "error", value: ReplyError.fromJSON(object.error) }
+        : undefined,
+    };
+  },
+
+  toJSON(message: Reply): unknown {
+    const obj: any = {};
+    if (message.kind?.$case === "nil") {
+      obj.nil = message.kind.value;
+    } else if (message.kind?.$case === "status") {
+      obj.status = message.kind.value;
+    } else if (message.kind?.$case === "text") {
+      obj.text = message.kind.value;
+    } else if (message.kind?.$case === "binary") {
+      obj.binary = base64FromBytes(message.kind.value);
+    } else if (message.kind?.$case === "integer") {
+      obj.integer = globalThis.String(message.kind.value);
+    } else if (message.kind?.$case === "number") {
+      obj.number = floatToJson(message.kind.value);
+    } else if (message.kind?.$case === "boolean") {
+      obj.boolean = message.kind.value;
+    } else if (message.kind?.$case === "array") {
+      obj.array = ReplyArray.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "map") {
+      obj.map = ReplyMap.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "error") {
+      obj.error = ReplyError.toJSON(message.kind.value);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<Reply>): Reply {
+    return Reply.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Reply>): Reply {
+    const message = createBaseReply();
+    switch (object.kind?.$case) {
+      case "nil": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "nil", value: object.kind.value };
+        }
+        break;
+      }
+      case "status": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "status", value: object.kind.value };
+        }
+        break;
+      }
+      case "text": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "text", value: object.kind.value };
+        }
+        break;
+      }
+      case "binary": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "binary", value: object.kind.value };
+        }
+        break;
+      }
+      case "integer": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "integer", value: object.kind.value };
+        }
+        break;
+      }
+      case "number": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "number", value: object.kind.value };
+        }
+        break;
+      }
+      case "boolean": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "boolean", value: object.kind.value };
+        }
+        break;
+      }
+      case "array": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "array", value: ReplyArray.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "map": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "map", value: ReplyMap.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "error": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "error", value: ReplyError.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+    }
+    return message;
+  },
+};
+
+function createBaseReplyArray(): ReplyArray {
+  return { items: [] };
+}
+
+export const ReplyArray: MessageFns<ReplyArray> = {
+  encode(message: ReplyArray, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.items) {
+      Reply.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplyArray {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplyArray();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.items.push(Reply.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReplyArray {
+    return { items: globalThis.Array.isArray(object?.items) ? object.items.map((e: any) => Reply.fromJSON(e)) : [] };
+  },
+
+  toJSON(message: ReplyArray): unknown {
+    const obj: any = {};
+    if (message.items?.length) {
+      obj.items = message.items.map((e) => Reply.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReplyArray>): ReplyArray {
+    return ReplyArray.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplyArray>): ReplyArray {
+    const message = createBaseReplyArray();
+    message.items = object.items?.map((e) => Reply.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReplyMap(): ReplyMap {
+  return { entries: [] };
+}
+
+export const ReplyMap: MessageFns<ReplyMap> = {
+  encode(message: ReplyMap, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      ReplyMapEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplyMap {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplyMap();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(ReplyMapEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReplyMap {
+    return {
+      entries: globalThis.Array.isArray(object?.entries)
+        ? object.entries.map((e: any) => ReplyMapEntry.fromJSON(e))
+        : [],
+    };
+  },
+
+  toJSON(message: ReplyMap): unknown {
+    const obj: any = {};
+    if (message.entries?.length) {
+      obj.entries = message.entries.map((e) => ReplyMapEntry.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReplyMap>): ReplyMap {
+    return ReplyMap.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplyMap>): ReplyMap {
+    const message = createBaseReplyMap();
+    message.entries = object.entries?.map((e) => ReplyMapEntry.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReplyMapEntry(): ReplyMapEntry {
+  return { key: undefined, value: undefined };
+}
+
+export const ReplyMapEntry: MessageFns<ReplyMapEntry> = {
+  encode(message: ReplyMapEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== undefined) {
+      Reply.encode(message.key, writer.uint32(10).fork()).join();
+    }
+    if (message.value !== undefined) {
+      Reply.encode(message.value, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplyMapEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplyMapEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = Reply.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = Reply.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReplyMapEntry {
+    return {
+      key: isSet(object.key) ? Reply.fromJSON(object.key) : undefined,
+      value: isSet(object.value) ? Reply.fromJSON(object.value) : undefined,
+    };
+  },
+
+  toJSON(message: ReplyMapEntry): unknown {
+    const obj: any = {};
+    if (message.key !== undefined) {
+      obj.key = Reply.toJSON(message.key);
+    }
+    if (message.value !== undefined) {
+      obj.value = Reply.toJSON(message.value);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReplyMapEntry>): ReplyMapEntry {
+    return ReplyMapEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplyMapEntry>): ReplyMapEntry {
+    const message = createBaseReplyMapEntry();
+    message.key = (object.key !== undefined && object.key !== null) ? Reply.fromPartial(object.key) : undefined;
+    message.value = (object.value !== undefined && object.value !== null) ? Reply.fromPartial(object.value) : undefined;
+    return message;
+  },
+};
+
+function createBaseReplyError(): ReplyError {
+  return { code: "", message: "" };
+}
+
+export const ReplyError: MessageFns<ReplyError> = {
+  encode(message: ReplyError, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.code !== "") {
+      writer.uint32(10).string(message.code);
+    }
+    if (message.message !== "") {
+      writer.uint32(18).string(message.message);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplyError {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplyError();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.code = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReplyError {
+    return {
+      code: isSet(object.code) ? globalThis.String(object.code) : "",
+      message: isSet(object.message) ? globalThis.String(object.message) : "",
+    };
+  },
+
+  toJSON(message: ReplyError): unknown {
+    const obj: any = {};
+    if (message.code !== "") {
+      obj.code = message.code;
+    }
+    if (message.message !== "") {
+      obj.message = message.message;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReplyError>): ReplyError {
+    return ReplyError.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplyError>): ReplyError {
+    const message = createBaseReplyError();
+    message.code = object.code ?? "";
+    message.message = object.message ?? "";
+    return message;
+  },
+};
+
 function createBaseCommandOp(): CommandOp {
   return { key: "", request: undefined };
 }
@@ -11219,6 +12178,20 @@ export const KVService = {
     responseDeserialize: (value: Buffer): TransactionResponse => TransactionResponse.decode(value),
   },
   /**
+   * Execute runs a Redis command, a transaction of commands, or a Lua script (EVAL). An error reply
+   * fails the call: the status message is the reply, which starts with its code, such as WRONGTYPE.
+   * A blocking command replies nil at its timeout, or shortly before the call's deadline.
+   */
+  execute: {
+    path: "/cashe.v1.KV/Execute" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ExecuteRequest): Buffer => Buffer.from(ExecuteRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ExecuteRequest => ExecuteRequest.decode(value),
+    responseSerialize: (value: ExecuteResponse): Buffer => Buffer.from(ExecuteResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ExecuteResponse => ExecuteResponse.decode(value),
+  },
+  /**
    * InvalidateTag removes all keys that currently have a tag. It costs one write however many keys
    * there are.
    */
@@ -11329,6 +12302,12 @@ export interface KVServer extends UntypedServiceImplementation {
    * the reason. An increment that would exceed its bounds fails with CONDITION_FAILED.
    */
   transaction: handleUnaryCall<TransactionRequest, TransactionResponse>;
+  /**
+   * Execute runs a Redis command, a transaction of commands, or a Lua script (EVAL). An error reply
+   * fails the call: the status message is the reply, which starts with its code, such as WRONGTYPE.
+   * A blocking command replies nil at its timeout, or shortly before the call's deadline.
+   */
+  execute: handleUnaryCall<ExecuteRequest, ExecuteResponse>;
   /**
    * InvalidateTag removes all keys that currently have a tag. It costs one write however many keys
    * there are.
@@ -11548,6 +12527,26 @@ export interface KVClient extends Client {
     callback: (error: ServiceError | null, response: TransactionResponse) => void,
   ): ClientUnaryCall;
   /**
+   * Execute runs a Redis command, a transaction of commands, or a Lua script (EVAL). An error reply
+   * fails the call: the status message is the reply, which starts with its code, such as WRONGTYPE.
+   * A blocking command replies nil at its timeout, or shortly before the call's deadline.
+   */
+  execute(
+    request: ExecuteRequest,
+    callback: (error: ServiceError | null, response: ExecuteResponse) => void,
+  ): ClientUnaryCall;
+  execute(
+    request: ExecuteRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ExecuteResponse) => void,
+  ): ClientUnaryCall;
+  execute(
+    request: ExecuteRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ExecuteResponse) => void,
+  ): ClientUnaryCall;
+  /**
    * InvalidateTag removes all keys that currently have a tag. It costs one write however many keys
    * there are.
    */
@@ -11663,6 +12662,10 @@ function base64FromBytes(arr: Uint8Array): string {
     });
     return globalThis.btoa(bin.join(""));
   }
+}
+
+function floatToJson(value: number | null | undefined): number | string | null | undefined {
+  return typeof value === "number" && !globalThis.Number.isFinite(value) ? globalThis.String(value) : value;
 }
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;

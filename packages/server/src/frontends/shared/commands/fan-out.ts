@@ -54,6 +54,11 @@ export class FanOut {
     return command?.fansOut === true && this.#isSharded() && keysOf(command, args).length > 1;
   }
 
+  /** Whether the unit runs in parts, on several shards. */
+  isSplit(unit: CommandUnit): boolean {
+    return this.#isSharded() && this.isNeeded(unit);
+  }
+
   /** Runs any unit. Rejects with a CasheError, or with what `target.run` throws. */
   async run(unit: CommandUnit, target: CommandTarget): Promise<Reply> {
     const shards: Shards = {

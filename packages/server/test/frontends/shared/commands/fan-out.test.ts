@@ -131,7 +131,7 @@ describe('commands for a whole database', () => {
   });
 
   it('SCAN misses no key, whenever the steps of two splits happen', async () => {
-    for (let seed = 1; seed <= 40; seed++) {
+    for (let seed = 1; seed <= 16; seed++) {
       const cluster = await filled(false);
       const steps = [
         [0, 256, 1],

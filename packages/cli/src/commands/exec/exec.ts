@@ -1,0 +1,58 @@
+/** `cashe exec`. */
+import { partsOfError, replyJson } from '@cashe/client/commands';
+import {
+  type Bytes,
+  binaryOf,
+  binaryOfText,
+  bytesOfBinary,
+  type CommandUnit,
+  errorTextOf,
+  isArrayReply,
+  VALUE_BYTES_MAX_LIMIT,
+} from '@cashe/codec';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { Io } from '../../io/io.js';
+import { readStdin } from '../../io/text-input.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { type OpenKv, printValue, withKv } from '../keys/kv-commands.js';
+import type { ExecFlags } from './exec-command.js';
+import { replyLines } from './reply-text.js';
+
+export async function exec(
+  open: OpenKv,
+  io: Io,
+  words: readonly string[],
+  options: CallOptions & ExecFlags,
+): Promise<number> {
+  const unit = await unitFrom(words, options, io);
+  return withKv(open, options, async (kv) => {
+    const { database } = options;
+    // Each poll of a blocking command gets the whole timeout.
+    const reply = await kv.callEach(({ commands }, left) => {
+      return commands.runUnit(unit, { ...left, database });
+    });
+    const error = errorTextOf(reply);
+    if (options.json) await io.write(`${JSON.stringify(replyJson(reply))}\n`);
+    else if (typeof reply === 'string') await printValue(bytesOfBinary(reply), io);
+    else if (error === undefined) await io.write(`${replyLines(reply).join('\n')}\n`);
+    if (error !== undefined) throw new CommandError(exitCodes.refused, partsOfError(error).message);
+    if (unit.isTransaction && isArrayReply(reply) && reply.some(errorTextOf)) {
+      const message = 'a command of the transaction failed; the others have run';
+      throw new CommandError(exitCodes.refused, message);
+    }
+    return reply === null ? exitCodes.negative : exitCodes.ok;
+  });
+}
+
+async function unitFrom(words: readonly string[], flags: ExecFlags, io: Io): Promise<CommandUnit> {
+  const commands: Bytes[][] = [[]];
+  for (const word of words) {
+    if (flags.transaction && word === ';') commands.push([]);
+    else commands.at(-1)?.push(binaryOfText(word));
+  }
+  if (commands.some((args) => args.length === 0)) {
+    throw new CommandError(exitCodes.usage, 'a ; must stand between two commands');
+  }
+  if (flags.stdin) commands.at(-1)?.push(binaryOf(await readStdin(io, VALUE_BYTES_MAX_LIMIT)));
+  return { commands, isTransaction: flags.transaction, watches: [] };
+}

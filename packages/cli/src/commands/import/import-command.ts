@@ -1,0 +1,35 @@
+/** Flags and help of `cashe import`. */
+import type { Command } from 'commander';
+import { type CallOptions, callOptions, withCallOptions } from '../../connection/call-options.js';
+
+export interface ImportActions {
+  importRedis(url: string, options: CallOptions & ImportFlags): Promise<number>;
+}
+
+export interface ImportFlags {
+  readonly redisCa?: string;
+}
+
+/** The default timeout applies to each response, not to the whole command. */
+const silenceMs = 60_000;
+
+export function addImportCommand(
+  program: Command,
+  actions: ImportActions,
+  finish: (run: Promise<number>) => Promise<void>,
+): void {
+  withCallOptions(program.command('import'), silenceMs)
+    .description(
+      'copy the keys of a running Redis with their TTLs, replacing keys of the same name; ' +
+        'exit code 1 if something was skipped',
+    )
+    .argument(
+      '<url>',
+      'redis://[user:password@]host[:port][/database], or rediss:// for TLS; ' +
+        'the password can also be in REDISCLI_AUTH',
+    )
+    .option('--redis-ca <FILE>', 'trust this CA certificate for rediss://')
+    .action((url: string, options: CallOptions & ImportFlags) =>
+      finish(actions.importRedis(url, callOptions(options))),
+    );
+}

@@ -1,0 +1,89 @@
+/** Writes the pages of one key to the cluster. */
+import { CasheError } from '@cashe/client';
+import { partsOfError } from '@cashe/client/commands';
+import { type Bytes, type CommandArgs, errorTextOf, type Reply } from '@cashe/codec';
+import type { KvApi } from '../keys/kv-commands.js';
+import { listOf, type Page, Skip, type SourceKey, TOO_LARGE } from './key-reader.js';
+
+/** Limit on the attempts for a write that the cluster is too busy to take. */
+const ATTEMPTS_MAX = 8;
+
+/** Each write is a transaction that also sets the TTL, and the first one replaces the old key. */
+export class KeyWriter {
+  readonly #kv: KvApi;
+  readonly #database: number;
+  readonly #source: SourceKey;
+  #hasWritten = false;
+
+  constructor(kv: KvApi, database: number, source: SourceKey) {
+    this.#kv = kv;
+    this.#database = database;
+    this.#source = source;
+  }
+
+  get hasWritten(): boolean {
+    return this.#hasWritten;
+  }
+
+  get hasExpired(): boolean {
+    return (this.#source.expiresAtMs ?? Number.POSITIVE_INFINITY) <= performance.now();
+  }
+
+  /** Halves a page that the cluster rejects as a whole. Throws a Skip if that does not help. */
+  async write(page: Page): Promise<void> {
+    const { items } = page;
+    if (items.length === 0) return;
+    const reply = await this.#send(this.#commandsOf(page));
+    const rejection = reply === undefined ? TOO_LARGE : reasonOf(reply);
+    if (rejection === undefined) return this.#check(listOf(reply ?? null));
+    if (items.length === 1) throw new Skip(rejection);
+    await this.write({ ...page, items: items.slice(0, items.length >> 1) });
+    await this.write({ ...page, items: items.slice(items.length >> 1) });
+  }
+
+  /** Removes what has been written, so that a skipped key is not left incomplete. */
+  async discard(): Promise<void> {
+    if (this.#hasWritten) await this.#send([['DEL', this.#source.key]]);
+  }
+
+  #commandsOf({ name, items, isCommandPerItem }: Page): CommandArgs[] {
+    const { key, expiresAtMs } = this.#source;
+    const groups: readonly (readonly Bytes[])[] = isCommandPerItem ? items : [items.flat()];
+    const leftMs = Math.max(1, Math.round((expiresAtMs ?? 0) - performance.now()));
+    return [
+      [this.#hasWritten ? 'EXISTS' : 'DEL', key],
+      ...groups.map((args) => [name, key, ...args]),
+      // PERSIST removes the cluster's default TTL.
+      expiresAtMs === undefined ? ['PERSIST', key] : ['PEXPIRE', key, String(leftMs)],
+    ];
+  }
+
+  #check(replies: readonly Reply[]): void {
+    const wasEvicted = this.#hasWritten && replies[0] === 0;
+    this.#hasWritten = true;
+    const reason = replies.map(reasonOf).find(Boolean);
+    if (reason !== undefined) throw new Skip(reason);
+    if (wasEvicted) throw new Skip('the key was evicted while it was being copied');
+  }
+
+  /** Returns undefined if the request is too large. */
+  #send(commands: readonly CommandArgs[]): Promise<Reply | undefined> {
+    const unit = { commands, isTransaction: true, watches: [] };
+    return this.#kv.callEach(async (cashe, left) => {
+      for (let attempt = 1; ; attempt++) {
+        try {
+          return await cashe.commands.runUnit(unit, { ...left, database: this.#database });
+        } catch (error) {
+          if (!(error instanceof CasheError) || error.outcome !== 'notCommitted') throw error;
+          if (error.code === 'TOO_LARGE') return undefined;
+          if (error.code !== 'RESOURCE_EXHAUSTED' || attempt === ATTEMPTS_MAX) throw error;
+        }
+      }
+    });
+  }
+}
+
+function reasonOf(reply: Reply): string | undefined {
+  const error = errorTextOf(reply);
+  return error === undefined ? undefined : `the cluster replied ${partsOfError(error).message}`;
+}

@@ -1,0 +1,119 @@
+/** A pipelined RESP2 connection to the Redis from which keys are imported. */
+import { connect, isIP, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { partsOfError } from '@cashe/client/commands';
+import {
+  type Bytes,
+  binaryOfText,
+  encodeReply,
+  errorTextOf,
+  parseReply,
+  type Reply,
+} from '@cashe/codec';
+import { errorText, formatAddress } from '@cashe/server/calls';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import type { RedisUrl } from './redis-url.js';
+
+const REPLY_BYTES_MAX = 128 * 1024 * 1024;
+/** An incomplete reply is parsed again from its start, so a long one is retried less often. */
+const LONG_REPLY_BYTES = 256 * 1024;
+const LONG_REPLY_PAUSE_MS = 20;
+
+/** An error reply. The connection stays usable. */
+export class RedisError extends Error {
+  override readonly name = 'RedisError';
+}
+
+interface Waiter {
+  resolve(reply: Reply): void;
+  reject(error: Error): void;
+}
+
+export class RedisSource {
+  readonly #socket: Socket;
+  readonly #name: string;
+  readonly #waiters: Waiter[] = [];
+  #received: Bytes = '';
+  #parseTimer: NodeJS.Timeout | undefined;
+  #failure: CommandError | undefined;
+
+  /** Connects and authenticates. Rejects with a CommandError. */
+  static async open(url: RedisUrl, timeoutMs: number, ca?: Buffer): Promise<RedisSource> {
+    const source = new RedisSource(url, timeoutMs, ca);
+    const credentials = url.user === '' ? [url.password] : [url.user, url.password];
+    const isAnonymous = url.user === '' && url.password === '';
+    try {
+      await source.call(...(isAnonymous ? ['PING'] : ['AUTH', ...credentials.map(binaryOfText)]));
+      return source;
+    } catch (error) {
+      source.close();
+      if (!(error instanceof RedisError)) throw error;
+      // Only the code is shown, because an error can quote the command's arguments.
+      const reason = isAnonymous ? error.message : `${partsOfError(error.message).code} after AUTH`;
+      throw new CommandError(exitCodes.refused, `${source.#name} rejected the login: ${reason}`);
+    }
+  }
+
+  private constructor({ host, port, isTls }: RedisUrl, timeoutMs: number, ca: Buffer | undefined) {
+    this.#name = `Redis at ${formatAddress(host, port)}`;
+    const tls = { ...(ca && { ca }), ...(isIP(host) === 0 && { servername: host }) };
+    this.#socket = isTls ? connectTls({ host, port, ...tls }) : connect({ host, port });
+    this.#socket
+      .setNoDelay(true)
+      .setEncoding('latin1')
+      .setTimeout(timeoutMs)
+      .on('timeout', () => {
+        if (this.#waiters.length > 0) this.#fail(`no response within ${timeoutMs} ms`);
+      })
+      .on('data', (chunk: Bytes) => this.#onData(chunk))
+      .on('error', (error) => this.#fail(errorText(error)))
+      .on('close', () => this.#fail('the connection was closed'));
+  }
+
+  /** Rejects with a RedisError for an error reply, and with a CommandError if the connection fails. */
+  call(...args: Bytes[]): Promise<Reply> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    if (this.#socket.writableCorked === 0) {
+      this.#socket.cork();
+      process.nextTick(() => this.#socket.uncork());
+    }
+    this.#socket.write(encodeReply(args, 2), 'latin1');
+    return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
+  }
+
+  close(): void {
+    this.#fail('the connection was closed');
+  }
+
+  #onData(chunk: Bytes): void {
+    this.#received += chunk;
+    if (this.#received.length > REPLY_BYTES_MAX) {
+      this.#fail(`a reply has more than ${REPLY_BYTES_MAX} bytes`);
+    } else if (this.#received.length < LONG_REPLY_BYTES) this.#parse();
+    else this.#parseTimer ??= setTimeout(() => this.#parse(), LONG_REPLY_PAUSE_MS);
+  }
+
+  #parse(): void {
+    this.#parseTimer = undefined;
+    let at = 0;
+    try {
+      for (let next = parseReply(this.#received); next; next = parseReply(this.#received, at)) {
+        at = next.end;
+        const error = errorTextOf(next.reply);
+        const waiter = this.#waiters.shift();
+        if (error === undefined) waiter?.resolve(next.reply);
+        else waiter?.reject(new RedisError(partsOfError(error).message));
+      }
+    } catch (error) {
+      this.#fail(`it does not speak the Redis protocol (${errorText(error)})`);
+    }
+    this.#received = this.#received.slice(at);
+  }
+
+  #fail(reason: string): void {
+    this.#failure ??= new CommandError(exitCodes.unavailable, `${this.#name}: ${reason}`);
+    clearTimeout(this.#parseTimer);
+    this.#socket.destroy();
+    for (const waiter of this.#waiters.splice(0)) waiter.reject(this.#failure);
+  }
+}

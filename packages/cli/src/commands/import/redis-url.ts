@@ -1,0 +1,43 @@
+/** Parses the URL of the source. No error quotes it, because it may hold a password. */
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+
+export interface RedisUrl {
+  readonly host: string;
+  readonly port: number;
+  readonly isTls: boolean;
+  /** Empty for the default user. */
+  readonly user: string;
+  readonly password: string;
+  /** Undefined for all databases. */
+  readonly database: number | undefined;
+}
+
+export function parseRedisUrl(text: string, defaultPassword = ''): RedisUrl {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url === undefined || !/^rediss?:$/.test(url.protocol) || url.hostname === '') throw invalid();
+  // An unescaped /, ? or # in a password ends the host early, so the host would be part of a secret.
+  if (!/^(\/\d{0,9})?$/.test(url.pathname) || /[?#]/.test(text)) throw invalid();
+  return {
+    host: url.hostname.replace(/^\[|\]$/g, ''),
+    port: Number(url.port || 6379),
+    isTls: url.protocol === 'rediss:',
+    user: decoded(url.username),
+    password: decoded(url.password) || defaultPassword,
+    database: url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined,
+  };
+}
+
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    throw invalid();
+  }
+}
+
+function invalid(): CommandError {
+  const message =
+    'the source must be a URL such as redis://host:6379 or rediss://host/0, ' +
+    'with special characters in the password percent-encoded';
+  return new CommandError(exitCodes.usage, message);
+}

@@ -1,0 +1,127 @@
+/** The Execute call of gRPC and REST: one command or one transaction. */
+import { failureOfReply, partsOfError } from '@cashe/client/commands';
+import {
+  type Bytes,
+  type CommandArgs,
+  type CommandUnit,
+  DATABASE_COUNT,
+  decodeReply,
+  encodeReply,
+  errorTextOf,
+  type Reply,
+} from '@cashe/codec';
+import { commandNamed, isReadOnlyUnit } from '@cashe/commands';
+import { realScheduler } from '../../../real-time.js';
+import type { CallContext, Dispatcher } from '../dispatcher.js';
+import { CallError, failureOf, invalidArgument } from '../failure.js';
+import { mayBlock } from './blocking.js';
+import { type CommandTarget, FanOut } from './fan-out.js';
+
+/** A request as its frontend has decoded it. Exactly one of `args` and `transaction` is not empty. */
+export interface ExecuteInput {
+  readonly args: CommandArgs;
+  readonly transaction: readonly CommandArgs[];
+  readonly watches: readonly Bytes[];
+  readonly database: number;
+}
+
+export interface Executed {
+  /** Decoded from RESP3. Only its items can be errors. */
+  readonly reply: Reply;
+  readonly isWrite: boolean;
+}
+
+/** A blocking command stops waiting this long before the deadline, so that a last pop can finish. */
+const UNBLOCK_MARGIN_MS = 500;
+/** Stands for the failure of a blocking command's attempt, until the call throws the failure. */
+const FAILED_ATTEMPT = '-ERR the attempt failed\r\n';
+const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED)$/;
+
+export class CommandExecutor {
+  readonly #dispatcher: Pick<Dispatcher, 'blocking'>;
+  readonly #fanOut: FanOut;
+
+  constructor(dispatcher: Pick<Dispatcher, 'blocking' | 'calls'>) {
+    this.#dispatcher = dispatcher;
+    this.#fanOut = new FanOut(dispatcher.calls);
+  }
+
+  /** An error reply becomes a CallError, with the Redis error code as `reply_code`. */
+  async run(input: ExecuteInput, call: CallContext): Promise<Executed> {
+    const unit = unitFrom(input);
+    const { run, signal, remainingMs } = call.inSteps();
+    const target = { database: input.database, protocol: 3, run } as const;
+    const reply = await (!unit.isTransaction && mayBlock(input.args)
+      ? this.#block(input.args, target, { origin: call.origin, signal, remainingMs })
+      : this.#fanOut.run(unit, target));
+    const isWrite = !isReadOnlyUnit(unit);
+    const error = errorTextOf(reply);
+    if (error === undefined) return { reply, isWrite };
+    const wasSplit = isWrite && !unit.isTransaction && this.#fanOut.isSplit(unit);
+    const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
+    throw new CallError({
+      code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code,
+      message,
+      outcome,
+      details: { reply_code: partsOfError(error).code },
+    });
+  }
+
+  #block(
+    args: CommandArgs,
+    target: CommandTarget,
+    caller: Pick<CallContext, 'origin'> & { signal: AbortSignal; remainingMs: number },
+  ): Promise<Reply> {
+    const { origin, signal, remainingMs } = caller;
+    return new Promise((resolve, reject) => {
+      let failure: unknown;
+      const waitMs = remainingMs - Math.min(UNBLOCK_MARGIN_MS, remainingMs / 2);
+      const timer = realScheduler.schedule(waitMs, () => blocked.unblock());
+      const blocked = this.#dispatcher.blocking.run({
+        origin,
+        args,
+        database: target.database,
+        protocol: 3,
+        execute: (unit, done) => {
+          this.#fanOut.run(unit, target).then(
+            (reply) => done(encodeReply(reply, 3)),
+            (error: unknown) => {
+              failure = error;
+              const { code = '', outcome } = failureOf(error) ?? {};
+              done(FAILED_ATTEMPT, outcome === 'notCommitted' && TRANSIENT.test(code));
+            },
+          );
+        },
+        done: (reply) => {
+          realScheduler.cancel(timer);
+          if (reply === FAILED_ATTEMPT) reject(failure);
+          else resolve(decodeReply(reply));
+        },
+      });
+      const cancel = (): void => {
+        blocked.cancel();
+        realScheduler.cancel(timer);
+        reject(new CallError({ code: 'ABORTED', outcome: 'unknown', message: 'the caller left' }));
+      };
+      if (signal.aborted) cancel();
+      else signal.addEventListener('abort', cancel);
+    });
+  }
+}
+
+function unitFrom({ args, transaction, watches, database }: ExecuteInput): CommandUnit {
+  if (database >= DATABASE_COUNT) {
+    throw invalidArgument(`database is ${database}; 0 to ${DATABASE_COUNT - 1} is allowed`);
+  }
+  const isTransaction = transaction.length > 0;
+  if (isTransaction === args.length > 0) {
+    throw invalidArgument('give either args, such as ["GET", "k"], or a transaction');
+  }
+  const empty = transaction.findIndex((command) => command.length === 0);
+  if (empty >= 0) throw invalidArgument(`command ${empty} of the transaction has no name`);
+  if (watches.length > 0 && !isTransaction) throw invalidArgument('watches need a transaction');
+  if (!isTransaction && commandNamed(args[0]!)?.name === 'select') {
+    throw invalidArgument('SELECT has no effect on later calls; set database instead');
+  }
+  return { commands: isTransaction ? transaction : [args], isTransaction, watches };
+}
