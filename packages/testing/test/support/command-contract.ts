@@ -1,0 +1,129 @@
+// The behaviour of `cashe.commands` that the in-memory cluster and a real one share.
+import { nearCache } from '@cashe/client';
+
+export function commandContract(client) {
+  const failure = (call) => call.then(() => Promise.reject(new Error('no error')), (error) => error);
+
+  it('converts the replies of every type', async () => {
+    const { commands } = client();
+    expect(await commands.hset('h', 'größe', 1, '__proto__', 'x')).toBe(2);
+    expect(Object.entries(await commands.hgetall('h')).sort()).toEqual([
+      ['__proto__', 'x'],
+      ['größe', '1'],
+    ]);
+    await commands.zadd('z', 1.5, 'a', Number.NEGATIVE_INFINITY, 'b');
+    expect(await commands.zmscore('z', 'a', 'b', 'c')).toEqual([1.5, -Infinity, null]);
+    await commands.sadd('s', 'a');
+    expect(await commands.smembers('s')).toEqual(['a']);
+    expect(await commands.spop('s', undefined)).toBe('a');
+    expect(await commands.type('z')).toBe('zset');
+    expect(await commands.execute(['LPOP', 'none', 2])).toBe(null);
+  });
+
+  it('keeps 64-bit integers and binary data', async () => {
+    const { commands } = client();
+    expect(await commands.incrby('wide', 2n ** 63n - 1n)).toBe(2n ** 63n - 1n);
+    expect(await commands.incrby('double', 2 ** 60)).toBe(2n ** 60n);
+    const bytes = Uint8Array.from({ length: 256 }, (_, at) => 255 - at);
+    await commands.rpush(bytes, bytes);
+    expect(await commands.with({ as: 'bytes' }).lrange(bytes, 0, -1)).toEqual([bytes]);
+    expect(await failure(commands.lpop(bytes))).toMatchObject({
+      outcome: 'committed',
+      message: expect.stringContaining("{ as: 'bytes' }"),
+    });
+  });
+
+  it('shares database 0 with the other methods, in call order', async () => {
+    const cashe = client();
+    const { commands } = cashe;
+    const results = await Promise.all([
+      cashe.set('order', '1'),
+      commands.append('order', '2'),
+      cashe.increment('order', 1),
+      commands.incr('order'),
+      cashe.get('order'),
+      commands.with({ database: 3 }).get('order'),
+    ]);
+    expect(results.slice(3)).toEqual([14, '14', null]);
+    const pushes = Array.from({ length: 300 }, (_, at) => commands.rpush('pushes', at));
+    expect(await Promise.all(pushes)).toEqual(pushes.map((_, at) => at + 1));
+  });
+
+  it('drops written keys from a near cache at once', async () => {
+    const cashe = client();
+    await cashe.set('near:k', 'old');
+    const near = nearCache(cashe, { prefix: 'near:' });
+    expect(await near.get('near:k')).toBe('old');
+    const written = cashe.commands.set('near:k', 'new');
+    expect(await near.get('near:k')).toBe('new');
+    await written;
+    await near.close();
+  });
+
+  it('rejects error replies with their Redis code, and invalid arguments unsent', async () => {
+    const { commands } = client();
+    await commands.set('text', 'v');
+    expect(await failure(commands.lpush('text', 'x'))).toMatchObject({
+      name: 'CasheError',
+      code: 'INVALID_ARGUMENT',
+      replyCode: 'WRONGTYPE',
+      outcome: 'notCommitted',
+    });
+    expect((await failure(commands.execute(['NOPE']))).message).toMatch(/unknown command 'NOPE'/);
+    for (const value of [null, {}, Number.NaN, '\ud800']) {
+      expect((await failure(commands.set('text', value))).message).toMatch(/argument 2/);
+    }
+    expect((await failure(commands.execute([]))).code).toBe('INVALID_ARGUMENT');
+    expect((await failure(commands.execute(['PING'], { db: 1 }))).message).toMatch(/database/);
+    const signal = AbortSignal.abort();
+    expect((await failure(commands.with({ signal }).del('text'))).code).toBe('ABORTED');
+    expect(await commands.get('text')).toBe('v');
+  });
+
+  it('runs transactions, and reports the commands that failed in one', async () => {
+    const { commands } = client();
+    const count = ['INCR', '{t}n'];
+    expect(await commands.transaction([count, ['EXPIRE', '{t}n', 600]])).toEqual([1, 1]);
+    const error = await failure(commands.transaction([count, ['LPOP', '{t}n']]));
+    expect(error).toMatchObject({ replyCode: 'WRONGTYPE', outcome: 'committed' });
+    expect([error.replies[0], error.errors[0]]).toEqual([2, undefined]);
+    expect(await failure(commands.transaction([count, ['INCR']]))).toMatchObject({
+      replyCode: 'EXECABORT',
+      outcome: 'notCommitted',
+    });
+    const watched = await commands.watch('{t}n');
+    expect(await commands.transaction([count], { watched })).toEqual([3]);
+    expect(await commands.transaction([count], { watched })).toBe(null);
+  });
+
+  it('covers all keys of a database', async () => {
+    const commands = client().commands.with({ database: 5 });
+    const keys = Array.from({ length: 50 }, (_, at) => `key${at}`);
+    await commands.mset(...keys.flatMap((key) => [key, key]));
+    expect(await commands.mget(...keys)).toEqual(keys);
+    expect(await commands.dbsize()).toBe(50);
+    const scanned = new Set();
+    let cursor = '0';
+    do {
+      const page = await commands.scan(cursor, 'COUNT', 20);
+      for (const key of page[1]) scanned.add(key);
+      cursor = page[0];
+    } while (cursor !== '0');
+    expect(scanned).toEqual(new Set(keys));
+    await commands.flushdb();
+    expect(await commands.exists(...keys)).toBe(0);
+  });
+
+  it('waits in a blocking command until an element arrives, a timeout or an abort', async () => {
+    const { commands } = client();
+    const popped = commands.blpop('jobs', 0);
+    expect(await commands.blpop('jobs', 0.02)).toBe(null);
+    await commands.rpush('jobs', 'one');
+    expect(await popped).toEqual(['jobs', 'one']);
+    const stop = new AbortController();
+    const waiting = failure(commands.with({ signal: stop.signal }).blpop('jobs', 0));
+    await commands.llen('jobs');
+    stop.abort();
+    expect((await waiting).code).toBe('ABORTED');
+  });
+}
