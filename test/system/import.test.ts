@@ -91,7 +91,10 @@ it('copies every type with its TTL, and can be repeated', async () => {
 
   for (const _ of [1, 2]) {
     const done = await importFrom(urlOf('redis', port));
-    expect(done).toEqual({ code: 0, text: expect.stringMatching(/^1210 keys imported, 0 skipped\n/) });
+    expect(done).toEqual({
+      code: 0,
+      text: expect.stringMatching(/^1210 keys imported, 0 skipped\n/),
+    });
   }
   for (const args of [
     ['DBSIZE'],

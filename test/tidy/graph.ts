@@ -53,7 +53,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|proto|simulator)$))/],
   ['keyv', /^(?!@cashe\/(?!client$))/],
-  ['testing', /^(?!@cashe\/(?!(codec|commands|store|client(\/core)?)$))/],
+  ['testing', /^(?!@cashe\/(?!(codec|commands|store|client(\/core|\/commands)?)$))/],
   ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|server\/simulation|client\/core)$))/],
 ]);
 

@@ -1,5 +1,6 @@
 import { randomFillSync } from 'node:crypto';
 import { Cashe, type ValueFormat } from '@cashe/client';
+import { createCommands } from '@cashe/client/commands';
 import {
   breakAfterMsOf,
   type Connector,
@@ -93,6 +94,7 @@ export class TestCluster {
         timeoutMs: options.timeoutMs ?? timeoutMsDefault,
         closeTimeoutMs: coreDefaults.closeTimeoutMs,
         time: clock,
+        createCommands,
         watches: { connector: this.#node.watches, fraction: random.fraction },
       },
     );

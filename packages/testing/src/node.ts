@@ -1,6 +1,8 @@
 /** A single in-memory node, which applies entries to the real state machine without a Raft log. */
 import { crc32 } from 'node:zlib';
 import {
+  type BatchEnvelope,
+  COMMANDS_FORMAT,
   Code,
   type DecodedOp,
   type DerivedLimits,
@@ -33,6 +35,7 @@ import {
   type StateMachine,
 } from '@cashe/store';
 import type { TestClock } from './clock.js';
+import { TestCommands } from './commands.js';
 import { TestWatches } from './watches.js';
 
 const NODE = 'testing';
@@ -60,6 +63,7 @@ export class TestNode {
   #expiryTimerMs = Number.POSITIVE_INFINITY;
   #cancelExpiryTimer: (() => void) | undefined;
   readonly #hints = new RecencyHints();
+  readonly #commands: TestCommands;
   readonly watches: TestWatches;
 
   constructor(settings: Partial<Settings>, clock: Clock) {
@@ -76,6 +80,7 @@ export class TestNode {
       access: openPolicy,
     });
     this.watches = new TestWatches(this.#store);
+    this.#commands = new TestCommands(this.#store, this.#hints, this.#limits.entryBytesMax);
   }
 
   /**
@@ -176,7 +181,9 @@ export class TestNode {
     const opCount = decoded.ops.length;
     const numbers = { session, sequence, firstOutstanding, crc: crc32(ops) };
     const envelope = { ...numbers, principal: PRINCIPAL, opCount, verdicts };
-    const { answers } = this.#apply({ formatVersion: format, envelopes: [envelope] }, [ops]);
+    const { answers } = decoded.ops.some((op) => op?.kind === 'execute')
+      ? this.#applyRound({ ...envelope, verdicts: [] }, decoded.ops)
+      : this.#apply({ formatVersion: format, envelopes: [envelope] }, [ops]);
     const [result] = answers;
     if (result?.code !== Code.OK) return { ...rejected, code: result?.code ?? Code.UNAVAILABLE };
     const exceptions = result.exceptions.map((one) => {
@@ -185,6 +192,14 @@ export class TestNode {
     });
     const { firstRevision } = result;
     return { ...response, code: Code.OK, outcome: Outcome.COMMITTED, firstRevision, exceptions };
+  }
+
+  #applyRound(envelope: BatchEnvelope, ops: readonly (DecodedOp | undefined)[]): AppliedEntry {
+    const clusterTimeMs = this.#clusterTimeMs();
+    const outcomes = this.#commands.round(envelope, ops, clusterTimeMs);
+    const evaluatedAfter = this.#store.appliedIndex;
+    const header = { formatVersion: COMMANDS_FORMAT, clusterTimeMs, evaluatedAfter };
+    return this.#apply({ ...header, envelopes: [envelope] }, [outcomes]);
   }
 
   #read({ ops, transmission }: ReadBatch): ReadAnswer {
@@ -205,6 +220,9 @@ export class TestNode {
 
   #result(op: DecodedOp | undefined): ReadResult {
     if (op === undefined) return nothing;
+    if (op.kind === 'query') {
+      return { ...nothing, found: true, value: this.#commands.query(op, this.#clusterTimeMs()) };
+    }
     while (opRule(op.kind).isRange && !this.#store.order()) {}
     return this.#store.read(op, this.#clusterTimeMs(), this.#hints);
   }

@@ -109,7 +109,10 @@ describe('KV.Execute', () => {
 describe('POST /v1/execute', () => {
   it('loses no byte and no digit', async () => {
     const written = await rest({ args: ['HSET', 'r', 'ü', { base64: '/wA=' }] });
-    expect([written.json, written.headers.get('cashe-outcome')]).toEqual([{ reply: 1 }, 'committed']);
+    expect([written.json, written.headers.get('cashe-outcome')]).toEqual([
+      { reply: 1 },
+      'committed',
+    ]);
     expect(await replyOf('HGETALL', 'r')).toEqual({ map: [['ü', { base64: '/wA=' }]] });
     const wide = '9007199254740993';
     expect(await replyOf('INCRBY', 'rn', wide)).toEqual({ integer: wide });
@@ -118,7 +121,10 @@ describe('POST /v1/execute', () => {
 
   it('runs transactions, scripts and commands for all shards', async () => {
     const watches = (await rest({ args: ['WATCH', 'rt'], database: 9 })).json.reply;
-    const transaction = [['INCRBY', 'rt', 5], ['LLEN', 'rt']];
+    const transaction = [
+      ['INCRBY', 'rt', 5],
+      ['LLEN', 'rt'],
+    ];
     const { json } = await rest({ transaction, watches, database: 9 });
     expect(json.reply).toMatchObject([5, { error: { code: 'WRONGTYPE' } }]);
     expect(await replyOf('EVAL', 'return {ARGV[1], 2}', 0, 'a')).toEqual(['a', 2]);

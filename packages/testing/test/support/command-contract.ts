@@ -2,7 +2,11 @@
 import { nearCache } from '@cashe/client';
 
 export function commandContract(client) {
-  const failure = (call) => call.then(() => Promise.reject(new Error('no error')), (error) => error);
+  const failure = (call) =>
+    call.then(
+      () => Promise.reject(new Error('no error')),
+      (error) => error,
+    );
 
   it('converts the replies of every type', async () => {
     const { commands } = client();

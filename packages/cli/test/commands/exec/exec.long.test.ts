@@ -29,7 +29,10 @@ it('passes binary data in and out', async () => {
   expect(await exec(['--stdin', 'HSET', 'h', 'f'], { stdin })).toEqual([0, '1\n']);
   expect(await exec(['HGET', 'h', 'f'])).toEqual([0, '\xff"\0']);
   expect(await exec(['HGETALL', 'h'])).toEqual([0, '1) "f" => "\\xff\\x22\\x00"\n']);
-  expect(await exec(['--json', 'HGETALL', 'h'])).toEqual([0, '{"map":[["f",{"base64":"/yIA"}]]}\n']);
+  expect(await exec(['--json', 'HGETALL', 'h'])).toEqual([
+    0,
+    '{"map":[["f",{"base64":"/yIA"}]]}\n',
+  ]);
 });
 
 it('runs a transaction', async () => {
