@@ -29,6 +29,15 @@ it('sends it again if later calls have used other keys', async () => {
   expect(await count).toBe(1);
 });
 
+it('sends the undone rest of a batch again, in order', async () => {
+  const { commands, sent, respond } = scripted();
+  const lengths = Promise.all(['a', 'b', 'c'].map((element) => commands.rpush('l', element)));
+  await Promise.all([respond(0, [':1\r\n']), respond(1, []), respond(2, [])]);
+  await Promise.all([respond(3, [':2\r\n']), respond(4, [':3\r\n'])]);
+  expect(await lengths).toEqual([1, 2, 3]);
+  expect(sent.map(({ request }) => request.units[0].commands[0][2]).join('')).toBe('abcbc');
+});
+
 it.each([
   ['a command', ({ commands }) => void commands.get('a')],
   ['an op', ({ ownWrites }) => ownWrites.started(opFor.get('a'))],

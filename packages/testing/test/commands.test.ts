@@ -19,7 +19,5 @@ it('expires the keys of commands as the clock advances', async () => {
 });
 
 it('says that it runs no scripts', async () => {
-  await expect(cashe.commands.defineScript('return 1')()).rejects.toThrow(
-    /script.* not available/i,
-  );
+  await expect(cashe.commands.defineScript('return 1')()).rejects.toThrow(/no script engine/);
 });

@@ -45,7 +45,8 @@ export class CallOrder {
 
   /** Returns false if the op must not be sent. Otherwise call `settled` when it has a result. */
   maySend(ticket: Ticket): boolean {
-    if (ticket.isWrite && ticket.position < this.#position && this.#isOvertaken(ticket)) return false;
+    if (ticket.isWrite && ticket.position < this.#position && this.#isOvertaken(ticket))
+      return false;
     ticket.opsInFlight += 1;
     return true;
   }

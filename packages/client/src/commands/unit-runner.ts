@@ -15,7 +15,7 @@ import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api
 import { type Caller, CasheError, type Core, type SlotRange } from '../core/index.js';
 import type { Time } from '../platform/time.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
-import { CallOrder } from './call-order.js';
+import { CallOrder, type Ticket } from './call-order.js';
 import { infoOf } from './command-info.js';
 import { runOnAllShards } from './routing/all-shards.js';
 import { sendUnit } from './routing/send-unit.js';
@@ -42,6 +42,8 @@ export interface UnitOptions {
 const INLINE_SCRIPT_BYTES_MAX = 1024;
 /** Limit on the pairs of shard and script that are remembered as loaded. */
 const LOADED_SCRIPTS_MAX = 4096;
+/** The first byte of a CommandResult that has a reply. */
+const REPLY_TAG = 0x0a;
 
 export class UnitRunner {
   readonly #ports: CommandPorts;
@@ -78,15 +80,12 @@ export class UnitRunner {
     const keySlots = keys.map(slotOfBinary);
     const slots = isGlobal ? undefined : keySlots;
     const written = isWrite ? writesOf(keys, isGlobal) : [];
-    for (const op of written) ownWrites.started(op);
+    ownWrites.startedCommand(written);
 
-    const position = this.#order.started(slots, isWrite);
+    const ticket = this.#order.started(slots, isWrite);
     const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs);
     const trace = startSpan?.('execute', unit.commands.length);
-    const submit = (op: Op): Promise<Uint8Array> => {
-      if (isWrite && this.#order.isOvertaken(position, slots)) return Promise.reject(overtaken());
-      return this.#submit(op, deadlineMs, trace, signal);
-    };
+    const submit = (op: Op) => this.#submit(op, ticket, deadlineMs, trace, signal);
     const shards: Shards = {
       shardOf: (slot) => this.#shardOf(slot),
       run: (part, slot) => {
@@ -107,7 +106,7 @@ export class UnitRunner {
       trace?.ended(error instanceof CasheError ? error : undefined);
       throw error;
     } finally {
-      this.#order.ended(isWrite);
+      this.#order.ended(ticket);
       ownWrites.settled(written);
     }
   }
@@ -149,6 +148,7 @@ export class UnitRunner {
 
   #submit(
     op: Op,
+    ticket: Ticket,
     deadlineMs: number,
     trace: CallSpan | undefined,
     signal: AbortSignal | undefined,
@@ -157,18 +157,23 @@ export class UnitRunner {
     let unwatch: (() => void) | undefined;
     return new Promise<Uint8Array>((resolve, reject) => {
       if (signal?.aborted) throw abortedError(signal, undefined);
-      // The received bytes are valid only during the callback.
-      const received = (bytes: Uint8Array | undefined): void =>
+      if (!this.#order.maySend(ticket)) throw overtaken();
+      const received = (bytes: Uint8Array | undefined): void => {
+        this.#order.settled(ticket, bytes?.[0] === REPLY_TAG);
+        // The received bytes are valid only during the callback.
         resolve(new Uint8Array(bytes ?? []));
+      };
       const caller: Caller = {
         deadlineMs,
         isStale: false,
         trace,
         onWritten: (_index, _revision, _found, _isApplied, payload) => received(payload?.result),
         onRead: (_index, { value }) => received(value),
-        // The key of the core's error is only the routing key.
-        onFailed: (_index, { code, message, outcome }) =>
-          reject(new CasheError(code, message, { outcome })),
+        onFailed: (_index, { code, message, outcome }) => {
+          this.#order.settled(ticket, outcome !== 'notCommitted');
+          // The key of the core's error is only the routing key.
+          reject(new CasheError(code, message, { outcome }));
+        },
       };
       const call = core.submit(caller, op, 0);
       unwatch = signal && watchSignal(signal, () => core.abort(call, 'the call was aborted'));

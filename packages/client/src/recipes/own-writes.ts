@@ -34,6 +34,11 @@ export class OwnWrites {
     if (scope !== undefined) this.#report(scope, op.key);
   }
 
+  /** Reports a command's writes, which `ops` describe. `onAnyOp` does not see them. */
+  startedCommand(ops: readonly Op[]): void {
+    for (const op of ops) this.#report(scopeOf(op) ?? 'key', op.key);
+  }
+
   /** Reports the writes of both `then` and `else`, because it is not known yet which will run. */
   startedTransaction(request: { readonly then?: Steps; readonly else?: Steps }): void {
     for (const step of [...(request.then ?? []), ...(request.else ?? [])]) {

@@ -1,14 +1,15 @@
 // Commands through the SDK, gRPC and REST, on three real nodes with two shards.
-import { connect } from '@cashe/client';
+import { type Cashe, connect } from '@cashe/client';
 import { ExecuteRequest, KVClient } from '@cashe/proto';
 import { credentials, status } from '@grpc/grpc-js';
 import { commandContract } from '../../../testing/test/support/command-contract.js';
+import type { RunningNode } from '../../src/index.js';
 import { ask, post, RestNodes } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
-let nodes;
-let cashe;
-let kv;
+let nodes: readonly RunningNode[];
+let cashe: Cashe;
+let kv: KVClient;
 
 beforeAll(async () => {
   nodes = await places.threeWith(3);

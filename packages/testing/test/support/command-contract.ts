@@ -128,6 +128,7 @@ export function commandContract(client) {
     const waiting = failure(commands.with({ signal: stop.signal }).blpop('jobs', 0));
     await commands.llen('jobs');
     stop.abort();
-    expect((await waiting).code).toBe('ABORTED');
+    // The outcome is unknown if an attempt is in flight.
+    expect((await waiting).code).toMatch(/ABORTED|UNKNOWN_OUTCOME/);
   });
 }

@@ -20,7 +20,7 @@ import { RedisError, RedisSource } from './redis-source.js';
 import { parseRedisUrl } from './redis-url.js';
 
 const SCAN_COUNT = 500;
-/** Limit on the estimated size of the keys that are copied at once. A larger key is copied alone. */
+/** Limit on the estimated size of the keys copied at once. A larger key is copied alone. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 export async function importRedis(

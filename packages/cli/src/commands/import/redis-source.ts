@@ -70,7 +70,7 @@ export class RedisSource {
       .on('close', () => this.#fail('the connection was closed'));
   }
 
-  /** Rejects with a RedisError for an error reply, and with a CommandError if the connection fails. */
+  /** Rejects with a RedisError for an error reply, or a CommandError if the connection fails. */
   call(...args: Bytes[]): Promise<Reply> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#socket.writableCorked === 0) {

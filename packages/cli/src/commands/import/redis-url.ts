@@ -15,7 +15,7 @@ export interface RedisUrl {
 export function parseRedisUrl(text: string, defaultPassword = ''): RedisUrl {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !/^rediss?:$/.test(url.protocol) || url.hostname === '') throw invalid();
-  // An unescaped /, ? or # in a password ends the host early, so the host would be part of a secret.
+  // An unescaped /, ? or # in a password ends the host early, which would then be part of a secret.
   if (!/^(\/\d{0,9})?$/.test(url.pathname) || /[?#]/.test(text)) throw invalid();
   return {
     host: url.hostname.replace(/^\[|\]$/g, ''),

@@ -3,7 +3,7 @@ import { runHere } from '../../../src/main.js';
 import { fakeIo } from '../../support/io.js';
 
 const nodes = new RestNodes();
-let endpoint;
+let endpoint = '';
 beforeAll(async () => {
   endpoint = `--endpoint=${(await nodes.one()).clientAddress}`;
 });

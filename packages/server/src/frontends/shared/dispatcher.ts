@@ -165,7 +165,7 @@ export class Dispatcher {
     }
   }
 
-  /** The principal's proxy session, for a frontend with its own quotas. See `ProxySessions.core`. */
+  /** The principal's proxy session, for a frontend with its own quotas. */
   core(principal: string): Core {
     return this.#options.sessions.core(principal);
   }

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { CasheError } from '@cashe/client';
-import { encodeTransactionResult } from '@cashe/codec';
+import { bytesOfBinary, encodeCommandResult, encodeTransactionResult } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type PublicCode, publicCodes } from '../../../src/frontends/rest/status.js';
 import { failed, RestFixture } from './support/rest-fixture.js';
@@ -85,6 +85,7 @@ describe('the OpenAPI document', () => {
       'post /v1/cluster/move',
       'post /v1/cluster/split',
       'post /v1/cluster/transfer',
+      'post /v1/execute',
       'post /v1/keys/{key}/get-and-touch',
       'post /v1/keys/{key}/increment',
       'post /v1/keys/{key}/touch',
@@ -234,6 +235,13 @@ const removed: Prepare = (fixture) => {
 
 const readmission = '/v1/cluster/members/{id}/readmit';
 const someTransaction = { then: [{ op: 'delete', key: 'k' }] };
+function repliesOne(fixture: RestFixture): void {
+  const result = bytesOfBinary(encodeCommandResult({ replies: [':1\r\n'], missingScripts: [] }));
+  fixture.run = async () => [
+    { kind: 'written', revision: 1, found: true, isApplied: true, result },
+  ];
+}
+
 const requests: readonly Request[] = [
   [`get ${key}`, '/v1/keys/k'],
   [`get ${key}`, '/v1/keys/k', { headers: { 'if-none-match': '"7"' } }],
@@ -261,6 +269,8 @@ const requests: readonly Request[] = [
   ['post /v1/batch', '/v1/batch', json({ ops: [] })],
   ['post /v1/transaction', '/v1/transaction', json(someTransaction), transacts],
   ['post /v1/transaction', '/v1/transaction', json(someTransaction), refusesSum],
+  ['post /v1/execute', '/v1/execute', json({ args: ['INCR', 'k'] }), repliesOne],
+  ['post /v1/execute', '/v1/execute', json({})],
   ['post /v1/tags/{tag}/invalidate', '/v1/tags/t/invalidate'],
   ['get /v1/cluster', '/v1/cluster'],
   ['get /v1/cluster/members', '/v1/cluster/members'],

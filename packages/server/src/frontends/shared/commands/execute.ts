@@ -17,7 +17,7 @@ import { CallError, failureOf, invalidArgument } from '../failure.js';
 import { mayBlock } from './blocking.js';
 import { type CommandTarget, FanOut } from './fan-out.js';
 
-/** A request as its frontend has decoded it. Exactly one of `args` and `transaction` is not empty. */
+/** A decoded request. Exactly one of `args` and `transaction` is not empty. */
 export interface ExecuteInput {
   readonly args: CommandArgs;
   readonly transaction: readonly CommandArgs[];
@@ -31,7 +31,7 @@ export interface Executed {
   readonly isWrite: boolean;
 }
 
-/** A blocking command stops waiting this long before the deadline, so that a last pop can finish. */
+/** A blocking command stops waiting this long before the deadline, so a last pop can finish. */
 const UNBLOCK_MARGIN_MS = 500;
 /** Stands for the failure of a blocking command's attempt, until the call throws the failure. */
 const FAILED_ATTEMPT = '-ERR the attempt failed\r\n';
