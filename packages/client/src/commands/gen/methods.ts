@@ -372,6 +372,12 @@ export interface CommandMethods<V, R> {
    */
   hincrby(key: Text, field: CommandArgument, increment: Numeric): Promise<number | bigint>;
   /**
+   * Adds a floating-point number to a field of a hash, and returns the sum.
+   *
+   * `HINCRBYFLOAT key field increment`
+   */
+  hincrbyfloat(key: Text, field: CommandArgument, increment: Numeric): Promise<V>;
+  /**
    * Returns the value of a field of a hash.
    *
    * `HGET key field`
@@ -584,15 +590,15 @@ export interface CommandMethods<V, R> {
   /**
    * Returns the rank of a member of a sorted set, counted from the lowest score.
    *
-   * `ZRANK key member`
+   * `ZRANK key member [WITHSCORE]`
    */
-  zrank(key: Text, member: CommandArgument): Promise<number | null>;
+  zrank(key: Text, member: CommandArgument, ...rest: CommandArgument[]): Promise<R>;
   /**
    * Returns the rank of a member of a sorted set, counted from the highest score.
    *
-   * `ZREVRANK key member`
+   * `ZREVRANK key member [WITHSCORE]`
    */
-  zrevrank(key: Text, member: CommandArgument): Promise<number | null>;
+  zrevrank(key: Text, member: CommandArgument, ...rest: CommandArgument[]): Promise<R>;
   /**
    * Returns random members of a sorted set.
    *
@@ -1016,6 +1022,36 @@ export interface CommandMethods<V, R> {
    * `XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]`
    */
   xread(...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Runs a Lua script atomically.
+   *
+   * `EVAL script numkeys [key ...] [arg ...]`
+   */
+  eval(script: Text, numkeys: Numeric, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Runs a cached Lua script atomically.
+   *
+   * `EVALSHA sha1 numkeys [key ...] [arg ...]`
+   */
+  evalsha(sha1: Text, numkeys: Numeric, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Runs a Lua script that only reads.
+   *
+   * `EVAL_RO script numkeys [key ...] [arg ...]`
+   */
+  eval_ro(script: Text, numkeys: Numeric, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Runs a cached Lua script that only reads.
+   *
+   * `EVALSHA_RO sha1 numkeys [key ...] [arg ...]`
+   */
+  evalsha_ro(sha1: Text, numkeys: Numeric, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Manages the cache of Lua scripts.
+   *
+   * `SCRIPT LOAD script | EXISTS sha1 [sha1 ...] | FLUSH [ASYNC | SYNC] | KILL | HELP`
+   */
+  script(option1: 'LOAD', ...rest: CommandArgument[]): Promise<R>;
   /**
    * Returns PONG, or the message.
    *
