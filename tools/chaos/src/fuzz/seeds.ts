@@ -7,6 +7,7 @@ import {
   ClusterService,
   ConfigureNodeRequest,
   Consistency,
+  ExecuteRequest,
   HealthService,
   KVService,
   type SessionRequest,
@@ -77,6 +78,7 @@ function keySeeds({ clusterId }: SeedFacts): readonly MethodSeed[] {
     },
     deleteMany: { keys, entries: [ops.delete] },
     clear: ClearRequest.fromPartial({ prefix: 'fuzz/clear/' }),
+    execute: ExecuteRequest.fromPartial({ args: ['HSET', 'fuzz/hash', 'f', 'v'], database: 1 }),
     watch,
     session: sessionMessages(clusterId),
   };
