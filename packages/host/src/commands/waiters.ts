@@ -8,16 +8,27 @@ import {
   Code,
   CodecError,
   type CommandWait,
+  type DecodedOp,
   decodeCommandWait,
   type Origin,
+  type ReadAnswer,
+  type ReadBatch,
   type StoredValue,
   storedKeyOf,
   type ValueType,
 } from '@cashe/codec';
 import { Quotas } from '../access/quotas.js';
-import { type QueuedRead, rejectedRead } from '../requests/reads.js';
 
-export interface WaiterPorts {
+/** A read batch that holds a wait. */
+interface Poll {
+  readonly batch: ReadBatch;
+  readonly origin: Origin;
+  readonly ops: readonly (DecodedOp | undefined)[];
+  readonly deadlineMs: number;
+  readonly done: (response: ReadAnswer) => void;
+}
+
+interface WaiterPorts {
   nowMs(): number;
   leads(): boolean;
   /** Whether this group serves the key, which is given without its database. */
@@ -46,7 +57,7 @@ interface Waiter {
   readonly consumes: boolean;
   readonly firstKey: Bytes;
   readonly queues: readonly KeyQueue[];
-  poll: QueuedRead | undefined;
+  poll: Poll | undefined;
   /** When the poll ends or, between polls, when the waiter is forgotten. */
   untilMs: number;
   /** A consumer's reservation. */
@@ -82,7 +93,7 @@ export class Waiters {
   }
 
   /** Handles a read batch that contains a wait. */
-  read(read: QueuedRead): void {
+  read(read: Poll): void {
     const wait = waitOf(read);
     if (typeof wait === 'string') {
       reject(read, Code.INVALID_ARGUMENT, wait);
@@ -256,7 +267,7 @@ export class Waiters {
 }
 
 /** Returns the batch's wait, or an error message. */
-function waitOf({ ops }: QueuedRead): CommandWait | string {
+function waitOf({ ops }: Poll): CommandWait | string {
   const [op] = ops;
   if (op === undefined || ops.length > 1) return 'a wait must be the only op in its batch';
   try {
@@ -267,11 +278,15 @@ function waitOf({ ops }: QueuedRead): CommandWait | string {
   }
 }
 
-function reject({ batch, done }: QueuedRead, code: Code, message: string): void {
-  done(rejectedRead(batch, code, message));
+function responseTo({ transmission }: ReadBatch, code: Code, message: string): ReadAnswer {
+  return { kind: 'read', transmission, code, message, revision: 0, ageMs: 0, results: [] };
 }
 
-function respond({ batch, done }: QueuedRead, found: boolean): void {
+function reject({ batch, done }: Poll, code: Code, message: string): void {
+  done(responseTo(batch, code, message));
+}
+
+function respond({ batch, done }: Poll, found: boolean): void {
   const result = {
     found,
     value: EMPTY,
@@ -281,5 +296,5 @@ function respond({ batch, done }: QueuedRead, found: boolean): void {
     code: Code.UNSPECIFIED,
     message: '',
   };
-  done({ ...rejectedRead(batch, Code.OK, ''), results: [result] });
+  done({ ...responseTo(batch, Code.OK, ''), results: [result] });
 }

@@ -2,10 +2,9 @@
 import type { Scheduler } from '@cashe/host';
 import type {
   ChannelMessage,
-  FrameReceiver,
-  FrameSender,
-  MessageFrame,
+  MessageSender,
   SubscriptionFrame,
+  SubscriptionReceiver,
 } from '../wire/pubsub.js';
 import { ITEM_BYTES, type PubSubLimits } from './limits.js';
 import { ByteQueue } from './queue.js';
@@ -16,6 +15,8 @@ interface MessageStreamOptions<Local> {
   readonly scheduler: Scheduler;
   readonly limits: PubSubLimits;
   onSynchronized(): void;
+  /** The stream is sending its last messages, so new ones should wait for the next stream. */
+  onRetiring(): void;
   onClosed(isUnsupported: boolean): void;
 }
 
@@ -23,9 +24,9 @@ export function messageBytes({ channel, message, key }: ChannelMessage): number 
   return ITEM_BYTES + channel.length + message.length + (key?.length ?? 0);
 }
 
-export class MessageStream<Local> implements FrameReceiver<SubscriptionFrame> {
+export class MessageStream<Local> implements SubscriptionReceiver {
   /** Undefined before the stream is opened and after it is closed. */
-  sender: FrameSender<MessageFrame> | undefined;
+  sender: MessageSender | undefined;
   /** Whether all of the peer's subscriptions have arrived. */
   isSynchronized = false;
   readonly #options: MessageStreamOptions<Local>;
@@ -34,13 +35,15 @@ export class MessageStream<Local> implements FrameReceiver<SubscriptionFrame> {
   #unacknowledgedVersion = 0;
   /** A frame is scheduled or being written. */
   #isBusy = false;
+  #state: 'open' | 'retiring' | 'ended' = 'open';
 
   constructor(options: MessageStreamOptions<Local>) {
     this.#options = options;
   }
 
-  /** Returns false if the queue is full. */
+  /** Returns false if the queue is full or the stream has ended. */
   push(message: ChannelMessage): boolean {
+    if (this.#state === 'ended') return false;
     if (this.#queue.bytes >= this.#options.limits.peerBytesMax) return false;
     this.#queue.push(message, messageBytes(message));
     this.#schedule();
@@ -70,6 +73,12 @@ export class MessageStream<Local> implements FrameReceiver<SubscriptionFrame> {
     }
   }
 
+  onAged(): void {
+    this.#state = 'retiring';
+    this.#options.onRetiring();
+    this.#schedule();
+  }
+
   onClosed(isUnsupported: boolean): void {
     this.close();
     this.#options.onClosed(isUnsupported);
@@ -88,7 +97,7 @@ export class MessageStream<Local> implements FrameReceiver<SubscriptionFrame> {
   }
 
   #schedule(): void {
-    if (this.#isBusy) return;
+    if (this.#isBusy || this.#state === 'ended') return;
     this.#isBusy = true;
     this.#options.scheduler.defer(() => this.#flush());
   }
@@ -103,7 +112,12 @@ export class MessageStream<Local> implements FrameReceiver<SubscriptionFrame> {
     this.#unacknowledgedVersion = 0;
     this.sender?.send({ messages, acknowledgedVersion }, () => {
       this.#isBusy = false;
-      if (!this.#queue.isEmpty || this.#unacknowledgedVersion !== 0) this.#schedule();
+      if (this.#state === 'retiring' && this.#queue.isEmpty) {
+        this.#state = 'ended';
+        this.sender?.end();
+      } else if (!this.#queue.isEmpty || this.#unacknowledgedVersion !== 0) {
+        this.#schedule();
+      }
     });
   }
 }

@@ -162,6 +162,7 @@ export class Peers<Local> implements PubSubHandler {
 
   #awaitSubscriptions(peer: Peer<Local>): void {
     const { scheduler, limits } = this.#options;
+    peer.patience?.cancel();
     peer.patience = scheduler.after(limits.peerWaitMs, () => this.#stopWaiting(peer));
   }
 
@@ -187,7 +188,15 @@ export class Peers<Local> implements PubSubHandler {
       peer.isUnsupported = false;
       this.#stopWaiting(peer);
     };
-    const stream = new MessageStream({ topics, scheduler, limits, onSynchronized, onClosed });
+    const onRetiring = (): void => this.#awaitSubscriptions(peer);
+    const stream = new MessageStream({
+      topics,
+      scheduler,
+      limits,
+      onSynchronized,
+      onRetiring,
+      onClosed,
+    });
     peer.stream = stream;
     stream.sender = network.open(uid, stream);
     if (stream.sender === undefined) onClosed(false);

@@ -30,7 +30,7 @@ export function literalPrefix(pattern: Bytes): Bytes {
 }
 
 /** Copies a string that may be a slice of a large buffer, which it would keep in memory. */
-export function detached(name: Bytes): Bytes {
+function detached(name: Bytes): Bytes {
   return Buffer.from(name, 'latin1').toString('latin1');
 }
 

@@ -4,7 +4,7 @@ import { type PeerHello, PublishRequest, PublishResponse } from '@cashe/proto';
 import { type MessageFrame, type SubscriptionFrame, subscriptionKinds } from '../wire/pubsub.js';
 import { asBuffer } from './raft-codec.js';
 
-export interface Decoded<Frame> {
+interface Decoded<Frame> {
   readonly hello: PeerHello | undefined;
   readonly frame: Frame;
 }

@@ -9,15 +9,18 @@ import type {
   FrameReceiver,
   FrameSender,
   MessageFrame,
+  MessageSender,
   PubSubHandler,
   PubSubNetwork,
   SubscriptionFrame,
+  SubscriptionReceiver,
 } from '../wire/pubsub.js';
 import { createPeerClient } from './dial.js';
 import { type Refusal, tryDecode } from './errors.js';
 import { checkResponse, shownName } from './hello.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
+import { PEER_AGE_FACTOR_MIN } from './peer-link.js';
 import type { PeerRegistry } from './peer-registry.js';
 import {
   decodeMessageFrame,
@@ -72,10 +75,7 @@ export class PubSubStreams implements PubSubNetwork {
     for (const stream of [...this.#accepted]) stream.reject(stopping);
   }
 
-  open(
-    nodeUid: string,
-    receiver: FrameReceiver<SubscriptionFrame>,
-  ): FrameSender<MessageFrame> | undefined {
+  open(nodeUid: string, receiver: SubscriptionReceiver): MessageSender | undefined {
     const node = this.#registry.nodeByUid(nodeUid);
     if (node?.link.target === undefined) return undefined;
     const { peer } = node;
@@ -87,6 +87,7 @@ export class PubSubStreams implements PubSubNetwork {
       if (isClosed) return;
       isClosed = true;
       helloTimer.cancel();
+      ageTimer?.cancel();
       stream.cancel();
       client.close();
     };
@@ -95,8 +96,10 @@ export class PubSubStreams implements PubSubNetwork {
       close();
       receiver.onClosed(isUnsupported);
     };
-    const { scheduler, limits } = this.#options;
+    const { scheduler, limits, tls } = this.#options;
     const helloTimer = scheduler.after(limits.helloTimeoutMs, () => fail(false));
+    const ageMs = limits.connectionAgeMs * PEER_AGE_FACTOR_MIN;
+    const ageTimer = tls && scheduler.after(ageMs, () => receiver.onAged());
     stream.on('data', (bytes: Buffer) => {
       if (isClosed) return;
       const decoded = tryDecode(() => decodeSubscriptionFrame(bytes));
@@ -115,7 +118,11 @@ export class PubSubStreams implements PubSubNetwork {
     stream.on('status', ({ code }: StatusObject) => fail(code === status.UNIMPLEMENTED));
     const empty = { messages: [], acknowledgedVersion: 0 };
     stream.write(encodeMessageFrame(empty, this.#hellos.hello(peer.nodeId)));
-    return { send: (frame, written) => stream.write(encodeMessageFrame(frame), written), close };
+    return {
+      send: (frame, written) => stream.write(encodeMessageFrame(frame), written),
+      end: () => stream.end(),
+      close,
+    };
   }
 
   accept(call: IncomingStream): void {

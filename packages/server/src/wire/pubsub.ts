@@ -44,15 +44,23 @@ export interface FrameReceiver<Frame> {
   onClosed(isUnsupported: boolean): void;
 }
 
+/** The side of a stream that sends messages. */
+export interface MessageSender extends FrameSender<MessageFrame> {
+  /** Ends the stream after the frames sent so far. `onClosed` follows once the peer has them. */
+  end(): void;
+}
+
+export interface SubscriptionReceiver extends FrameReceiver<SubscriptionFrame> {
+  /** The stream should be replaced, before the peer's limit on a TLS connection's age cuts it. */
+  onAged(): void;
+}
+
 /** Peers are named by their node uid. No method calls back before it has returned. */
 export interface PubSubNetwork {
   /** The other members to which this node has a Raft connection. */
   connectedPeers(): readonly string[];
   /** Returns undefined if the peer is not connected. */
-  open(
-    peer: string,
-    receiver: FrameReceiver<SubscriptionFrame>,
-  ): FrameSender<MessageFrame> | undefined;
+  open(peer: string, receiver: SubscriptionReceiver): MessageSender | undefined;
   serve(handler: PubSubHandler): void;
 }
 

@@ -113,6 +113,21 @@ describe('when nodes change', () => {
     expect(listener.heard).toEqual(['x 1']);
   });
 
+  it('no message is lost or reordered when aged streams are replaced', () => {
+    const [world, a, b] = three({ frameBytes: 300 });
+    const listener = world.subscribe(b, 'channel', 'x');
+    const openedBefore = world.openedCount;
+    const texts = Array.from({ length: 100 }, (_, at) => `${at}`);
+    for (const text of texts) {
+      if (text === '50') world.ageStreams();
+      expect(world.publish(a, 'x', text)).toBe(1);
+      world.run(0.2);
+    }
+    world.run(100);
+    expect(listener.heard).toEqual(texts.map((text) => `x ${text}`));
+    expect(world.openedCount).toBe(2 * openedBefore);
+  });
+
   it('the subscribers of a node that is gone are no longer counted', () => {
     const [world, a, b, c] = three();
     for (const node of [b, c]) world.subscribe(node, 'channel', 'x');

@@ -17,6 +17,10 @@ class Recorder<Frame> implements FrameReceiver<Frame> {
     this.frames.push(frame);
   }
 
+  onAged(): void {
+    throw new Error('a connection without TLS does not age');
+  }
+
   onClosed(isUnsupported: boolean): void {
     this.closed = isUnsupported ? 'unsupported' : 'failed';
   }
@@ -57,6 +61,20 @@ it('carries binary frames both ways, until the caller is no longer a member', as
   two.transport.setPeers([]);
   expect(accepted[0]!.closed).toBe('failed');
   await until(() => opener.closed === 'failed', 'the stream to end');
+});
+
+it('delivers the last frames of a stream that is ended', async () => {
+  const [one, two] = (await nodes.startConnected(2)) as [TestNode, TestNode];
+  const accepted = serve(two);
+  const opener = new Recorder<SubscriptionFrame>();
+  const sender = one.transport.pubsub.open(two.identity.nodeUid, opener)!;
+  const message = { channel: 'x', message: 'm'.repeat(100_000), isSharded: false, key: undefined };
+  for (let at = 0; at < 5; at++) {
+    sender.send({ messages: [message], acknowledgedVersion: 0 }, () => undefined);
+  }
+  sender.end();
+  await until(() => opener.closed !== undefined, 'the stream to end');
+  expect([accepted[0]?.frames.length, accepted[0]?.closed]).toEqual([5, 'failed']);
 });
 
 it('rejects a node that is not a member', async () => {

@@ -8,11 +8,11 @@ import { PubSub, type Subscriber } from '../../../src/pubsub/pubsub.js';
 import type {
   ChannelMessage,
   FrameReceiver,
-  FrameSender,
   MessageFrame,
+  MessageSender,
   PubSubHandler,
-  SubscriptionFrame,
   SubscriptionKind,
+  SubscriptionReceiver,
 } from '../../../src/wire/pubsub.js';
 import { type FakeLogger, fakeLogger } from '../../support/fake-logger.js';
 import { anonymous } from '../../support/origins.js';
@@ -50,7 +50,7 @@ export class PubSubWorld {
   readonly time: VirtualTime = new VirtualTime();
   readonly nodes: WorldNode[] = [];
   readonly #limits: PubSubLimits;
-  readonly #streams = new Set<{ ends: readonly WorldNode[]; fail(): void }>();
+  readonly #streams = new Set<{ ends: readonly WorldNode[]; fail(): void; age(): void }>();
   policy: AccessPolicy = openPolicy;
   eventFlags = 0;
   openedCount = 0;
@@ -106,6 +106,10 @@ export class PubSubWorld {
     for (const stream of [...this.#streams]) if (stream.ends.includes(node)) stream.fail();
   }
 
+  ageStreams(): void {
+    for (const stream of [...this.#streams]) stream.age();
+  }
+
   run(ms: number): void {
     const endMs = this.time.nowMs + ms;
     this.time.at(endMs, () => undefined);
@@ -137,11 +141,7 @@ export class PubSubWorld {
     return this.wait((done) => node.pubsub.publishAs(origin, message, done));
   }
 
-  #open(
-    from: WorldNode,
-    uid: string,
-    opener: FrameReceiver<SubscriptionFrame>,
-  ): FrameSender<MessageFrame> | undefined {
+  #open(from: WorldNode, uid: string, opener: SubscriptionReceiver): MessageSender | undefined {
     const to = this.nodes.find((one) => one.uid === uid);
     if (to === undefined) return undefined;
     this.openedCount++;
@@ -160,7 +160,7 @@ export class PubSubWorld {
       closeOpener(false);
       closeAcceptor();
     };
-    const stream = { ends: [from, to], fail };
+    const stream = { ends: [from, to], fail, age: () => isOpen.opener && opener.onAged() };
     this.#streams.add(stream);
     forth(() => {
       if (to.isOld) back(() => closeOpener(true));
@@ -185,6 +185,11 @@ export class PubSubWorld {
           written();
         });
       },
+      end: () =>
+        forth(() => {
+          closeAcceptor();
+          back(() => closeOpener(false));
+        }),
       close: () => {
         isOpen.opener = false;
         forth(closeAcceptor);

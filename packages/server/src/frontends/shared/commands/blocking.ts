@@ -29,7 +29,7 @@ import {
 import { type Blocking, type Command, resolveCommand } from '@cashe/commands';
 import { type Calls, type Clock, Quotas, type Scheduler, type TimerHandle } from '@cashe/host';
 
-export interface BlockingRequest {
+interface BlockingRequest {
   readonly origin: Origin;
   readonly database: number;
   readonly protocol: Protocol;
