@@ -104,10 +104,6 @@ export class Connection implements Client, PipelineOwner {
     return !this.port.needsAuthentication || this.origin.principal !== ANONYMOUS;
   }
 
-  get isBlocked(): boolean {
-    return this.#isWaiting;
-  }
-
   get inputBytes(): number {
     const queued = (this.transaction?.heldBytes ?? 0) + (this.watches?.bytes ?? 0);
     return this.#parser.heldBytes + this.pipeline.heldBytes + queued;
@@ -206,6 +202,12 @@ export class Connection implements Client, PipelineOwner {
         if (!this.#output.isFull || this.#state === 'closed') this.pipeline.send();
         if (this.#state !== 'closed') this.#settle(isStarved);
       }
+    } catch (error) {
+      // A bug that a client's input triggers must not stop the node.
+      const fields = { name: this.lastCommand, error: errorText(error) };
+      this.port.log.error('a Redis command failed', fields);
+      this.#state = 'closed';
+      this.socket.destroy();
     } finally {
       this.#isRunning = false;
     }

@@ -16,7 +16,6 @@ import {
   type Protocol,
   type ReadResult,
   type Reply,
-  SLOT_COUNT,
 } from '@cashe/codec';
 import { errorText } from '../../net/errors.js';
 import { realClock } from '../../real-time.js';
@@ -61,6 +60,8 @@ export class Pipeline implements Caller {
   #startedMs = 0;
   #call: OpCall | undefined;
   #core: Core | undefined;
+  /** These abort the ops of a unit that runs on several shards. */
+  #cancels: (() => void)[] | undefined;
   /** The last result ended before the first unit, so reads at the front go into a query. */
   #wasCut = false;
   /** The number of first units that are sent one by one, to find those that are rejected. */
@@ -72,8 +73,6 @@ export class Pipeline implements Caller {
   /** How many times in a row the leader has reported missing scripts. */
   #misses = 0;
   #suppliesScripts = true;
-  /** The slot by which a request without keys is routed. */
-  #slot = 0;
 
   constructor(owner: PipelineOwner, port: PortState) {
     this.#owner = owner;
@@ -114,6 +113,7 @@ export class Pipeline implements Caller {
   /** Stops waiting for the request in flight, whose units get error replies. */
   abort(reason: string): void {
     if (this.#call !== undefined) this.#core?.abort(this.#call, reason);
+    for (const cancel of this.#cancels ?? []) cancel();
   }
 
   /** Sends the waiting units, unless a request is in flight. */
@@ -172,7 +172,10 @@ export class Pipeline implements Caller {
   async #fanOut(unit: PendingUnit): Promise<void> {
     const { origin, database, protocol } = this.#owner;
     const { dispatcher, fanOut } = this.#port;
-    const options = { deadlineMs: this.deadlineMs, isStale: false, onCancelled: () => undefined };
+    const cancels: (() => void)[] = [];
+    this.#cancels = cancels;
+    const onCancelled = (cancel: () => void): void => void cancels.push(cancel);
+    const options = { deadlineMs: this.deadlineMs, isStale: false, onCancelled };
     const run = async (op: Op): Promise<SettledOp> =>
       (await runOps(dispatcher.core(origin.principal), [op], options))[0]!;
     let reply: Reply;
@@ -212,7 +215,7 @@ export class Pipeline implements Caller {
       return;
     }
     const { key } = units[0]!;
-    const routingKey = key === undefined ? routingKeys.ofSlot(this.#slot) : routingKeys.ofKey(key);
+    const routingKey = key === undefined ? routingKeys.ofSlot(0) : routingKeys.ofKey(key);
     const op = (this.#isQuery ? opFor.query : opFor.execute)(routingKey, request);
     this.#core = core;
     const call = core.submit(this, op, 0);
@@ -275,9 +278,6 @@ export class Pipeline implements Caller {
     if (replies.length > 0) {
       this.#report('OK');
       this.#remove(replies.length);
-    } else if (missingScripts.length === 0) {
-      // A script without declared keys may need a key of any shard.
-      this.#slot = Math.floor(Math.random() * SLOT_COUNT);
     }
     this.#sentCount = 0;
     this.#wasCut = wasCut;
@@ -290,20 +290,19 @@ export class Pipeline implements Caller {
   #supply(digests: readonly Bytes[]): void {
     const unit = this.#units[0];
     if (unit === undefined) return;
-    const scripts = unit.scripts.filter(({ digest }) => digests.includes(digest));
-    const sources = scripts.map(({ source }) => source);
+    const missing = unit.scripts.filter(({ digest }) => digests.includes(digest));
+    // Send all the unit's scripts, because the next attempt may reach another leader.
+    const sources = unit.scripts.map(({ source }) => source);
     const fits = unit.bytes + bytesOf(sources) <= this.#port.requestBytesMax;
+    this.#sources = fits ? sources : none;
     this.#misses += 1;
-    if (this.#misses === 1 && scripts.length > 0 && fits) {
-      this.#sources = sources;
-      return;
-    }
-    // A script that is still missing does not compile. As an EVAL, it gets the compiler's error.
-    for (const script of scripts) {
+    if (this.#misses === 1 && missing.length > 0 && fits) return;
+    // As an EVAL, a script that does not compile gets the compiler's error.
+    for (const script of missing) {
       unit.inline(script);
-      this.#port.scripts.delete(script.digest);
+      if (this.#misses > 1) this.#port.scripts.delete(script.digest);
     }
-    this.#sources = none;
+    if (unit.bytes + bytesOf(sources) > this.#port.requestBytesMax) this.#sources = none;
     this.#suppliesScripts = false;
   }
 
@@ -324,6 +323,7 @@ export class Pipeline implements Caller {
     const units = this.#units;
     this.#units = count === units.length ? [] : units.slice(count);
     this.#sentCount = 0;
+    this.#cancels = undefined;
     this.deadlineMs = 0;
     this.#wasCut = false;
     this.#mustFanOut = false;

@@ -105,6 +105,8 @@ export class RedisServer {
       connection.pipeline.dropUnsent();
       connection.pipeline.abort('this node is stopping');
     }
+    // Let the error replies reach the sockets.
+    await new Promise((resolve) => setImmediate(resolve));
   }
 
   /** Closes all connections at once. */

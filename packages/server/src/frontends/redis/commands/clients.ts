@@ -81,7 +81,10 @@ function localAddressOf({ socket }: Connection): string {
 function describe(client: Connection): Bytes {
   const nowMs = realClock.nowMs();
   const { transaction, subscriptions } = client;
-  const flags = (subscriptions > 0 ? 'P' : '') + (transaction === undefined ? '' : 'x');
+  const flags =
+    (subscriptions > 0 ? 'P' : '') +
+    (transaction === undefined ? '' : 'x') +
+    (client.unblock === undefined ? '' : 'b');
   const fields = {
     id: client.id,
     addr: client.peer.address,

@@ -99,7 +99,11 @@ function sections(parts: InfoParts, client: Connection): Readonly<Record<string,
       uptime_in_seconds: uptimeSeconds,
       uptime_in_days: Math.floor(uptimeSeconds / 86_400),
     },
-    Clients: { connected_clients: connections.size, maxclients: port.portLimits.connectionsMax },
+    Clients: {
+      connected_clients: connections.size,
+      blocked_clients: port.dispatcher.blocking.blockedCount,
+      maxclients: port.portLimits.connectionsMax,
+    },
     Memory: {
       used_memory: usedBytes,
       used_memory_human: `${(usedBytes / 2 ** 20).toFixed(2)}M`,

@@ -1,0 +1,198 @@
+// The Redis port of real nodes.
+import { connectAdmin } from '@cashe/client/admin';
+import { SplitHold } from '@cashe/codec';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { RunningNode } from '../../../src/config/options.js';
+import { scrape } from '../../support/observed-nodes.js';
+import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+
+async function leaderOf(cluster: RedisNodes, client: RespClient): Promise<RunningNode> {
+  const [host, port] = await client.call('SENTINEL', 'get-master-addr-by-name', 'any');
+  return cluster.nodes.find(({ redisAddress }) => redisAddress === `${host}:${port}`)!;
+}
+
+describe('three nodes', () => {
+  let cluster: RedisNodes;
+  let leader: RunningNode;
+  let follower: RunningNode;
+
+  beforeAll(async () => {
+    cluster = await startRedisNodes(3, { eviction: 'noeviction', metrics: '127.0.0.1:0' });
+    leader = await leaderOf(cluster, cluster.connect());
+    follower = cluster.nodes.find((node) => node !== leader)!;
+  });
+  afterAll(() => cluster.stop());
+
+  it('all name the same primary, and each other as sentinels', async () => {
+    for (const node of cluster.nodes) {
+      const client = cluster.connect(node);
+      expect((await leaderOf(cluster, client)).id).toBe(leader.id);
+      const others = await client.call('SENTINEL', 'sentinels', 'any');
+      expect(others.map((fields) => `${fields[3]}:${fields[5]}`).sort()).toEqual(
+        cluster.nodes.flatMap((other) => (other === node ? [] : other.redisAddress)).sort(),
+      );
+      const [primary] = await client.call('SENTINEL', 'masters');
+      expect(primary.slice(0, 2)).toEqual(['name', 'mymaster']);
+    }
+  });
+
+  it('tell libraries what they check at connect', async () => {
+    const client = cluster.connect(follower);
+    const info = await client.call('INFO');
+    expect(info).toMatch(/redis_version:7\.0\.\d+\r\n/);
+    for (const line of ['role:master', 'loading:0', 'maxmemory_policy:noeviction']) {
+      expect(info).toContain(`${line}\r\n`);
+    }
+    expect(await client.call('INFO', 'Replication')).not.toContain('redis_version');
+    expect(
+      await client.pipeline(
+        'CLIENT SETINFO LIB-NAME test',
+        'CLIENT MAINT_NOTIFICATIONS on',
+        'CONFIG GET maxmemory-p*',
+        'CONFIG SET maxmemory-policy allkeys-lru',
+        'COMMAND GETKEYS MSET a 1 b 2',
+        'WAIT 2 0',
+        'HELLO 4',
+      ),
+    ).toEqual([
+      '+OK',
+      "-ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT HELP.",
+      ['maxmemory-policy', 'noeviction'],
+      expect.stringContaining('cashe config set cache.eviction'),
+      ['a', 'b'],
+      1,
+      '-NOPROTO unsupported protocol version',
+    ]);
+  });
+
+  it('name, list, reset and close connections', async () => {
+    const [client, other] = [cluster.connect(follower), cluster.connect(follower)];
+    expect(await other.call('CLIENT', 'SETNAME', 'a\r\nb')).toMatch(/^-ERR Client names cannot/);
+    const [, id] = await other.pipeline('CLIENT SETNAME worker', 'CLIENT ID');
+    expect(await client.call('CLIENT', 'LIST', 'ID', id)).toMatch(/^id=\d+ .* name=worker .*\n$/);
+    expect(await other.pipeline('MULTI', 'RESET', 'CLIENT GETNAME')).toEqual([
+      '+OK',
+      '+RESET',
+      null,
+    ]);
+    expect(await client.call('CLIENT', 'KILL', 'ID', id)).toBe(1);
+    await other.closed;
+    expect(await client.call('QUIT')).toBe('+OK');
+    await client.closed;
+  });
+
+  it('store a binary value of the largest size, and read it in a pipeline', async () => {
+    const value = '\xff\0\r\n'.repeat(256 * 1024);
+    const key = 'k'.repeat(1024);
+    const [set, first, second, deleted] = await cluster
+      .connect(follower)
+      .pipeline(['SET', key, value], ['GET', key], ['GET', key], ['DEL', key]);
+    expect([set, first === value, second === value, deleted]).toEqual(['+OK', true, true, 1]);
+  });
+
+  it('keep the transactions and replies of clients that share a session apart', async () => {
+    const run = async (name: string): Promise<void> => {
+      const client = cluster.connect(follower);
+      for (let round = 0; round < 10; round++) {
+        await client.pipeline('MULTI', `SET shared ${name}`);
+        const replies = await client.pipeline('GET shared', 'EXEC', `INCR ${name}`);
+        expect(replies).toEqual(['+QUEUED', ['+OK', name], round + 1]);
+      }
+    };
+    await Promise.all(Array.from({ length: 10 }, (_, at) => run(`client${at}`)));
+  });
+
+  it('abort a transaction whose watched key changed through another node', async () => {
+    const [client, other] = [cluster.connect(follower), cluster.connect(leader)];
+    const transaction = ['MULTI', 'INCR watched', 'EXEC'];
+    await client.call('WATCH', 'watched');
+    await other.pipeline('SET watched 5', 'DEL watched');
+    expect((await client.pipeline('WATCH watched', ...transaction)).at(-1)).toBeNull();
+    expect((await client.pipeline('WATCH watched', ...transaction)).at(-1)).toEqual([1]);
+  });
+
+  it('keep a SELECT of a transaction, and run its connection commands', async () => {
+    const client = cluster.connect(follower);
+    const queued = ['SELECT 2', 'CLIENT SETNAME x', 'SET two 2', 'CLIENT GETNAME'];
+    const replies = await client.pipeline('MULTI', ...queued, 'EXEC', 'KEYS *');
+    expect(replies.slice(-2)).toEqual([['+OK', '+OK', '+OK', 'x'], ['two']]);
+  });
+
+  it('run many large scripts in a transaction, and report compile errors', async () => {
+    const client = cluster.connect(follower);
+    const script = ['EVAL', `--${'x'.repeat(40_000)}\nreturn redis.call('INCR', 'runs')`, 0];
+    const replies = await client.pipeline('MULTI', ...Array(50).fill(script), 'EXEC');
+    expect(replies.at(-1)).toEqual(Array.from({ length: 50 }, (_, at) => at + 1));
+    expect(await client.call('EVAL', 'return (', 0)).toMatch(/^-ERR Error compiling script/);
+    expect(await client.call('SCRIPT', 'LOAD', 'return (')).toMatch(/^-ERR Error compiling/);
+    const digest = await client.call('SCRIPT', 'LOAD', 'return 7');
+    const commands = [`SCRIPT EXISTS ${digest}`, `EVALSHA ${digest} 0`];
+    expect(await client.pipeline(...commands, 'SCRIPT FLUSH', ...commands)).toEqual([
+      [1],
+      7,
+      '+OK',
+      [0],
+      expect.stringMatching(/^-NOSCRIPT/),
+    ]);
+  });
+
+  it('count connections and requests in their metrics', async () => {
+    await cluster.connect(follower).call('GET', 'a');
+    const series = await scrape(follower);
+    const reads = 'cashe_call_duration_seconds_count{surface="redis",verb="read",outcome="ok"}';
+    expect(series.get('cashe_connections{port="redis"}')).toBeGreaterThan(0);
+    expect(series.get(reads)).toBeGreaterThan(0);
+  });
+
+  it('hold automatic splits', async () => {
+    const admin = await connectAdmin({ endpoints: [leader.clientAddress] });
+    let holds = 0;
+    while (holds === 0) holds = (await admin.status({})).cache.splitHolds;
+    admin.close();
+    expect(holds & SplitHold.REDIS_PORT).not.toBe(0);
+  });
+
+  it('hide the loss of the leader from the clients of another node', async () => {
+    const client = cluster.connect(follower);
+    const digest = await client.call('SCRIPT', 'LOAD', "return redis.call('INCR', 'count')");
+    await client.call('SET', 'lease', 'held', 'PX', 600_000);
+    const counts = [];
+    let isStopped = false;
+    const stopped = leader.stop().then(() => {
+      isStopped = true;
+    });
+    for (let after = 0; after < 5; after += Number(isStopped)) {
+      counts.push(...(await client.pipeline('INCR count', `EVALSHA ${digest} 0`)));
+    }
+    await stopped;
+    expect(await client.call('PTTL', 'lease')).toBeGreaterThan(0);
+    expect(counts).toEqual(counts.map((_, at) => at + 1));
+    expect((await leaderOf(cluster, client)).id).not.toBe(leader.id);
+  });
+});
+
+describe('several shards', () => {
+  let cluster: RedisNodes;
+
+  beforeAll(async () => {
+    cluster = await startRedisNodes(1, {}, { cluster: { groups: 3 } });
+  });
+  afterAll(() => cluster.stop());
+
+  it('serve pipelines and multi-key commands, but no transaction across slots', async () => {
+    const client = cluster.connect();
+    const keys = Array.from({ length: 20 }, (_, at) => `key${at}`);
+    const replies = await client.pipeline(
+      ...keys.map((key) => ['SET', key, key]),
+      ['MGET', ...keys],
+      'DBSIZE',
+      ['DEL', ...keys.slice(1)],
+      'KEYS *',
+    );
+    expect(replies.slice(20)).toEqual([keys, 20, 19, ['key0']]);
+    const across = await client.pipeline('MULTI', 'INCR a', 'INCR b', 'EXEC');
+    expect(across.at(-1)).toMatch(/^-CROSSSLOT/);
+    const tagged = await client.pipeline('MULTI', 'INCR {t}a', 'INCR {t}b', 'EXEC');
+    expect(tagged.at(-1)).toEqual([1, 1]);
+  });
+});

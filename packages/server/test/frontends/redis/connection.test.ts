@@ -1,0 +1,247 @@
+// The connection's ordering, retries and limits, with the leader's results scripted.
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { LATER } from '../../../src/frontends/redis/client.js';
+import { encodeCommand } from '../../support/resp-client.js';
+import { until } from '../../support/until.js';
+import { scriptedLeader } from './scripted-leader.js';
+
+const OK = '+OK\r\n';
+let leader: Awaited<ReturnType<typeof scriptedLeader>>;
+
+async function start(options = {}) {
+  leader = await scriptedLeader(options);
+  return leader.connect();
+}
+
+afterEach(() => leader.close());
+
+describe('a pipeline', () => {
+  it('is one request, and keeps local replies and errors in their places', async () => {
+    const client = await start();
+    const replies = client.pipeline('SET a 1', 'PING', 'NOPE', 'GET', 'MULTI', 'GET a', 'EXEC');
+    const request = await leader.next();
+    expect([request.kind, request.lines]).toEqual(['execute', ['SET a 1', 'GET a']]);
+    request.answer([OK, '*1\r\n:1\r\n']);
+    expect(await replies).toEqual([
+      '+OK',
+      '+PONG',
+      expect.stringMatching(/^-ERR unknown command 'NOPE'.*docs\/redis.md/),
+      "-ERR wrong number of arguments for 'get' command",
+      '+OK',
+      '+QUEUED',
+      [1],
+    ]);
+  });
+
+  it('resends what a result left undone, with its first reads as a query', async () => {
+    const client = await start();
+    const replies = client.pipeline('SET a 1', 'GET a', 'GET b', 'DEL a');
+    (await leader.next()).answer([OK]);
+    const reads = await leader.next();
+    expect([reads.kind, reads.lines]).toEqual(['query', ['GET a', 'GET b']]);
+    reads.answer([':1\r\n', ':2\r\n']);
+    const rest = await leader.next();
+    expect([rest.kind, rest.lines]).toEqual(['execute', ['DEL a']]);
+    rest.answer([':3\r\n']);
+    expect(await replies).toEqual(['+OK', 1, 2, 3]);
+  });
+
+  it('applies SELECT and HELLO only to later commands, and does not forward them', async () => {
+    const client = await start();
+    const replies = client.pipeline('GET a', 'SELECT 3', 'HELLO 3', 'GET b');
+    const before = await leader.next();
+    expect(before).toMatchObject({ database: 0, protocol: 2, lines: ['GET a'] });
+    before.answer(['$-1\r\n']);
+    const after = await leader.next();
+    expect(after).toMatchObject({ database: 3, protocol: 3, lines: ['GET b'] });
+    after.answer(['_\r\n']);
+    expect(await replies).toEqual([null, '+OK', expect.arrayContaining(['proto', 3]), null]);
+  });
+
+  it('gets one error per command if the outcome is unknown, and stays open', async () => {
+    const client = await start();
+    const replies = client.pipeline('INCR a', 'GET a', 'PING');
+    (await leader.next()).fail('UNKNOWN_OUTCOME', 'unknown');
+    expect(await replies).toEqual([
+      expect.stringMatching(/^-UNKNOWN the outcome is unknown/),
+      expect.stringMatching(/^-TRYAGAIN /),
+      '+PONG',
+    ]);
+    expect(await client.call('PING')).toBe('+PONG');
+  });
+
+  it('is sent in several requests if it exceeds the size of one', async () => {
+    const client = await start();
+    const value = 'v'.repeat(600_000);
+    const replies = client.pipeline(['SET', 'a', value], ['SET', 'b', value], ['SET', 'c', value]);
+    for (let count = 0; count < 3; count++) {
+      const request = await leader.next();
+      expect(request.units).toHaveLength(1);
+      request.answer([OK]);
+    }
+    expect(await replies).toEqual(['+OK', '+OK', '+OK']);
+  });
+
+  it('is answered after the client has closed its side', async () => {
+    const client = await start();
+    client.socket.end('SET a 1\r\nSELECT 1\r\nSET b 2\r\n');
+    (await leader.next()).answer([OK]);
+    (await leader.next()).answer([':2\r\n']);
+    await client.closed;
+    expect([await client.read(), await client.read(), await client.read()]).toEqual([
+      '+OK',
+      '+OK',
+      2,
+    ]);
+  });
+
+  it('gets its earlier replies before a protocol error closes it', async () => {
+    const client = await start();
+    client.write('SET a 1\r\n*1\r\n\n\r\nSET b 2\r\n');
+    (await leader.next()).answer([OK]);
+    await client.closed;
+    expect(await client.read()).toBe('+OK');
+    expect(await client.read()).toBe("-ERR Protocol error: expected '$', got ' '");
+    expect(leader.requests).toEqual([]);
+  });
+});
+
+describe('a transaction', () => {
+  it('can be discarded without a leader', async () => {
+    const client = await start();
+    const replies = await client.pipeline('MULTI', 'SET a 1', 'DISCARD', 'EXEC');
+    expect(replies).toEqual(['+OK', '+QUEUED', '+OK', '-ERR EXEC without MULTI']);
+    expect(leader.requests).toEqual([]);
+  });
+
+  it('is aborted by a command that is rejected, or by its size', async () => {
+    const client = await start();
+    const big = ['SET', 'a', 'v'.repeat(600_000)];
+    for (const bad of ['NOPE', 'GET', 'AUTH x', big]) {
+      const [, , error, exec] = await client.pipeline('MULTI', big, bad, 'EXEC');
+      expect(error).toMatch(/^-ERR /);
+      expect(exec).toBe('-EXECABORT Transaction discarded because of previous errors.');
+    }
+    expect(leader.requests).toEqual([]);
+  });
+
+  it('is sent once, with the tokens of a WATCH in the same pipeline', async () => {
+    const client = await start();
+    const replies = client.pipeline('WATCH a', 'MULTI', 'INCR a', 'EXEC');
+    (await leader.next()).answer(['*1\r\n$5\r\ntoken\r\n']);
+    const request = await leader.next();
+    expect([request.units[0].watches, leader.requests]).toEqual([['token'], []]);
+    request.answer(['*1\r\n:1\r\n']);
+    expect(await replies).toEqual(['+OK', '+OK', '+QUEUED', [1]]);
+  });
+
+  it('does not run after a WATCH that failed', async () => {
+    const client = await start();
+    const replies = client.pipeline('WATCH a', 'MULTI', 'SET a 1', 'EXEC');
+    (await leader.next()).fail('DEADLINE_EXCEEDED', 'notCommitted');
+    expect(await replies).toEqual([expect.stringMatching(/^-TRYAGAIN/), '+OK', '+QUEUED', null]);
+  });
+});
+
+describe('scripts', () => {
+  const digest = 'e0e1f9fabfc9d4800c877a703b823ac0578ff8db';
+
+  it('travel as digests, and as sources only to a leader that lacks them', async () => {
+    const client = await start();
+    const reply = client.call('EVAL', 'return 1', 0);
+    const first = await leader.next();
+    expect(first).toMatchObject({ lines: [`evalsha ${digest} 0`], scripts: [] });
+    first.answer([], [digest]);
+    const second = await leader.next();
+    expect(second.scripts).toEqual(['return 1']);
+    second.answer([':1\r\n']);
+    expect(await reply).toBe(1);
+  });
+
+  it('are left to the leader to reject if this node lacks them too', async () => {
+    const client = await start();
+    const reply = client.call('EVALSHA', digest, 0);
+    (await leader.next()).answer([], [digest]);
+    const second = await leader.next();
+    expect(second.suppliesScripts).toBe(false);
+    second.answer(['-NOSCRIPT\r\n']);
+    expect(await reply).toBe('-NOSCRIPT');
+  });
+});
+
+describe('limits', () => {
+  it('reject a value that is too large, and keep the connection', async () => {
+    const client = await start();
+    expect(await client.pipeline(['SET', 'a', 'v'.repeat(3_000_000)], 'PING')).toEqual([
+      expect.stringMatching(/^-ERR the command exceeds the size limit of \d+ bytes/),
+      '+PONG',
+    ]);
+  });
+
+  it('hold back the input of a connection whose commands are waiting', async () => {
+    const client = await start({ limits: { pendingCommandsMax: 10 } });
+    const value = 'v'.repeat(1000);
+    client.write(encodeCommand(['SET', 'a', value]).repeat(2000));
+    for (let count = 0; count < 3; count++) {
+      const { units, answer } = await leader.next();
+      expect(units.length).toBeLessThanOrEqual(10);
+      answer(units.map(() => OK));
+    }
+    const [, held] = /qbuf=(\d+)/.exec(await leader.connect().call('CLIENT', 'LIST'))!;
+    expect(Number(held)).toBeLessThan(200_000);
+  });
+
+  it('fail an upload over the input quota, and serve others', async () => {
+    const client = await start({ portLimits: { traffic: { totalBytesMax: 200_000 } } });
+    expect(await client.pipeline(['SET', 'a', 'v'.repeat(900_000)], 'PING')).toEqual([
+      expect.stringMatching(/^-TRYAGAIN .*quota/),
+      '+PONG',
+    ]);
+  });
+
+  it('disconnect a client that does not read, and release its quota', async () => {
+    const limits = { outputPauseBytes: 100_000 };
+    const client = await start({ limits, portLimits: { outputStallMs: 20 } });
+    client.socket.pause();
+    client.write('GET a\r\n');
+    (await leader.next()).answer([`$16000000\r\n${'v'.repeat(16_000_000)}\r\n`]);
+    expect(leader.untaken.total).toBeGreaterThan(100_000);
+    await until(() => leader.server.connectionCount === 0, 'the disconnect');
+    expect([leader.refusals, leader.untaken.total]).toEqual([['slowReader'], 0]);
+  });
+
+  it('disconnect a subscriber whose messages pile up', async () => {
+    let hookCalls = 0;
+    const run = (subscriber) => {
+      subscriber.onClose(() => hookCalls++);
+      for (let count = 0; count < 3; count++) subscriber.push(`+${'m'.repeat(900)}\r\n`);
+      return LATER;
+    };
+    const commands = [{ name: 'flood', arity: 1, run }];
+    const client = await start({ limits: { pushBytesMax: 1000 }, commands });
+    await expect(client.call('FLOOD')).rejects.toThrow('closed');
+    await until(() => hookCalls === 1, 'the close hook');
+    expect(leader.refusals).toEqual(['slowReader']);
+  });
+});
+
+describe('a graceful stop', () => {
+  it('replies to the commands in flight and starts no others', async () => {
+    const client = await start();
+    client.write('INCR a\r\n');
+    const request = await leader.next();
+    const drained = leader.server.drain(60_000);
+    client.write('INCR b\r\n');
+    request.answer([':1\r\n']);
+    await Promise.all([drained, client.closed]);
+    expect([await client.read(), leader.requests]).toEqual([1, []]);
+  });
+
+  it('reports an unknown outcome at its deadline, instead of just closing', async () => {
+    const client = await start();
+    const reply = client.call('INCR', 'a');
+    await leader.next();
+    await leader.server.drain(0);
+    expect(await reply).toMatch(/^-UNKNOWN /);
+  });
+});

@@ -1,0 +1,75 @@
+/** A Redis port whose requests a test answers by hand, in place of the leader. */
+import { CasheError } from '@cashe/client/core';
+import { bytesOfBinary, decodeCommandRequest, encodeCommandResult, openPolicy } from '@cashe/codec';
+import { Quotas } from '@cashe/host';
+import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
+import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
+import { fakeLogger } from '../../support/fake-logger.js';
+import { RespClient } from '../../support/resp-client.js';
+import { until } from '../../support/until.js';
+
+export async function scriptedLeader({ limits = {}, portLimits = {}, commands = [] } = {}) {
+  const requests = [];
+  const refusals = [];
+  const clients = [];
+  const core = {
+    hasRoom: () => true,
+    abort: (call) => call.fail('UNKNOWN_OUTCOME', 'unknown'),
+    submit: (caller, op) => {
+      const request = decodeCommandRequest(op.value);
+      const call = {
+        ...request,
+        kind: op.kind,
+        lines: request.units.map((unit) => unit.commands.map((args) => args.join(' ')).join('; ')),
+        isSettled: false,
+        answer: (replies, missingScripts = []) => {
+          const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts }));
+          if (op.kind === 'query') caller.onRead(0, { value: result }, 0);
+          else caller.onWritten(0, 1, true, true, { result });
+        },
+        fail: (code, outcome) => caller.onFailed(0, new CasheError(code, 'scripted', { outcome })),
+      };
+      requests.push(call);
+      return call;
+    },
+  };
+  const subscribe = () => () => undefined;
+  const untaken = new Quotas('untakenBytes', () => defaultGrpcLimits.untakenBytesMax);
+  const dispatcher = {
+    core: () => core,
+    untaken,
+    reporters: { calls: () => undefined, refused: (reason) => refusals.push(reason) },
+    calls: {
+      hello: () => undefined,
+      access: () => openPolicy,
+      topology: () => ({ groupCount: 1 }),
+      onTopology: subscribe,
+      onServing: subscribe,
+    },
+  };
+  const server = new RedisServer({
+    dispatcher,
+    log: fakeLogger(),
+    limits: { ...defaultRedisLimits, ...limits },
+    portLimits: { ...defaultGrpcLimits, callDeadlineMs: 60_000, ...portLimits },
+    commands,
+    parameters: [],
+  });
+  const port = await server.bind([{ host: '127.0.0.1', port: 0 }]);
+  return {
+    server,
+    requests,
+    refusals,
+    untaken,
+    connect: () => clients[clients.push(new RespClient(`127.0.0.1:${port}`)) - 1],
+    next: async () => {
+      await until(() => requests.length > 0, 'a request');
+      return requests.shift();
+    },
+    close: () => {
+      for (const client of clients) client.close();
+      server.close();
+    },
+  };
+}
