@@ -12,7 +12,7 @@ export const FUEL_PER_STEP = 24;
 export const CPU_MS_MAX = 130;
 /** The bytes that one step copies within Lua's memory. */
 export const COPIED_BYTES_PER_STEP = 256;
-/** The bytes that one step moves between Lua and JavaScript. This also bounds the heap they take. */
+/** The bytes that one step moves between Lua and JavaScript. It also bounds their heap use. */
 export const MOVED_BYTES_PER_STEP = 64;
 /** Raising a Lua error throws a JavaScript exception through WebAssembly frames. */
 export const STEPS_PER_ERROR = 60;

@@ -1,6 +1,6 @@
 /**
  * Builds the environment that all scripts share, so that none can change it. Lua 5.1 has no
- * read-only tables: scripts see empty proxies, and the functions that bypass metatables are guarded.
+ * read-only tables: scripts see empty proxies, and functions that bypass metatables are guarded.
  */
 import type { Bytes } from '@cashe/codec';
 import { pushBitLibrary } from './libraries/bit.js';

@@ -3,8 +3,10 @@ import { errorTextOf } from '@cashe/codec';
 import { ModelServer } from '../../../commands/test/support/model-server.js';
 import { LuaEngine } from '../../src/scripting/engine.js';
 
-export class ScriptServer extends ModelServer {
-  constructor(engine = new LuaEngine(() => undefined)) {
+export const newEngine = () => new LuaEngine(() => undefined);
+
+class ScriptServer extends ModelServer {
+  constructor(engine) {
     super();
     this.environment = { scripts: engine };
   }
@@ -22,6 +24,6 @@ export class ScriptServer extends ModelServer {
 
 /** Returns a function that makes empty servers with one shared engine, which is slow to start. */
 export function serversSharingAnEngine() {
-  const engine = new LuaEngine(() => undefined);
+  const engine = newEngine();
   return () => new ScriptServer(engine);
 }

@@ -1,9 +1,8 @@
 import { decodeReply, errorReply, errorTextOf, OK_REPLY, unitOf } from '@cashe/codec';
-import { LuaEngine } from '../../src/scripting/engine.js';
 import { sha1 } from '../../src/scripting/libraries/redis.js';
 import { CACHED_BYTES_MAX, CACHED_SCRIPTS_MAX } from '../../src/scripting/limits.js';
 import { ScriptLog } from '../../src/scripting/script-log.js';
-import { serversSharingAnEngine } from './script-server.js';
+import { newEngine, serversSharingAnEngine } from './script-server.js';
 
 const newServer = serversSharingAnEngine();
 
@@ -105,7 +104,7 @@ describe('the script cache', () => {
     ['count', CACHED_SCRIPTS_MAX, 0],
     ['size', 16, CACHED_BYTES_MAX / 16],
   ])('evicts the least recently used script beyond its %s', (_limit, count, bytes) => {
-    const engine = new LuaEngine(() => undefined);
+    const engine = newEngine();
     const load = (at) => engine.load(`return ${at}`.padEnd(bytes));
     const digests = Array.from({ length: count }, (_, at) => load(at));
     load(0);

@@ -58,7 +58,7 @@ export class JsonEncoder {
       if (at % 1024 === 0) this.#lua.charge(32);
       if (code >= 0x20 && code !== 0x22 && code !== 0x2f && code !== 0x5c && code !== 0x7f)
         continue;
-      this.#lua.charge(1);
+      this.#lua.charge(2);
       json += text.slice(copied, at) + escaped(text[at]!);
       copied = at + 1;
     }

@@ -1,4 +1,4 @@
-/** Measures synchronous work in CPU time, which does not advance while a busy machine runs others. */
+/** Measures synchronous work in CPU time, which a busy machine does not inflate. */
 import { readFileSync } from 'node:fs';
 
 /** The CPU time of all threads. It is precise and cheap to read. */
@@ -7,7 +7,7 @@ export function processCpuMs(): number {
   return (user + system) / 1000;
 }
 
-/** The CPU time without that of the compiler's and the GC's threads, where the system reports it. */
+/** The CPU time without that of the compiler's and the GC's threads, if the system reports it. */
 export function threadCpuMs(): number {
   const usage = (process as { threadCpuUsage?(): NodeJS.CpuUsage }).threadCpuUsage?.();
   if (usage !== undefined) return (usage.user + usage.system) / 1000;

@@ -22,7 +22,7 @@ declare const WebAssembly: {
 };
 
 /** Everything that the interpreter can reach outside its own memory. */
-export interface Runtime {
+interface Runtime {
   /** Returns more fuel, or throws. */
   refuel(): number;
   /** Calls a function pointer and catches `longjmp`. */

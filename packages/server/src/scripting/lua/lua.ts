@@ -38,7 +38,7 @@ class LongJump {
 
 type Payer = Pick<ScriptContext, 'charge'>;
 
-export interface Frame {
+interface Frame {
   readonly isLua: boolean;
   readonly source: Bytes;
   readonly line: number;
