@@ -47,6 +47,7 @@ describe('messages', () => {
     const pick = (): WorldNode => world.nodes[Math.floor(random() * 3)]!;
     const expected = new Map<Listener, string[]>();
     for (let step = 0; step < 40; step++) {
+      world.run(random() * 50);
       const channel = `c${step}`;
       const listener = world.subscribe(pick(), 'channel', channel);
       const publisher = pick();
