@@ -2,7 +2,7 @@ import { decodeReply, errorReply, errorTextOf, OK_REPLY, unitOf } from '@cashe/c
 import { sha1 } from '../../src/scripting/libraries/redis.js';
 import { CACHED_BYTES_MAX, CACHED_SCRIPTS_MAX } from '../../src/scripting/limits.js';
 import { ScriptLog } from '../../src/scripting/script-log.js';
-import { newEngine, serversSharingAnEngine } from './script-server.js';
+import { newEngine, serversSharingAnEngine } from '../support/script-server.js';
 
 const newServer = serversSharingAnEngine();
 
