@@ -1,4 +1,4 @@
-/** The `cache.notify_keyspace_events` setting: a bit set, written in the letters that Redis uses. */
+/** The `cache.notify_keyspace_events` setting: a bit set, written in the letters of Redis. */
 
 /** Letter n is bit n. The order is part of the log format. */
 const LETTERS = 'KEg$lshzxetdmn';

@@ -1,9 +1,9 @@
 // Tests blocking commands on virtual time: the leader's queues together with the node's side.
 import { Code, encodeCommandWait, opFor, slotOfKey } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
+import { type Blocked, BlockedClients } from '../../../server/test/support/blocked-clients.js';
 import { anonymous, originOf } from '../../../server/test/support/origins.js';
 import { GRACE_MS, PLACE_KEPT_MS } from '../../src/commands/waiters.js';
-import { type Blocked, BlockedClients } from '../support/blocked-clients.js';
 import { startCommands, unit } from '../support/command-client.js';
 import { HostClient } from '../support/host-client.js';
 import type { HostClusterOptions } from '../support/host-cluster.js';

@@ -155,7 +155,7 @@ export class PubSub {
     this.#peers.confirm(done);
   }
 
-  /** Expels the subscribers that a new access policy no longer permits. Cheap if it is unchanged. */
+  /** Expels the subscribers that a new access policy no longer permits. Cheap without a change. */
   checkPolicy(): void {
     const { access } = this.#options;
     const policy = access.policy();

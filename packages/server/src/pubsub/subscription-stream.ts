@@ -1,4 +1,4 @@
-/** The stream on which this node reports its subscriptions to one peer and receives its messages. */
+/** The stream on which this node reports its subscriptions to one peer and gets its messages. */
 import type { Bytes } from '@cashe/codec';
 import type { Scheduler } from '@cashe/host';
 import {

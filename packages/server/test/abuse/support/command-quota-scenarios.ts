@@ -1,9 +1,9 @@
 /** Quota scenarios for subscriptions and blocked commands. */
 import { expect } from '@jest/globals';
-import { BlockedClients } from '../../../../host/test/support/blocked-clients.js';
 import { startCommands } from '../../../../host/test/support/command-client.js';
 import type { SubscriptionKind } from '../../../src/wire/pubsub.js';
 import { PubSubWorld } from '../../pubsub/support/pubsub-world.js';
+import { BlockedClients } from '../../support/blocked-clients.js';
 import { originOf } from '../../support/origins.js';
 
 const LIMIT = 40;

@@ -42,12 +42,14 @@ afterAll(async () => {
   rmSync(home, { recursive: true, force: true });
 }, 60_000);
 
-it('a leader without the port counts and reaches subscribers for a transaction', async () => {
+it('a leader without the port counts and reaches subscribers from MULTI and Lua', async () => {
   const [subscriber, writer] = [client(), client()];
   await writer.call('set', 'k', 1);
   expect(await subscriber.call('subscribe', 'c')).toEqual(['subscribe', 'c', 1]);
   expect((await writer.pipeline('multi', 'publish c 1', 'exec')).at(-1)).toEqual([1]);
   expect(await subscriber.read()).toEqual(['message', 'c', '1']);
+  expect(await writer.call('eval', "return redis.call('publish', 'c', 2)", 0)).toBe(1);
+  expect(await subscriber.read()).toEqual(['message', 'c', '2']);
 });
 
 it('a new policy ends the subscriptions and waits that it does not permit', async () => {

@@ -8,15 +8,15 @@ import {
   type Reply,
 } from '@cashe/codec';
 import { isReadOnlyUnit } from '@cashe/commands';
+import { execute, query } from '../../../host/test/support/command-client.js';
+import { HostClient } from '../../../host/test/support/host-client.js';
+import type { HostCluster } from '../../../host/test/support/host-cluster.js';
+import type { SimNode } from '../../../host/test/support/sim-node.js';
 import {
   type BlockedCall,
   BlockingCommands,
-} from '../../../server/src/frontends/shared/commands/blocking.js';
-import { anonymous } from '../../../server/test/support/origins.js';
-import { execute, query } from './command-client.js';
-import { HostClient } from './host-client.js';
-import type { HostCluster } from './host-cluster.js';
-import type { SimNode } from './sim-node.js';
+} from '../../src/frontends/shared/commands/blocking.js';
+import { anonymous } from './origins.js';
 
 export interface Blocked {
   call: BlockedCall;
