@@ -1,4 +1,5 @@
 export { integerOf } from './arguments.js';
+export { itemsOf } from './collections/items.js';
 export {
   type Blocking,
   type CallOptions,

@@ -101,6 +101,8 @@ export {
   BackupEnd,
   BackupEntries,
   BackupEntry,
+  BackupItem,
+  BackupPart,
   BackupRequest,
   BackupResponse,
   BackupStart,

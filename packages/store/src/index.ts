@@ -32,7 +32,12 @@ export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';
 export type { GroupsState, KeyWalk, SlotPart, SlotState, Split } from './slots/types.js';
 export { createRestorer } from './snapshot/restorer.js';
-export { SavedEntries, type SavedEntry, type SavedState } from './snapshot/saved-entries.js';
+export {
+  SavedEntries,
+  type SavedEntry,
+  type SavedPart,
+  type SavedState,
+} from './snapshot/saved-entries.js';
 export { createStore } from './store.js';
 export type {
   AppliedEntry,

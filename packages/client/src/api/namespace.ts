@@ -324,11 +324,11 @@ export class Namespace<T, Given = T> {
     for await (const { key } of this.#cashe.scan(options)) yield key.slice(prefix.length);
   }
 
-  /** Iterates over `[key, value]` pairs in key order, without the namespace prefix. */
+  /** Iterates over `[key, value]` pairs in key order, without the prefix. Skips collections. */
   async *entries(range: NamespaceRange = {}): AsyncIterableIterator<readonly [string, T]> {
     const { prefix } = this;
-    for await (const { key, value } of this.#cashe.scan(this.#scanOptions(range))) {
-      yield [key.slice(prefix.length), this.#decode(key, value)];
+    for await (const { key, type, value } of this.#cashe.scan(this.#scanOptions(range))) {
+      if (type === undefined) yield [key.slice(prefix.length), this.#decode(key, value)];
     }
   }
 
@@ -350,6 +350,11 @@ export class Namespace<T, Given = T> {
     const key = event.key.slice(this.prefix.length);
     const changed = { key, previousValue: previous && this.#decode(event.key, previous) };
     if (event.kind !== 'set') return { ...event, ...changed };
+    if (event.type !== undefined) {
+      // A collection is no value of the namespace.
+      const { previousRevision, revision } = event;
+      return { kind: 'delete', revision, previousRevision, ...changed };
+    }
     return { ...event, ...changed, value: this.#decode(event.key, event.value) };
   }
 

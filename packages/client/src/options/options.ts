@@ -179,6 +179,8 @@ export type WatchEvent<V> =
   | (ChangedKey<V> & {
       readonly kind: 'set';
       readonly value: V;
+      /** Present if a collection was changed, in which case `value` is empty. */
+      readonly type?: 'hash' | 'set' | 'zset' | 'list' | 'stream';
       readonly version: number;
       /** The key's TTL in ms, or undefined if it does not expire. */
       readonly ttlMs: number | undefined;
@@ -457,6 +459,8 @@ export interface ScannedEntry<V> extends Entry<V> {
    * or 0.
    */
   readonly isFolder: boolean;
+  /** Present if the key is a collection, whose `value` is empty. */
+  readonly type?: 'hash' | 'set' | 'zset' | 'list' | 'stream';
 }
 
 export interface SetEntry extends Expiry, Condition, PreviousValueOption, Tagged {

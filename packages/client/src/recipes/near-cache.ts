@@ -175,7 +175,8 @@ export class NearCache<V> {
     const cached = this.#entries.get(key);
     // A read may already have cached this revision or a newer one.
     if (cached === undefined || cached.revision >= revision) return;
-    if (event.kind === 'set') this.#store(key, event, realTimers.nowMs());
+    const hasValue = event.kind === 'set' && event.type === undefined;
+    if (hasValue) this.#store(key, event, realTimers.nowMs());
     else this.#remove(key);
   }
 

@@ -298,7 +298,8 @@ class KeyWatch<V> implements Watching<V> {
     const before = previousValue && this.#convert(key, previousValue);
     const changed = { key, revision, previousRevision, previousValue: before };
     if (kind !== 'set') return { kind, ...changed };
-    return { kind, ...changed, value: this.#convert(key, value), version, ttlMs };
+    const event = { kind, ...changed, value: this.#convert(key, value), version, ttlMs };
+    return change.type === undefined ? event : { ...event, type: change.type };
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * Codec of scan and count requests and pages, which are carried in the op's value and its result.
  */
+import type { CollectionType } from '../commands/key-view.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
@@ -41,6 +42,8 @@ export interface ScannedKey {
   readonly revision: number;
   readonly version: number;
   readonly ttlMs: number | undefined;
+  /** Present if the key is a collection, whose `value` is empty. */
+  readonly type?: CollectionType;
 }
 
 export interface ScanPage {
@@ -147,6 +150,7 @@ function writeKey(writer: WireWriter, shown: ScannedKey): void {
   writer.uint(4, shown.revision);
   writer.uint(5, shown.version);
   if (shown.ttlMs !== undefined) writer.uintAlways(6, shown.ttlMs);
+  writer.string(7, shown.type ?? '');
   writer.end();
 }
 
@@ -155,6 +159,7 @@ function readKey(reader: WireReader): ScannedKey {
   let isFolder = false;
   let [revision, version] = [0, 0];
   let ttlMs: number | undefined;
+  let type: CollectionType | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) key = reader.view();
@@ -163,10 +168,12 @@ function readKey(reader: WireReader): ScannedKey {
     else if (tag === 0x20) revision = reader.uint();
     else if (tag === 0x28) version = reader.uint();
     else if (tag === 0x30) ttlMs = reader.uint();
+    else if (tag === 0x3a) type = reader.string() as CollectionType;
     else reader.skip(tag);
   }
   reader.leave(outer);
-  return { key, isFolder, value, revision, version, ttlMs };
+  const shown = { key, isFolder, value, revision, version, ttlMs };
+  return type === undefined ? shown : { ...shown, type };
 }
 
 function bytesOf(key: Uint8Array, value: Uint8Array): number {

@@ -1,4 +1,5 @@
 /** Codec of watch requests and change events, which are carried in ops, results and streams. */
+import type { CollectionType } from '../commands/key-view.js';
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX } from '../limits.js';
 import { createReader, createWriter } from '../wire/wire.js';
@@ -30,6 +31,8 @@ export interface Change extends ChangePosition {
   /** The revision of the previous value; 0 if the key did not exist. */
   readonly previousRevision: number;
   readonly previousValue: Uint8Array | undefined;
+  /** Present if the key is a collection, whose `value` is empty. */
+  readonly type?: CollectionType;
 }
 
 /**
@@ -210,6 +213,7 @@ function writeChange(writer: WireWriter, change: Change): void {
   if (ttlMs !== undefined) writer.uintAlways(7, ttlMs);
   writer.uint(8, change.previousRevision);
   if (previousValue !== undefined) writer.bytesAlways(9, previousValue);
+  writer.string(10, change.type ?? '');
   writer.end();
 }
 
@@ -219,6 +223,7 @@ function readChange(reader: WireReader): Change {
   let [revision, ordinal, version, previousRevision] = [0, 0, 0, 0];
   let ttlMs: number | undefined;
   let previousValue: Uint8Array | undefined;
+  let type: CollectionType | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     // Treat an unknown kind from a newer node as a delete: the old value is no longer valid.
@@ -231,11 +236,13 @@ function readChange(reader: WireReader): Change {
     else if (tag === 0x38) ttlMs = reader.uint();
     else if (tag === 0x40) previousRevision = reader.uint();
     else if (tag === 0x4a) previousValue = reader.view();
+    else if (tag === 0x52) type = reader.string() as CollectionType;
     else reader.skip(tag);
   }
   reader.leave(outer);
   const previous = { previousRevision, previousValue };
-  return { kind, key, value, revision, ordinal, version, ttlMs, ...previous };
+  const change = { kind, key, value, revision, ordinal, version, ttlMs, ...previous };
+  return type === undefined ? change : { ...change, type };
 }
 
 function writePosition(writer: WireWriter, field: number, position: GroupPosition): void {

@@ -3,10 +3,12 @@
  * reader does not affect the state machine.
  */
 import { Code } from '@cashe/codec';
-import { SavedEntries, type SavedEntry, type SavedState } from '@cashe/store';
+import { SavedEntries, type SavedEntry, type SavedPart, type SavedState } from '@cashe/store';
 import type { Clock } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { SnapshotReader } from '../storage-ports.js';
+
+type Saved = readonly (SavedEntry | SavedPart)[];
 
 /**
  * An open backup. Read it in chunks, one read at a time. `close` may be called at any time,
@@ -18,7 +20,7 @@ export interface Backup {
   /** The time of the request, as Unix time in ms. */
   readonly timeMs: number;
   /** Signals the end with no entries and no error. */
-  read(done: (error: Error | undefined, entries: readonly SavedEntry[] | undefined) => void): void;
+  read(done: (error: Error | undefined, entries: Saved | undefined) => void): void;
   close(): void;
 }
 
@@ -68,7 +70,7 @@ function begin(
   { group, timeMs }: Pick<Backup, 'group' | 'timeMs'>,
   done: (response: BackupResult) => void,
 ): void {
-  let first: readonly SavedEntry[] | undefined;
+  let first: Saved | undefined;
   const next: Backup['read'] = (taken) => {
     reader.read((error, bytes) => {
       if (error !== undefined || bytes === undefined) taken(error, undefined);

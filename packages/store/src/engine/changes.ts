@@ -7,7 +7,7 @@ import type { LostCopies } from '../slots/lost-copies.js';
 import type { ChangeObserver } from '../types.js';
 import type { Pages } from './pages.js';
 import { Counter, NONE, type Records, STRING_TYPE } from './records.js';
-import type { Write } from './written.js';
+import { shownCollection, type Write } from './written.js';
 
 /** The engine state that is read just before a change takes effect. */
 interface ChangingState {
@@ -41,7 +41,9 @@ export class Changes {
     const version = old === NONE ? 0 : records.counter(old, Counter.version);
     const isRewritten = old !== NONE && records.counter(old, Counter.revision) === revision;
     this.emit('set', write, ordinal, old, wanted === 'withPrevious', {
-      value: type === STRING_TYPE ? copyOf(bytes, valueStart, valueEnd) : noValue.value,
+      ...(type === STRING_TYPE
+        ? { value: copyOf(bytes, valueStart, valueEnd) }
+        : shownCollection(type)),
       version: isRewritten ? version : version + 1,
       ttlMs: ttlMs === 0 ? undefined : ttlMs,
     });
@@ -71,7 +73,7 @@ export class Changes {
     ordinal: number,
     old: number,
     isPreviousWanted: boolean,
-    written: Pick<Change, 'value' | 'version' | 'ttlMs'>,
+    written: Pick<Change, 'value' | 'version' | 'ttlMs' | 'type'>,
   ): void {
     const { pages, records, revision } = this.engine;
     const hasPrevious = old !== NONE && isPreviousWanted && records.typeOf(old) === STRING_TYPE;

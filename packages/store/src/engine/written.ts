@@ -1,5 +1,5 @@
 /** Input types of the engine's write methods. */
-import { allocate, type KeySpan } from '@cashe/codec';
+import { allocate, type CollectionType, type KeySpan, valueTypes } from '@cashe/codec';
 import type { ElementTree } from '../collections/element-tree.js';
 import type { Hash64 } from '../digest/hash.js';
 import type { Item } from './pages.js';
@@ -42,6 +42,11 @@ export interface Content {
 
 export function contentOf(type: number, elements: ElementTree): Content {
   return { type, tree: elements.isSmall ? undefined : elements };
+}
+
+/** How scans and watches show a collection of the type. */
+export function shownCollection(type: number): { value: Uint8Array; type: CollectionType } {
+  return { value: new Uint8Array(0), type: valueTypes[type] as CollectionType };
 }
 
 /** Continues the hash of a record's key and value. */

@@ -2,6 +2,7 @@
 import type { CountPage, KeySpan, ScannedKey, ScanPage } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
 import { Counter, NONE, STRING_TYPE } from '../engine/records.js';
+import { shownCollection } from '../engine/written.js';
 import { COUNTED_PER_PAGE_MAX } from '../limits.js';
 import type { KeyRange, ScanQuery } from '../types.js';
 import { RangeWalk } from './range-walk.js';
@@ -44,15 +45,16 @@ function shownKey(engine: Engine, record: number, atMs: number, keysOnly: boolea
   const { pages, records } = engine;
   const { bytes, keyEnd, keyStart } = pages.itemOf(record);
   const expireAtMs = engine.expiryOf(record);
-  const isString = records.typeOf(record) === STRING_TYPE;
-  return {
+  const type = records.typeOf(record);
+  const shown = {
     key: bytes.subarray(keyStart, keyEnd),
     isFolder: false,
-    value: keysOnly || !isString ? nothing.value : pages.valueOf(record),
+    value: keysOnly ? nothing.value : pages.valueOf(record),
     revision: records.counter(record, Counter.revision),
     version: records.counter(record, Counter.version),
     ttlMs: expireAtMs === 0 ? undefined : expireAtMs - atMs,
   };
+  return type === STRING_TYPE ? shown : { ...shown, ...shownCollection(type) };
 }
 
 /**

@@ -1,4 +1,14 @@
 /** Streams the cache entries out of a snapshot without building a state machine, for backups. */
+import {
+  type Bytes,
+  binaryOf,
+  databaseOfStored,
+  EXTENDED_KEY_MARK,
+  type ValueType,
+  valueTypes,
+} from '@cashe/codec';
+import { unpack } from '../collections/packed.js';
+import { STRING_TYPE } from '../engine/records.js';
 import type { RestoredRecord } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
 import { SlotTable } from '../slots/slot-table.js';
@@ -16,6 +26,28 @@ export interface SavedEntry {
   readonly lock: boolean;
 }
 
+/** Some or all of a collection, or a string with an extended key. */
+export interface SavedPart {
+  readonly storedKey: Bytes;
+  readonly type: ValueType;
+  readonly ttlMs: number | undefined;
+  /** A string's value, or consecutive elements that are each followed by their value. */
+  readonly content: readonly Bytes[];
+  readonly isLast: boolean;
+}
+
+/** A part of a large collection is complete once it has this many elements or bytes. */
+const PART_ELEMENTS = 1000;
+const PART_BYTES: number = 128 * 1024;
+
+/** The large collection whose elements are being read. */
+interface OpenCollection extends Omit<SavedPart, 'isLast'> {
+  content: Bytes[];
+  bytes: number;
+  /** The elements that no earlier part has. */
+  left: number;
+}
+
 export interface SavedState {
   readonly revision: number;
   /** The number of entries in the snapshot, including expired ones. */
@@ -29,7 +61,7 @@ export class SavedEntries {
   private readonly invalidTags = new Map<string, number>();
   /** After a migration, the snapshot may still contain keys of slots that other groups own. */
   private slots: SlotTable | undefined = undefined;
-
+  private open: OpenCollection | undefined = undefined;
   private readonly atMs: number;
 
   /**
@@ -46,9 +78,9 @@ export class SavedEntries {
   }
 
   /** Consumes the next chunk and returns the live entries that it completes. */
-  push(bytes: Uint8Array): SavedEntry[] {
+  push(bytes: Uint8Array): (SavedEntry | SavedPart)[] {
     this.buffer.push(bytes);
-    const found: SavedEntry[] = [];
+    const found: (SavedEntry | SavedPart)[] = [];
     for (let message = this.buffer.take(); message !== undefined; message = this.buffer.take()) {
       const { field } = message;
       if (field === SnapshotField.header) this.header = readHeader(bodyOf(message));
@@ -58,6 +90,7 @@ export class SavedEntries {
         this.slots.restore(readSlots(bodyOf(message)));
       } else if (field === SnapshotField.invalidTag) this.addInvalidTag(message);
       else if (field === SnapshotField.record) this.addEntry(this.header, message, found);
+      else if (field === SnapshotField.elements) this.addElements(message, found);
     }
     return found;
   }
@@ -67,7 +100,11 @@ export class SavedEntries {
     this.invalidTags.set(name, invalidBefore);
   }
 
-  private addEntry(header: SnapshotHeader, message: SnapshotMessage, found: SavedEntry[]): void {
+  private addEntry(
+    header: SnapshotHeader,
+    message: SnapshotMessage,
+    found: (SavedEntry | SavedPart)[],
+  ): void {
     const record = readRecord(message);
     if (this.slots !== undefined && !this.slots.has(record)) return;
     const { bytes, keyStart, keyEnd, revision, tags, ttlMs, valueStart, valueEnd } = record;
@@ -75,10 +112,44 @@ export class SavedEntries {
     const leftMs = ttlMs === 0 ? undefined : expiryOf(header, record) - nowMs;
     if (leftMs !== undefined && leftMs <= 0) return;
     if (tags.some((name) => (this.invalidTags.get(name) ?? 0) > revision)) return;
-    const key = bytes.subarray(keyStart, keyEnd);
-    const value = bytes.subarray(valueStart, valueEnd);
-    found.push({ key, value, ttlMs: leftMs, tags, lock: record.lockHolder !== undefined });
+    if (isFlushed(header, record)) return;
+    if (record.type === STRING_TYPE && bytes[keyStart] !== EXTENDED_KEY_MARK) {
+      const key = bytes.subarray(keyStart, keyEnd);
+      const value = bytes.subarray(valueStart, valueEnd);
+      found.push({ key, value, ttlMs: leftMs, tags, lock: record.lockHolder !== undefined });
+      return;
+    }
+    const content: Bytes[] = [];
+    if (record.type === STRING_TYPE) content.push(binaryOf(bytes, valueStart, valueEnd));
+    else unpack(bytes, valueStart, valueEnd, content);
+    const storedKey = binaryOf(bytes, keyStart, keyEnd);
+    const part = { storedKey, type: valueTypes[record.type]!, ttlMs: leftMs, content };
+    if (record.treeSize === 0) found.push({ ...part, isLast: true });
+    else this.open = { ...part, bytes: 0, left: record.treeSize };
   }
+
+  /** Skips the elements of a collection that is not live. */
+  private addElements(
+    { bytes, start, end }: SnapshotMessage,
+    found: (SavedEntry | SavedPart)[],
+  ): void {
+    const { open } = this;
+    if (open === undefined) return;
+    const { content, storedKey, ttlMs, type } = open;
+    unpack(bytes, start, end, content);
+    open.bytes += end - start;
+    const size = content.length / 2;
+    const isLast = size === open.left;
+    if (!isLast && size < PART_ELEMENTS && open.bytes < PART_BYTES) return;
+    found.push({ storedKey, type, ttlMs, content, isLast });
+    this.open = isLast ? undefined : { ...open, content: [], bytes: 0, left: open.left - size };
+  }
+}
+
+function isFlushed({ flushes }: SnapshotHeader, record: RestoredRecord): boolean {
+  if (flushes === undefined) return false;
+  const database = databaseOfStored(binaryOf(record.bytes, record.keyStart, record.keyEnd));
+  return record.stamp <= flushes.boundaries[database]!;
 }
 
 /** Returns the record's expiry. If all TTLs were being reset, the stored expiry may be outdated. */

@@ -137,9 +137,9 @@ describe('a collection', () => {
     expect(machine.read(DecodedOp.of(opFor.ttl('h')), 0)).toMatchObject({ ttlMs: 50 });
     const { value } = machine.read(DecodedOp.of(opFor.scan('', {})), 0);
     const { keys } = decodeScanPage(value);
-    expect(keys.map((shown) => [`${Buffer.from(shown.key)}`, shown.value.length])).toEqual([
-      ['h', 0],
-    ]);
+    expect(
+      keys.map((shown) => [`${Buffer.from(shown.key)}`, shown.value.length, shown.type]),
+    ).toEqual([['h', 0, 'hash']]);
     driver.set('h', 'plain');
     expect(driver.get('h')).toBe('plain');
     checkInvariants(machine);

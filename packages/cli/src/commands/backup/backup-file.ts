@@ -11,6 +11,8 @@ import { unreadable } from '@cashe/server/calls';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 const FIRST_LINE = Buffer.from('cashe backup 1\n');
+/** A file with parts has this line instead, so that earlier releases do not restore half of it. */
+const FIRST_LINE_WITH_PARTS = Buffer.from('cashe backup 2\n');
 const HEAD_BYTES = 8;
 /** Larger than any valid frame. A longer frame is reported as corrupt without being read. */
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
@@ -20,6 +22,7 @@ export class BackupWriter {
   readonly #partial: string;
   readonly #handle: FileHandle;
   #bytes = 0;
+  #hasParts = false;
 
   private constructor(file: string, partial: string, handle: FileHandle) {
     this.#file = file;
@@ -42,8 +45,10 @@ export class BackupWriter {
     return this.#bytes;
   }
 
-  add(part: BackupResponse): Promise<void> {
-    return this.#frame(BackupResponse.encode(part).finish());
+  add(response: BackupResponse): Promise<void> {
+    const { part } = response;
+    this.#hasParts ||= part?.$case === 'entries' && part.value.parts.length > 0;
+    return this.#frame(BackupResponse.encode(response).finish());
   }
 
   async rewind(bytes: number): Promise<void> {
@@ -53,6 +58,7 @@ export class BackupWriter {
 
   async finish(): Promise<void> {
     await this.#frame(new Uint8Array(0));
+    if (this.#hasParts) await this.#handle.write(FIRST_LINE_WITH_PARTS, 0, FIRST_LINE.length, 0);
     await this.#handle.sync();
     await this.#handle.close();
     await rename(this.#partial, this.#file);
@@ -100,7 +106,9 @@ export async function* readBackup(file: string): AsyncGenerator<BackupResponse> 
   };
   try {
     const first = await take(Math.min(size, FIRST_LINE.length));
-    if (!first.equals(FIRST_LINE.subarray(0, size))) throw broken(file, foreignFormat(first));
+    const lines = [FIRST_LINE, FIRST_LINE_WITH_PARTS];
+    if (!lines.some((line) => first.equals(line.subarray(0, size))))
+      throw broken(file, foreignFormat(first));
     for (;;) {
       const at = input.taken;
       const head = await take(HEAD_BYTES);

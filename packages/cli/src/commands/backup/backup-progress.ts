@@ -1,7 +1,11 @@
-import type { BackupResponse } from '@cashe/proto';
+import type { BackupEntries, BackupResponse } from '@cashe/proto';
 import type { Io } from '../../io/io.js';
 
 const progressEveryMs = 1_000;
+
+export function keyCountOf({ entries, parts }: BackupEntries): number {
+  return entries.length + parts.filter(({ isLast }) => isLast).length;
+}
 
 /** Counts entries, and prints the progress once per second if standard error is a terminal. */
 export class Progress {
@@ -18,7 +22,7 @@ export class Progress {
 
   note({ part }: BackupResponse): void {
     if (part?.$case === 'start') this.expected = this.entries + part.value.held;
-    else if (part?.$case === 'entries') this.add(part.value.entries.length);
+    else if (part?.$case === 'entries') this.add(keyCountOf(part.value));
   }
 
   add(entries: number): void {

@@ -1,13 +1,14 @@
 /** `cashe restore`: writes the entries of a backup, then checks which of them the cluster holds. */
 import { type Cashe, CasheError, type CallOptions as SdkCallOptions } from '@cashe/client';
 import { lockFlag, quoted } from '@cashe/codec';
-import type { BackupEntry, BackupStart } from '@cashe/proto';
+import type { BackupEntries, BackupEntry, BackupPart, BackupStart } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodeOf, exitCodes } from '../../program/exit-codes.js';
 import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { readBackup } from './backup-file.js';
-import { Progress } from './backup-progress.js';
+import { keyCountOf, Progress } from './backup-progress.js';
+import { PartWriter } from './part-writer.js';
 
 const batchEntriesMax = 1_000;
 const batchBytesMax = 512 * 1024;
@@ -15,9 +16,9 @@ const batchesInFlightMax = 8;
 /** Rejected entries beyond this many are counted but not listed. */
 const listedMax = 10;
 
-interface Batch {
-  readonly entries: readonly BackupEntry[];
-  /** Position of the first entry among all entries of the file. */
+/** Has either entries or parts. */
+interface Batch extends BackupEntries {
+  /** Position of the first key that the batch completes among all keys of the file. */
   readonly first: number;
   /** When the entries were saved, in ms since 1970. */
   readonly savedAtMs: number;
@@ -60,6 +61,8 @@ class Restore {
   #evicted = 0;
   #locksInUse = 0;
   #held = 0;
+  /** The writer of the key whose last part has not been read yet. */
+  #partWriter: PartWriter | undefined;
 
   constructor(kv: KvApi, io: Io, total: number, keepsTtl: boolean) {
     this.#kv = kv;
@@ -74,8 +77,9 @@ class Restore {
     return this.#progress.entries;
   }
 
-  async write({ entries, first, savedAtMs }: Batch): Promise<void> {
+  async write({ entries, parts, first, savedAtMs }: Batch): Promise<void> {
     const ageMs = this.#keepsTtl ? 0 : Math.max(0, Date.now() - savedAtMs);
+    if (parts.length > 0) return this.#writeParts(parts, first, ageMs);
     const alive = [...entries.entries()].filter(([, entry]) => !hasExpired(entry, ageMs));
     this.#expired += entries.length - alive.length;
     // Each lock needs its own conditional write; the other entries share one call.
@@ -101,24 +105,47 @@ class Restore {
     }
     for (const [at, [offset, { key }]] of numbered.entries()) {
       const error = typeof result === 'number' ? undefined : result[at];
-      if (error === undefined) {
-        this.#isWritten[first + offset] = 1;
-        this.#held += 1;
-        this.#progress.add(1);
-      } else if (++this.#rejected <= listedMax) {
-        this.#io.printError(`cashe: key ${quoted(key)} was rejected: ${error.message}`);
-      }
+      if (error === undefined) this.#noteWritten(first + offset);
+      else this.#noteRejected(key, error.message);
     }
+  }
+
+  /** Hands all parts to their writers at once, because the next batch may continue a key. */
+  async #writeParts(parts: readonly BackupPart[], first: number, ageMs: number): Promise<void> {
+    let next = first;
+    const writes = parts.map(async (part) => {
+      const writer = this.#partWriter ?? new PartWriter(this.#kv, part, ageMs);
+      this.#partWriter = part.isLast ? undefined : writer;
+      const position = part.isLast ? next++ : undefined;
+      const outcome = await writer.write(part);
+      if (position === undefined) return;
+      if (outcome === 'written') this.#noteWritten(position);
+      else if (outcome === 'expired') this.#expired += 1;
+      else this.#noteRejected(Buffer.from(part.key).toString(), outcome.rejection);
+    });
+    await Promise.all(writes);
+  }
+
+  #noteWritten(position: number): void {
+    this.#isWritten[position] = 1;
+    this.#held += 1;
+    this.#progress.add(1);
+  }
+
+  #noteRejected(key: string, reason: string): void {
+    if (++this.#rejected > listedMax) return;
+    this.#io.printError(`cashe: key ${quoted(key)} was rejected: ${reason}`);
   }
 
   /**
    * Checks that the restored entries still exist. Later writes may have evicted earlier ones, and
    * write responses do not report evictions.
    */
-  async verify({ entries, first, savedAtMs }: Batch): Promise<void> {
-    const written = entries.filter((_entry, at) => this.#isWritten[first + at] === 1);
+  async verify({ entries, parts, first, savedAtMs }: Batch): Promise<void> {
+    const keys = [...entries, ...parts.filter(({ isLast }) => isLast)];
+    const written = keys.filter((_entry, at) => this.#isWritten[first + at] === 1);
     const found = await this.#kv.callEach((cashe, left) =>
-      Promise.all(written.map(({ key }) => cashe.has(key, left))),
+      Promise.all(written.map((one) => exists(cashe, one, left))),
     );
     const ageMs = Date.now() - (this.#keepsTtl ? this.#startedAtMs : savedAtMs);
     for (const entry of written.filter((_entry, at) => !found[at])) {
@@ -143,7 +170,17 @@ class Restore {
   }
 }
 
-function hasExpired({ ttlMs }: BackupEntry, ageMs: number): boolean {
+async function exists(
+  cashe: Cashe<'bytes'>,
+  saved: BackupEntry | BackupPart,
+  call: SdkCallOptions,
+): Promise<boolean> {
+  if (!('database' in saved)) return cashe.has(saved.key, call);
+  const { database, key } = saved;
+  return (await cashe.commands.execute(['EXISTS', key], { ...call, database })) === 1;
+}
+
+function hasExpired({ ttlMs }: BackupEntry | BackupPart, ageMs: number): boolean {
   return ttlMs !== undefined && ttlMs <= ageMs;
 }
 
@@ -170,19 +207,21 @@ function rejections(error: unknown, count: number): readonly (CasheError | undef
  * anything is restored.
  */
 async function countEntries(file: string): Promise<number> {
-  let [total, sent] = [0, 0];
+  let [total, sent, sentParts] = [0, 0, 0];
   let start: BackupStart | undefined;
   for await (const { part } of readBackup(file)) {
     if (part?.$case === 'start') {
       if (start !== undefined) throw incomplete(file, start);
       start = part.value;
-      sent = 0;
+      [sent, sentParts] = [0, 0];
     } else if (part?.$case === 'entries') {
       sent += part.value.entries.length;
+      sentParts += part.value.parts.length;
+      total += keyCountOf(part.value);
     } else if (part?.$case === 'end') {
-      if (part.value.entries !== sent) throw incomplete(file, start);
+      const { entries, parts = 0 } = part.value;
+      if (entries !== sent || parts !== sentParts) throw incomplete(file, start);
       start = undefined;
-      total += sent;
     }
   }
   if (start !== undefined) throw incomplete(file, start);
@@ -218,18 +257,33 @@ async function* batchesOf(file: string): AsyncGenerator<Batch> {
   for await (const { part } of readBackup(file)) {
     if (part?.$case === 'start') savedAtMs = part.value.timeMs;
     if (part?.$case !== 'entries') continue;
-    for (const entries of split(part.value.entries)) {
-      yield { entries, first, savedAtMs };
-      first += entries.length;
+    const { entries, parts } = part.value;
+    const batches = [
+      ...Array.from(split(entries, entryBytes), (some) => ({ entries: some, parts: [] })),
+      ...Array.from(split(parts, partBytes), (some) => ({ entries: [], parts: some })),
+    ];
+    for (const batch of batches) {
+      yield { ...batch, first, savedAtMs };
+      first += keyCountOf(batch);
     }
   }
 }
 
-function* split(entries: readonly BackupEntry[]): Generator<readonly BackupEntry[]> {
-  let batch: BackupEntry[] = [];
+function entryBytes({ key, value }: BackupEntry): number {
+  return key.length + value.length;
+}
+
+function partBytes({ items, key }: BackupPart): number {
+  return items
+    .flatMap(({ fields }) => fields)
+    .reduce((sum, { length }) => sum + length, key.length);
+}
+
+function* split<T>(entries: readonly T[], bytesOf: (entry: T) => number): Generator<T[]> {
+  let batch: T[] = [];
   let bytes = 0;
   for (const entry of entries) {
-    const size = entry.key.length + entry.value.length;
+    const size = bytesOf(entry);
     if (batch.length === batchEntriesMax || (batch.length > 0 && bytes + size > batchBytesMax)) {
       yield batch;
       batch = [];

@@ -31,8 +31,11 @@ export function base64Of({ buffer, byteLength, byteOffset }: Uint8Array): string
 }
 
 /** Uses the field names of the REST API. */
-export function entryJson(key: string, entry: Entry<Uint8Array>): string {
-  const { revision, ttlMs, value, version } = entry;
-  const shown = { key, value: base64Of(value), revision, version, ttl_ms: ttlMs };
+export function entryJson(
+  key: string,
+  entry: Entry<Uint8Array> & { readonly type?: string },
+): string {
+  const { revision, ttlMs, type, value, version } = entry;
+  const shown = { key, value: base64Of(value), revision, version, ttl_ms: ttlMs, type };
   return `${JSON.stringify(shown)}\n`;
 }

@@ -78,7 +78,9 @@ function lineOf(event: WatchEvent<Uint8Array>): string {
     return `gap ${event.reason}: changes were missed, read the keys again\n`;
   const { key, kind, previousValue } = event;
   const before = previousValue === undefined ? '' : ` was ${valueText(previousValue)}`;
-  return `${kind} ${keyText(key)}${kind === 'set' ? ` ${valueText(event.value)}` : ''}${before}\n`;
+  if (kind !== 'set') return `${kind} ${keyText(key)}${before}\n`;
+  const written = event.type === undefined ? valueText(event.value) : `(${event.type})`;
+  return `${kind} ${keyText(key)} ${written}${before}\n`;
 }
 
 /** Uses the field names of the REST API's watch events. */
@@ -89,6 +91,7 @@ function jsonOf(event: WatchEvent<Uint8Array>, position: string): object {
     value: base64Of(event.value),
     version: event.version,
     ttl_ms: event.ttlMs,
+    type: event.type,
   };
   const before = previousValue && { previous_value: base64Of(previousValue) };
   const common = { kind, key, revision, ...written, previous_revision: previousRevision };

@@ -129,11 +129,57 @@ it('restores a backup whose entries have only the fields of the first releases',
   const begin = { clusterId: 'old', group: 0, revision: 1, held: 1, timeMs: Date.now() };
   const entries = [{ key: 'k', value: Uint8Array.of(1), ttlMs: HOUR_MS }];
   await writer.add({ part: { $case: 'start', value: begin } });
-  await writer.add({ part: { $case: 'entries', value: { entries } } });
+  await writer.add({ part: { $case: 'entries', value: { entries, parts: [] } } });
   await writer.add({ part: { $case: 'end', value: { entries: 1 } } });
   await writer.finish();
   await command(target, 'restore', file);
   expect(await contents(target)).toEqual([{ key: 'k', value: [1], hours: 1 }]);
+});
+
+it('restores collections, other databases and binary keys, but no flushed key', async () => {
+  const numbers = Array.from({ length: 2500 }, (_, n) => n);
+  const binary = Uint8Array.of(0xff, 0xfe);
+  const writes = [
+    ['HSET', 'hash', 'field', binary, '', 'empty'],
+    ['PEXPIRE', 'hash', HOUR_MS],
+    ['SADD', binary, 'a', 'b'],
+    ['SET', '', 'the empty key'],
+    ['RPUSH', 'list', ...numbers],
+    ['LPUSH', 'list', 'first'],
+    ['ZADD', 'zset', '-inf', 'lowest', ...numbers.flatMap((n) => [n / 3, `member:${n}`])],
+    ...numbers.slice(1, 200).map((n) => ['XADD', 'stream', `${n}-1`, 'field', `value ${n}`]),
+    ['XDEL', 'stream', '199-1'],
+    ['XADD', 'trimmed', 'MAXLEN', 0, '5-5', 'field', 'value'],
+  ];
+  const reads = [
+    ['DBSIZE'],
+    ['HGETALL', 'hash'],
+    ['SMEMBERS', binary],
+    ['GET', ''],
+    ['LRANGE', 'list', 0, -1],
+    ['ZRANGE', 'zset', 0, -1, 'WITHSCORES'],
+    ['XRANGE', 'stream', '-', '+'],
+    ['XADD', 'stream', '199-*', 'next', 'ID'],
+    ['XADD', 'trimmed', '5-*', 'next', 'ID'],
+    ['PTTL', 'list'],
+  ];
+  const databases = [0, 3];
+  for (const database of [...databases, 4]) {
+    await source.cashe.commands.transaction(writes, { database });
+  }
+  await source.cashe.commands.execute(['FLUSHDB'], { database: 4 });
+  await target.cashe.commands.execute(['RPUSH', 'list', 'replaced']);
+  await command(source, 'backup', file);
+  const restored = await run(['restore', file, `--endpoint=${target.address}`]);
+  expect(restored).toMatchObject({ code: 0, text: '14 entries restored\n' });
+  for (const database of databases) {
+    const [expected, found] = await Promise.all(
+      [source, target].map(({ cashe }) => cashe.commands.transaction(reads, { database })),
+    );
+    expect(JSON.stringify(found)).toBe(JSON.stringify(expected));
+  }
+  expect(Math.ceil((await target.cashe.commands.pttl('hash')) / HOUR_MS)).toBe(1);
+  await Promise.all([source, target].map(({ cashe }) => cashe.commands.execute(['FLUSHALL'])));
 });
 
 it('keeps locks exempt from eviction after a split', async () => {

@@ -38,7 +38,7 @@ async function* keysOf(group: number): AsyncGenerator<BackupResponse> {
   const start = { clusterId: 'c1', group, revision: 1, held: 1, timeMs: 1 };
   yield { part: { $case: 'start', value: start } };
   const entries = [BackupEntry.create({ key: `of ${group}` })];
-  yield { part: { $case: 'entries', value: { entries } } };
+  yield { part: { $case: 'entries', value: { entries, parts: [] } } };
   yield { part: { $case: 'end', value: { entries: 1 } } };
 }
 

@@ -64,6 +64,8 @@ export {
   type BackupEntries,
   type BackupEntry,
   type BackupTags,
+  type BackupPart,
+  type BackupItem,
   type BackupEnd,
   type WatchTopologyRequest,
   type WatchTopologyResponse,

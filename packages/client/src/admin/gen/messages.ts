@@ -739,6 +739,11 @@ export interface BackupStart {
 export interface BackupEntries {
   /** In no particular order. */
   entries: BackupEntry[];
+  /**
+   * Collections, and keys that are binary, empty or in a database other than 0. The parts of a key
+   * are consecutive, and may continue in the next message.
+   */
+  parts: BackupPart[];
 }
 
 /** BackupEntry is one key with its value. */
@@ -761,10 +766,38 @@ export interface BackupTags {
   names: string[];
 }
 
+/** BackupPart is some or all of the content of a key that only commands can write. */
+export interface BackupPart {
+  key: Uint8Array;
+  /** From 0 to 15. */
+  database: number;
+  /** string, hash, set, zset, list or stream. */
+  type: string;
+  /** Remaining TTL in ms; absent if the key does not expire. */
+  ttlMs?: number | undefined;
+  /** A string's value, or some fields, members, items or entries. May be empty. */
+  items: BackupItem[];
+  /**
+   * In the first part of a stream: its last ID, the number of entries ever added, and the greatest
+   * deleted ID.
+   */
+  streamState: Uint8Array[];
+  /** No further part of the key follows. */
+  isLast: boolean;
+}
+
+/** BackupItem is one value, field, member, item or entry. */
+export interface BackupItem {
+  /** The arguments after the key with which SET, HSET, SADD, ZADD, RPUSH or XADD writes it. */
+  fields: Uint8Array[];
+}
+
 /** BackupEnd marks a backup as complete. */
 export interface BackupEnd {
   /** Entries sent. */
   entries: number;
+  /** Parts sent; absent if there were none. */
+  parts?: number | undefined;
 }
 
 export interface WatchTopologyRequest {

@@ -285,6 +285,7 @@ export const messageSchemas: MessageSchemas = {
   ],
   BackupEntries: [
     {"number":1,"name":"entries","kind":"message","message":"BackupEntry","isRepeated":true},
+    {"number":2,"name":"parts","kind":"message","message":"BackupPart","isRepeated":true},
   ],
   BackupEntry: [
     {"number":1,"name":"key","kind":"string"},
@@ -296,8 +297,21 @@ export const messageSchemas: MessageSchemas = {
   BackupTags: [
     {"number":1,"name":"names","kind":"string","isRepeated":true},
   ],
+  BackupPart: [
+    {"number":1,"name":"key","kind":"bytes"},
+    {"number":2,"name":"database","kind":"uint32"},
+    {"number":3,"name":"type","kind":"string"},
+    {"number":4,"name":"ttlMs","kind":"uint64","isOptional":true},
+    {"number":5,"name":"items","kind":"message","message":"BackupItem","isRepeated":true},
+    {"number":6,"name":"streamState","kind":"bytes","isRepeated":true},
+    {"number":7,"name":"isLast","kind":"bool"},
+  ],
+  BackupItem: [
+    {"number":1,"name":"fields","kind":"bytes","isRepeated":true},
+  ],
   BackupEnd: [
     {"number":1,"name":"entries","kind":"uint64"},
+    {"number":2,"name":"parts","kind":"uint64","isOptional":true},
   ],
   WatchTopologyRequest: [
   ],

@@ -15,7 +15,7 @@ export interface Scored {
 }
 
 /** Greater than the first byte of any member's hash. */
-const BY_SCORE = '\x80';
+export const BY_SCORE = '\x80';
 const SCORE_BYTES = 8;
 const SIGN_BIT = 1 << 31;
 /** Holds a value only during one conversion. */

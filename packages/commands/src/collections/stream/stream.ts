@@ -13,7 +13,7 @@ interface Metadata {
   readonly entriesAdded: bigint;
 }
 
-const METADATA = '';
+export const METADATA = '';
 const NEW_STREAM: Metadata = { lastId: MIN_ID, maxDeletedId: MIN_ID, entriesAdded: 0n };
 
 /** Encodes the strings from the index `first` on, each after its length as a varint. */
@@ -27,7 +27,7 @@ function pack(strings: readonly Bytes[], first: number): Bytes {
   return packed;
 }
 
-function unpack(packed: Bytes): Bytes[] {
+export function unpack(packed: Bytes): Bytes[] {
   const strings: Bytes[] = [];
   for (let at = 0; at < packed.length; ) {
     let length = 0;

@@ -1,8 +1,16 @@
 /** Cluster.Backup: streams a shard's entries from a snapshot on disk, with backpressure. */
-import { Code, type Origin, Outcome } from '@cashe/codec';
+import {
+  bytesOfBinary,
+  Code,
+  databaseOfStored,
+  keyOfStored,
+  type Origin,
+  Outcome,
+} from '@cashe/codec';
+import { itemsOf } from '@cashe/commands';
 import type { Backup } from '@cashe/host';
-import type { BackupEntry, BackupRequest, BackupResponse } from '@cashe/proto';
-import type { SavedEntry } from '@cashe/store';
+import type { BackupEntry, BackupPart, BackupRequest, BackupResponse } from '@cashe/proto';
+import type { SavedEntry, SavedPart } from '@cashe/store';
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import type { Relay, RelaySink } from '../../wire/relay.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
@@ -85,6 +93,20 @@ function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry
   };
 }
 
+function backupPartOf({ content, isLast, storedKey, ttlMs, type }: SavedPart): BackupPart {
+  const { items, streamState } =
+    type === 'string' ? { items: [content], streamState: [] } : itemsOf(type, content);
+  return {
+    key: bytesOfBinary(keyOfStored(storedKey)),
+    database: databaseOfStored(storedKey),
+    type,
+    ttlMs,
+    items: items.map((fields) => ({ fields: fields.map(bytesOfBinary) })),
+    streamState: streamState.map(bytesOfBinary),
+    isLast,
+  };
+}
+
 function send(sink: RelaySink, backup: Backup, clusterId: string): void {
   const write = (part: BackupResponse['part'], written: () => void): void => {
     sink.write({ $case: 'backup', value: { part } }, written);
@@ -92,7 +114,7 @@ function send(sink: RelaySink, backup: Backup, clusterId: string): void {
   const { group, state, timeMs } = backup;
   const { revision, entries: held } = state;
   const value = { clusterId, group, revision, held, timeMs };
-  let sent = 0;
+  let [sent, sentParts] = [0, 0];
   let isOver = false;
   const end = (): void => {
     if (!isOver) backup.close();
@@ -109,13 +131,17 @@ function send(sink: RelaySink, backup: Backup, clusterId: string): void {
         sink.end(toStatus({ code: 'UNAVAILABLE', outcome: 'notCommitted', message }));
       } else if (saved === undefined) {
         end();
-        write({ $case: 'end', value: { entries: sent } }, () => sink.end());
+        write({ $case: 'end', value: { entries: sent, parts: sentParts || undefined } }, () =>
+          sink.end(),
+        );
       } else {
-        sent += saved.length;
-        const entries = saved.map(backupEntryOf);
+        const entries = saved.filter((one) => 'key' in one).map(backupEntryOf);
+        const parts = saved.filter((one) => 'storedKey' in one).map(backupPartOf);
+        sent += entries.length;
+        sentParts += parts.length;
         // The callback runs once the chunk is flushed to the connection, so at most one is
         // buffered.
-        write({ $case: 'entries', value: { entries } }, next);
+        write({ $case: 'entries', value: { entries, parts } }, next);
       }
     });
   };

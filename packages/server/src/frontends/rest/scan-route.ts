@@ -53,10 +53,10 @@ export function addScanRoute(scope: FastifyInstance, { served }: RouteParts): vo
 }
 
 function keyJson(scanned: ScannedKey, keysOnly: boolean): Readonly<Record<string, unknown>> {
-  const { isFolder, revision, ttlMs, value, version } = scanned;
+  const { isFolder, revision, ttlMs, type, value, version } = scanned;
   const key = textOf(scanned.key);
   if (isFolder) return { key, is_folder: true };
-  const shown = { key, revision, version, ...(ttlMs === undefined ? {} : { ttl_ms: ttlMs }) };
+  const shown = { key, revision, version, ttl_ms: ttlMs, type };
   return keysOnly ? shown : { ...shown, value: viewOf(value).toString('base64') };
 }
 
@@ -75,6 +75,7 @@ const keySchema = objectOf(
     key: { ...text, description: 'The key; for a folder, the common prefix of its keys.' },
     is_folder: { type: 'boolean', description: 'True for a folder, which has only `key`.' },
     value: { ...text, description: 'The value in base64; absent with `keys_only`.' },
+    type: { ...text, description: 'The type of a collection, whose value is empty.' },
     revision: { type: 'integer', description: 'The revision that wrote the value.' },
     version: { type: 'integer', description: 'The version of the key; 1 on creation.' },
     ttl_ms: { type: 'integer', description: 'Remaining TTL; absent if there is none.' },

@@ -172,6 +172,7 @@ function dataOf(change: Change): object {
     key: viewOf(change.key).toString(),
     revision,
     ...(kind === 'set' && { value: viewOf(change.value).toString('base64'), version }),
+    type: change.type,
     ...(ttlMs !== undefined && { ttl_ms: ttlMs }),
     previous_revision: previousRevision,
     ...(previousValue && { previous_value: viewOf(previousValue).toString('base64') }),

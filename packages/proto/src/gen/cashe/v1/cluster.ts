@@ -862,6 +862,39 @@ export interface BackupStart {
 export interface BackupEntries {
   /** In no particular order. */
   entries: BackupEntry[];
+  /**
+   * Collections, and keys that are binary, empty or in a database other than 0. The parts of a key
+   * are consecutive, and may continue in the next message.
+   */
+  parts: BackupPart[];
+}
+
+/** BackupPart is some or all of the content of a key that only commands can write. */
+export interface BackupPart {
+  key: Uint8Array;
+  /** From 0 to 15. */
+  database: number;
+  /** string, hash, set, zset, list or stream. */
+  type: string;
+  /** Remaining TTL in ms; absent if the key does not expire. */
+  ttlMs?:
+    | number
+    | undefined;
+  /** A string's value, or some fields, members, items or entries. May be empty. */
+  items: BackupItem[];
+  /**
+   * In the first part of a stream: its last ID, the number of entries ever added, and the greatest
+   * deleted ID.
+   */
+  streamState: Uint8Array[];
+  /** No further part of the key follows. */
+  isLast: boolean;
+}
+
+/** BackupItem is one value, field, member, item or entry. */
+export interface BackupItem {
+  /** The arguments after the key with which SET, HSET, SADD, ZADD, RPUSH or XADD writes it. */
+  fields: Uint8Array[];
 }
 
 /** BackupEntry is one key with its value. */
@@ -892,6 +925,8 @@ export interface BackupTags {
 export interface BackupEnd {
   /** Entries sent. */
   entries: number;
+  /** Parts sent; absent if there were none. */
+  parts?: number | undefined;
 }
 
 export interface WatchTopologyRequest {
@@ -4946,13 +4981,16 @@ export const BackupStart: MessageFns<BackupStart> = {
 };
 
 function createBaseBackupEntries(): BackupEntries {
-  return { entries: [] };
+  return { entries: [], parts: [] };
 }
 
 export const BackupEntries: MessageFns<BackupEntries> = {
   encode(message: BackupEntries, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.entries) {
       BackupEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.parts) {
+      BackupPart.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -4978,6 +5016,14 @@ export const BackupEntries: MessageFns<BackupEntries> = {
             message.entries.push(BackupEntry.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.parts.push(BackupPart.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4993,6 +5039,7 @@ export const BackupEntries: MessageFns<BackupEntries> = {
   fromJSON(object: any): BackupEntries {
     return {
       entries: globalThis.Array.isArray(object?.entries) ? object.entries.map((e: any) => BackupEntry.fromJSON(e)) : [],
+      parts: globalThis.Array.isArray(object?.parts) ? object.parts.map((e: any) => BackupPart.fromJSON(e)) : [],
     };
   },
 
@@ -5000,6 +5047,9 @@ export const BackupEntries: MessageFns<BackupEntries> = {
     const obj: any = {};
     if (message.entries?.length) {
       obj.entries = message.entries.map((e) => BackupEntry.toJSON(e));
+    }
+    if (message.parts?.length) {
+      obj.parts = message.parts.map((e) => BackupPart.toJSON(e));
     }
     return obj;
   },
@@ -5010,6 +5060,253 @@ export const BackupEntries: MessageFns<BackupEntries> = {
   fromPartial(object: DeepPartial<BackupEntries>): BackupEntries {
     const message = createBaseBackupEntries();
     message.entries = object.entries?.map((e) => BackupEntry.fromPartial(e)) || [];
+    message.parts = object.parts?.map((e) => BackupPart.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseBackupPart(): BackupPart {
+  return { key: new Uint8Array(0), database: 0, type: "", ttlMs: undefined, items: [], streamState: [], isLast: false };
+}
+
+export const BackupPart: MessageFns<BackupPart> = {
+  encode(message: BackupPart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.database !== 0) {
+      writer.uint32(16).uint32(message.database);
+    }
+    if (message.type !== "") {
+      writer.uint32(26).string(message.type);
+    }
+    if (message.ttlMs !== undefined) {
+      writer.uint32(32).uint64(message.ttlMs);
+    }
+    for (const v of message.items) {
+      BackupItem.encode(v!, writer.uint32(42).fork()).join();
+    }
+    for (const v of message.streamState) {
+      writer.uint32(50).bytes(v!);
+    }
+    if (message.isLast !== false) {
+      writer.uint32(56).bool(message.isLast);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupPart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupPart();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.type = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.ttlMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.items.push(BackupItem.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.streamState.push(reader.bytes());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isLast = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): BackupPart {
+    return {
+      key: isSet(object.key) ? bytesFromBase64(object.key) : new Uint8Array(0),
+      database: isSet(object.database) ? globalThis.Number(object.database) : 0,
+      type: isSet(object.type) ? globalThis.String(object.type) : "",
+      ttlMs: isSet(object.ttlMs)
+        ? globalThis.Number(object.ttlMs)
+        : isSet(object.ttl_ms)
+        ? globalThis.Number(object.ttl_ms)
+        : undefined,
+      items: globalThis.Array.isArray(object?.items) ? object.items.map((e: any) => BackupItem.fromJSON(e)) : [],
+      streamState: globalThis.Array.isArray(object?.streamState)
+        ? object.streamState.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.stream_state)
+        ? object.stream_state.map((e: any) => bytesFromBase64(e))
+        : [],
+      isLast: isSet(object.isLast)
+        ? globalThis.Boolean(object.isLast)
+        : isSet(object.is_last)
+        ? globalThis.Boolean(object.is_last)
+        : false,
+    };
+  },
+
+  toJSON(message: BackupPart): unknown {
+    const obj: any = {};
+    if (message.key.length !== 0) {
+      obj.key = base64FromBytes(message.key);
+    }
+    if (message.database !== 0) {
+      obj.database = Math.round(message.database);
+    }
+    if (message.type !== "") {
+      obj.type = message.type;
+    }
+    if (message.ttlMs !== undefined) {
+      obj.ttlMs = Math.round(message.ttlMs);
+    }
+    if (message.items?.length) {
+      obj.items = message.items.map((e) => BackupItem.toJSON(e));
+    }
+    if (message.streamState?.length) {
+      obj.streamState = message.streamState.map((e) => base64FromBytes(e));
+    }
+    if (message.isLast !== false) {
+      obj.isLast = message.isLast;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<BackupPart>): BackupPart {
+    return BackupPart.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BackupPart>): BackupPart {
+    const message = createBaseBackupPart();
+    message.key = object.key ?? new Uint8Array(0);
+    message.database = object.database ?? 0;
+    message.type = object.type ?? "";
+    message.ttlMs = object.ttlMs ?? undefined;
+    message.items = object.items?.map((e) => BackupItem.fromPartial(e)) || [];
+    message.streamState = object.streamState?.map((e) => e) || [];
+    message.isLast = object.isLast ?? false;
+    return message;
+  },
+};
+
+function createBaseBackupItem(): BackupItem {
+  return { fields: [] };
+}
+
+export const BackupItem: MessageFns<BackupItem> = {
+  encode(message: BackupItem, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.fields) {
+      writer.uint32(10).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupItem {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupItem();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.fields.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): BackupItem {
+    return {
+      fields: globalThis.Array.isArray(object?.fields) ? object.fields.map((e: any) => bytesFromBase64(e)) : [],
+    };
+  },
+
+  toJSON(message: BackupItem): unknown {
+    const obj: any = {};
+    if (message.fields?.length) {
+      obj.fields = message.fields.map((e) => base64FromBytes(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<BackupItem>): BackupItem {
+    return BackupItem.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BackupItem>): BackupItem {
+    const message = createBaseBackupItem();
+    message.fields = object.fields?.map((e) => e) || [];
     return message;
   },
 };
@@ -5221,13 +5518,16 @@ export const BackupTags: MessageFns<BackupTags> = {
 };
 
 function createBaseBackupEnd(): BackupEnd {
-  return { entries: 0 };
+  return { entries: 0, parts: undefined };
 }
 
 export const BackupEnd: MessageFns<BackupEnd> = {
   encode(message: BackupEnd, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.entries !== 0) {
       writer.uint32(8).uint64(message.entries);
+    }
+    if (message.parts !== undefined) {
+      writer.uint32(16).uint64(message.parts);
     }
     return writer;
   },
@@ -5253,6 +5553,14 @@ export const BackupEnd: MessageFns<BackupEnd> = {
             message.entries = longToNumber(reader.uint64());
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.parts = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5266,13 +5574,19 @@ export const BackupEnd: MessageFns<BackupEnd> = {
   },
 
   fromJSON(object: any): BackupEnd {
-    return { entries: isSet(object.entries) ? globalThis.Number(object.entries) : 0 };
+    return {
+      entries: isSet(object.entries) ? globalThis.Number(object.entries) : 0,
+      parts: isSet(object.parts) ? globalThis.Number(object.parts) : undefined,
+    };
   },
 
   toJSON(message: BackupEnd): unknown {
     const obj: any = {};
     if (message.entries !== 0) {
       obj.entries = Math.round(message.entries);
+    }
+    if (message.parts !== undefined) {
+      obj.parts = Math.round(message.parts);
     }
     return obj;
   },
@@ -5283,6 +5597,7 @@ export const BackupEnd: MessageFns<BackupEnd> = {
   fromPartial(object: DeepPartial<BackupEnd>): BackupEnd {
     const message = createBaseBackupEnd();
     message.entries = object.entries ?? 0;
+    message.parts = object.parts ?? undefined;
     return message;
   },
 };

@@ -1037,7 +1037,11 @@ export interface ScannedKey {
   /** As GetResponse.version. */
   version: number;
   /** As GetResponse.ttl_ms. */
-  ttlMs?: number | undefined;
+  ttlMs?:
+    | number
+    | undefined;
+  /** Set if the key is a collection, whose value is empty: hash, set, zset, list or stream. */
+  type?: string | undefined;
 }
 
 /** WatchRequest selects the keys to watch. Without `key` and `prefix`, all keys are watched. */
@@ -1105,8 +1109,12 @@ export interface Change {
     | undefined;
   /** Revision of the previous value; 0 if there was none. */
   previousRevision: number;
-  /** The previous value, if previous_values was set. */
-  previousValue?: Uint8Array | undefined;
+  /** The previous value, if previous_values was set and the key was not a collection. */
+  previousValue?:
+    | Uint8Array
+    | undefined;
+  /** Set if the key is a collection, whose value is empty: hash, set, zset, list or stream. */
+  type?: string | undefined;
 }
 
 /**
@@ -6423,7 +6431,15 @@ export const CountResponse: MessageFns<CountResponse> = {
 };
 
 function createBaseScannedKey(): ScannedKey {
-  return { key: "", isFolder: false, value: new Uint8Array(0), revision: 0, version: 0, ttlMs: undefined };
+  return {
+    key: "",
+    isFolder: false,
+    value: new Uint8Array(0),
+    revision: 0,
+    version: 0,
+    ttlMs: undefined,
+    type: undefined,
+  };
 }
 
 export const ScannedKey: MessageFns<ScannedKey> = {
@@ -6445,6 +6461,9 @@ export const ScannedKey: MessageFns<ScannedKey> = {
     }
     if (message.ttlMs !== undefined) {
       writer.uint32(48).uint64(message.ttlMs);
+    }
+    if (message.type !== undefined) {
+      writer.uint32(58).string(message.type);
     }
     return writer;
   },
@@ -6510,6 +6529,14 @@ export const ScannedKey: MessageFns<ScannedKey> = {
             message.ttlMs = longToNumber(reader.uint64());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.type = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6538,6 +6565,7 @@ export const ScannedKey: MessageFns<ScannedKey> = {
         : isSet(object.ttl_ms)
         ? globalThis.Number(object.ttl_ms)
         : undefined,
+      type: isSet(object.type) ? globalThis.String(object.type) : undefined,
     };
   },
 
@@ -6561,6 +6589,9 @@ export const ScannedKey: MessageFns<ScannedKey> = {
     if (message.ttlMs !== undefined) {
       obj.ttlMs = Math.round(message.ttlMs);
     }
+    if (message.type !== undefined) {
+      obj.type = message.type;
+    }
     return obj;
   },
 
@@ -6575,6 +6606,7 @@ export const ScannedKey: MessageFns<ScannedKey> = {
     message.revision = object.revision ?? 0;
     message.version = object.version ?? 0;
     message.ttlMs = object.ttlMs ?? undefined;
+    message.type = object.type ?? undefined;
     return message;
   },
 };
@@ -6969,6 +7001,7 @@ function createBaseChange(): Change {
     ttlMs: undefined,
     previousRevision: 0,
     previousValue: undefined,
+    type: undefined,
   };
 }
 
@@ -7000,6 +7033,9 @@ export const Change: MessageFns<Change> = {
     }
     if (message.previousValue !== undefined) {
       writer.uint32(74).bytes(message.previousValue);
+    }
+    if (message.type !== undefined) {
+      writer.uint32(82).string(message.type);
     }
     return writer;
   },
@@ -7089,6 +7125,14 @@ export const Change: MessageFns<Change> = {
             message.previousValue = reader.bytes();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.type = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7124,6 +7168,7 @@ export const Change: MessageFns<Change> = {
         : isSet(object.previous_value)
         ? bytesFromBase64(object.previous_value)
         : undefined,
+      type: isSet(object.type) ? globalThis.String(object.type) : undefined,
     };
   },
 
@@ -7156,6 +7201,9 @@ export const Change: MessageFns<Change> = {
     if (message.previousValue !== undefined) {
       obj.previousValue = base64FromBytes(message.previousValue);
     }
+    if (message.type !== undefined) {
+      obj.type = message.type;
+    }
     return obj;
   },
 
@@ -7173,6 +7221,7 @@ export const Change: MessageFns<Change> = {
     message.ttlMs = object.ttlMs ?? undefined;
     message.previousRevision = object.previousRevision ?? 0;
     message.previousValue = object.previousValue ?? undefined;
+    message.type = object.type ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,72 @@
+/** Restores the keys that a backup holds in parts: collections, binary keys and other databases. */
+import { type Bytes, binaryOf } from '@cashe/codec';
+import type { BackupPart } from '@cashe/proto';
+import { type Page, Skip } from '../import/key-reader.js';
+import { KeyWriter } from '../import/key-writer.js';
+import type { KvApi } from '../keys/kv-commands.js';
+
+/** What became of a key. */
+export type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
+
+const commandsByType: ReadonlyMap<string, string> = new Map([
+  ['string', 'SET'],
+  ['hash', 'HSET'],
+  ['set', 'SADD'],
+  ['zset', 'ZADD'],
+  ['list', 'RPUSH'],
+  ['stream', 'XADD'],
+]);
+
+/** Writes the parts of one key, in order. */
+export class PartWriter {
+  readonly #writer: KeyWriter;
+  readonly #streamState: readonly Bytes[];
+  #outcome: Promise<KeyOutcome> = Promise.resolve('written');
+
+  /** The key's TTL is shortened by `ageMs`. */
+  constructor(kv: KvApi, first: BackupPart, ageMs: number) {
+    const { database, key, streamState, ttlMs, type } = first;
+    const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;
+    this.#writer = new KeyWriter(kv, database, { key: binaryOf(key), type, expiresAtMs, bytes: 0 });
+    this.#streamState = streamState.map((field) => binaryOf(field));
+  }
+
+  /** Writes the part after the earlier ones, unless one of them has failed. */
+  write(part: BackupPart): Promise<KeyOutcome> {
+    this.#outcome = this.#outcome.then((outcome) => {
+      return outcome === 'written' ? this.#send(part) : outcome;
+    });
+    return this.#outcome;
+  }
+
+  async #send(part: BackupPart): Promise<KeyOutcome> {
+    const writer = this.#writer;
+    if (writer.hasExpired) return 'expired';
+    try {
+      await writer.write(pageOf(part));
+      if (part.isLast && part.type === 'stream') await this.#finishStream();
+      return 'written';
+    } catch (error) {
+      if (!(error instanceof Skip)) throw error;
+      await writer.discard();
+      return writer.hasExpired ? 'expired' : { rejection: error.message };
+    }
+  }
+
+  async #finishStream(): Promise<void> {
+    const writer = this.#writer;
+    const [lastId = '', added = '', maxDeletedId = ''] = this.#streamState;
+    // No command creates an empty stream, so an entry is added and trimmed at once.
+    const empty = { name: 'XADD', items: [['MAXLEN', '0', '0-1', 'field', '']] };
+    if (!writer.hasWritten) await writer.write(empty);
+    const items = [[lastId, 'ENTRIESADDED', added, 'MAXDELETEDID', maxDeletedId]];
+    await writer.write({ name: 'XSETID', items });
+  }
+}
+
+function pageOf(part: BackupPart): Page {
+  const name = commandsByType.get(part.type);
+  if (name === undefined) throw new Skip('its type is from a newer release; upgrade cashe');
+  const items = part.items.map(({ fields }) => fields.map((field) => binaryOf(field)));
+  return name === 'XADD' ? { name, items, isCommandPerItem: true } : { name, items };
+}
