@@ -171,7 +171,8 @@ describe('a query', () => {
     store.nextExpiryMs = () => Infinity;
     await sim.time.until(() => clusterClock.stamp(sim.time.nowMs) > expiry + 20, 1000, 'expiry');
     expect(store.stats().clusterTimeMs).toBeLessThan(expiry);
-    expect(repliesOf(await client.read(leader, [query('GET a')]))).toEqual([null]);
+    const response = await client.read(leader, [query('MGET other a')]);
+    expect(repliesOf(response)).toEqual([[null, null]]);
     expect(store.stats().clusterTimeMs).toBeGreaterThanOrEqual(expiry);
   });
 
