@@ -2,7 +2,7 @@
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import { commandTable } from './gen/table.js';
 
-export interface CommandInfo {
+interface CommandInfo {
   readonly isWrite: boolean;
   readonly fansOut: boolean;
   readonly isGlobal: boolean;

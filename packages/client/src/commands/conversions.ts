@@ -39,7 +39,7 @@ export function argumentOf(value: unknown, position: number): Bytes {
   throw invalid(`argument ${position} must be a string, a number, a bigint or a Uint8Array`);
 }
 
-/** `outcome` goes into the errors, because a write has taken effect even if its reply is unusable. */
+/** `outcome` goes into the errors, since a write takes effect even if its reply is unusable. */
 export function valueOfReply(reply: Reply, as: ValueFormat, outcome: CasheOutcome): Value {
   if (typeof reply === 'string') {
     if (as === 'bytes') return new Uint8Array(Buffer.from(reply, 'latin1'));

@@ -1,5 +1,6 @@
 // Commands through the SDK, gRPC and REST, on three real nodes with two shards.
 import { type Cashe, connect } from '@cashe/client';
+import { groupOfKey } from '@cashe/codec';
 import { ExecuteRequest, KVClient } from '@cashe/proto';
 import { credentials, status } from '@grpc/grpc-js';
 import { commandContract } from '../../../testing/test/support/command-contract.js';
@@ -162,4 +163,20 @@ describe('POST /v1/execute', () => {
     }
     expect(await replyOf('EXISTS', 'forged')).toBe(0);
   });
+});
+
+// This stops a node, so it must be the last test.
+it('runs each command of the SDK once and in order while its leader stops', async () => {
+  const lengths = [await cashe.commands.rpush('log', 'entry')];
+  const { nodeId } = cashe.status().leaders.find(({ group }) => group === groupOfKey('log', 3));
+  let isStopped = false;
+  const stopping = nodes[Number(nodeId.slice(1))].stop().then(() => {
+    isStopped = true;
+  });
+  for (let roundsLeft = 2; roundsLeft > 0; roundsLeft -= Number(isStopped)) {
+    const pushes = Array.from({ length: 10 }, () => cashe.commands.rpush('log', 'entry'));
+    lengths.push(...(await Promise.all(pushes)));
+  }
+  await stopping;
+  expect(lengths).toEqual(lengths.map((_, at) => at + 1));
 });

@@ -28,6 +28,10 @@ const batch = JSON.stringify({
   ],
   consistency: 'linearizable',
 });
+const commands = JSON.stringify({
+  transaction: [['HSET', 'fuzz/hash', 1, { base64: '/w==' }]],
+  database: 1,
+});
 const transaction = JSON.stringify({
   if: [{ key: '{fuzz}key', exists: false, revision: 0, version: 0 }],
   then: [set, { op: 'increment', key: '{fuzz}count', by: '2', max: 9, renew_ttl: true }].map(
@@ -76,6 +80,7 @@ const keySeeds: readonly HttpSeed[] = [
   },
   { method: 'POST', target: '/v1/batch', body: batch },
   { method: 'POST', target: '/v1/transaction', body: transaction },
+  { method: 'POST', target: '/v1/execute', body: commands },
   { method: 'POST', target: '/v1/tags/fuzz/invalidate' },
 ];
 

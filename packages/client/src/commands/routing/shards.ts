@@ -22,7 +22,7 @@ export interface SlotRun {
   readonly end: number;
 }
 
-export interface ShardReply {
+interface ShardReply {
   readonly reply: Reply;
   /** The shard that ran the command. */
   readonly shard: number;

@@ -25,7 +25,7 @@ export interface ExecuteInput {
   readonly database: number;
 }
 
-export interface Executed {
+interface Executed {
   /** Decoded from RESP3. Only its items can be errors. */
   readonly reply: Reply;
   readonly isWrite: boolean;

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { freePorts } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { unitOf } from '@cashe/codec';
-import { RedisSource } from '../../packages/cli/src/commands/import/redis-source.js';
-import { parseRedisUrl } from '../../packages/cli/src/commands/import/redis-url.js';
-import { cashe as run } from '../../packages/cli/test/support/command.js';
-import { RestNodes } from '../../packages/server/test/frontends/rest/support/rest-nodes.js';
+import { RestNodes } from '../../../server/test/frontends/rest/support/rest-nodes.js';
+import { RedisSource } from '../../src/commands/import/redis-source.js';
+import { parseRedisUrl } from '../../src/commands/import/redis-url.js';
+import { cashe as run } from '../support/command.js';
 
 const PASSWORD = 'p@ss/word';
 const nodes = new RestNodes();
