@@ -1,5 +1,5 @@
 /**
- * Terminates TLS for a gRPC or Redis port, using the current certificate, and checks client certificates.
+ * Terminates TLS for a port, using the current certificate, and checks client certificates.
  * The check runs after the handshake instead of failing it, so that a rejected client can be sent
  * the reason.
  */

@@ -31,6 +31,7 @@ describe('without any flag', () => {
       waitForJoin: false,
       insecure: false,
       leaveOnExit: false,
+      redis: { clientAuth: 'none', sentinelName: 'mymaster' },
       rejoin: false,
       zone: '',
       audit: 'denials',
@@ -326,5 +327,20 @@ describe('the effective settings', () => {
       stated: 'node.id:flag,cache.capacity:flag',
     });
     expect(fields).not.toHaveProperty(['raft.tick_ms']);
+  });
+});
+
+describe('the Redis port', () => {
+  it('asks for client certificates as the client port does, unless it is told otherwise', () => {
+    const tls = { 'tls.cert': 'a', 'tls.key': 'b', 'tls.ca': 'c', 'redis.listen': ':6379' };
+    expect(resolve(tls).options.redis).toMatchObject({
+      listen: { host: '', port: 6379 },
+      clientAuth: 'require',
+    });
+    expect(resolve({ ...tls, 'redis.client_auth': 'none' }).options.redis.clientAuth).toBe('none');
+  });
+
+  it('is not exposed without TLS or --insecure', () => {
+    expect(() => resolve({ 'redis.listen': '0.0.0.0:6379' })).toThrow(/--redisaddr.*not loopback/);
   });
 });

@@ -23,6 +23,8 @@ export interface RedisNodes {
   readonly home: string;
   /** Opens a connection, which `stop` closes. The default is the first node. */
   connect(node?: RunningNode, tls?: ConnectionOptions): RespClient;
+  /** Stops the node if it runs, and starts it again with a new Redis port. Updates `nodes`. */
+  restart(node: RunningNode): Promise<RunningNode>;
   stop(): Promise<void>;
 }
 
@@ -51,11 +53,19 @@ export async function startRedisNodes(
     await Promise.all(nodes.map((node) => node.stop()));
     rmSync(home, { recursive: true, force: true });
   };
+  const start = (id: string): Promise<RunningNode> => {
+    const own = { id, config, founders, dataDir: join(home, id), redis: '127.0.0.1:0' };
+    return startNode({ ...own, ...options, tuning: { ...tuning, ...options.tuning } });
+  };
+  const restart = async (node: RunningNode): Promise<RunningNode> => {
+    await node.stop();
+    const started = await start(node.id);
+    nodes[nodes.indexOf(node)] = started;
+    await started.ready;
+    return started;
+  };
   try {
-    for (const { id } of founders) {
-      const own = { id, config, founders, dataDir: join(home, id), redis: '127.0.0.1:0' };
-      nodes.push(await startNode({ ...own, ...options, tuning: { ...tuning, ...options.tuning } }));
-    }
+    for (const { id } of founders) nodes.push(await start(id));
     await Promise.all(nodes.map(({ ready }) => ready));
   } catch (error) {
     await stop();
@@ -66,5 +76,5 @@ export async function startRedisNodes(
     clients.push(client);
     return client;
   };
-  return { nodes, home, connect, stop };
+  return { nodes, home, connect, restart, stop };
 }

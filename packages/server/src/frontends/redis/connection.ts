@@ -340,6 +340,10 @@ export class Connection implements Client, PipelineOwner {
       this.#finish(hasHooks);
       return;
     }
+    if (!this.isAuthenticated && this.#output.bytes > port.limits.freeBytes) {
+      this.#dropSlowReader();
+      return;
+    }
     this.#chargeInput(isStarved);
     const mustPause = isStarved
       ? this.#isOverQuota && this.pipeline.length > 0

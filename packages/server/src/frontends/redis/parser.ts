@@ -14,7 +14,7 @@ export class ProtocolError {
 /** Stands for a command that exceeds `commandBytesMax`. The rest of it is skipped as it arrives. */
 export const TOO_LARGE: unique symbol = Symbol('too large');
 
-export type Parsed = CommandArgs | typeof TOO_LARGE | ProtocolError;
+type Parsed = CommandArgs | typeof TOO_LARGE | ProtocolError;
 
 /** An upper bound on the framing of one argument in a CommandRequest. */
 export const ARGUMENT_BYTES = 5;

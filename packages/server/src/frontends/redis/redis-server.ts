@@ -39,6 +39,8 @@ export class RedisServer {
   readonly #connections = new Set<Connection>();
   /** When the client certificate of a connection expires, in Unix ms. */
   readonly #expiries = new WeakMap<Connection, number>();
+  /** When a connection was first seen to need AUTH, which can also be after a RESET. */
+  readonly #anonymousSince = new WeakMap<Connection, number>();
   readonly #sweeper: NodeJS.Timeout;
   readonly #unsubscribe: () => void;
   #listeners: readonly Server[] = [];
@@ -185,8 +187,11 @@ export class RedisServer {
     const [nowMs, wallMs] = [realClock.nowMs(), realClock.wallMs()];
     if (!this.#port.needsAuthentication && this.#acceptor === undefined) return;
     for (const connection of this.#connections) {
-      const { isAuthenticated, openedMs, peer } = connection;
-      if (!isAuthenticated && nowMs - openedMs > firstRequestTimeoutMs) {
+      const { isAuthenticated, peer } = connection;
+      const sinceMs = this.#anonymousSince.get(connection) ?? nowMs;
+      if (isAuthenticated) this.#anonymousSince.delete(connection);
+      else this.#anonymousSince.set(connection, sinceMs);
+      if (!isAuthenticated && nowMs - sinceMs > firstRequestTimeoutMs) {
         const detail = `no AUTH within ${firstRequestTimeoutMs} ms`;
         this.#rejections.note({ reason: 'noRequest', remote: peer.address, detail });
         connection.socket.destroy();

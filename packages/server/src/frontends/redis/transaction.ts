@@ -22,7 +22,7 @@ export class Transaction {
     return this.unit?.heldBytes ?? 0;
   }
 
-  /** Queues a command, or a connection command if it is undefined. Returns an error if too large. */
+  /** Queues a command, or a connection command if it is undefined. Returns any error. */
   queue(
     command: Command | undefined,
     args: CommandArgs,
@@ -32,7 +32,7 @@ export class Transaction {
     const { unit } = this;
     if (unit === undefined) return undefined;
     if (command !== undefined) unit.add(command, args, port.scripts);
-    else if (this.locals.length === LOCALS_MAX) return TOO_MANY_LOCALS;
+    else if (!this.#hasRoomFor(args)) return TOO_MANY_LOCALS;
     else this.locals.push({ index: unit.commands.length + this.locals.length, args });
     this.hasSelect ||= command?.name === 'select';
     unit.heldBytes += inputBytes;
@@ -40,6 +40,11 @@ export class Transaction {
     if (unit.bytes > port.requestBytesMax) return tooLarge('transaction', port.requestBytesMax);
     if (unit.heldBytes > transactionBytesMax) return tooLarge('transaction', transactionBytesMax);
     return undefined;
+  }
+
+  #hasRoomFor(args: CommandArgs): boolean {
+    const isRepeatedList = isList(args) && this.locals.some((local) => isList(local.args));
+    return this.locals.length < LOCALS_MAX && !isRepeatedList;
   }
 
   abort(): void {
@@ -50,7 +55,12 @@ export class Transaction {
 
 /** They run without yielding to the event loop, so their number is limited. */
 const LOCALS_MAX = 16;
-const TOO_MANY_LOCALS = `ERR a transaction may have at most ${LOCALS_MAX} connection commands`;
+const TOO_MANY_LOCALS = `ERR a transaction may have ${LOCALS_MAX} connection commands and one LIST`;
+
+/** CLIENT LIST takes time proportional to the number of connections. */
+function isList(args: CommandArgs): boolean {
+  return /^list$/i.test(args[1] ?? '');
+}
 
 export class Watches {
   /** The first token of each key, by database and key. */

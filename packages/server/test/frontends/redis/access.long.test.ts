@@ -39,7 +39,7 @@ beforeAll(async () => {
     tls: { ...Object.fromEntries(files), clientAuth: 'request' },
     access,
     log: { error: record, warn: record, info: record, debug: record },
-    tuning: { api: { firstRequestTimeoutMs: 3000 } },
+    tuning: { api: { firstRequestTimeoutMs: 2000 } },
   });
 });
 
@@ -101,6 +101,12 @@ it('identifies a client by its certificate, and hides other principals from it',
   ]);
   const stranger = cluster.connect(undefined, { ...tls, ...new TestCa().client('app') });
   expect(await stranger.call('PING')).toMatch(/^-NOAUTH the certificate .* does not verify/);
+});
+
+it('closes a connection whose certificate expires', async () => {
+  const client = cluster.connect(undefined, { ...tls, ...ca.client('app', { validMs: 3000 }) });
+  expect(await client.call('PING')).toBe('+PONG');
+  await client.closed;
 });
 
 it('closes a connection that does not authenticate', async () => {

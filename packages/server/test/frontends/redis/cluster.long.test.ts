@@ -1,7 +1,8 @@
 // The Redis port of real nodes.
 import { connectAdmin } from '@cashe/client/admin';
 import { SplitHold } from '@cashe/codec';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import fc from 'fast-check';
 import type { RunningNode } from '../../../src/config/options.js';
 import { scrape } from '../../support/observed-nodes.js';
 import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
@@ -136,6 +137,21 @@ describe('three nodes', () => {
     ]);
   });
 
+  it('give exactly one reply to each command of a random pipeline', async () => {
+    const words = (text: string) => fc.constantFrom(...text.split(' '));
+    const names = words(
+      'MULTI EXEC EXEC DISCARD WATCH UNWATCH SELECT HELLO AUTH RESET CLIENT INFO COMMAND CONFIG ' +
+        'SLOWLOG WAIT SENTINEL SCRIPT EVAL EVALSHA PING TIME ROLE GET INCR MGET DBSIZE NOPE',
+    );
+    const argument = words('0 1 3 -1 k * \r\n get set list id type load exists master help auth');
+    const command = fc.tuple(names, fc.array(argument, { maxLength: 3 })).map((all) => all.flat());
+    const commands = fc.sample(command, { seed: 30, numRuns: 1500 });
+    const client = cluster.connect(follower);
+    const replies = await client.pipeline(...commands, 'RESET', 'ECHO last');
+    expect(replies.slice(-2)).toEqual(['+RESET', 'last']);
+    expect(replies.flat().filter((reply) => /^-.*(internal|malformed)/.test(reply))).toEqual([]);
+  });
+
   it('count connections and requests in their metrics', async () => {
     await cluster.connect(follower).call('GET', 'a');
     const series = await scrape(follower);
@@ -152,10 +168,29 @@ describe('three nodes', () => {
     expect(holds & SplitHold.REDIS_PORT).not.toBe(0);
   });
 
+  it('do not expire keys by their wall clocks', async () => {
+    await cluster.connect(follower).call('SET', 'lease', 'held', 'EX', 600);
+    const later = Date.now() + 3_600_000;
+    const clock = jest.spyOn(Date, 'now').mockImplementation(() => later);
+    const replies = await Promise.all(
+      cluster.nodes.map((node) => cluster.connect(node).pipeline('SET tick 1', 'GET lease')),
+    ).finally(() => clock.mockRestore());
+    expect(replies).toEqual(Array(3).fill(['+OK', 'held']));
+  });
+
+  it('do not publish a message again when a node replays its log', async () => {
+    const [subscriber, publisher] = [cluster.connect(leader), cluster.connect(follower)];
+    await subscriber.call('SUBSCRIBE', 'news');
+    await publisher.pipeline('MULTI', 'SET sent 1', 'PUBLISH news first', 'EXEC');
+    expect(await subscriber.read()).toEqual(['message', 'news', 'first']);
+    follower = await cluster.restart(follower);
+    await cluster.connect(follower).pipeline('MULTI', 'SET sent 2', 'PUBLISH news next', 'EXEC');
+    expect(await subscriber.read()).toEqual(['message', 'news', 'next']);
+  });
+
   it('hide the loss of the leader from the clients of another node', async () => {
     const client = cluster.connect(follower);
     const digest = await client.call('SCRIPT', 'LOAD', "return redis.call('INCR', 'count')");
-    await client.call('SET', 'lease', 'held', 'PX', 600_000);
     const counts = [];
     let isStopped = false;
     const stopped = leader.stop().then(() => {
@@ -165,7 +200,6 @@ describe('three nodes', () => {
       counts.push(...(await client.pipeline('INCR count', `EVALSHA ${digest} 0`)));
     }
     await stopped;
-    expect(await client.call('PTTL', 'lease')).toBeGreaterThan(0);
     expect(counts).toEqual(counts.map((_, at) => at + 1));
     expect((await leaderOf(cluster, client)).id).not.toBe(leader.id);
   });

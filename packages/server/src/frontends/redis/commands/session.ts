@@ -17,6 +17,7 @@ import { REDIS_VERSION } from './info.js';
 import { type PortCommand, quoted } from './subcommands.js';
 
 const PONG = statusReply('PONG');
+const NOT_32_BITS = 'ERR value is out of range, value must between -2147483648 and 2147483647';
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 const HELLO_NEEDS_AUTH =
   'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH ' +
@@ -66,6 +67,7 @@ export const sessionCommands: readonly PortCommand[] = [
     arity: 2,
     run: (client, args) => {
       const index = integerOf(args[1]!);
+      if (index !== (index | 0)) throw new CommandError(NOT_32_BITS);
       if (index < 0 || index >= DATABASE_COUNT) {
         throw new CommandError('ERR DB index is out of range');
       }
