@@ -15,6 +15,7 @@ COPY packages/cli/package.json packages/cli/
 COPY packages/client/package.json packages/client/
 COPY packages/codec/package.json packages/codec/
 COPY packages/commands/package.json packages/commands/
+COPY packages/console/package.json packages/console/
 COPY packages/host/package.json packages/host/
 COPY packages/keyv/package.json packages/keyv/
 COPY packages/proto/package.json packages/proto/
@@ -55,9 +56,11 @@ COPY --from=build /build/packages/store/dist packages/store/dist
 COPY --from=build /build/packages/commands/dist packages/commands/dist
 COPY --from=build /build/packages/host/dist packages/host/dist
 COPY --from=build /build/packages/client/dist packages/client/dist
+COPY --from=build /build/packages/console/dist packages/console/dist
 COPY --from=build /build/packages/server/dist packages/server/dist
 COPY --from=build /build/packages/cli/dist packages/cli/dist
 COPY packages/cli/bin packages/cli/bin
+COPY packages/console/static packages/console/static
 COPY packages/server/bin packages/server/bin
 COPY deploy/healthcheck.mjs LICENSE ./
 

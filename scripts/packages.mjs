@@ -85,7 +85,8 @@ function buildDefect(folder, manifest) {
   const info = join(dist, '.tsbuildinfo');
   if (!existsSync(info) || statSync(info).mtimeMs < changedMs) return 'is older than its sources';
   const sourceOf = (file) => join(source, relative(dist, file)).replace(/\.js$/, '.ts');
-  const left = filesIn(dist).find((file) => file.endsWith('.js') && !existsSync(sourceOf(file)));
+  const hasSource = (file) => existsSync(sourceOf(file)) || existsSync(`${sourceOf(file)}x`);
+  const left = filesIn(dist).find((file) => file.endsWith('.js') && !hasSource(file));
   return left && `has ${relative(folder, left)}, whose source is gone`;
 }
 

@@ -1,6 +1,6 @@
 // Rules about who imports whom.
 import { posix } from 'node:path';
-import { folderOf, type Repository, sourceOf } from './repository.js';
+import { folderOf, type Repository, sourceOf, withJsx } from './repository.js';
 import type { Import, Source } from './source.js';
 
 interface Edge {
@@ -22,7 +22,8 @@ function edgesOf(repository: Repository): Edge[] {
 
 function resolve(repository: Repository, source: Source, specifier: string): string | undefined {
   if (specifier.startsWith('.')) {
-    return sourceOf(posix.join(posix.dirname(source.file), specifier));
+    const file = sourceOf(posix.join(posix.dirname(source.file), specifier));
+    return source.pkg === 'console' ? withJsx(repository.sources, file) : file;
   }
   const match = /^@cashe\/([^/]+)(\/.+)?$/.exec(specifier);
   if (match?.[1] === undefined) return undefined;
@@ -52,6 +53,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|proto|simulator)$))/],
+  ['console', /^(preact(\/hooks)?|uplot)$/],
   ['keyv', /^(?!@cashe\/(?!client$))/],
   ['testing', /^(?!@cashe\/(?!(codec|commands|store|client(\/core|\/commands)?)$))/],
   ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|server\/simulation|client\/core)$))/],
@@ -112,7 +114,7 @@ export function deepImports(repository: Repository): string[] {
  */
 const pinnedForNode20: ReadonlySet<string> = new Set(['light-my-request']);
 /** Dependencies of which a package reads a file, without importing their code. */
-const readAsFiles: ReadonlySet<string> = new Set(['wasmoon-lua5.1']);
+const readAsFiles: ReadonlySet<string> = new Set(['@cashe/console', 'wasmoon-lua5.1']);
 
 /** npm imports that the package's own package.json does not declare, and the other way round. */
 export function undeclaredDependencies(repository: Repository): string[] {

@@ -52,7 +52,9 @@ export function readRepository(root: string): Repository {
   const rootPackage = readJson(join(root, 'package.json'));
   const entries = new Set(scriptEntries(rootPackage['scripts']));
   for (const [name, manifest] of manifests) {
-    for (const target of manifest.exports.values()) entries.add(`${folderOf(name)}/${target}`);
+    for (const target of manifest.exports.values()) {
+      entries.add(withJsx(sources, `${folderOf(name)}/${target}`));
+    }
   }
   const rootDependencies = new Set(
     Object.keys({ ...rootPackage['dependencies'], ...rootPackage['devDependencies'] }),
@@ -64,7 +66,7 @@ function listFiles(root: string, folder: string): string[] {
   if (!existsSync(join(root, folder))) return [];
   return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
     .map((file) => posix.join(folder, file.replaceAll('\\', '/')))
-    .filter((file) => /\.(ts|mjs)$/.test(file))
+    .filter((file) => /\.(tsx?|mjs)$/.test(file))
     .sort();
 }
 
@@ -91,6 +93,11 @@ export function sourceOf(path: string): string {
     .normalize(path)
     .replace(/(^|\/)dist\//, '$1src/')
     .replace(/\.js$/, '.ts');
+}
+
+/** Returns the path of a .ts file's .tsx variant, if that is the one that exists. */
+export function withJsx(sources: readonly Source[], path: string): string {
+  return sources.some(({ file }) => file === `${path}x`) ? `${path}x` : path;
 }
 
 function scriptEntries(scripts: object | undefined): string[] {

@@ -74,7 +74,11 @@ export function nameOf(node: Node | undefined): string {
 }
 
 export function parseSource(file: string, text: string): Source {
-  const module = parseSync(text, { syntax: 'typescript', target: 'es2022' });
+  const module = parseSync(text, {
+    syntax: 'typescript',
+    tsx: file.endsWith('x'),
+    target: 'es2022',
+  });
   const lineStarts = [1];
   for (const [offset, byte] of Buffer.from(text).entries()) {
     if (byte === 10) lineStarts.push(offset + 2);

@@ -115,6 +115,14 @@ function actions(io: Io): Actions {
       return (await import('./dev-cluster/local-cluster.js')).runLocalCluster(options);
     },
     ...clusterHere(io),
+    top: async (options) => {
+      await silence();
+      const [{ top }, { openCluster }] = await Promise.all([
+        import('./commands/top/top.js'),
+        import('./connection/cluster-client.js'),
+      ]);
+      return top(openCluster, io, options);
+    },
     backup: async (file, options) => (await backups()).backup(file, options),
     restore: async (file, options) => (await backups()).restore(file, options),
     exec: async (words, options) =>

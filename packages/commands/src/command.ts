@@ -123,6 +123,11 @@ export interface CommandContext {
   select(index: number): void;
   /** Returns the number of this shard, then the start and end of each range of slots it owns. */
   shard(): number[];
+  /**
+   * Returns the key's type, revision, size, TTL in ms or -1, and tags; null if it does not exist.
+   * The revision is 0 if the key has a change that is not applied yet.
+   */
+  describe(key: Bytes): Reply;
   /** Returns a number in [0, 1). */
   random(): number;
   /**

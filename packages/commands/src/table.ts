@@ -1,7 +1,7 @@
 /** The table of all commands that the leader evaluates. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import { collectionCommands } from './collections/index.js';
-import { ALL_KEYS, type Command, NO_KEYS } from './command.js';
+import { ALL_KEYS, type Command, NO_KEYS, ONE_KEY } from './command.js';
 import { unknownCommand, wrongArity } from './errors.js';
 import { keyCommands } from './keys/index.js';
 import { scriptCommands } from './scripts/index.js';
@@ -36,6 +36,20 @@ const shardCommand: Command = {
   run: (context) => context.shard(),
 };
 
+/** Internal, and not listed: it serves the REST route `/v1/describe`. */
+const describeCommand: Command = {
+  name: 'cashe.describe',
+  group: 'generic',
+  summary: "Returns a key's type, revision, size, TTL and tags.",
+  syntax: 'key',
+  arity: 2,
+  access: 'read',
+  keys: ONE_KEY,
+  reply: 'any',
+  isNoScript: true,
+  run: (context, args) => context.describe(args[1]!),
+};
+
 export const commands: readonly Command[] = [
   ...stringCommands,
   ...keyCommands,
@@ -46,7 +60,7 @@ export const commands: readonly Command[] = [
 ];
 
 const byName: ReadonlyMap<string, Command> = new Map(
-  [...commands, shardCommand].flatMap((command) => [
+  [...commands, shardCommand, describeCommand].flatMap((command) => [
     [command.name, command],
     [command.name.toUpperCase(), command],
   ]),

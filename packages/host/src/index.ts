@@ -87,6 +87,7 @@ export type {
   WalState,
   WalStatus,
 } from './storage-ports.js';
+export type { ActivityObserver } from './telemetry/activity.js';
 export type { HostCondition, ReplicaCondition } from './telemetry/condition.js';
 export type { HostObserver, SnapshotKind } from './telemetry/observer.js';
 export type { HostTracer, WriteTrace } from './telemetry/tracer.js';

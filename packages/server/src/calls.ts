@@ -11,3 +11,9 @@ export { AddressInUseError, BindError, errorCode, errorText } from './net/errors
 export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
 export { readTextFile, unreadable } from './text-file.js';
+export {
+  BACKUP_FIRST_LINE,
+  BACKUP_FIRST_LINE_WITH_PARTS,
+  BACKUP_HEAD_BYTES,
+  backupFrame,
+} from './wire/backup-frames.js';

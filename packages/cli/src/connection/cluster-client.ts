@@ -6,6 +6,8 @@ import type {
   BackupResponse,
   ConfigureNodeRequest,
   ConfigureNodeResponse,
+  GetOverviewRequest,
+  GetOverviewResponse,
   GroupLeader,
   ListMembersResponse,
   MoveReplicaRequest,
@@ -29,6 +31,8 @@ export interface ClusterApi {
    * `nodeId`.
    */
   status(nodeId?: string): Promise<StatusResponse>;
+  /** Its strings are not escaped, so that keys stay exact. */
+  getOverview(request: GetOverviewRequest): Promise<GetOverviewResponse>;
   /** Linearizable, so it succeeds only if the meta group has a leader. */
   listMembers(): Promise<ListMembersResponse>;
   /** With `replace`, one new data directory may join under the same node id. */
@@ -90,6 +94,7 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
       await call((admin) => waitForConnection(admin, endpoint, timeoutMs));
     },
     status: (nodeId) => call((admin) => admin.status({ nodeId }, once)).then(escaped),
+    getOverview: (request) => call((admin) => admin.getOverview(request, once)),
     listMembers: () => call((admin) => admin.listMembers({}, once)).then(escaped),
     removeMember: (nodeId, replace) =>
       change((admin) => admin.removeMember({ nodeId, replace }, once)),

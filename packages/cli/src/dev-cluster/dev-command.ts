@@ -29,6 +29,11 @@ export function addDevCommand(
       'first Redis port (default: 6379; any free ports if that is busy or --base-port is set)',
       upTo(basePortMax, 'port'),
     )
+    .option(
+      '--rest-port <PORT>',
+      'first REST and console port (default: 8080, or any free ports, as for --redis-port)',
+      upTo(basePortMax, 'port'),
+    )
     .option('--data-dir <DIR>', "parent of the nodes' data directories", './data/local')
     .addOption(
       new Option('--log-level <LEVEL>', 'log level of the nodes')

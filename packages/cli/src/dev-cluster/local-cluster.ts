@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { describeFailure } from '@cashe/server/calls';
 import { greeting, type LocalOptions, localPlan, welcome } from './local-plan.js';
 import { LocalCluster } from './local-supervisor.js';
-import { firstTakenPort, redisPorts } from './ports.js';
+import { firstTakenPort, redisPorts, restPorts } from './ports.js';
 
 const serveTimeoutMs = 30_000;
 const secondSignalMs = 500;
@@ -27,7 +27,9 @@ const printError = (line: string): void => {
 };
 
 async function run(options: LocalOptions): Promise<number> {
-  const plan = localPlan(options, await redisPorts(options));
+  const redis = await redisPorts(options);
+  const rest = await restPorts(options, redis);
+  const plan = localPlan(options, redis, rest);
   const ports = plan.nodes.flatMap((node) => [node.clientPort, node.raftPort]);
   const taken = await firstTakenPort(ports);
   if (taken !== undefined) {
@@ -39,6 +41,11 @@ async function run(options: LocalOptions): Promise<number> {
   const takenRedis = await firstTakenPort(plan.nodes.flatMap((node) => node.redisPort ?? []));
   if (takenRedis !== undefined) {
     printError(`port ${takenRedis} is in use; free it or choose another --redis-port`);
+    return 1;
+  }
+  const takenRest = await firstTakenPort(rest);
+  if (takenRest !== undefined) {
+    printError(`port ${takenRest} is in use; free it or choose another --rest-port`);
     return 1;
   }
   mkdirSync(options.dataDir, { recursive: true });

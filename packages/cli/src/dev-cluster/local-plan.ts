@@ -6,6 +6,8 @@ export interface LocalOptions {
   readonly basePort: number;
   /** The first Redis port, if the user chose it. */
   readonly redisPort?: number | undefined;
+  /** The first REST port, if the user chose it. */
+  readonly restPort?: number | undefined;
   /** The number of initial members. An existing cluster keeps its members. */
   readonly nodes: number;
   readonly groups: number;
@@ -20,6 +22,7 @@ export interface LocalNode {
   readonly clientPort: number;
   readonly raftPort: number;
   readonly redisPort: number | undefined;
+  readonly restPort: number | undefined;
   /** Arguments of the `cashe` command. */
   readonly args: readonly string[];
 }
@@ -37,8 +40,12 @@ export const nodesMax = 9;
 /** Keeps the last peer port at or below 65535. */
 export const basePortMax: number = 65535 - raftPortOffset - (nodesMax - 1);
 
-/** `redisPorts` has one port for each node that serves Redis clients. */
-export function localPlan(options: LocalOptions, redisPorts: readonly number[] = []): LocalPlan {
+/** The lists have one port for each node that serves Redis or REST clients. */
+export function localPlan(
+  options: LocalOptions,
+  redisPorts: readonly number[] = [],
+  restPorts: readonly number[] = [],
+): LocalPlan {
   const foundersFile = join(options.dataDir, 'cluster.json');
   const founders = Array.from({ length: options.nodes }, (_, index): Founder => {
     const port = options.basePort + index;
@@ -52,6 +59,7 @@ export function localPlan(options: LocalOptions, redisPorts: readonly number[] =
     const clientPort = options.basePort + index;
     const raftPort = clientPort + raftPortOffset;
     const redisPort = redisPorts[index];
+    const restPort = restPorts[index];
     // Data from an earlier run may record different peer ports; --peer-route overrides them.
     const routes = founders
       .filter((other) => other.id !== founder.id)
@@ -63,13 +71,14 @@ export function localPlan(options: LocalOptions, redisPorts: readonly number[] =
       `--listenaddr=:${clientPort}`,
       `--raftaddr=:${raftPort}`,
       ...(redisPort === undefined ? [] : [`--redisaddr=:${redisPort}`]),
+      ...(restPort === undefined ? [] : [`--restaddr=:${restPort}`]),
       `--data-dir=${join(options.dataDir, founder.id)}`,
       `--log-level=${options.logLevel}`,
       '--log-format=pretty',
       ...(options.verbose ? [] : [`--log-file=${logFile(options, founder.id)}`]),
       ...routes,
     ];
-    return { id: founder.id, clientPort, raftPort, redisPort, args };
+    return { id: founder.id, clientPort, raftPort, redisPort, restPort, args };
   });
   const cluster = { genesis: founders, groups: options.groups, auto_split: 'on' };
   const foundersJson = `${JSON.stringify({ cluster }, null, 2)}\n`;
@@ -107,10 +116,12 @@ export function welcome(
     redisPort === undefined
       ? ''
       : `From any Redis client:\n  redis-cli -u redis://localhost:${redisPort} GET greeting\n\n`;
+  const restPort = running[0]?.restPort;
+  const web = restPort === undefined ? '' : `\nConsole: http://localhost:${restPort}/console/\n`;
   return `
 Cashe serves: ${running.length} nodes, data in ${options.dataDir}
 ${nodes.join('\n')}
-
+${web}
 Try it from another terminal:
   npx cashe set greeting hello${at}
   npx cashe get greeting${at}

@@ -4,19 +4,48 @@ import { acceptsConnections } from '@cashe/server/calls';
 import { DEFAULT_BASE_PORT, type LocalOptions } from './local-plan.js';
 
 const REDIS_PORT = 6379;
+const REST_PORT = 8080;
 
-/**
- * Chooses each node's Redis port. Only the cluster on the default ports tries Redis's usual port,
- * so that clusters that start together do not race for it.
- */
-export async function redisPorts(
-  { basePort, nodes, redisPort }: Pick<LocalOptions, 'basePort' | 'nodes' | 'redisPort'>,
+type Cluster = Pick<LocalOptions, 'basePort' | 'nodes'>;
+
+export function redisPorts(
+  options: Cluster & Pick<LocalOptions, 'redisPort'>,
   usualPort: number = REDIS_PORT,
 ): Promise<readonly number[]> {
-  const ports = Array.from({ length: nodes }, (_, index) => (redisPort ?? usualPort) + index);
-  if (redisPort !== undefined) return ports;
+  return choosePorts(options, options.redisPort, usualPort);
+}
+
+/** Never returns a free port that is among `reserved`, which nothing listens on yet. */
+export async function restPorts(
+  options: Cluster & Pick<LocalOptions, 'restPort'>,
+  reserved: readonly number[],
+  usualPort: number = REST_PORT,
+): Promise<readonly number[]> {
+  const { nodes, restPort } = options;
+  if (restPort !== undefined) return choosePorts(options, restPort, usualPort);
+  const isFree = (port: number): boolean => !reserved.includes(port);
+  const ports = await choosePorts(options, undefined, usualPort);
+  if (ports.every(isFree)) return ports;
+  return (await freePorts(nodes + reserved.length)).filter(isFree).slice(0, nodes);
+}
+
+/**
+ * Chooses one port for each node. Only the cluster on the default ports tries the usual port, so
+ * that clusters that start together do not race for it.
+ */
+async function choosePorts(
+  { basePort, nodes }: Cluster,
+  chosenPort: number | undefined,
+  usualPort: number,
+): Promise<readonly number[]> {
+  const ports = Array.from({ length: nodes }, (_, index) => (chosenPort ?? usualPort) + index);
+  if (chosenPort !== undefined) return ports;
   if (basePort === DEFAULT_BASE_PORT && (await firstTakenPort(ports)) === undefined) return ports;
-  const servers = ports.map(() => createServer().listen({ host: '127.0.0.1', port: 0 }));
+  return freePorts(nodes);
+}
+
+async function freePorts(count: number): Promise<readonly number[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));
   const free = servers.map((server) => (server.address() as AddressInfo).port);
   await Promise.all(servers.map((server) => once(server.close(), 'close')));

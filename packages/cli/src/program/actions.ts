@@ -15,6 +15,7 @@ import type { TransactionActions } from '../commands/keys/transaction-command.js
 import type { TtlActions } from '../commands/keys/ttl-commands.js';
 import type { WatchActions } from '../commands/keys/watch-command.js';
 import type { RecoverActions } from '../commands/offline/recover-command.js';
+import type { TopActions } from '../commands/top/top-command.js';
 import type { CallOptions } from '../connection/call-options.js';
 import type { DevActions } from '../dev-cluster/dev-command.js';
 
@@ -32,6 +33,7 @@ export interface Actions
     ImportActions,
     ConfigActions,
     DevActions,
+    TopActions,
     RecoverActions,
     ConfigSetActions,
     AccessActions {

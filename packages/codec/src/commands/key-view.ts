@@ -43,6 +43,8 @@ export interface StoredValue {
   readonly dataBytes: number;
   /** In cluster time; 0 if the key does not expire. */
   readonly expireAtMs: number;
+  /** Absent for a value that has not been applied to the store yet. */
+  metadata?(): { readonly revision: number; readonly tags: readonly string[] };
 }
 
 export interface KeyPage {

@@ -1,6 +1,7 @@
 /** Runs the commands of one unit with all their checks, and is the context that they see. */
 import {
   type Bytes,
+  binaryOfText,
   type CommandArgs,
   type CommandUnit,
   DATABASE_COUNT,
@@ -241,6 +242,14 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   select(index: number): void {
     this.keyspace = this.database(index);
+  }
+
+  describe(key: Bytes): Reply {
+    if (this.keyspace.type(key) === undefined) return null;
+    const value = this.overlay.lookup(storedKeyOf(this.keyspace.index, key), false)!;
+    const { revision, tags } = value.metadata?.() ?? { revision: 0, tags: [] };
+    const ttlMs = value.expireAtMs === 0 ? -1 : value.expireAtMs - this.environment.view.nowMs;
+    return [value.type, revision, value.dataBytes, ttlMs, ...tags.map(binaryOfText)];
   }
 
   shard(): number[] {

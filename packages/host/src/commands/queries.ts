@@ -60,6 +60,7 @@ export class Queries {
       return resultOf(Code.INVALID_ARGUMENT, 'malformed command request', noValue, 0);
     }
     const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
+    this.#commands.evaluated(request, evaluated.replies.length);
     return resultOf(Code.UNSPECIFIED, '', bytesOfBinary(encodeCommandResult(evaluated)), 0);
   }
 }

@@ -98,6 +98,11 @@ export class ReplicaCommands {
     return new Evaluator(environment);
   }
 
+  /** Reports the units of a request that were evaluated, for statistics. */
+  evaluated(request: CommandRequest, unitCount: number): void {
+    this.#context.activity?.evaluated(request, unitCount);
+  }
+
   /** Returns the group that owns the op's routing key, or undefined if this one does. */
   otherOwnerOf({ bytes, keyStart, keyEnd }: DecodedOp): number | undefined {
     const { group, store } = this.#replica;

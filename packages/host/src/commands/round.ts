@@ -157,6 +157,7 @@ export class Round {
     const request = requestOf(op);
     if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
     const evaluated = this.#evaluator.evaluate(request, caller, budget);
+    this.#leader.commands.evaluated(request, evaluated.replies.length);
     const result = encodeCommandResult(evaluated);
     budget.bytesLeft -= evaluated.bytes;
     budget.replyBytesLeft -= result.length;

@@ -23,6 +23,7 @@ import type {
 import type { Replica } from '../replica/replica.js';
 import type { ApplyObserver, ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import type { Wal } from '../storage-ports.js';
+import type { ActivityObserver } from '../telemetry/activity.js';
 import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 import { GroupCommit } from './group-commit.js';
@@ -53,6 +54,7 @@ interface HostPorts {
   readonly onApplied?: ApplyObserver;
   readonly observer?: HostObserver;
   readonly tracer?: HostTracer;
+  readonly activity?: ActivityObserver;
   /** Called once per tick, after the replicas have ticked. */
   readonly onTick: () => void;
   /** Called at the end of each loop iteration. Returning true schedules another one immediately. */
@@ -125,6 +127,7 @@ export class Host {
       onApplied: ports.onApplied,
       observer: ports.observer,
       tracer: ports.tracer,
+      activity: ports.activity,
     };
   }
 

@@ -9,6 +9,7 @@ import type { Clock, Logger, Scheduler, Transport } from '../ports.js';
 import type { ApplyObserver } from '../replica/replica-context.js';
 import type { NodeCalls } from '../requests/node-calls.js';
 import type { SnapshotStore, Wal } from '../storage-ports.js';
+import type { ActivityObserver } from '../telemetry/activity.js';
 import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 
@@ -60,4 +61,6 @@ export interface ClusterPorts {
   readonly observer?: HostObserver;
   /** Traces sampled batches. */
   readonly tracer?: HostTracer;
+  /** Receives the traffic that the replicas serve. */
+  readonly activity?: ActivityObserver;
 }

@@ -14,6 +14,7 @@ import type { GroupCommit } from '../loop/group-commit.js';
 import type { HostConfig } from '../loop/host-config.js';
 import type { Clock, Logger, PeerMessage, Transport } from '../ports.js';
 import type { SnapshotMarker } from '../storage-ports.js';
+import type { ActivityObserver } from '../telemetry/activity.js';
 import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 import type { ChangeFeed } from '../watch/change-feed.js';
@@ -81,6 +82,7 @@ export interface ReplicaContext {
   readonly onApplied: ApplyObserver | undefined;
   readonly observer?: HostObserver | undefined;
   readonly tracer?: HostTracer | undefined;
+  readonly activity?: ActivityObserver | undefined;
 }
 
 /** The replica's snapshots: taking, sending, receiving. */

@@ -6,6 +6,7 @@
 import {
   COMMANDS_FORMAT,
   Code,
+  type DecodedOp,
   type DerivedLimits,
   deriveLimits,
   type EntryCommand,
@@ -41,6 +42,7 @@ import {
 } from '../requests/writes.js';
 import { type SnapshotPorts, Snapshots } from '../snapshot/snapshots.js';
 import type { SnapshotMarker } from '../storage-ports.js';
+import { observed } from '../telemetry/activity.js';
 import { ReplicaReporter } from '../telemetry/replica-reporter.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import { ChangeReads } from '../watch/change-reads.js';
@@ -206,6 +208,14 @@ export class Replica implements ReplicaView {
   ): boolean {
     this.#context.wake();
     return this.#writes.pushCommand(command, deadlineMs, done);
+  }
+
+  /** Wraps the callback of a client's batch, so that the batch is counted once it is served. */
+  observed<Response extends { readonly code: Code }>(
+    ops: readonly (DecodedOp | undefined)[],
+    done: (response: Response) => void,
+  ): (response: Response) => void {
+    return observed(this.#context, ops, done);
   }
 
   /** Counts a hit or miss. Stale reads count here too, although they do not affect LRU order. */

@@ -70,7 +70,8 @@ export function submitWrite(
   const crc = context.crc32(batch.ops);
   const deadlineMs = context.nowMs + batch.remainingMs;
   const decodedOps = { ops, verdicts, format, weight, isEvaluated };
-  const write = { batch, origin, ...decodedOps, crc, deadlineMs, done, released };
+  const served = replica.observed(ops, done);
+  const write = { batch, origin, ...decodedOps, crc, deadlineMs, done: served, released };
   const deniedCount = replica.access.countDenied(origin, ops);
   const rejectedCount = verdicts.length + deniedCount;
   const isForbidden = deniedCount > 0 && rejectedCount === ops.length;
@@ -171,8 +172,10 @@ export function submitRead(
     replica.commands.waiters.read(read);
     return;
   }
+  // Watches and blocked commands wait on purpose, so only the other reads are measured.
+  read.done = replica.observed(ops, done);
   if (batch.consistency === Consistency.STALE) {
-    done(serveStale(replica, context, read));
+    read.done(serveStale(replica, context, read));
     return;
   }
   if (!replica.read(read)) done(rejectedRead(batch, Code.BUSY, replica.readQuotaMessage));

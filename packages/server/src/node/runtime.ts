@@ -19,6 +19,7 @@ import { defaultGrpcLimits, type GrpcLimits } from '../frontends/grpc/limits.js'
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
 import type { RedisLimits } from '../frontends/redis/limits.js';
 import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
+import type { Overview } from '../frontends/shared/overview/overview.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { realClock, realScheduler, turnScheduler } from '../real-time.js';
@@ -30,7 +31,9 @@ import {
   type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
+import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
+import type { NodeSources } from '../telemetry/metrics/sources.js';
 import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
 import {
@@ -58,6 +61,7 @@ import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
 import { warnAtStart } from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
 import { HttpPorts } from './wiring/http-ports.js';
+import { createOverview } from './wiring/overview.js';
 import { createPubSub } from './wiring/pubsub.js';
 import type { RedisPort } from './wiring/redis.js';
 import { createScriptEngine } from './wiring/scripts.js';
@@ -110,6 +114,8 @@ export class NodeRuntime implements RunningNode {
   readonly #genesisTerms: GenesisTerms;
   readonly #introductions: Introductions;
   readonly #observation: Observation;
+  readonly #activity: Activity;
+  readonly #overview: Overview;
   readonly #stopping: AbortController = new AbortController();
   readonly #pausing: Pausing = {
     signal: this.#stopping.signal,
@@ -152,7 +158,7 @@ export class NodeRuntime implements RunningNode {
       crc32: (bytes) => crc32(bytes),
       status: () => this.#status(),
     });
-    this.#observation = new Observation(options.id, options.http, {
+    const sources: NodeSources = {
       view: () => this.#status(),
       condition: () => this.#cluster?.condition(),
       peers: () => this.#transport.peers(),
@@ -164,7 +170,8 @@ export class NodeRuntime implements RunningNode {
       ],
       certificate: () => material,
       ending: () => (this.#exit?.kind === 'stopped' ? 'draining' : this.#exit?.kind),
-    });
+    };
+    this.#observation = new Observation(options.id, options.http, sources);
     const { reporters, tracing } = this.#observation;
     this.#access = createAccess(options, this.#calls, log, reporters);
     const { authenticator } = this.#access;
@@ -183,7 +190,12 @@ export class NodeRuntime implements RunningNode {
     });
     const tls = portTls(options.tls, material);
     const relay: Relay = (...args) => this.#transport.relay(...args);
-    this.#grpc = new GrpcServer({ dispatcher: this.#dispatcher, configuration, log, tls, relay });
+    const cluster = (): Cluster | undefined => this.#cluster;
+    const { activity, overview } = createOverview({ calls: this.#calls, sources, relay, cluster });
+    this.#activity = activity;
+    this.#overview = overview;
+    const dispatcher = this.#dispatcher;
+    this.#grpc = new GrpcServer({ dispatcher, configuration, log, tls, relay, overview });
     this.#transport = createTransport({
       identity: this.#addresses,
       scheduler: realScheduler,
@@ -263,6 +275,7 @@ export class NodeRuntime implements RunningNode {
       log: this.#log,
       dispatcher: this.#dispatcher,
       transport: this.#transport,
+      overview: this.#overview,
       observation: this.#observation,
       material: this.#material,
       genesisRecord: () => this.#admission?.genesis.bytes,
@@ -350,6 +363,7 @@ export class NodeRuntime implements RunningNode {
       scheduler: turnScheduler(),
       log: this.#log,
       ...this.#observation.clusterPorts(this.#transport),
+      activity: this.#activity.traffic,
       configurationCodec,
       calls: this.#calls,
       access: this.#access.ports,
@@ -380,6 +394,7 @@ export class NodeRuntime implements RunningNode {
     this.#watchServing();
     checkSettings(this.#calls, this.#options, this.#pausing, this.#log);
     cluster.start();
+    this.#activity.start();
     keepRecordCurrent(this.#calls, this.#addresses, this.#log, this.#pausing, cluster);
     const { clusterId } = genesis;
     this.#log.info('member of a cluster', { clusterId, replicaId: identity.replicaId });
@@ -604,6 +619,7 @@ export class NodeRuntime implements RunningNode {
     await this.#transport.stop(graceMs);
     await this.#http?.close();
     this.#observation.close();
+    this.#activity.stop();
   }
 }
 

@@ -1,4 +1,4 @@
-/** Both sides of the `Relay` RPC, which passes a client's status or backup call to another node. */
+/** Both sides of the `Relay` RPC, which passes a client's call to the node that can serve it. */
 import type { Origin } from '@cashe/codec';
 import { RaftService, RelayRequest, RelayResponse } from '@cashe/proto';
 import { type ServerWritableStream, type ServiceError, status } from '@grpc/grpc-js';
@@ -60,7 +60,8 @@ export class PeerRelay {
       sink.end({ code: status.UNAVAILABLE, details: `cannot relay to ${nodeId}: ${reason}` });
     };
     const link = [...this.#registry.nodes()].find(({ peer }) => peer.nodeId === nodeId)?.link;
-    const isStatus = call.$case === 'status';
+    // A report is as short as a status call, and shares its limits.
+    const isStatus = call.$case !== 'backup';
     if (link?.target === undefined || link.client === undefined) {
       unavailable('not connected to it');
       return;

@@ -132,4 +132,10 @@ class RecordValue implements StoredValue {
   get expireAtMs(): number {
     return this.engine.expiryOf(this.record);
   }
+
+  metadata(): { readonly revision: number; readonly tags: readonly string[] } {
+    const { records, tags } = this.engine;
+    const revision = records.counter(this.record, Counter.revision);
+    return { revision, tags: tags.namesOf(this.record) };
+  }
 }

@@ -107,6 +107,7 @@ function clusterSeeds({ nodeId }: SeedFacts): readonly MethodSeed[] {
   const nobody = { nodeId: 'nobody' };
   const requests = {
     status: {},
+    getOverview: { historySeconds: 2, samples: true },
     listMembers: {},
     addMember: addMember(nodeId),
     removeMember: { ...nobody, replace: false },

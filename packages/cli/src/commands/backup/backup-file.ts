@@ -1,19 +1,22 @@
 /**
- * The backup file format: a header line, then one frame (length, CRC-32, BackupResponse) per
- * message from the shard leaders, then an empty frame. The file is written under a temporary name,
- * and renamed after fsync.
+ * Writes and reads backup files, whose format is defined in the server's `wire/backup-frames.ts`. A
+ * file is written under a temporary name, and renamed after fsync.
  */
 import { createReadStream, type Stats } from 'node:fs';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { BackupResponse } from '@cashe/proto';
-import { unreadable } from '@cashe/server/calls';
+import {
+  BACKUP_FIRST_LINE,
+  BACKUP_FIRST_LINE_WITH_PARTS,
+  BACKUP_HEAD_BYTES,
+  backupFrame,
+  unreadable,
+} from '@cashe/server/calls';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
-const FIRST_LINE = Buffer.from('cashe backup 1\n');
-/** A file with parts has this line instead, so that earlier releases do not restore half of it. */
-const FIRST_LINE_WITH_PARTS = Buffer.from('cashe backup 2\n');
-const HEAD_BYTES = 8;
+const FIRST_LINE = Buffer.from(BACKUP_FIRST_LINE);
+const FIRST_LINE_WITH_PARTS = Buffer.from(BACKUP_FIRST_LINE_WITH_PARTS);
 /** Larger than any valid frame. A longer frame is reported as corrupt without being read. */
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -70,10 +73,7 @@ export class BackupWriter {
   }
 
   #frame(payload: Uint8Array): Promise<void> {
-    const head = Buffer.alloc(HEAD_BYTES);
-    head.writeUInt32LE(payload.length, 0);
-    head.writeUInt32LE(crc32(payload), 4);
-    return this.#append(Buffer.concat([head, payload]));
+    return this.#append(backupFrame(payload));
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
@@ -111,7 +111,7 @@ export async function* readBackup(file: string): AsyncGenerator<BackupResponse> 
       throw broken(file, foreignFormat(first));
     for (;;) {
       const at = input.taken;
-      const head = await take(HEAD_BYTES);
+      const head = await take(BACKUP_HEAD_BYTES);
       const length = head.readUInt32LE(0);
       const payload = length > FRAME_BYTES_MAX ? undefined : await take(length);
       const isIntact = payload !== undefined && crc32(payload) === head.readUInt32LE(4);

@@ -13,6 +13,14 @@ export interface Admin {
     request?: Input<messages.StatusRequest>,
     options?: AdminCallOptions,
   ): Promise<messages.StatusResponse>;
+  /**
+   * GetOverview returns the health and recent activity of the whole cluster, which the responding
+   * node collects from all members. It needs no leader. It names only keys that the caller may read.
+   */
+  getOverview(
+    request?: Input<messages.GetOverviewRequest>,
+    options?: AdminCallOptions,
+  ): Promise<messages.GetOverviewResponse>;
   /** ListMembers returns the members and their replicas. The read is linearizable. */
   listMembers(
     request?: Input<messages.ListMembersRequest>,
@@ -149,6 +157,7 @@ export function createAdmin(load: () => Promise<AdminInvoker>): Admin {
     };
   return {
     status: unary('Status'),
+    getOverview: unary('GetOverview'),
     listMembers: unary('ListMembers'),
     addMember: unary('AddMember'),
     removeMember: unary('RemoveMember'),

@@ -317,6 +317,177 @@ export interface CacheSettings {
   notifyKeyspaceEvents?: number | undefined;
 }
 
+/** GetOverviewRequest selects the details of an overview. */
+export interface GetOverviewRequest {
+  /** The number of points in the history; at most 300. 0 means 1. */
+  historySeconds: number;
+  /**
+   * Includes the hottest and largest keys and the slowest requests. The nodes then search for the
+   * largest keys for the next minute.
+   */
+  samples: boolean;
+}
+
+/** GetOverviewResponse describes the whole cluster. */
+export interface GetOverviewResponse {
+  /** Cluster identity; empty until the responding node belongs to one. */
+  clusterId: string;
+  /** The responding node. */
+  nodeId: string;
+  /** The responding node's clock, in ms since 1970. */
+  timeMs: number;
+  /** What is wrong, one sentence each; empty if the cluster is healthy. */
+  problems: string[];
+  /** The remaining rebalancing work; empty if there is none, or if group 0 has no leader. */
+  moves: string[];
+  /** Progress of rebalancing; absent if nothing remains or it is not known. */
+  progress: MoveProgress | undefined;
+  /** The cache limit of each node, in accounted bytes. */
+  bytesMax: number;
+  /** The members by node id. */
+  nodes: NodeOverview[];
+  /** All groups, by number. */
+  shards: ShardOverview[];
+  /**
+   * One point per second, oldest first. Counts are sums over the nodes that responded, and the
+   * other fields are the highest value of any of them.
+   */
+  history: ActivityPoint[];
+  /** Present if requested. */
+  samples: Samples | undefined;
+}
+
+/** MoveProgress measures the progress of replica moves and splits. */
+export interface MoveProgress {
+  /** Shard replicas that are on their final node and have caught up. */
+  replicasInPlace: number;
+  /** Target number of shard replicas. */
+  replicasWanted: number;
+  /** Slots that the current split has migrated. */
+  slotsMoved: number;
+  /** Total slots that the current split migrates; 0 if no split is running. */
+  slotsToMove: number;
+}
+
+/** NodeOverview describes one member. */
+export interface NodeOverview {
+  nodeId: string;
+  /** Address for clients, host:port. */
+  clientAddress: string;
+  zone: string;
+  cordoned: boolean;
+  /** True once the node's removal has been requested. */
+  leaving: boolean;
+  /** The node reported in time. Otherwise its measurements are 0. */
+  reachable: boolean;
+  /** The node's readiness checks pass. */
+  ready: boolean;
+  /** The node votes in some group. */
+  voter: boolean;
+  /** The groups that it leads. */
+  leads: number[];
+  /** The number of its replicas. */
+  replicas: number;
+  /** The largest lag of its replicas. */
+  lagEntries: number;
+  /** Accounted bytes of all its replicas. */
+  bytes: number;
+  /** Resident memory of its process. */
+  residentBytes: number;
+  /** Ops and commands that its replicas served in the last second. */
+  opsPerSecond: number;
+  /** Version of the software. */
+  version: string;
+  uptimeMs: number;
+}
+
+/** ShardOverview describes one group. */
+export interface ShardOverview {
+  group: number;
+  /** How many of the 1,024 slots it owns. */
+  slots: number;
+  /** The node that reports that it leads the latest term; empty if there is none. */
+  leader: string;
+  term: number;
+  /** Number of keys. */
+  entries: number;
+  /** Accounted bytes of one replica. */
+  bytes: number;
+  replicas: ReplicaOverview[];
+}
+
+/** ReplicaOverview describes one replica of a group. */
+export interface ReplicaOverview {
+  nodeId: string;
+  voter: boolean;
+  /** The replica will be removed. */
+  leaving: boolean;
+  /** Committed log entries that it has not applied; absent if it did not report. */
+  lagEntries?: number | undefined;
+}
+
+/** ActivityPoint measures one second. */
+export interface ActivityPoint {
+  /** Ops and commands served. Their sum is exact, and above 500 per node the split is an estimate. */
+  reads: number;
+  writes: number;
+  hits: number;
+  misses: number;
+  evictions: number;
+  /** Time from a batch's arrival at the replica that serves it to its response; 0 without batches. */
+  latencyP50Us: number;
+  latencyP99Us: number;
+  /** Accounted bytes of a node's replicas. */
+  bytes: number;
+}
+
+/** Samples lists up to 20 keys or requests of each kind, the most notable first. */
+export interface Samples {
+  hotKeys: HotKey[];
+  largestKeys: LargeKey[];
+  /** Of the last five minutes. */
+  slowRequests: SlowRequest[];
+  /** How many keys the search for the largest has covered. */
+  keysExamined: number;
+}
+
+/** HotKey estimates a key's use over about the last five seconds. */
+export interface HotKey {
+  key: KeyName | undefined;
+  readsPerMinute: number;
+  writesPerMinute: number;
+}
+
+/** KeyName names a key of any database. */
+export interface KeyName {
+  name: string;
+  /** The key is not UTF-8, so `name` shows backslashes and all but printable ASCII as \xNN. */
+  escaped: boolean;
+  database: number;
+}
+
+/** LargeKey is a key with its current size. */
+export interface LargeKey {
+  key: KeyName | undefined;
+  /** string, hash, set, zset, list or stream. */
+  type: string;
+  /** The size of its value or elements. */
+  bytes: number;
+}
+
+/** SlowRequest is a batch of ops or commands, which were served together. */
+export interface SlowRequest {
+  /** When it was served, in ms since 1970. */
+  timeMs: number;
+  durationUs: number;
+  /** Up to four distinct names: ops in lower camel case, and Redis commands in upper case. */
+  commands: string[];
+  /** The number of its ops and commands. */
+  ops: number;
+  /** Its first key; absent if it has none, or if the caller may not read it. */
+  key: KeyName | undefined;
+}
+
 export interface ListMembersRequest {
 }
 
@@ -361,18 +532,6 @@ export interface ReplicaPlace {
   leaving: boolean;
   /** True for the leader of the group. */
   leader: boolean;
-}
-
-/** MoveProgress measures the progress of replica moves and splits. */
-export interface MoveProgress {
-  /** Shard replicas that are on their final node and have caught up. */
-  replicasInPlace: number;
-  /** Target number of shard replicas. */
-  replicasWanted: number;
-  /** Slots that the current split has migrated. */
-  slotsMoved: number;
-  /** Total slots that the current split migrates; 0 if no split is running. */
-  slotsToMove: number;
 }
 
 /** AddMemberRequest describes a joining node. */

@@ -12,6 +12,8 @@ import {
   ClusterService as clusterDefinition,
   type GetAccessRequest,
   type GetAccessResponse,
+  type GetOverviewRequest,
+  type GetOverviewResponse,
   type GetSettingsRequest,
   type GetSettingsResponse,
   type ListMembersRequest,
@@ -52,7 +54,8 @@ import {
   transferCall,
 } from '../shared/admin-calls.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
-import { invalidArgument, shown } from '../shared/failure.js';
+import { invalidArgument, refused, shown } from '../shared/failure.js';
+import type { Overview } from '../shared/overview/overview.js';
 import { watchError, watchTopology } from '../shared/topology-watch.js';
 import { type BackupCall, streamBackup } from './backup-stream.js';
 import { leaderMessage, statusResponse, topologyResponse } from './cluster-views.js';
@@ -72,6 +75,7 @@ interface ClusterServiceOptions {
   readonly configuration: NodeConfiguration;
   readonly principalOf: PrincipalOf;
   readonly relay: Relay | undefined;
+  readonly overview: Overview | undefined;
   /** Software version, reported by Status. */
   readonly version: string;
 }
@@ -89,6 +93,7 @@ export class ClusterService {
     const { unary } = this.#options;
     const definition = {
       status: receiving(clusterDefinition.status),
+      getOverview: receiving(clusterDefinition.getOverview),
       listMembers: receiving(clusterDefinition.listMembers),
       addMember: receiving(clusterDefinition.addMember),
       removeMember: receiving(clusterDefinition.removeMember),
@@ -108,6 +113,7 @@ export class ClusterService {
     };
     server.addService(definition, {
       status: unary.handle('status', this.#status),
+      getOverview: unary.handle('getOverview', this.#getOverview),
       listMembers: unary.handle('listMembers', this.#listMembers),
       addMember: unary.handle('addMember', this.#addMember),
       removeMember: unary.handle('removeMember', this.#removeMember),
@@ -137,6 +143,15 @@ export class ClusterService {
       return relayedStatus(relay, nodeId, call.origin);
     }
     return statusResponse({ node, limits: dispatcher.calls.hello()?.limits, version });
+  };
+
+  readonly #getOverview: UnaryHandler<GetOverviewRequest, GetOverviewResponse> = async (
+    request,
+    call,
+  ) => {
+    const { overview } = this.#options;
+    if (overview === undefined) throw refused('UNAVAILABLE', 'this node keeps no statistics');
+    return overview.collect(request, call);
   };
 
   readonly #listMembers: UnaryHandler<ListMembersRequest, ListMembersResponse> = async (

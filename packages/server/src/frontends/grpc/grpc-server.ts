@@ -16,6 +16,7 @@ import type { Relay, RelayHandler } from '../../wire/relay.js';
 import { CommandExecutor } from '../shared/commands/execute.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { CallFailure } from '../shared/failure.js';
+import type { Overview } from '../shared/overview/overview.js';
 import { ClusterService } from './cluster-service.js';
 import { Health } from './health.js';
 import { KvService } from './kv-service.js';
@@ -44,6 +45,8 @@ interface GrpcServerOptions {
    * the groups that it leads.
    */
   readonly relay?: Relay | undefined;
+  /** Without it, GetOverview is unavailable. */
+  readonly overview?: Overview | undefined;
 }
 
 /** Current load on the client port, for metrics. */
@@ -118,8 +121,9 @@ export class GrpcServer {
     });
     const streams = { watches: topology, backups };
     const cluster = { dispatcher, unary, ...streams, configuration, version, principalOf };
-    new ClusterService({ ...cluster, relay: options.relay }).addToServer(this.#server);
-    this.serveRelayed = relayHandler(dispatcher, version, backupStreamsMax);
+    const { relay, overview } = options;
+    new ClusterService({ ...cluster, relay, overview }).addToServer(this.#server);
+    this.serveRelayed = relayHandler(dispatcher, version, backupStreamsMax, overview);
     this.#health.addToServer(this.#server, health);
     addReflection(this.#server, reflection);
     // The topology listener also fires when the access policy changes.

@@ -5,6 +5,7 @@ import type { Relay, RelayHandler } from '../../wire/relay.js';
 import { throwRejection } from '../shared/admin-calls.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { CallError, failureOf } from '../shared/failure.js';
+import type { Overview } from '../shared/overview/overview.js';
 import { serveBackup } from './backup-stream.js';
 import { statusResponse } from './cluster-views.js';
 import { toInternalStatus, toStatus } from './status.js';
@@ -38,6 +39,7 @@ export function relayHandler(
   dispatcher: Dispatcher,
   version: string,
   backupsMax: number,
+  overview: Overview | undefined,
 ): RelayHandler {
   const { calls } = dispatcher;
   let backups = 0;
@@ -58,6 +60,11 @@ export function relayHandler(
           version,
         });
         sink.write({ $case: 'status', value }, () => sink.end());
+      } else if (call.$case === 'report') {
+        throwRejection(calls.checkView(origin, 'status'));
+        const value = overview?.report(origin, call.value);
+        if (value === undefined) sink.end();
+        else sink.write({ $case: 'report', value }, () => sink.end());
       } else if (backups === backupsMax) {
         const message = `the leader already serves ${backupsMax} relayed backups`;
         sink.end(toStatus({ code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message }));

@@ -265,7 +265,7 @@ function createApp(server: Server, connections: HttpConnections): FastifyInstanc
 }
 
 /** Query parameters parsed as integers. Any parameter not listed in these sets is a string. */
-const integers: ReadonlySet<string> = new Set(['ttl', 'timeout', 'limit']);
+const integers: ReadonlySet<string> = new Set(['ttl', 'timeout', 'limit', 'history_seconds']);
 /** Counter arguments, which stay strings when a number would lose precision. */
 const counts: ReadonlySet<string> = new Set(['by', 'initial', 'min', 'max']);
 const switches: ReadonlySet<string> = new Set([
@@ -277,6 +277,7 @@ const switches: ReadonlySet<string> = new Set([
   'return_previous',
   'all',
   'previous_values',
+  'samples',
 ]);
 
 const integerPattern = /^(0|-?[1-9][0-9]{0,15})$/;

@@ -1,5 +1,8 @@
+import type { Origin } from '@cashe/codec';
 import type { AdminResponse, Logger, Requester } from '@cashe/host';
+import type { RelaySink } from '../../wire/relay.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
+import type { Overview } from '../shared/overview/overview.js';
 import type { BodyBudget } from './body.js';
 import type { RestLimits } from './limits.js';
 import type { RouteHandlers } from './route-handlers.js';
@@ -10,6 +13,9 @@ export interface RestNode {
   readonly log: Logger;
   /** Software version. */
   readonly version: string;
+  readonly overview: Pick<Overview, 'collect'>;
+  /** Streams the backup of a group from its leader. */
+  backup(group: number, origin: Origin, sink: RelaySink): void;
   /** Adds the node that was started with `--wait-for-join` at this Raft address. */
   addByAddress(call: AddByAddress, requester: Requester): Promise<AdminResponse>;
 }

@@ -2,16 +2,20 @@
 import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
 import { connectionOrigins } from '../../net/connection-origins.js';
+import { addBackupRoute } from './backup-route.js';
 import { addBatchRoute } from './batch-route.js';
 import type { BrowserPolicy } from './browser-guard.js';
 import { addClusterRoutes } from './cluster-routes.js';
 import { addCompatRoutes, compatHint } from './compat/routes.js';
+import { addConsoleRoutes } from './console-routes.js';
+import { addDescribeRoute } from './describe-route.js';
 import { addDesiredStateRoutes } from './desired-state-routes.js';
 import { addExecuteRoute } from './execute-route.js';
 import { HttpPort, type HttpTls } from './http-port.js';
 import { addKeyRoutes } from './key-routes.js';
 import type { HttpLimits, RestLimits } from './limits.js';
 import { addOpenApi, addOpenApiRoute } from './openapi.js';
+import { addOverviewRoute } from './overview-route.js';
 import type { RestNode } from './parts.js';
 import { rejectUnsupportedPreconditions } from './preconditions.js';
 import { RouteHandlers } from './route-handlers.js';
@@ -44,6 +48,7 @@ export function createRestServer(options: RestServerOptions): Promise<HttpPort> 
     register: (app) => {
       register?.(app);
       addRest(app, options);
+      addConsoleRoutes(app);
     },
   });
 }
@@ -62,11 +67,14 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
     // Each module gets its own fastify scope, because they use different body parsers.
     app.register(scope((keys) => addKeyRoutes(keys, parts)));
     app.register(scope((keys) => addScanRoute(keys, parts)));
+    app.register(scope((keys) => addDescribeRoute(keys, parts)));
     app.register(scope((watches) => addWatchRoute(watches, parts)));
     app.register(scope((batch) => addBatchRoute(batch, parts)));
     app.register(scope((atomic) => addTransactionRoutes(atomic, parts)));
     app.register(scope((commands) => addExecuteRoute(commands, parts)));
     app.register(scope((cluster) => addClusterRoutes(cluster, parts)));
+    app.register(scope((cluster) => addOverviewRoute(cluster, parts)));
+    app.register(scope((cluster) => addBackupRoute(cluster, parts)));
     app.register(scope((intended) => addDesiredStateRoutes(intended, parts)));
     app.register(scope(addOpenApiRoute));
   });

@@ -2,7 +2,9 @@
 
 import type { Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
+import { serveBackup } from '../../frontends/grpc/backup-stream.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
+import type { Overview } from '../../frontends/shared/overview/overview.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import { realClock, realScheduler } from '../../real-time.js';
 import type { PeerTransport } from '../../rpc/index.js';
@@ -16,7 +18,8 @@ interface HttpPortsOptions {
   readonly options: Pick<NodeOptions, 'http' | 'insecure' | 'limits' | 'peerRoutes'>;
   readonly log: Logger;
   readonly dispatcher: Dispatcher;
-  readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt'>;
+  readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt' | 'relay'>;
+  readonly overview: Overview;
   readonly observation: Observation;
   /** Undefined without TLS. */
   readonly material: TlsMaterial | undefined;
@@ -111,6 +114,9 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     heldBytesMax: options.limits.traffic.totalBytesMax,
     tls: material && { material, clientAuth: http.clientAuth },
     version: packageVersion(),
+    overview: ports.overview,
+    backup: (group, origin, sink) =>
+      serveBackup(dispatcher, group, origin, sink, (...args) => transport.relay(...args)),
     addByAddress: ({ nodeId, raftAddress }, requester) => {
       const address = peerRoutes.get(nodeId) ?? raftAddress;
       return addByAddress(adding, { nodeId, raftAddress: address }, requester);

@@ -1211,6 +1211,169 @@ export interface ConfigureNodeResponse {
   principalsMax: number;
 }
 
+/** GetOverviewRequest selects the details of an overview. */
+export interface GetOverviewRequest {
+  /** The number of points in the history; at most 300. 0 means 1. */
+  historySeconds: number;
+  /**
+   * Includes the hottest and largest keys and the slowest requests. The nodes then search for the
+   * largest keys for the next minute.
+   */
+  samples: boolean;
+}
+
+/** GetOverviewResponse describes the whole cluster. */
+export interface GetOverviewResponse {
+  /** Cluster identity; empty until the responding node belongs to one. */
+  clusterId: string;
+  /** The responding node. */
+  nodeId: string;
+  /** The responding node's clock, in ms since 1970. */
+  timeMs: number;
+  /** What is wrong, one sentence each; empty if the cluster is healthy. */
+  problems: string[];
+  /** The remaining rebalancing work; empty if there is none, or if group 0 has no leader. */
+  moves: string[];
+  /** Progress of rebalancing; absent if nothing remains or it is not known. */
+  progress:
+    | MoveProgress
+    | undefined;
+  /** The cache limit of each node, in accounted bytes. */
+  bytesMax: number;
+  /** The members by node id. */
+  nodes: NodeOverview[];
+  /** All groups, by number. */
+  shards: ShardOverview[];
+  /**
+   * One point per second, oldest first. Counts are sums over the nodes that responded, and the
+   * other fields are the highest value of any of them.
+   */
+  history: ActivityPoint[];
+  /** Present if requested. */
+  samples: Samples | undefined;
+}
+
+/** NodeOverview describes one member. */
+export interface NodeOverview {
+  nodeId: string;
+  /** Address for clients, host:port. */
+  clientAddress: string;
+  zone: string;
+  cordoned: boolean;
+  /** True once the node's removal has been requested. */
+  leaving: boolean;
+  /** The node reported in time. Otherwise its measurements are 0. */
+  reachable: boolean;
+  /** The node's readiness checks pass. */
+  ready: boolean;
+  /** The node votes in some group. */
+  voter: boolean;
+  /** The groups that it leads. */
+  leads: number[];
+  /** The number of its replicas. */
+  replicas: number;
+  /** The largest lag of its replicas. */
+  lagEntries: number;
+  /** Accounted bytes of all its replicas. */
+  bytes: number;
+  /** Resident memory of its process. */
+  residentBytes: number;
+  /** Ops and commands that its replicas served in the last second. */
+  opsPerSecond: number;
+  /** Version of the software. */
+  version: string;
+  uptimeMs: number;
+}
+
+/** ShardOverview describes one group. */
+export interface ShardOverview {
+  group: number;
+  /** How many of the 1,024 slots it owns. */
+  slots: number;
+  /** The node that reports that it leads the latest term; empty if there is none. */
+  leader: string;
+  term: number;
+  /** Number of keys. */
+  entries: number;
+  /** Accounted bytes of one replica. */
+  bytes: number;
+  replicas: ReplicaOverview[];
+}
+
+/** ReplicaOverview describes one replica of a group. */
+export interface ReplicaOverview {
+  nodeId: string;
+  voter: boolean;
+  /** The replica will be removed. */
+  leaving: boolean;
+  /** Committed log entries that it has not applied; absent if it did not report. */
+  lagEntries?: number | undefined;
+}
+
+/** ActivityPoint measures one second. */
+export interface ActivityPoint {
+  /** Ops and commands served. Their sum is exact, and above 500 per node the split is an estimate. */
+  reads: number;
+  writes: number;
+  hits: number;
+  misses: number;
+  evictions: number;
+  /** Time from a batch's arrival at the replica that serves it to its response; 0 without batches. */
+  latencyP50Us: number;
+  latencyP99Us: number;
+  /** Accounted bytes of a node's replicas. */
+  bytes: number;
+}
+
+/** Samples lists up to 20 keys or requests of each kind, the most notable first. */
+export interface Samples {
+  hotKeys: HotKey[];
+  largestKeys: LargeKey[];
+  /** Of the last five minutes. */
+  slowRequests: SlowRequest[];
+  /** How many keys the search for the largest has covered. */
+  keysExamined: number;
+}
+
+/** KeyName names a key of any database. */
+export interface KeyName {
+  name: string;
+  /** The key is not UTF-8, so `name` shows backslashes and all but printable ASCII as \xNN. */
+  escaped: boolean;
+  database: number;
+}
+
+/** HotKey estimates a key's use over about the last five seconds. */
+export interface HotKey {
+  key: KeyName | undefined;
+  readsPerMinute: number;
+  writesPerMinute: number;
+}
+
+/** LargeKey is a key with its current size. */
+export interface LargeKey {
+  key:
+    | KeyName
+    | undefined;
+  /** string, hash, set, zset, list or stream. */
+  type: string;
+  /** The size of its value or elements. */
+  bytes: number;
+}
+
+/** SlowRequest is a batch of ops or commands, which were served together. */
+export interface SlowRequest {
+  /** When it was served, in ms since 1970. */
+  timeMs: number;
+  durationUs: number;
+  /** Up to four distinct names: ops in lower camel case, and Redis commands in upper case. */
+  commands: string[];
+  /** The number of its ops and commands. */
+  ops: number;
+  /** Its first key; absent if it has none, or if the caller may not read it. */
+  key: KeyName | undefined;
+}
+
 function createBaseStatusRequest(): StatusRequest {
   return { nodeId: undefined };
 }
@@ -7858,6 +8021,1788 @@ export const ConfigureNodeResponse: MessageFns<ConfigureNodeResponse> = {
   },
 };
 
+function createBaseGetOverviewRequest(): GetOverviewRequest {
+  return { historySeconds: 0, samples: false };
+}
+
+export const GetOverviewRequest: MessageFns<GetOverviewRequest> = {
+  encode(message: GetOverviewRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.historySeconds !== 0) {
+      writer.uint32(8).uint32(message.historySeconds);
+    }
+    if (message.samples !== false) {
+      writer.uint32(16).bool(message.samples);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetOverviewRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetOverviewRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.historySeconds = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.samples = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): GetOverviewRequest {
+    return {
+      historySeconds: isSet(object.historySeconds)
+        ? globalThis.Number(object.historySeconds)
+        : isSet(object.history_seconds)
+        ? globalThis.Number(object.history_seconds)
+        : 0,
+      samples: isSet(object.samples) ? globalThis.Boolean(object.samples) : false,
+    };
+  },
+
+  toJSON(message: GetOverviewRequest): unknown {
+    const obj: any = {};
+    if (message.historySeconds !== 0) {
+      obj.historySeconds = Math.round(message.historySeconds);
+    }
+    if (message.samples !== false) {
+      obj.samples = message.samples;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<GetOverviewRequest>): GetOverviewRequest {
+    return GetOverviewRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetOverviewRequest>): GetOverviewRequest {
+    const message = createBaseGetOverviewRequest();
+    message.historySeconds = object.historySeconds ?? 0;
+    message.samples = object.samples ?? false;
+    return message;
+  },
+};
+
+function createBaseGetOverviewResponse(): GetOverviewResponse {
+  return {
+    clusterId: "",
+    nodeId: "",
+    timeMs: 0,
+    problems: [],
+    moves: [],
+    progress: undefined,
+    bytesMax: 0,
+    nodes: [],
+    shards: [],
+    history: [],
+    samples: undefined,
+  };
+}
+
+export const GetOverviewResponse: MessageFns<GetOverviewResponse> = {
+  encode(message: GetOverviewResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.clusterId !== "") {
+      writer.uint32(10).string(message.clusterId);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(18).string(message.nodeId);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(24).uint64(message.timeMs);
+    }
+    for (const v of message.problems) {
+      writer.uint32(34).string(v!);
+    }
+    for (const v of message.moves) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.progress !== undefined) {
+      MoveProgress.encode(message.progress, writer.uint32(50).fork()).join();
+    }
+    if (message.bytesMax !== 0) {
+      writer.uint32(56).uint64(message.bytesMax);
+    }
+    for (const v of message.nodes) {
+      NodeOverview.encode(v!, writer.uint32(66).fork()).join();
+    }
+    for (const v of message.shards) {
+      ShardOverview.encode(v!, writer.uint32(74).fork()).join();
+    }
+    for (const v of message.history) {
+      ActivityPoint.encode(v!, writer.uint32(82).fork()).join();
+    }
+    if (message.samples !== undefined) {
+      Samples.encode(message.samples, writer.uint32(90).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetOverviewResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetOverviewResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.timeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.problems.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.moves.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.progress = MoveProgress.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.bytesMax = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.nodes.push(NodeOverview.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.shards.push(ShardOverview.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.history.push(ActivityPoint.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.samples = Samples.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): GetOverviewResponse {
+    return {
+      clusterId: isSet(object.clusterId)
+        ? globalThis.String(object.clusterId)
+        : isSet(object.cluster_id)
+        ? globalThis.String(object.cluster_id)
+        : "",
+      nodeId: isSet(object.nodeId)
+        ? globalThis.String(object.nodeId)
+        : isSet(object.node_id)
+        ? globalThis.String(object.node_id)
+        : "",
+      timeMs: isSet(object.timeMs)
+        ? globalThis.Number(object.timeMs)
+        : isSet(object.time_ms)
+        ? globalThis.Number(object.time_ms)
+        : 0,
+      problems: globalThis.Array.isArray(object?.problems) ? object.problems.map((e: any) => globalThis.String(e)) : [],
+      moves: globalThis.Array.isArray(object?.moves) ? object.moves.map((e: any) => globalThis.String(e)) : [],
+      progress: isSet(object.progress) ? MoveProgress.fromJSON(object.progress) : undefined,
+      bytesMax: isSet(object.bytesMax)
+        ? globalThis.Number(object.bytesMax)
+        : isSet(object.bytes_max)
+        ? globalThis.Number(object.bytes_max)
+        : 0,
+      nodes: globalThis.Array.isArray(object?.nodes) ? object.nodes.map((e: any) => NodeOverview.fromJSON(e)) : [],
+      shards: globalThis.Array.isArray(object?.shards) ? object.shards.map((e: any) => ShardOverview.fromJSON(e)) : [],
+      history: globalThis.Array.isArray(object?.history)
+        ? object.history.map((e: any) => ActivityPoint.fromJSON(e))
+        : [],
+      samples: isSet(object.samples) ? Samples.fromJSON(object.samples) : undefined,
+    };
+  },
+
+  toJSON(message: GetOverviewResponse): unknown {
+    const obj: any = {};
+    if (message.clusterId !== "") {
+      obj.clusterId = message.clusterId;
+    }
+    if (message.nodeId !== "") {
+      obj.nodeId = message.nodeId;
+    }
+    if (message.timeMs !== 0) {
+      obj.timeMs = Math.round(message.timeMs);
+    }
+    if (message.problems?.length) {
+      obj.problems = message.problems;
+    }
+    if (message.moves?.length) {
+      obj.moves = message.moves;
+    }
+    if (message.progress !== undefined) {
+      obj.progress = MoveProgress.toJSON(message.progress);
+    }
+    if (message.bytesMax !== 0) {
+      obj.bytesMax = Math.round(message.bytesMax);
+    }
+    if (message.nodes?.length) {
+      obj.nodes = message.nodes.map((e) => NodeOverview.toJSON(e));
+    }
+    if (message.shards?.length) {
+      obj.shards = message.shards.map((e) => ShardOverview.toJSON(e));
+    }
+    if (message.history?.length) {
+      obj.history = message.history.map((e) => ActivityPoint.toJSON(e));
+    }
+    if (message.samples !== undefined) {
+      obj.samples = Samples.toJSON(message.samples);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<GetOverviewResponse>): GetOverviewResponse {
+    return GetOverviewResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetOverviewResponse>): GetOverviewResponse {
+    const message = createBaseGetOverviewResponse();
+    message.clusterId = object.clusterId ?? "";
+    message.nodeId = object.nodeId ?? "";
+    message.timeMs = object.timeMs ?? 0;
+    message.problems = object.problems?.map((e) => e) || [];
+    message.moves = object.moves?.map((e) => e) || [];
+    message.progress = (object.progress !== undefined && object.progress !== null)
+      ? MoveProgress.fromPartial(object.progress)
+      : undefined;
+    message.bytesMax = object.bytesMax ?? 0;
+    message.nodes = object.nodes?.map((e) => NodeOverview.fromPartial(e)) || [];
+    message.shards = object.shards?.map((e) => ShardOverview.fromPartial(e)) || [];
+    message.history = object.history?.map((e) => ActivityPoint.fromPartial(e)) || [];
+    message.samples = (object.samples !== undefined && object.samples !== null)
+      ? Samples.fromPartial(object.samples)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseNodeOverview(): NodeOverview {
+  return {
+    nodeId: "",
+    clientAddress: "",
+    zone: "",
+    cordoned: false,
+    leaving: false,
+    reachable: false,
+    ready: false,
+    voter: false,
+    leads: [],
+    replicas: 0,
+    lagEntries: 0,
+    bytes: 0,
+    residentBytes: 0,
+    opsPerSecond: 0,
+    version: "",
+    uptimeMs: 0,
+  };
+}
+
+export const NodeOverview: MessageFns<NodeOverview> = {
+  encode(message: NodeOverview, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.clientAddress !== "") {
+      writer.uint32(18).string(message.clientAddress);
+    }
+    if (message.zone !== "") {
+      writer.uint32(26).string(message.zone);
+    }
+    if (message.cordoned !== false) {
+      writer.uint32(32).bool(message.cordoned);
+    }
+    if (message.leaving !== false) {
+      writer.uint32(40).bool(message.leaving);
+    }
+    if (message.reachable !== false) {
+      writer.uint32(48).bool(message.reachable);
+    }
+    if (message.ready !== false) {
+      writer.uint32(56).bool(message.ready);
+    }
+    if (message.voter !== false) {
+      writer.uint32(64).bool(message.voter);
+    }
+    if (message.leads.length !== 0) {
+      writer.uint32(74).fork();
+      for (const v of message.leads) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.replicas !== 0) {
+      writer.uint32(80).uint32(message.replicas);
+    }
+    if (message.lagEntries !== 0) {
+      writer.uint32(88).uint64(message.lagEntries);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(96).uint64(message.bytes);
+    }
+    if (message.residentBytes !== 0) {
+      writer.uint32(104).uint64(message.residentBytes);
+    }
+    if (message.opsPerSecond !== 0) {
+      writer.uint32(112).uint64(message.opsPerSecond);
+    }
+    if (message.version !== "") {
+      writer.uint32(122).string(message.version);
+    }
+    if (message.uptimeMs !== 0) {
+      writer.uint32(128).uint64(message.uptimeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeOverview {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeOverview();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.clientAddress = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.zone = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.cordoned = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.leaving = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.reachable = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.ready = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.voter = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag === 72) {
+              message.leads.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 74) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.leads.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.replicas = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.lagEntries = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.residentBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.opsPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.uptimeMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): NodeOverview {
+    return {
+      nodeId: isSet(object.nodeId)
+        ? globalThis.String(object.nodeId)
+        : isSet(object.node_id)
+        ? globalThis.String(object.node_id)
+        : "",
+      clientAddress: isSet(object.clientAddress)
+        ? globalThis.String(object.clientAddress)
+        : isSet(object.client_address)
+        ? globalThis.String(object.client_address)
+        : "",
+      zone: isSet(object.zone) ? globalThis.String(object.zone) : "",
+      cordoned: isSet(object.cordoned) ? globalThis.Boolean(object.cordoned) : false,
+      leaving: isSet(object.leaving) ? globalThis.Boolean(object.leaving) : false,
+      reachable: isSet(object.reachable) ? globalThis.Boolean(object.reachable) : false,
+      ready: isSet(object.ready) ? globalThis.Boolean(object.ready) : false,
+      voter: isSet(object.voter) ? globalThis.Boolean(object.voter) : false,
+      leads: globalThis.Array.isArray(object?.leads) ? object.leads.map((e: any) => globalThis.Number(e)) : [],
+      replicas: isSet(object.replicas) ? globalThis.Number(object.replicas) : 0,
+      lagEntries: isSet(object.lagEntries)
+        ? globalThis.Number(object.lagEntries)
+        : isSet(object.lag_entries)
+        ? globalThis.Number(object.lag_entries)
+        : 0,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+      residentBytes: isSet(object.residentBytes)
+        ? globalThis.Number(object.residentBytes)
+        : isSet(object.resident_bytes)
+        ? globalThis.Number(object.resident_bytes)
+        : 0,
+      opsPerSecond: isSet(object.opsPerSecond)
+        ? globalThis.Number(object.opsPerSecond)
+        : isSet(object.ops_per_second)
+        ? globalThis.Number(object.ops_per_second)
+        : 0,
+      version: isSet(object.version) ? globalThis.String(object.version) : "",
+      uptimeMs: isSet(object.uptimeMs)
+        ? globalThis.Number(object.uptimeMs)
+        : isSet(object.uptime_ms)
+        ? globalThis.Number(object.uptime_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: NodeOverview): unknown {
+    const obj: any = {};
+    if (message.nodeId !== "") {
+      obj.nodeId = message.nodeId;
+    }
+    if (message.clientAddress !== "") {
+      obj.clientAddress = message.clientAddress;
+    }
+    if (message.zone !== "") {
+      obj.zone = message.zone;
+    }
+    if (message.cordoned !== false) {
+      obj.cordoned = message.cordoned;
+    }
+    if (message.leaving !== false) {
+      obj.leaving = message.leaving;
+    }
+    if (message.reachable !== false) {
+      obj.reachable = message.reachable;
+    }
+    if (message.ready !== false) {
+      obj.ready = message.ready;
+    }
+    if (message.voter !== false) {
+      obj.voter = message.voter;
+    }
+    if (message.leads?.length) {
+      obj.leads = message.leads.map((e) => Math.round(e));
+    }
+    if (message.replicas !== 0) {
+      obj.replicas = Math.round(message.replicas);
+    }
+    if (message.lagEntries !== 0) {
+      obj.lagEntries = Math.round(message.lagEntries);
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    if (message.residentBytes !== 0) {
+      obj.residentBytes = Math.round(message.residentBytes);
+    }
+    if (message.opsPerSecond !== 0) {
+      obj.opsPerSecond = Math.round(message.opsPerSecond);
+    }
+    if (message.version !== "") {
+      obj.version = message.version;
+    }
+    if (message.uptimeMs !== 0) {
+      obj.uptimeMs = Math.round(message.uptimeMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<NodeOverview>): NodeOverview {
+    return NodeOverview.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeOverview>): NodeOverview {
+    const message = createBaseNodeOverview();
+    message.nodeId = object.nodeId ?? "";
+    message.clientAddress = object.clientAddress ?? "";
+    message.zone = object.zone ?? "";
+    message.cordoned = object.cordoned ?? false;
+    message.leaving = object.leaving ?? false;
+    message.reachable = object.reachable ?? false;
+    message.ready = object.ready ?? false;
+    message.voter = object.voter ?? false;
+    message.leads = object.leads?.map((e) => e) || [];
+    message.replicas = object.replicas ?? 0;
+    message.lagEntries = object.lagEntries ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.residentBytes = object.residentBytes ?? 0;
+    message.opsPerSecond = object.opsPerSecond ?? 0;
+    message.version = object.version ?? "";
+    message.uptimeMs = object.uptimeMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseShardOverview(): ShardOverview {
+  return { group: 0, slots: 0, leader: "", term: 0, entries: 0, bytes: 0, replicas: [] };
+}
+
+export const ShardOverview: MessageFns<ShardOverview> = {
+  encode(message: ShardOverview, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    if (message.slots !== 0) {
+      writer.uint32(16).uint32(message.slots);
+    }
+    if (message.leader !== "") {
+      writer.uint32(26).string(message.leader);
+    }
+    if (message.term !== 0) {
+      writer.uint32(32).uint64(message.term);
+    }
+    if (message.entries !== 0) {
+      writer.uint32(40).uint64(message.entries);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(48).uint64(message.bytes);
+    }
+    for (const v of message.replicas) {
+      ReplicaOverview.encode(v!, writer.uint32(58).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardOverview {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardOverview();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.slots = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.leader = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.term = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.entries = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.replicas.push(ReplicaOverview.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ShardOverview {
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      slots: isSet(object.slots) ? globalThis.Number(object.slots) : 0,
+      leader: isSet(object.leader) ? globalThis.String(object.leader) : "",
+      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
+      entries: isSet(object.entries) ? globalThis.Number(object.entries) : 0,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+      replicas: globalThis.Array.isArray(object?.replicas)
+        ? object.replicas.map((e: any) => ReplicaOverview.fromJSON(e))
+        : [],
+    };
+  },
+
+  toJSON(message: ShardOverview): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    if (message.slots !== 0) {
+      obj.slots = Math.round(message.slots);
+    }
+    if (message.leader !== "") {
+      obj.leader = message.leader;
+    }
+    if (message.term !== 0) {
+      obj.term = Math.round(message.term);
+    }
+    if (message.entries !== 0) {
+      obj.entries = Math.round(message.entries);
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    if (message.replicas?.length) {
+      obj.replicas = message.replicas.map((e) => ReplicaOverview.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ShardOverview>): ShardOverview {
+    return ShardOverview.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardOverview>): ShardOverview {
+    const message = createBaseShardOverview();
+    message.group = object.group ?? 0;
+    message.slots = object.slots ?? 0;
+    message.leader = object.leader ?? "";
+    message.term = object.term ?? 0;
+    message.entries = object.entries ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.replicas = object.replicas?.map((e) => ReplicaOverview.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReplicaOverview(): ReplicaOverview {
+  return { nodeId: "", voter: false, leaving: false, lagEntries: undefined };
+}
+
+export const ReplicaOverview: MessageFns<ReplicaOverview> = {
+  encode(message: ReplicaOverview, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.voter !== false) {
+      writer.uint32(16).bool(message.voter);
+    }
+    if (message.leaving !== false) {
+      writer.uint32(24).bool(message.leaving);
+    }
+    if (message.lagEntries !== undefined) {
+      writer.uint32(32).uint64(message.lagEntries);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplicaOverview {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplicaOverview();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.voter = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.leaving = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.lagEntries = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReplicaOverview {
+    return {
+      nodeId: isSet(object.nodeId)
+        ? globalThis.String(object.nodeId)
+        : isSet(object.node_id)
+        ? globalThis.String(object.node_id)
+        : "",
+      voter: isSet(object.voter) ? globalThis.Boolean(object.voter) : false,
+      leaving: isSet(object.leaving) ? globalThis.Boolean(object.leaving) : false,
+      lagEntries: isSet(object.lagEntries)
+        ? globalThis.Number(object.lagEntries)
+        : isSet(object.lag_entries)
+        ? globalThis.Number(object.lag_entries)
+        : undefined,
+    };
+  },
+
+  toJSON(message: ReplicaOverview): unknown {
+    const obj: any = {};
+    if (message.nodeId !== "") {
+      obj.nodeId = message.nodeId;
+    }
+    if (message.voter !== false) {
+      obj.voter = message.voter;
+    }
+    if (message.leaving !== false) {
+      obj.leaving = message.leaving;
+    }
+    if (message.lagEntries !== undefined) {
+      obj.lagEntries = Math.round(message.lagEntries);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReplicaOverview>): ReplicaOverview {
+    return ReplicaOverview.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplicaOverview>): ReplicaOverview {
+    const message = createBaseReplicaOverview();
+    message.nodeId = object.nodeId ?? "";
+    message.voter = object.voter ?? false;
+    message.leaving = object.leaving ?? false;
+    message.lagEntries = object.lagEntries ?? undefined;
+    return message;
+  },
+};
+
+function createBaseActivityPoint(): ActivityPoint {
+  return { reads: 0, writes: 0, hits: 0, misses: 0, evictions: 0, latencyP50Us: 0, latencyP99Us: 0, bytes: 0 };
+}
+
+export const ActivityPoint: MessageFns<ActivityPoint> = {
+  encode(message: ActivityPoint, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reads !== 0) {
+      writer.uint32(8).uint64(message.reads);
+    }
+    if (message.writes !== 0) {
+      writer.uint32(16).uint64(message.writes);
+    }
+    if (message.hits !== 0) {
+      writer.uint32(24).uint64(message.hits);
+    }
+    if (message.misses !== 0) {
+      writer.uint32(32).uint64(message.misses);
+    }
+    if (message.evictions !== 0) {
+      writer.uint32(40).uint64(message.evictions);
+    }
+    if (message.latencyP50Us !== 0) {
+      writer.uint32(48).uint64(message.latencyP50Us);
+    }
+    if (message.latencyP99Us !== 0) {
+      writer.uint32(56).uint64(message.latencyP99Us);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(64).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ActivityPoint {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseActivityPoint();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.reads = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.writes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.hits = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.misses = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.evictions = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.latencyP50Us = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.latencyP99Us = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ActivityPoint {
+    return {
+      reads: isSet(object.reads) ? globalThis.Number(object.reads) : 0,
+      writes: isSet(object.writes) ? globalThis.Number(object.writes) : 0,
+      hits: isSet(object.hits) ? globalThis.Number(object.hits) : 0,
+      misses: isSet(object.misses) ? globalThis.Number(object.misses) : 0,
+      evictions: isSet(object.evictions) ? globalThis.Number(object.evictions) : 0,
+      latencyP50Us: isSet(object.latencyP50Us)
+        ? globalThis.Number(object.latencyP50Us)
+        : isSet(object.latency_p50_us)
+        ? globalThis.Number(object.latency_p50_us)
+        : 0,
+      latencyP99Us: isSet(object.latencyP99Us)
+        ? globalThis.Number(object.latencyP99Us)
+        : isSet(object.latency_p99_us)
+        ? globalThis.Number(object.latency_p99_us)
+        : 0,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+    };
+  },
+
+  toJSON(message: ActivityPoint): unknown {
+    const obj: any = {};
+    if (message.reads !== 0) {
+      obj.reads = Math.round(message.reads);
+    }
+    if (message.writes !== 0) {
+      obj.writes = Math.round(message.writes);
+    }
+    if (message.hits !== 0) {
+      obj.hits = Math.round(message.hits);
+    }
+    if (message.misses !== 0) {
+      obj.misses = Math.round(message.misses);
+    }
+    if (message.evictions !== 0) {
+      obj.evictions = Math.round(message.evictions);
+    }
+    if (message.latencyP50Us !== 0) {
+      obj.latencyP50Us = Math.round(message.latencyP50Us);
+    }
+    if (message.latencyP99Us !== 0) {
+      obj.latencyP99Us = Math.round(message.latencyP99Us);
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ActivityPoint>): ActivityPoint {
+    return ActivityPoint.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ActivityPoint>): ActivityPoint {
+    const message = createBaseActivityPoint();
+    message.reads = object.reads ?? 0;
+    message.writes = object.writes ?? 0;
+    message.hits = object.hits ?? 0;
+    message.misses = object.misses ?? 0;
+    message.evictions = object.evictions ?? 0;
+    message.latencyP50Us = object.latencyP50Us ?? 0;
+    message.latencyP99Us = object.latencyP99Us ?? 0;
+    message.bytes = object.bytes ?? 0;
+    return message;
+  },
+};
+
+function createBaseSamples(): Samples {
+  return { hotKeys: [], largestKeys: [], slowRequests: [], keysExamined: 0 };
+}
+
+export const Samples: MessageFns<Samples> = {
+  encode(message: Samples, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.hotKeys) {
+      HotKey.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.largestKeys) {
+      LargeKey.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.slowRequests) {
+      SlowRequest.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.keysExamined !== 0) {
+      writer.uint32(32).uint64(message.keysExamined);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Samples {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSamples();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hotKeys.push(HotKey.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.largestKeys.push(LargeKey.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.slowRequests.push(SlowRequest.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.keysExamined = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): Samples {
+    return {
+      hotKeys: globalThis.Array.isArray(object?.hotKeys)
+        ? object.hotKeys.map((e: any) => HotKey.fromJSON(e))
+        : globalThis.Array.isArray(object?.hot_keys)
+        ? object.hot_keys.map((e: any) => HotKey.fromJSON(e))
+        : [],
+      largestKeys: globalThis.Array.isArray(object?.largestKeys)
+        ? object.largestKeys.map((e: any) => LargeKey.fromJSON(e))
+        : globalThis.Array.isArray(object?.largest_keys)
+        ? object.largest_keys.map((e: any) => LargeKey.fromJSON(e))
+        : [],
+      slowRequests: globalThis.Array.isArray(object?.slowRequests)
+        ? object.slowRequests.map((e: any) => SlowRequest.fromJSON(e))
+        : globalThis.Array.isArray(object?.slow_requests)
+        ? object.slow_requests.map((e: any) => SlowRequest.fromJSON(e))
+        : [],
+      keysExamined: isSet(object.keysExamined)
+        ? globalThis.Number(object.keysExamined)
+        : isSet(object.keys_examined)
+        ? globalThis.Number(object.keys_examined)
+        : 0,
+    };
+  },
+
+  toJSON(message: Samples): unknown {
+    const obj: any = {};
+    if (message.hotKeys?.length) {
+      obj.hotKeys = message.hotKeys.map((e) => HotKey.toJSON(e));
+    }
+    if (message.largestKeys?.length) {
+      obj.largestKeys = message.largestKeys.map((e) => LargeKey.toJSON(e));
+    }
+    if (message.slowRequests?.length) {
+      obj.slowRequests = message.slowRequests.map((e) => SlowRequest.toJSON(e));
+    }
+    if (message.keysExamined !== 0) {
+      obj.keysExamined = Math.round(message.keysExamined);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<Samples>): Samples {
+    return Samples.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Samples>): Samples {
+    const message = createBaseSamples();
+    message.hotKeys = object.hotKeys?.map((e) => HotKey.fromPartial(e)) || [];
+    message.largestKeys = object.largestKeys?.map((e) => LargeKey.fromPartial(e)) || [];
+    message.slowRequests = object.slowRequests?.map((e) => SlowRequest.fromPartial(e)) || [];
+    message.keysExamined = object.keysExamined ?? 0;
+    return message;
+  },
+};
+
+function createBaseKeyName(): KeyName {
+  return { name: "", escaped: false, database: 0 };
+}
+
+export const KeyName: MessageFns<KeyName> = {
+  encode(message: KeyName, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.escaped !== false) {
+      writer.uint32(16).bool(message.escaped);
+    }
+    if (message.database !== 0) {
+      writer.uint32(24).uint32(message.database);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyName {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseKeyName();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.escaped = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): KeyName {
+    return {
+      name: isSet(object.name) ? globalThis.String(object.name) : "",
+      escaped: isSet(object.escaped) ? globalThis.Boolean(object.escaped) : false,
+      database: isSet(object.database) ? globalThis.Number(object.database) : 0,
+    };
+  },
+
+  toJSON(message: KeyName): unknown {
+    const obj: any = {};
+    if (message.name !== "") {
+      obj.name = message.name;
+    }
+    if (message.escaped !== false) {
+      obj.escaped = message.escaped;
+    }
+    if (message.database !== 0) {
+      obj.database = Math.round(message.database);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<KeyName>): KeyName {
+    return KeyName.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<KeyName>): KeyName {
+    const message = createBaseKeyName();
+    message.name = object.name ?? "";
+    message.escaped = object.escaped ?? false;
+    message.database = object.database ?? 0;
+    return message;
+  },
+};
+
+function createBaseHotKey(): HotKey {
+  return { key: undefined, readsPerMinute: 0, writesPerMinute: 0 };
+}
+
+export const HotKey: MessageFns<HotKey> = {
+  encode(message: HotKey, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== undefined) {
+      KeyName.encode(message.key, writer.uint32(10).fork()).join();
+    }
+    if (message.readsPerMinute !== 0) {
+      writer.uint32(16).uint64(message.readsPerMinute);
+    }
+    if (message.writesPerMinute !== 0) {
+      writer.uint32(24).uint64(message.writesPerMinute);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HotKey {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHotKey();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = KeyName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.readsPerMinute = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.writesPerMinute = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): HotKey {
+    return {
+      key: isSet(object.key) ? KeyName.fromJSON(object.key) : undefined,
+      readsPerMinute: isSet(object.readsPerMinute)
+        ? globalThis.Number(object.readsPerMinute)
+        : isSet(object.reads_per_minute)
+        ? globalThis.Number(object.reads_per_minute)
+        : 0,
+      writesPerMinute: isSet(object.writesPerMinute)
+        ? globalThis.Number(object.writesPerMinute)
+        : isSet(object.writes_per_minute)
+        ? globalThis.Number(object.writes_per_minute)
+        : 0,
+    };
+  },
+
+  toJSON(message: HotKey): unknown {
+    const obj: any = {};
+    if (message.key !== undefined) {
+      obj.key = KeyName.toJSON(message.key);
+    }
+    if (message.readsPerMinute !== 0) {
+      obj.readsPerMinute = Math.round(message.readsPerMinute);
+    }
+    if (message.writesPerMinute !== 0) {
+      obj.writesPerMinute = Math.round(message.writesPerMinute);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<HotKey>): HotKey {
+    return HotKey.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HotKey>): HotKey {
+    const message = createBaseHotKey();
+    message.key = (object.key !== undefined && object.key !== null) ? KeyName.fromPartial(object.key) : undefined;
+    message.readsPerMinute = object.readsPerMinute ?? 0;
+    message.writesPerMinute = object.writesPerMinute ?? 0;
+    return message;
+  },
+};
+
+function createBaseLargeKey(): LargeKey {
+  return { key: undefined, type: "", bytes: 0 };
+}
+
+export const LargeKey: MessageFns<LargeKey> = {
+  encode(message: LargeKey, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== undefined) {
+      KeyName.encode(message.key, writer.uint32(10).fork()).join();
+    }
+    if (message.type !== "") {
+      writer.uint32(18).string(message.type);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LargeKey {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLargeKey();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = KeyName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.type = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): LargeKey {
+    return {
+      key: isSet(object.key) ? KeyName.fromJSON(object.key) : undefined,
+      type: isSet(object.type) ? globalThis.String(object.type) : "",
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+    };
+  },
+
+  toJSON(message: LargeKey): unknown {
+    const obj: any = {};
+    if (message.key !== undefined) {
+      obj.key = KeyName.toJSON(message.key);
+    }
+    if (message.type !== "") {
+      obj.type = message.type;
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<LargeKey>): LargeKey {
+    return LargeKey.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LargeKey>): LargeKey {
+    const message = createBaseLargeKey();
+    message.key = (object.key !== undefined && object.key !== null) ? KeyName.fromPartial(object.key) : undefined;
+    message.type = object.type ?? "";
+    message.bytes = object.bytes ?? 0;
+    return message;
+  },
+};
+
+function createBaseSlowRequest(): SlowRequest {
+  return { timeMs: 0, durationUs: 0, commands: [], ops: 0, key: undefined };
+}
+
+export const SlowRequest: MessageFns<SlowRequest> = {
+  encode(message: SlowRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.timeMs !== 0) {
+      writer.uint32(8).uint64(message.timeMs);
+    }
+    if (message.durationUs !== 0) {
+      writer.uint32(16).uint64(message.durationUs);
+    }
+    for (const v of message.commands) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.ops !== 0) {
+      writer.uint32(32).uint32(message.ops);
+    }
+    if (message.key !== undefined) {
+      KeyName.encode(message.key, writer.uint32(42).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SlowRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSlowRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.timeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.durationUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.commands.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.ops = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.key = KeyName.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SlowRequest {
+    return {
+      timeMs: isSet(object.timeMs)
+        ? globalThis.Number(object.timeMs)
+        : isSet(object.time_ms)
+        ? globalThis.Number(object.time_ms)
+        : 0,
+      durationUs: isSet(object.durationUs)
+        ? globalThis.Number(object.durationUs)
+        : isSet(object.duration_us)
+        ? globalThis.Number(object.duration_us)
+        : 0,
+      commands: globalThis.Array.isArray(object?.commands) ? object.commands.map((e: any) => globalThis.String(e)) : [],
+      ops: isSet(object.ops) ? globalThis.Number(object.ops) : 0,
+      key: isSet(object.key) ? KeyName.fromJSON(object.key) : undefined,
+    };
+  },
+
+  toJSON(message: SlowRequest): unknown {
+    const obj: any = {};
+    if (message.timeMs !== 0) {
+      obj.timeMs = Math.round(message.timeMs);
+    }
+    if (message.durationUs !== 0) {
+      obj.durationUs = Math.round(message.durationUs);
+    }
+    if (message.commands?.length) {
+      obj.commands = message.commands;
+    }
+    if (message.ops !== 0) {
+      obj.ops = Math.round(message.ops);
+    }
+    if (message.key !== undefined) {
+      obj.key = KeyName.toJSON(message.key);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SlowRequest>): SlowRequest {
+    return SlowRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SlowRequest>): SlowRequest {
+    const message = createBaseSlowRequest();
+    message.timeMs = object.timeMs ?? 0;
+    message.durationUs = object.durationUs ?? 0;
+    message.commands = object.commands?.map((e) => e) || [];
+    message.ops = object.ops ?? 0;
+    message.key = (object.key !== undefined && object.key !== null) ? KeyName.fromPartial(object.key) : undefined;
+    return message;
+  },
+};
+
 /**
  * Cluster manages membership, placement, settings, access and backups. Any member accepts any call,
  * and forwards changes to the leader. A group is a Raft group: group 0 holds the cluster's
@@ -7877,6 +9822,19 @@ export const ClusterService = {
     requestDeserialize: (value: Buffer): StatusRequest => StatusRequest.decode(value),
     responseSerialize: (value: StatusResponse): Buffer => Buffer.from(StatusResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StatusResponse => StatusResponse.decode(value),
+  },
+  /**
+   * GetOverview returns the health and recent activity of the whole cluster, which the responding
+   * node collects from all members. It needs no leader. It names only keys that the caller may read.
+   */
+  getOverview: {
+    path: "/cashe.v1.Cluster/GetOverview" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetOverviewRequest): Buffer => Buffer.from(GetOverviewRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetOverviewRequest => GetOverviewRequest.decode(value),
+    responseSerialize: (value: GetOverviewResponse): Buffer => Buffer.from(GetOverviewResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetOverviewResponse => GetOverviewResponse.decode(value),
   },
   /** ListMembers returns the members and their replicas. The read is linearizable. */
   listMembers: {
@@ -8100,6 +10058,11 @@ export interface ClusterServer extends UntypedServiceImplementation {
    * for.
    */
   status: handleUnaryCall<StatusRequest, StatusResponse>;
+  /**
+   * GetOverview returns the health and recent activity of the whole cluster, which the responding
+   * node collects from all members. It needs no leader. It names only keys that the caller may read.
+   */
+  getOverview: handleUnaryCall<GetOverviewRequest, GetOverviewResponse>;
   /** ListMembers returns the members and their replicas. The read is linearizable. */
   listMembers: handleUnaryCall<ListMembersRequest, ListMembersResponse>;
   /**
@@ -8196,6 +10159,25 @@ export interface ClusterClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: StatusResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * GetOverview returns the health and recent activity of the whole cluster, which the responding
+   * node collects from all members. It needs no leader. It names only keys that the caller may read.
+   */
+  getOverview(
+    request: GetOverviewRequest,
+    callback: (error: ServiceError | null, response: GetOverviewResponse) => void,
+  ): ClientUnaryCall;
+  getOverview(
+    request: GetOverviewRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetOverviewResponse) => void,
+  ): ClientUnaryCall;
+  getOverview(
+    request: GetOverviewRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetOverviewResponse) => void,
   ): ClientUnaryCall;
   /** ListMembers returns the members and their replicas. The read is linearizable. */
   listMembers(

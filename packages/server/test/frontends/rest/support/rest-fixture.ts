@@ -54,6 +54,8 @@ export class RestFixture {
         dispatcher: this.dispatcher,
         log: { error: log, warn: log, info: log, debug: log },
         version: '1.2.3',
+        overview: { collect: () => Promise.reject(new Error('the fixture has no overview')) },
+        backup: (_group, _origin, sink) => sink.end({ details: 'the fixture has no backups' }),
         addByAddress: () => Promise.resolve(added),
       },
       httpLimits: { ...defaultHttpLimits, ...limits },

@@ -22,6 +22,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import {
+  ActivityPoint,
   AddMemberRequest,
   AddMemberResponse,
   BackupRequest,
@@ -32,6 +33,7 @@ import {
   CordonMemberResponse,
   GetAccessRequest,
   GetAccessResponse,
+  GetOverviewRequest,
   GetSettingsRequest,
   GetSettingsResponse,
   ListMembersRequest,
@@ -42,6 +44,7 @@ import {
   ReadmitMemberResponse,
   RemoveMemberRequest,
   RemoveMemberResponse,
+  Samples,
   SetAccessRequest,
   SetAccessResponse,
   SplitGroupRequest,
@@ -738,6 +741,9 @@ export interface RelayRequest {
     | //
     /** Has a stream of responses. */
     { $case: "backup"; value: BackupRequest }
+    | //
+    /** Has one response. */
+    { $case: "report"; value: GetOverviewRequest }
     | undefined;
 }
 
@@ -751,7 +757,35 @@ export interface RelayResponse {
     | //
     /** One part of the backup. */
     { $case: "backup"; value: BackupResponse }
+    | //
+    /** The node's part of an overview. */
+    { $case: "report"; value: NodeReport }
     | undefined;
+}
+
+/** NodeReport is one node's part of a cashe.v1.GetOverviewResponse. */
+export interface NodeReport {
+  version: string;
+  uptimeMs: number;
+  residentBytes: number;
+  /** Why its readiness checks fail; empty if it is ready. */
+  problems: string[];
+  replicas: ReplicaReport[];
+  /** Oldest first. */
+  history: ActivityPoint[];
+  /** Present if requested. It names only keys that the client may read. */
+  samples: Samples | undefined;
+}
+
+/** ReplicaReport describes one of the node's replicas. */
+export interface ReplicaReport {
+  group: number;
+  leader: boolean;
+  term: number;
+  commitIndex: number;
+  appliedIndex: number;
+  entries: number;
+  bytes: number;
 }
 
 /** PublishRequest holds messages for the subscribers of the receiving node. */
@@ -6853,6 +6887,9 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       case "backup":
         BackupRequest.encode(message.call.value, writer.uint32(42).fork()).join();
         break;
+      case "report":
+        GetOverviewRequest.encode(message.call.value, writer.uint32(50).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6910,6 +6947,14 @@ export const RelayRequest: MessageFns<RelayRequest> = {
             message.call = { $case: "backup", value: BackupRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.call = { $case: "report", value: GetOverviewRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6931,6 +6976,8 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         ? { $case: "status", value: StatusRequest.fromJSON(object.status) }
         : isSet(object.backup)
         ? { $case: "backup", value: BackupRequest.fromJSON(object.backup) }
+        : isSet(object.report)
+        ? { $case: "report", value: GetOverviewRequest.fromJSON(object.report) }
         : undefined,
     };
   },
@@ -6950,6 +6997,8 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       obj.status = StatusRequest.toJSON(message.call.value);
     } else if (message.call?.$case === "backup") {
       obj.backup = BackupRequest.toJSON(message.call.value);
+    } else if (message.call?.$case === "report") {
+      obj.report = GetOverviewRequest.toJSON(message.call.value);
     }
     return obj;
   },
@@ -6977,6 +7026,12 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         }
         break;
       }
+      case "report": {
+        if (object.call?.value !== undefined && object.call?.value !== null) {
+          message.call = { $case: "report", value: GetOverviewRequest.fromPartial(object.call.value) };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -6994,6 +7049,9 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         break;
       case "backup":
         BackupResponse.encode(message.response.value, writer.uint32(18).fork()).join();
+        break;
+      case "report":
+        NodeReport.encode(message.response.value, writer.uint32(26).fork()).join();
         break;
     }
     return writer;
@@ -7028,6 +7086,14 @@ export const RelayResponse: MessageFns<RelayResponse> = {
             message.response = { $case: "backup", value: BackupResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.response = { $case: "report", value: NodeReport.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7046,6 +7112,8 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         ? { $case: "status", value: StatusResponse.fromJSON(object.status) }
         : isSet(object.backup)
         ? { $case: "backup", value: BackupResponse.fromJSON(object.backup) }
+        : isSet(object.report)
+        ? { $case: "report", value: NodeReport.fromJSON(object.report) }
         : undefined,
     };
   },
@@ -7056,6 +7124,8 @@ export const RelayResponse: MessageFns<RelayResponse> = {
       obj.status = StatusResponse.toJSON(message.response.value);
     } else if (message.response?.$case === "backup") {
       obj.backup = BackupResponse.toJSON(message.response.value);
+    } else if (message.response?.$case === "report") {
+      obj.report = NodeReport.toJSON(message.response.value);
     }
     return obj;
   },
@@ -7078,7 +7148,365 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         }
         break;
       }
+      case "report": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = { $case: "report", value: NodeReport.fromPartial(object.response.value) };
+        }
+        break;
+      }
     }
+    return message;
+  },
+};
+
+function createBaseNodeReport(): NodeReport {
+  return { version: "", uptimeMs: 0, residentBytes: 0, problems: [], replicas: [], history: [], samples: undefined };
+}
+
+export const NodeReport: MessageFns<NodeReport> = {
+  encode(message: NodeReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.version !== "") {
+      writer.uint32(10).string(message.version);
+    }
+    if (message.uptimeMs !== 0) {
+      writer.uint32(16).uint64(message.uptimeMs);
+    }
+    if (message.residentBytes !== 0) {
+      writer.uint32(24).uint64(message.residentBytes);
+    }
+    for (const v of message.problems) {
+      writer.uint32(34).string(v!);
+    }
+    for (const v of message.replicas) {
+      ReplicaReport.encode(v!, writer.uint32(42).fork()).join();
+    }
+    for (const v of message.history) {
+      ActivityPoint.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.samples !== undefined) {
+      Samples.encode(message.samples, writer.uint32(58).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.uptimeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.residentBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.problems.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.replicas.push(ReplicaReport.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.history.push(ActivityPoint.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.samples = Samples.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): NodeReport {
+    return {
+      version: isSet(object.version) ? globalThis.String(object.version) : "",
+      uptimeMs: isSet(object.uptimeMs)
+        ? globalThis.Number(object.uptimeMs)
+        : isSet(object.uptime_ms)
+        ? globalThis.Number(object.uptime_ms)
+        : 0,
+      residentBytes: isSet(object.residentBytes)
+        ? globalThis.Number(object.residentBytes)
+        : isSet(object.resident_bytes)
+        ? globalThis.Number(object.resident_bytes)
+        : 0,
+      problems: globalThis.Array.isArray(object?.problems) ? object.problems.map((e: any) => globalThis.String(e)) : [],
+      replicas: globalThis.Array.isArray(object?.replicas)
+        ? object.replicas.map((e: any) => ReplicaReport.fromJSON(e))
+        : [],
+      history: globalThis.Array.isArray(object?.history)
+        ? object.history.map((e: any) => ActivityPoint.fromJSON(e))
+        : [],
+      samples: isSet(object.samples) ? Samples.fromJSON(object.samples) : undefined,
+    };
+  },
+
+  toJSON(message: NodeReport): unknown {
+    const obj: any = {};
+    if (message.version !== "") {
+      obj.version = message.version;
+    }
+    if (message.uptimeMs !== 0) {
+      obj.uptimeMs = Math.round(message.uptimeMs);
+    }
+    if (message.residentBytes !== 0) {
+      obj.residentBytes = Math.round(message.residentBytes);
+    }
+    if (message.problems?.length) {
+      obj.problems = message.problems;
+    }
+    if (message.replicas?.length) {
+      obj.replicas = message.replicas.map((e) => ReplicaReport.toJSON(e));
+    }
+    if (message.history?.length) {
+      obj.history = message.history.map((e) => ActivityPoint.toJSON(e));
+    }
+    if (message.samples !== undefined) {
+      obj.samples = Samples.toJSON(message.samples);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<NodeReport>): NodeReport {
+    return NodeReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeReport>): NodeReport {
+    const message = createBaseNodeReport();
+    message.version = object.version ?? "";
+    message.uptimeMs = object.uptimeMs ?? 0;
+    message.residentBytes = object.residentBytes ?? 0;
+    message.problems = object.problems?.map((e) => e) || [];
+    message.replicas = object.replicas?.map((e) => ReplicaReport.fromPartial(e)) || [];
+    message.history = object.history?.map((e) => ActivityPoint.fromPartial(e)) || [];
+    message.samples = (object.samples !== undefined && object.samples !== null)
+      ? Samples.fromPartial(object.samples)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReplicaReport(): ReplicaReport {
+  return { group: 0, leader: false, term: 0, commitIndex: 0, appliedIndex: 0, entries: 0, bytes: 0 };
+}
+
+export const ReplicaReport: MessageFns<ReplicaReport> = {
+  encode(message: ReplicaReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    if (message.leader !== false) {
+      writer.uint32(16).bool(message.leader);
+    }
+    if (message.term !== 0) {
+      writer.uint32(24).uint64(message.term);
+    }
+    if (message.commitIndex !== 0) {
+      writer.uint32(32).uint64(message.commitIndex);
+    }
+    if (message.appliedIndex !== 0) {
+      writer.uint32(40).uint64(message.appliedIndex);
+    }
+    if (message.entries !== 0) {
+      writer.uint32(48).uint64(message.entries);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(56).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplicaReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplicaReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.leader = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.term = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.commitIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.appliedIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.entries = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReplicaReport {
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      leader: isSet(object.leader) ? globalThis.Boolean(object.leader) : false,
+      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
+      commitIndex: isSet(object.commitIndex)
+        ? globalThis.Number(object.commitIndex)
+        : isSet(object.commit_index)
+        ? globalThis.Number(object.commit_index)
+        : 0,
+      appliedIndex: isSet(object.appliedIndex)
+        ? globalThis.Number(object.appliedIndex)
+        : isSet(object.applied_index)
+        ? globalThis.Number(object.applied_index)
+        : 0,
+      entries: isSet(object.entries) ? globalThis.Number(object.entries) : 0,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+    };
+  },
+
+  toJSON(message: ReplicaReport): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    if (message.leader !== false) {
+      obj.leader = message.leader;
+    }
+    if (message.term !== 0) {
+      obj.term = Math.round(message.term);
+    }
+    if (message.commitIndex !== 0) {
+      obj.commitIndex = Math.round(message.commitIndex);
+    }
+    if (message.appliedIndex !== 0) {
+      obj.appliedIndex = Math.round(message.appliedIndex);
+    }
+    if (message.entries !== 0) {
+      obj.entries = Math.round(message.entries);
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReplicaReport>): ReplicaReport {
+    return ReplicaReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplicaReport>): ReplicaReport {
+    const message = createBaseReplicaReport();
+    message.group = object.group ?? 0;
+    message.leader = object.leader ?? false;
+    message.term = object.term ?? 0;
+    message.commitIndex = object.commitIndex ?? 0;
+    message.appliedIndex = object.appliedIndex ?? 0;
+    message.entries = object.entries ?? 0;
+    message.bytes = object.bytes ?? 0;
     return message;
   },
 };

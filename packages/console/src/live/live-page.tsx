@@ -1,0 +1,118 @@
+import type { VNode } from 'preact';
+import type { Api } from '../api/client.js';
+import { type KeyName, keyCountOf, type Overview, type Samples } from '../api/overview.js';
+import { compact, count, latency, size, timeOfDay } from '../ui/format.js';
+import { Badge, Card, Stored, Table, TypeBadge } from '../ui/parts.js';
+import { linkToKey } from '../ui/route.js';
+import { WatchCard } from './watch-card.js';
+
+export function LivePage({ api, overview }: { api: Api; overview: Overview | undefined }): VNode {
+  return (
+    <>
+      <h1>Live</h1>
+      <WatchCard api={api} />
+      {overview?.samples && (
+        <>
+          <div class="columns">
+            <HotKeys samples={overview.samples} />
+            <LargestKeys samples={overview.samples} keyCount={keyCountOf(overview)} />
+          </div>
+          <SlowRequests samples={overview.samples} />
+        </>
+      )}
+    </>
+  );
+}
+
+/** `share` draws a bar below the name. Only text keys of database 0 can be opened. */
+function KeyCell({ name: key, share }: { name: KeyName; share?: number }): VNode {
+  const { name, escaped, database } = key;
+  const text = <Stored text={name} />;
+  return (
+    <>
+      {escaped || database > 0 || name === '' ? text : <a href={linkToKey(name)}>{text}</a>}{' '}
+      {database > 0 && <Badge>db {database}</Badge>}
+      {share !== undefined && <div class="bar" style={{ width: `${100 * share}%` }} />}
+    </>
+  );
+}
+
+function idOf({ key }: { key: KeyName }): string {
+  return JSON.stringify(key);
+}
+
+function HotKeys({ samples: { hot_keys: keys } }: { samples: Samples }): VNode {
+  const rates = keys.map(({ key, reads_per_minute: reads, writes_per_minute: writes }) => ({
+    key,
+    reads: reads / 60,
+    writes: writes / 60,
+  }));
+  const highest = Math.max(1, ...rates.map(({ reads, writes }) => reads + writes));
+  const rate = (value: number): string => compact(Number(value.toFixed(1)));
+  return (
+    <Card title="Hottest keys" note="Estimated from samples">
+      <Table
+        label="Hottest keys"
+        rows={rates}
+        idOf={idOf}
+        empty="No key that you may read was used in the last seconds."
+        columns={[
+          {
+            title: 'Key',
+            class: 'wide',
+            cell: (row) => <KeyCell name={row.key} share={(row.reads + row.writes) / highest} />,
+          },
+          { title: 'Reads/s', class: 'number', cell: ({ reads }) => rate(reads) },
+          { title: 'Writes/s', class: 'number', cell: ({ writes }) => rate(writes) },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function LargestKeys({ samples, keyCount }: { samples: Samples; keyCount: number }): VNode {
+  const { largest_keys: keys, keys_examined: examined } = samples;
+  const largest = Math.max(1, keys[0]?.bytes ?? 0);
+  const note = `${count(Math.min(examined, keyCount))} of ${count(keyCount)} keys examined`;
+  return (
+    <Card title="Largest keys" note={note}>
+      <Table
+        label="Largest keys"
+        rows={keys}
+        idOf={idOf}
+        empty="No key that you may read was found."
+        columns={[
+          {
+            title: 'Key',
+            class: 'wide',
+            cell: ({ key, bytes }) => <KeyCell name={key} share={bytes / largest} />,
+          },
+          { title: 'Type', cell: ({ type }) => <TypeBadge type={type} /> },
+          { title: 'Size', class: 'number', cell: ({ bytes }) => size(bytes) },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function SlowRequests({ samples }: { samples: Samples }): VNode {
+  return (
+    <Card
+      title="Slowest commands"
+      note="Last five minutes; commands that arrive together share a row"
+    >
+      <Table
+        label="Slowest commands"
+        rows={samples.slow_requests}
+        empty="No requests in the last five minutes."
+        columns={[
+          { title: 'Time', cell: (row) => <span class="muted">{timeOfDay(row.time_ms)}</span> },
+          { title: 'Commands', cell: ({ commands }) => commands.join(', ') },
+          { title: 'First key', class: 'wide', cell: ({ key }) => key && <KeyCell name={key} /> },
+          { title: 'Ops', class: 'number', cell: ({ ops }) => count(ops) },
+          { title: 'Duration', class: 'number', cell: (row) => latency(row.duration_us) },
+        ]}
+      />
+    </Card>
+  );
+}

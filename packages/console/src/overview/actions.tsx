@@ -1,0 +1,140 @@
+/** The dialogs of the administrative actions. The node checks the admin permission. */
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { Api } from '../api/client.js';
+import type { NodeOverview, ShardOverview } from '../api/overview.js';
+import { Dialog } from '../ui/dialog.js';
+import { size } from '../ui/format.js';
+
+export type Action =
+  | { readonly kind: 'backup' }
+  | { readonly kind: 'cordon' | 'drain'; readonly node: NodeOverview }
+  | { readonly kind: 'transfer'; readonly shard: ShardOverview };
+
+interface ActionProps {
+  readonly api: Api;
+  onClose(): void;
+}
+
+const DRAIN_MS = 600_000;
+/** How long the browser gets to start saving a downloaded backup. */
+const SAVE_MS = 60_000;
+
+export function ActionDialog({ action, ...props }: ActionProps & { action: Action }): VNode {
+  switch (action.kind) {
+    case 'backup':
+      return <Backup {...props} />;
+    case 'cordon':
+      return <Cordon {...props} node={action.node} />;
+    case 'drain':
+      return <Drain {...props} node={action.node} />;
+    case 'transfer':
+      return <Transfer {...props} shard={action.shard} />;
+  }
+}
+
+function Transfer({ api, shard, onClose }: ActionProps & { shard: ShardOverview }): VNode {
+  const { group, leader, replicas } = shard;
+  const targets = replicas.filter(({ node_id: id, voter }) => voter && id !== leader);
+  return (
+    <Dialog
+      title={`Transfer the leadership of group ${group}`}
+      action="Transfer"
+      onClose={onClose}
+      confirm={(field) => {
+        const body = { group, node_id: field('node') || undefined };
+        return api.json('cluster/transfer', { method: 'POST', body });
+      }}
+    >
+      <p>Writes to this group pause briefly while {leader} hands over.</p>
+      <label>
+        New leader
+        <select name="node">
+          <option value="">The most up-to-date voter</option>
+          {targets.map(({ node_id: id }) => (
+            <option key={id}>{id}</option>
+          ))}
+        </select>
+      </label>
+    </Dialog>
+  );
+}
+
+function Cordon({ api, node, onClose }: ActionProps & { node: NodeOverview }): VNode {
+  const verb = node.cordoned ? 'Uncordon' : 'Cordon';
+  const path = `cluster/members/${node.node_id}/${verb.toLowerCase()}`;
+  return (
+    <Dialog
+      title={`${verb} ${node.node_id}`}
+      action={verb}
+      onClose={onClose}
+      confirm={() => api.json(path, { method: 'POST' })}
+    >
+      <p>
+        {node.cordoned
+          ? 'The node may lead and vote again.'
+          : 'Leaderships move away from the node, and so do its votes if another node can take them. It stays a member and keeps its data.'}
+      </p>
+    </Dialog>
+  );
+}
+
+function Drain({ api, node, onClose }: ActionProps & { node: NodeOverview }): VNode {
+  const { node_id: id } = node;
+  const [typed, setTyped] = useState('');
+  const call = { method: 'DELETE', query: { timeout: DRAIN_MS } } as const;
+  return (
+    <Dialog
+      title={`Drain and remove ${id}`}
+      action="Drain and remove"
+      isDangerous
+      isDisabled={typed !== id}
+      onClose={onClose}
+      confirm={() => api.json(`cluster/members/${id}`, call)}
+    >
+      <p>
+        Its replicas move to the other nodes. Then it leaves the cluster and exits, and its id
+        cannot join again until you run <span class="mono">cashe readmit</span>.
+      </p>
+      <label>
+        Type {id} to confirm
+        <input autocomplete="off" onInput={(event) => setTyped(event.currentTarget.value)} />
+      </label>
+    </Dialog>
+  );
+}
+
+function Backup({ api, onClose }: ActionProps): VNode {
+  const [received, setReceived] = useState(0);
+  const [download] = useState(() => new AbortController());
+  useEffect(() => () => download.abort(), [download]);
+  const confirm = async (): Promise<void> => {
+    const response = await api.send('cluster/backup', { method: 'POST', signal: download.signal });
+    let bytes = 0;
+    const counter = new TransformStream<Uint8Array, Uint8Array>({
+      transform: (chunk, output) => {
+        bytes += chunk.length;
+        setReceived(bytes);
+        output.enqueue(chunk);
+      },
+    });
+    const file = await new Response(response.body!.pipeThrough(counter)).blob().catch(() => {
+      throw new Error('The download was interrupted, and nothing was saved. Try again.');
+    });
+    const name = /filename="(.+)"/.exec(response.headers.get('content-disposition') ?? '')?.[1];
+    const link = document.createElement('a');
+    link.href = URL.createObjectURL(file);
+    link.download = name ?? 'cashe.backup';
+    link.click();
+    setTimeout(() => URL.revokeObjectURL(link.href), SAVE_MS);
+  };
+  return (
+    <Dialog title="Download a backup" action="Download" onClose={onClose} confirm={confirm}>
+      <p>
+        The file holds every key and value, unencrypted. Load it into a cluster with{' '}
+        <span class="mono">cashe restore</span>.
+      </p>
+      {received > 0 && <p class="muted">{size(received)} received</p>}
+    </Dialog>
+  );
+}

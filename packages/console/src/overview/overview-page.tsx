@@ -1,0 +1,64 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Api } from '../api/client.js';
+import { keyCountOf, type Overview } from '../api/overview.js';
+import { count, counted } from '../ui/format.js';
+import { Card } from '../ui/parts.js';
+import { type Action, ActionDialog } from './actions.js';
+import { Charts } from './charts.js';
+import { Nodes, Shards } from './tables.js';
+
+export function OverviewPage(props: { api: Api; overview: Overview | undefined }): VNode {
+  const { api, overview } = props;
+  const [action, setAction] = useState<Action | undefined>(undefined);
+  return (
+    <>
+      <div class="row">
+        <h1>Overview</h1>
+        <span class="muted grow">{overview && summaryOf(overview)}</span>
+        <button type="button" onClick={() => setAction({ kind: 'backup' })}>
+          Download backup
+        </button>
+      </div>
+      {overview && (
+        <>
+          <Charts overview={overview} />
+          {overview.moves.length > 0 && <Moves overview={overview} />}
+          <Nodes overview={overview} act={setAction} />
+          <Shards overview={overview} act={setAction} />
+        </>
+      )}
+      {action && <ActionDialog api={api} action={action} onClose={() => setAction(undefined)} />}
+    </>
+  );
+}
+
+function summaryOf(overview: Overview): string {
+  const shards = overview.shards.filter(({ slots }) => slots > 0);
+  return [
+    counted(overview.nodes.length, 'node'),
+    counted(shards.length, 'shard'),
+    counted(keyCountOf(overview), 'key'),
+  ].join(' · ');
+}
+
+function Moves({ overview: { moves, progress } }: { overview: Overview }): VNode {
+  const bar = (done: number, total: number, what: string): VNode | false =>
+    total > 0 && (
+      <label>
+        {count(done)} of {count(total)} {what}
+        <progress value={done} max={total} />
+      </label>
+    );
+  return (
+    <Card title="Moves in progress">
+      {progress && bar(progress.replicas_in_place, progress.replicas_wanted, 'replicas in place')}
+      {progress && bar(progress.slots_moved, progress.slots_to_move, 'slots moved')}
+      <ul>
+        {moves.map((move) => (
+          <li key={move}>{move}</li>
+        ))}
+      </ul>
+    </Card>
+  );
+}

@@ -1,0 +1,24 @@
+/** Receives the traffic that a replica serves, for statistics and sampling. */
+import { Code, type CommandRequest, type DecodedOp } from '@cashe/codec';
+import type { Clock } from '../ports.js';
+
+export interface ActivityObserver {
+  /** A batch was executed, `ms` after it reached this replica. Rejected ops are undefined. */
+  served(ops: readonly (DecodedOp | undefined)[], ms: number): void;
+  /** The first `unitCount` units of the request were evaluated. */
+  evaluated(request: CommandRequest, unitCount: number): void;
+}
+
+/** Returns a callback that reports a successful batch, and then calls `done`. */
+export function observed<Response extends { readonly code: Code }>(
+  { activity, clock }: { readonly activity?: ActivityObserver | undefined; readonly clock: Clock },
+  ops: readonly (DecodedOp | undefined)[],
+  done: (response: Response) => void,
+): (response: Response) => void {
+  if (activity === undefined) return done;
+  const sinceMs = clock.nowMs();
+  return (response) => {
+    if (response.code === Code.OK) activity.served(ops, clock.nowMs() - sinceMs);
+    done(response);
+  };
+}

@@ -1,0 +1,117 @@
+/** `POST /v1/cluster/backup`: streams a file that `cashe restore` reads. */
+import { PassThrough } from 'node:stream';
+import type { Origin } from '@cashe/codec';
+import { BackupResponse } from '@cashe/proto';
+import type { FastifyInstance } from 'fastify';
+import { BACKUP_FIRST_LINE_WITH_PARTS, backupFrame } from '../../wire/backup-frames.js';
+import { throwRejection } from '../shared/admin-calls.js';
+import type { CallContext } from '../shared/dispatcher.js';
+import { refused } from '../shared/failure.js';
+import type { RestNode, RouteParts } from './parts.js';
+import { otherErrors, timeoutQuery } from './schemas.js';
+
+/** Kept low because each backup reads the disk at full speed. */
+const backupsMax = 2;
+
+export function addBackupRoute(scope: FastifyInstance, { node, served }: RouteParts): void {
+  let backups = 0;
+  const backup = served.handle('backup', async (_request, reply, call) => {
+    throwRejection(node.dispatcher.calls.checkNodeAdmin(call.origin, 'backup'));
+    const groups = await shardsOf(call);
+    if (backups === backupsMax) {
+      throw refused('RESOURCE_EXHAUSTED', `this node already serves ${backupsMax} backups`);
+    }
+    if (reply.raw.destroyed) return reply.hijack();
+    const file = new PassThrough();
+    backups += 1;
+    reply.raw.once('close', () => {
+      backups -= 1;
+      file.destroy();
+    });
+    // Until the first shard responds, a failure can still set the HTTP status.
+    let hasBegun = false;
+    await new Promise<void>((resolve, reject) => {
+      const write = (frame: Buffer, written: () => void): void => {
+        if (!hasBegun) file.write(BACKUP_FIRST_LINE_WITH_PARTS);
+        hasBegun = true;
+        file.write(frame, () => written());
+        resolve();
+      };
+      const copyAll = async (): Promise<void> => {
+        for (const group of groups) await copy(node, group, call.origin, file, write);
+        // A split during the backup could have moved keys past it.
+        if ((await shardsOf(call)).length !== groups.length) throw splitting();
+        file.end(backupFrame(new Uint8Array(0)));
+      };
+      copyAll().catch((error: Error) => {
+        if (!hasBegun) reject(error);
+        else if (!file.destroyed) file.destroy(error);
+      });
+    });
+    const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+    reply.header('content-disposition', `attachment; filename="cashe-${time}.backup"`);
+    return reply.type('application/octet-stream').send(file);
+  });
+  scope.post('/cluster/backup', { schema }, backup);
+}
+
+/** The groups that hold keys: all except the meta group, unless it is the only group. */
+async function shardsOf(call: CallContext): Promise<number[]> {
+  const members = await call.ask({ kind: 'listMembers' }, 'members');
+  if (members.splitting !== undefined) throw splitting();
+  const groups = [...new Set(members.replicas.map(({ group }) => group))];
+  return groups.filter((group) => group > 0 || groups.length === 1);
+}
+
+function splitting(): Error {
+  return refused('UNAVAILABLE', 'a shard is being split; try again when the split has finished');
+}
+
+function copy(
+  node: RestNode,
+  group: number,
+  origin: Origin,
+  file: PassThrough,
+  write: (frame: Buffer, written: () => void) => void,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const listeners: (() => void)[] = [];
+    let isComplete = false;
+    const end = (reason = 'it ended early'): void => {
+      file.off('close', end);
+      for (const listener of listeners.splice(0)) listener();
+      if (isComplete) resolve();
+      else reject(refused('UNAVAILABLE', `the backup of group ${group} failed: ${reason}`));
+    };
+    if (file.destroyed) {
+      end();
+      return;
+    }
+    file.once('close', end);
+    node.backup(group, origin, {
+      write: (response, written) => {
+        if (response.$case !== 'backup' || file.destroyed) return;
+        isComplete = response.value.part?.$case === 'end';
+        write(backupFrame(BackupResponse.encode(response.value).finish()), written);
+      },
+      end: (failure) => end(failure?.details),
+      onClosed: (listener) => (file.destroyed ? listener() : listeners.push(listener)),
+    });
+  });
+}
+
+const schema = {
+  operationId: 'backup',
+  summary: 'Downloads a backup of all keys, for `cashe restore`',
+  description:
+    'Requires the admin permission. If a leader changes or a shard splits during the download, ' +
+    'the connection is closed early, and `cashe restore` rejects the incomplete file.',
+  querystring: timeoutQuery,
+  response: {
+    200: {
+      description: 'The backup file.',
+      content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
+    },
+    ...otherErrors,
+  },
+};

@@ -1,0 +1,88 @@
+/** Collects the cluster overview from all members. It needs no leader. */
+import type { Origin } from '@cashe/codec';
+import type { AdminResponse } from '@cashe/host';
+import type { GetOverviewRequest, GetOverviewResponse, NodeReport } from '@cashe/proto';
+import { HISTORY_SECONDS_MAX } from '../../../telemetry/activity/activity.js';
+import type { Relay } from '../../../wire/relay.js';
+import type { CallContext } from '../dispatcher.js';
+import { invalidArgument } from '../failure.js';
+import { nodeReport, type ReportSources } from './node-report.js';
+import { summarize } from './summary.js';
+
+/** How long the overview waits for a member's report, and for the leader's list of moves. */
+const REPORT_MS = 1_500;
+const MOVES_MS = 500;
+
+export class Overview {
+  readonly #sources: ReportSources;
+  readonly #relay: Relay;
+
+  constructor(sources: ReportSources, relay: Relay) {
+    this.#sources = sources;
+    this.#relay = relay;
+  }
+
+  /** This node's report. The caller must have the permission to view the cluster. */
+  report(origin: Origin, request: GetOverviewRequest): NodeReport {
+    return nodeReport(this.#sources, origin, request);
+  }
+
+  async collect(request: GetOverviewRequest, call: CallContext): Promise<GetOverviewResponse> {
+    const { calls } = this.#sources;
+    const { origin } = call;
+    const { clusterId, members, nodeId, settings, waitingFor } = call.status();
+    if (request.historySeconds > HISTORY_SECONDS_MAX) {
+      const allowed = `at most ${HISTORY_SECONDS_MAX} are kept`;
+      throw invalidArgument(`history_seconds is ${request.historySeconds}; ${allowed}`);
+    }
+    const layout = { ...calls.topology(), members };
+    const listing = new Promise<AdminResponse>((resolve) => {
+      calls.admin({ kind: 'listMembers' }, origin, MOVES_MS, resolve);
+    });
+    const reports = members.map(async ({ nodeId: id }) => {
+      const report =
+        id === nodeId ? this.report(origin, request) : this.#fetch(id, origin, request);
+      return [id, await report] as const;
+    });
+    const summary = summarize(layout, new Map(await Promise.all(reports)), settings);
+    if (members.length === 0) summary.problems.push(`Node ${nodeId} waits for ${waitingFor}.`);
+    const listed = await listing;
+    return {
+      clusterId,
+      nodeId,
+      timeMs: Date.now(),
+      bytesMax: settings?.bytesMax ?? 0,
+      moves: listed.result === 'members' ? [...listed.waitsFor] : [],
+      progress: listed.result === 'members' ? listed.progress : undefined,
+      ...summary,
+    };
+  }
+
+  /** Resolves to undefined if the member does not report in time. */
+  #fetch(
+    nodeId: string,
+    origin: Origin,
+    value: GetOverviewRequest,
+  ): Promise<NodeReport | undefined> {
+    return new Promise((resolve) => {
+      let cancel = (): void => undefined;
+      const timer = setTimeout(() => {
+        cancel();
+        resolve(undefined);
+      }, REPORT_MS);
+      this.#relay(nodeId, { $case: 'report', value }, origin, {
+        write: (response, written) => {
+          if (response.$case === 'report') resolve(response.value);
+          written();
+        },
+        end: () => {
+          clearTimeout(timer);
+          resolve(undefined);
+        },
+        onClosed: (listener) => {
+          cancel = listener;
+        },
+      });
+    });
+  }
+}

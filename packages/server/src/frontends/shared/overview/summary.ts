@@ -1,0 +1,178 @@
+/** Combines the reports of all nodes into the cluster overview. */
+import { type Settings, unpackSlots } from '@cashe/codec';
+import type { MemberView, TopologyView } from '@cashe/host';
+import type {
+  ActivityPoint,
+  GetOverviewResponse,
+  HotKey,
+  NodeOverview,
+  NodeReport,
+  ReplicaReport,
+  Samples,
+  ShardOverview,
+} from '@cashe/proto';
+import { LISTED_MAX } from './node-report.js';
+
+/** The report of each member, by node id; undefined if the member did not respond. */
+export type Reports = ReadonlyMap<string, NodeReport | undefined>;
+
+type Summary = Pick<GetOverviewResponse, 'problems' | 'nodes' | 'shards' | 'history' | 'samples'>;
+type Layout = Pick<TopologyView, 'groupCount' | 'members' | 'replicas' | 'slots'>;
+
+/** The share of its memory limit at which a cache that does not evict is reported as full. */
+const FULL_SHARE = 0.95;
+
+export function summarize(
+  layout: Layout,
+  reports: Reports,
+  settings: Pick<Settings, 'bytesMax' | 'eviction'> | undefined,
+): Summary {
+  const responses = [...reports.values()].filter((report) => report !== undefined);
+  const slots = unpackSlots(layout.slots);
+  const shards = Array.from({ length: layout.groupCount }, (_, group) =>
+    shardOf(group, slots.filter((owner) => owner === group).length, layout, reports),
+  );
+  const nodes = layout.members.map((member) => nodeOf(member, reports, shards));
+  const full = nodes.filter(
+    ({ bytes }) => settings?.eviction === 'noeviction' && bytes >= FULL_SHARE * settings.bytesMax,
+  );
+  const problems = [
+    ...outages(shards, reports),
+    ...nodes.flatMap(({ nodeId }) => nodeProblems(nodeId, reports.get(nodeId))),
+    ...full.map(({ nodeId }) => `The cache on ${nodeId} is nearly full, and eviction is off.`),
+  ];
+  return { problems, nodes, shards, history: historyOf(responses), samples: samplesOf(responses) };
+}
+
+function replicaOf(report: NodeReport | undefined, group: number): ReplicaReport | undefined {
+  return report?.replicas.find((replica) => replica.group === group);
+}
+
+function shardOf(group: number, slots: number, layout: Layout, reports: Reports): ShardOverview {
+  const places = layout.replicas.filter((place) => place.group === group);
+  const states = places.flatMap(({ nodeId }) => replicaOf(reports.get(nodeId), group) ?? []);
+  const newest = states.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
+  const commitIndex = Math.max(0, ...states.map((state) => state.commitIndex));
+  const term = Math.max(0, ...states.map((state) => state.term));
+  const leader = places.find(({ nodeId }) => {
+    const state = replicaOf(reports.get(nodeId), group);
+    return state?.leader === true && state.term === term;
+  });
+  return {
+    group,
+    slots,
+    leader: leader?.nodeId ?? '',
+    term,
+    entries: newest?.entries ?? 0,
+    bytes: newest?.bytes ?? 0,
+    replicas: places.map(({ nodeId, role, leaving }) => {
+      const applied = replicaOf(reports.get(nodeId), group)?.appliedIndex;
+      const lagEntries = applied === undefined ? undefined : commitIndex - applied;
+      return { nodeId, voter: role === 'voter', leaving, lagEntries };
+    }),
+  };
+}
+
+function nodeOf(member: MemberView, reports: Reports, shards: ShardOverview[]): NodeOverview {
+  const { nodeId, clientAddress, zone, cordoned, leaving } = member;
+  const report = reports.get(nodeId);
+  const places = shards.flatMap(({ replicas }) => replicas.filter((one) => one.nodeId === nodeId));
+  const last = report?.history.at(-1);
+  return {
+    nodeId,
+    clientAddress,
+    zone,
+    cordoned,
+    leaving,
+    reachable: report !== undefined,
+    ready: report?.problems.length === 0,
+    voter: places.some(({ voter }) => voter),
+    leads: shards.filter(({ leader }) => leader === nodeId).map(({ group }) => group),
+    replicas: places.length,
+    lagEntries: Math.max(0, ...places.map(({ lagEntries }) => lagEntries ?? 0)),
+    bytes: sum(report?.replicas ?? [], ({ bytes }) => bytes),
+    residentBytes: report?.residentBytes ?? 0,
+    opsPerSecond: last === undefined ? 0 : last.reads + last.writes,
+    version: report?.version ?? '',
+    uptimeMs: report?.uptimeMs ?? 0,
+  };
+}
+
+/** Groups that are unavailable for the same reason share a sentence. */
+function outages(shards: readonly ShardOverview[], reports: Reports): string[] {
+  const groupsByCause = new Map<string, number[]>();
+  for (const { group, leader, replicas, slots } of shards) {
+    // A shard that a split has just created has no keys yet.
+    if (leader !== '' || (group > 0 && slots === 0)) continue;
+    const known = replicas.filter(({ voter }) => voter);
+    const voters = (known.length > 0 ? known : replicas).map(({ nodeId }) => nodeId);
+    const missing = voters.filter((nodeId) => reports.get(nodeId) === undefined);
+    const effect = slots === 0 ? 'Members and settings cannot be changed' : 'Keys are unavailable';
+    const cause =
+      missing.length > 0 && 2 * missing.length >= voters.length
+        ? `no majority without ${missing.join(', ')}`
+        : 'no leader yet';
+    const text = `${effect}: ${cause}`;
+    groupsByCause.set(text, [...(groupsByCause.get(text) ?? []), group]);
+  }
+  return [...groupsByCause].map(([text, groups]) =>
+    shards.length === 1 ? `${text}.` : `${text} (group ${groups.join(', ')}).`,
+  );
+}
+
+function nodeProblems(nodeId: string, report: NodeReport | undefined): string[] {
+  if (report === undefined) return [`Node ${nodeId} does not respond.`];
+  if (report.problems.length === 0) return [];
+  return [`Node ${nodeId} is not ready: ${report.problems.join('; ')}.`];
+}
+
+/** Points are matched by their age, so that a node with a wrong clock still lines up. */
+function historyOf(reports: readonly NodeReport[]): ActivityPoint[] {
+  const length = Math.max(0, ...reports.map(({ history }) => history.length));
+  return Array.from({ length }, (_, at) => {
+    const points = reports.flatMap(({ history }) => history.at(at - length) ?? []);
+    const total = (name: keyof ActivityPoint): number => sum(points, (point) => point[name]);
+    const highest = (name: keyof ActivityPoint): number =>
+      Math.max(0, ...points.map((point) => point[name]));
+    return {
+      reads: total('reads'),
+      writes: total('writes'),
+      hits: total('hits'),
+      misses: total('misses'),
+      evictions: total('evictions'),
+      latencyP50Us: highest('latencyP50Us'),
+      latencyP99Us: highest('latencyP99Us'),
+      bytes: highest('bytes'),
+    };
+  });
+}
+
+function samplesOf(reports: readonly NodeReport[]): Samples | undefined {
+  const all = reports.flatMap(({ samples }) => samples ?? []);
+  if (all.length === 0) return undefined;
+  // Several nodes serve one key with stale reads, and after a leader change.
+  const hot = new Map<string, HotKey>();
+  for (const { key, readsPerMinute, writesPerMinute } of all.flatMap(({ hotKeys }) => hotKeys)) {
+    const id = `${key?.database} ${key?.escaped} ${key?.name}`;
+    const merged = hot.get(id) ?? { key, readsPerMinute: 0, writesPerMinute: 0 };
+    merged.readsPerMinute += readsPerMinute;
+    merged.writesPerMinute += writesPerMinute;
+    hot.set(id, merged);
+  }
+  const largest = all.flatMap(({ largestKeys }) => largestKeys);
+  const slow = all.flatMap(({ slowRequests }) => slowRequests);
+  return {
+    hotKeys: top([...hot.values()], (key) => key.readsPerMinute + key.writesPerMinute),
+    largestKeys: top(largest, ({ bytes }) => bytes),
+    slowRequests: top(slow, ({ durationUs }) => durationUs),
+    keysExamined: sum(all, ({ keysExamined }) => keysExamined),
+  };
+}
+
+function top<Item>(items: Item[], measure: (item: Item) => number): Item[] {
+  return items.sort((a, b) => measure(b) - measure(a)).slice(0, LISTED_MAX);
+}
+
+function sum<Item>(items: readonly Item[], measure: (item: Item) => number): number {
+  return items.reduce((total, item) => total + measure(item), 0);
+}

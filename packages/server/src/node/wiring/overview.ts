@@ -1,0 +1,53 @@
+/** Connects a node's activity statistics to its replicas, and builds the cluster overview. */
+import type { Calls, Cluster } from '@cashe/host';
+import { Overview } from '../../frontends/shared/overview/overview.js';
+import { realClock, realScheduler } from '../../real-time.js';
+import { Activity } from '../../telemetry/activity/activity.js';
+import { readinessChecks } from '../../telemetry/metrics/health.js';
+import type { NodeSources } from '../../telemetry/metrics/sources.js';
+import { packageVersion } from '../../version.js';
+import type { Relay } from '../../wire/relay.js';
+
+interface OverviewWiring {
+  readonly calls: Calls;
+  readonly sources: NodeSources;
+  readonly relay: Relay;
+  /** Undefined until the node belongs to a cluster. */
+  cluster(): Cluster | undefined;
+}
+
+/** The caller starts and stops `activity`. */
+export function createOverview({ calls, cluster, relay, sources }: OverviewWiring): {
+  readonly activity: Activity;
+  readonly overview: Overview;
+} {
+  const activity = new Activity({
+    clock: realClock,
+    scheduler: realScheduler,
+    random: Math.random,
+    groups: () => cluster()?.groups() ?? [],
+    ledShards: () => {
+      const led = [...(cluster()?.host.replicas.values() ?? [])].filter(({ leads }) => leads);
+      return new Map(led.map(({ group, store }) => [group, store.keyView(0)]));
+    },
+  });
+  const overview = new Overview(
+    {
+      calls,
+      activity,
+      version: packageVersion(),
+      problems: () => [
+        ...new Set(readinessChecks(sources, Date.now()).flatMap(({ problem }) => problem ?? [])),
+      ],
+      readableBy: (origin) => {
+        const guard = cluster()?.host.replicas.get(0)?.access;
+        // A node that has just joined does not know the access policy yet.
+        if (guard === undefined || calls.access() === undefined) return () => false;
+        const authorizer = guard.authorizer(origin);
+        return (key) => authorizer?.allows('read', key) ?? true;
+      },
+    },
+    relay,
+  );
+  return { activity, overview };
+}

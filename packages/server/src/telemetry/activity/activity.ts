@@ -1,0 +1,104 @@
+/** A node's recent activity: five minutes of statistics, and its notable keys and requests. */
+import type { Clock, GroupView, Scheduler, TimerHandle } from '@cashe/host';
+import type { ActivityPoint } from '@cashe/proto';
+import type { KeyRate } from './hot-keys.js';
+import { type KeySize, LargestKeys, type ShardViews } from './largest-keys.js';
+import { Traffic } from './traffic.js';
+
+interface ActivityPorts {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  random(): number;
+  groups(): readonly GroupView[];
+  ledShards(): ShardViews;
+}
+
+interface Counters {
+  readonly hits: number;
+  readonly misses: number;
+  readonly evictions: number;
+}
+
+export const HISTORY_SECONDS_MAX = 300;
+/** More than are shown, because a caller may not be allowed to read all of them. */
+const HOT_KEYS_MAX = 128;
+/** The walk for the largest keys takes 1 % of the node's time, and only while someone looks. */
+const WALK_STEP_MS = 1;
+const WALK_PAUSE_MS = 100;
+const WALK_REST_MS = 3_000;
+const WALK_WANTED_MS = 60_000;
+
+export class Activity {
+  readonly traffic: Traffic;
+  /** Oldest first, one point per second. */
+  history: readonly ActivityPoint[] = [];
+  hotKeys: readonly KeyRate[] = [];
+  readonly #ports: ActivityPorts;
+  readonly #largest = new LargestKeys();
+  #counters = new Map<number, Counters>();
+  #seconds = 0;
+  #tickTimer: TimerHandle | undefined;
+  #walkTimer: TimerHandle | undefined;
+  #walkUntilMs = 0;
+
+  constructor(ports: ActivityPorts) {
+    this.#ports = ports;
+    this.traffic = new Traffic({ wallMs: () => ports.clock.wallMs(), random: ports.random });
+  }
+
+  /** Ticks fall on whole seconds of the wall clock, so that the points of all nodes line up. */
+  start(): void {
+    const { clock, scheduler } = this.#ports;
+    const pastMs = clock.wallMs() % 1000;
+    // A timer can fire slightly early, which must not cause a second tick.
+    this.#tickTimer = scheduler.after((pastMs > 990 ? 2000 : 1000) - pastMs, () => {
+      this.#tick();
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#tickTimer?.cancel();
+    this.#walkTimer?.cancel();
+    this.#tickTimer = undefined;
+  }
+
+  /** Returns the largest keys found so far, and keeps the walk going for the next minute. */
+  largestKeys(): { readonly keys: readonly KeySize[]; readonly examinedCount: number } {
+    this.#walkUntilMs = this.#ports.clock.nowMs() + WALK_WANTED_MS;
+    if (this.#walkTimer === undefined && this.#tickTimer !== undefined) this.#walk();
+    const keys = this.#largest.all(this.#ports.ledShards());
+    return { keys, examinedCount: this.#largest.examinedCount };
+  }
+
+  #walk(): void {
+    const { clock, scheduler } = this.#ports;
+    const startedMs = clock.nowMs();
+    this.#walkTimer = undefined;
+    if (startedMs > this.#walkUntilMs) return;
+    const isOverdue = (): boolean => clock.nowMs() - startedMs >= WALK_STEP_MS;
+    const isComplete = this.#largest.step(this.#ports.ledShards(), isOverdue);
+    const pauseMs = isComplete ? WALK_REST_MS : WALK_PAUSE_MS;
+    this.#walkTimer = scheduler.after(pauseMs, () => this.#walk());
+  }
+
+  #tick(): void {
+    const { traffic } = this;
+    const point = { ...traffic.tick(), hits: 0, misses: 0, evictions: 0, bytes: 0 };
+    const counters = new Map<number, Counters>();
+    for (const { group, hits, misses, raft, stats } of this.#ports.groups()) {
+      const { evictions } = stats;
+      const before = this.#counters.get(group) ?? { hits: 0, misses: 0, evictions };
+      counters.set(group, { hits, misses, evictions });
+      point.hits += Math.max(0, hits - before.hits);
+      point.misses += Math.max(0, misses - before.misses);
+      point.bytes += stats.bytes;
+      // Every replica evicts the same keys, so only the leader counts them.
+      if (raft.role === 'leader') point.evictions += Math.max(0, evictions - before.evictions);
+    }
+    this.#counters = counters;
+    this.history = [...this.history.slice(1 - HISTORY_SECONDS_MAX), point];
+    this.hotKeys = traffic.hotKeys.tick(HOT_KEYS_MAX);
+    if (++this.#seconds % 60 === 0) traffic.slowBatches.endMinute();
+  }
+}

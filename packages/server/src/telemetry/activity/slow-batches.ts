@@ -1,0 +1,98 @@
+/** The slowest batches of each of the last few minutes. */
+import {
+  type Bytes,
+  binaryOf,
+  CodecError,
+  type DecodedOp,
+  decodeCommandRequest,
+  KEY_BYTES_MAX,
+  opRule,
+  storedKeyOf,
+} from '@cashe/codec';
+import { commandNamed, keysOf } from '@cashe/commands';
+import { detached } from './hot-keys.js';
+
+export interface SlowBatch {
+  readonly wallMs: number;
+  readonly ms: number;
+  /** The distinct names of its ops and commands, in order. They never contain a client's text. */
+  readonly names: readonly string[];
+  /** The first key, as a stored key. */
+  readonly key: Bytes | undefined;
+  readonly opCount: number;
+}
+
+const BATCHES_PER_MINUTE_MAX = 10;
+const MINUTES_MAX = 5;
+const NAMES_MAX = 4;
+/**
+ * A batch must be this much slower than the one that it replaces. Otherwise every batch would have
+ * to be described while latency rises steadily.
+ */
+const REPLACEMENT_FACTOR = 1.1;
+
+export class SlowBatches {
+  /** Only a batch that took longer is worth passing to `add`. */
+  thresholdMs = 0;
+  /** Slowest first. */
+  #current: SlowBatch[] = [];
+  #earlier: SlowBatch[][] = [];
+
+  add(ops: readonly (DecodedOp | undefined)[], ms: number, wallMs: number): void {
+    const batch = { wallMs, ms, ...describe(ops) };
+    if (batch.opCount === 0) return;
+    this.#current = [...this.#current, batch].sort(slowestFirst).slice(0, BATCHES_PER_MINUTE_MAX);
+    this.thresholdMs = (this.#current[BATCHES_PER_MINUTE_MAX - 1]?.ms ?? 0) * REPLACEMENT_FACTOR;
+  }
+
+  endMinute(): void {
+    this.#earlier = [this.#current, ...this.#earlier].slice(0, MINUTES_MAX - 1);
+    this.#current = [];
+    this.thresholdMs = 0;
+  }
+
+  all(): SlowBatch[] {
+    return [this.#current, ...this.#earlier].flat().sort(slowestFirst);
+  }
+}
+
+function slowestFirst(a: SlowBatch, b: SlowBatch): number {
+  return b.ms - a.ms;
+}
+
+function describe(ops: readonly (DecodedOp | undefined)[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
+  const names = new Set<string>();
+  let key: Bytes | undefined;
+  let opCount = 0;
+  for (const op of ops) {
+    if (op === undefined) continue;
+    if (!opRule(op.kind).isEvaluated) {
+      names.add(op.kind);
+      key ??= binaryOf(op.bytes, op.keyStart, op.keyEnd);
+      opCount += 1;
+      continue;
+    }
+    const { database, units } = commandsOf(op);
+    for (const args of units.flatMap(({ commands }) => commands)) {
+      const command = commandNamed(args[0] ?? '');
+      if (command === undefined) continue;
+      names.add(command.name.toUpperCase());
+      opCount += 1;
+      const first = key === undefined ? keysOf(command, args)[0] : undefined;
+      if (first === undefined || first.length > KEY_BYTES_MAX) continue;
+      key = detached(storedKeyOf(database, first));
+    }
+  }
+  return { names: [...names].slice(0, NAMES_MAX), key: key || undefined, opCount };
+}
+
+function commandsOf(
+  op: DecodedOp,
+): Pick<ReturnType<typeof decodeCommandRequest>, 'database' | 'units'> {
+  try {
+    return decodeCommandRequest(op.bytes, op.valueStart, op.valueEnd);
+  } catch (error) {
+    if (error instanceof CodecError) return { database: 0, units: [] };
+    throw error;
+  }
+}
