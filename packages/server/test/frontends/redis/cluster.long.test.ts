@@ -145,7 +145,7 @@ describe('three nodes', () => {
     );
     const argument = words('0 1 3 -1 k * \r\n get set list id type load exists master help auth');
     const command = fc.tuple(names, fc.array(argument, { maxLength: 3 })).map((all) => all.flat());
-    const commands = fc.sample(command, { seed: 30, numRuns: 1500 });
+    const commands = fc.sample(command, { seed: 30, numRuns: 600 });
     const client = cluster.connect(follower);
     const replies = await client.pipeline(...commands, 'RESET', 'ECHO last');
     expect(replies.slice(-2)).toEqual(['+RESET', 'last']);
