@@ -37,7 +37,7 @@ export interface EvaluatedRequest extends CommandResult {
 
 /** An upper bound on the framing of one reply and one change. */
 const FRAMING_BYTES = 12;
-/** Replies up to this size are not subject to `replyBytesLeft`, so plain writes always succeed. */
+/** A first reply up to this size is not subject to `replyBytesLeft`, so plain writes proceed. */
 const SMALL_REPLY_BYTES = 256;
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 const MISROUTED =
@@ -46,6 +46,8 @@ const MISROUTED =
 const MISSING_SCRIPTS_MAX = 16;
 const DIGEST_BYTES = 42;
 const ABORTED_STEPS = 2000;
+/** The cost of hashing and caching a script source, however short it is. */
+const STEPS_PER_SOURCE = 20;
 const none: readonly Bytes[] = Object.freeze([]);
 
 export class Evaluator {
@@ -109,7 +111,7 @@ export class Evaluator {
       );
       if (
         bytes + unitBytes > budget.bytesLeft ||
-        (isLarge && replyBytes + reply.length > replyBytesMax)
+        ((isLarge || replies.length > 0) && replyBytes + reply.length > replyBytesMax)
       ) {
         overlay.rollBack(savepoint);
         break;
@@ -123,6 +125,8 @@ export class Evaluator {
       replyBytes += reply.length;
       replies.push(reply);
       if (overlay.effects.length > savepoint.effectCount) changes.push(this.#change(savepoint));
+      // The caller runs such a command again on each shard, which must precede the later units.
+      if (reply.startsWith('-CROSSSLOT') && fansOut(unit)) break;
     }
     return {
       replies,
@@ -178,7 +182,7 @@ export class Evaluator {
 
   /** A source that does not compile is ignored. The unit that needs it then gets NOSCRIPT. */
   #load(source: Bytes): void {
-    this.#evaluation.stepsUsed += source.length / 4;
+    this.#evaluation.stepsUsed += STEPS_PER_SOURCE + source.length / 4;
     try {
       this.#environment.scripts?.load(source);
     } catch (error) {
@@ -205,6 +209,10 @@ export function isReadOnlyUnit({ commands }: CommandUnit): boolean {
 
 function isWatch({ commands, isTransaction }: CommandUnit): boolean {
   return !isTransaction && commandNamed(commands[0]![0]!) === watchCommand;
+}
+
+function fansOut({ commands, isTransaction }: CommandUnit): boolean {
+  return !isTransaction && commandNamed(commands[0]![0]!)?.fansOut === true;
 }
 
 function tooLarge(bytesMax: number): Bytes {

@@ -38,6 +38,8 @@ export interface KeyspaceUser {
 const ELEMENT_OVERHEAD_BYTES = 64;
 /** Elements are read in runs of this length, so that the budget can stop a huge range. */
 const RANGE_RUN = 1024;
+/** Runs are shorter if they could otherwise copy more than this before they are charged. */
+const RANGE_RUN_BYTES = 32 * 1024 * 1024;
 
 export class OverlayKeyspace implements Keyspace {
   readonly index: number;
@@ -259,9 +261,12 @@ export class OpenCollection implements Collection {
     const last = Math.min(end, elements?.size ?? 0);
     const items: Bytes[] = [];
     this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * 3);
-    for (let at = Math.max(0, start); elements !== undefined && at < last; at += RANGE_RUN) {
+    const isHuge = elements !== undefined && elements.bytes > RANGE_RUN_BYTES;
+    const safeRun = Math.ceil(RANGE_RUN_BYTES / this.#user.environment.valueBytesMax);
+    const run = isHuge ? Math.min(RANGE_RUN, safeRun) : RANGE_RUN;
+    for (let at = Math.max(0, start); elements !== undefined && at < last; at += run) {
       let bytes = 0;
-      for (const item of elements.range(at, Math.min(last, at + RANGE_RUN))) {
+      for (const item of elements.range(at, Math.min(last, at + run))) {
         items.push(item);
         bytes += item.length;
       }

@@ -1,7 +1,7 @@
 import { NULL_ARRAY, OK_REPLY, slotOfBinary, unitOf } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { isReadOnlyUnit } from '../../src/index.js';
+import { Evaluator, isReadOnlyUnit } from '../../src/index.js';
 import { errorWith, granting, repliesOf, transaction, unit } from '../support/expectations.js';
 import { ModelServer } from '../support/model-server.js';
 
@@ -146,12 +146,41 @@ describe('partial results', () => {
     expect(server.keys.has('a')).toBe(true);
   });
 
+  it('hold only one small reply when reply memory is short', () => {
+    const server = serverWith({ budget: { replyBytesLeft: 0 } });
+    expect(round(server, 'INCR k', 'INCR k')).toEqual([1]);
+  });
+
   it('leave a large read and a WATCH to a query', () => {
     const server = serverWith({}, 'SETRANGE big 100000 x');
     for (const line of ['GET big', 'WATCH k']) {
       expect(round(server, 'SET k 1', line, 'SET k 2')).toEqual([OK_REPLY]);
       expect(server.send([unit(line)], { isReadOnly: true }).replies).toHaveLength(1);
     }
+  });
+});
+
+describe('the work budget', () => {
+  it('stops a range of large elements before all of them are copied', () => {
+    const server = serverWith({}, `RPUSH list${' x'.repeat(1000)}`);
+    const { elements } = server.keys.get('list');
+    const value = 'x'.repeat(1024 * 1024);
+    elements.items = elements.items.map(([position]) => [position, value]);
+    let copied = 0;
+    elements.range = (start, end) => {
+      copied += end - start;
+      return elements.items.slice(start, end).flat();
+    };
+    expect(server.run('LRANGE', 'list', 0, -1)).toEqual(errorWith('work budget'));
+    expect(copied).toBeLessThan(200);
+  });
+
+  it('counts empty script sources', () => {
+    const evaluator = new Evaluator({ view: {} });
+    const scripts = Array(1000).fill('');
+    const request = { database: 0, protocol: 2, units: [], scripts, suppliesScripts: false };
+    evaluator.evaluate(request, { isReadOnly: true }, { isOverdue: () => false });
+    expect(evaluator.steps).toBeGreaterThan(scripts.length);
   });
 });
 
@@ -210,8 +239,14 @@ describe('slots', () => {
   });
 
   it('may differ within the shard for a command that fans out', () => {
-    const replies = round(serverWith({ environment }), 'MSET a 1 b 1', 'DEL a foreign', 'MGET a b');
-    expect(replies).toEqual([OK_REPLY, crossSlot, ['1', '1']]);
+    const replies = round(serverWith({ environment }), 'MSET a 1 b 1', 'MGET a b');
+    expect(replies).toEqual([OK_REPLY, ['1', '1']]);
+  });
+
+  it('of several shards end the request at a command that fans out', () => {
+    const server = serverWith({ environment }, 'SET a 1');
+    expect(round(server, 'GET a', 'DEL a foreign', 'SET a 2')).toEqual(['1', crossSlot]);
+    expect(server.run('GET', 'a')).toBe('1');
   });
 
   it('of another shard end the request', () => {
