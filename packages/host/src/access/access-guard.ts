@@ -253,7 +253,7 @@ export class AccessGuard {
   ): void {
     const [denied, allowed] = [emptyTally(), emptyTally()];
     for (const [index, op] of before.entries()) {
-      if (op === undefined || opRule(op.kind).isEvaluated) continue;
+      if (op === undefined || (opRule(op.kind).isEvaluated && after[index] !== undefined)) continue;
       const tally = after[index] === undefined ? denied : allowed;
       if (tally.ops === 0) tally.target = firstKeyOf(op);
       tally.ops += 1;
@@ -322,8 +322,12 @@ function missingFor(
   if (op.kind === 'transaction') return missingInside(op, permissions);
   const { key, returnPrevious } = op;
   const { isEvaluated, isRange, isRemoval } = opRule(op.kind);
-  // The evaluator checks the keys of each command.
-  if (isEvaluated) return undefined;
+  if (isEvaluated) {
+    // The evaluator checks the keys of each command, but DBSIZE and scripts need no key. An
+    // execute is covered by its session, which needs write permission.
+    const mayUseKeys = permissions.allowsSome('read') || permissions.allowsSome('write');
+    return permission === 'write' || mayUseKeys ? undefined : 'read or write on some prefix';
+  }
   const kind = isRange ? 'prefix' : 'key';
   if (!permissions.allows(permission, key)) return missingPermission(permission, kind, key);
   // A deleting op also needs write permission on its whole key or prefix. Without it, nothing is

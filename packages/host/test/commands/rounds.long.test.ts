@@ -241,8 +241,8 @@ describe('permissions', () => {
     ]);
     expect(await read('GET w/a', 'GET r/a', 'KEYS *')).toEqual([denied, null, []]);
     const stranger = new HostClient(sim, { principal: 'client/bob', address: 'b:1' });
-    expect(repliesOf(await stranger.read(leader, [query('GET r/a')]))[0]).toMatch(
-      /^NOPERM client\/bob/,
+    expect((await stranger.read(leader, [query('GET r/a'), query('DBSIZE')])).results).toEqual(
+      Array(2).fill(expect.objectContaining({ code: Code.PERMISSION_DENIED })),
     );
   });
 });
