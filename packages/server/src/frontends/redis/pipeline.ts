@@ -73,6 +73,8 @@ export class Pipeline implements Caller {
   /** How many times in a row the leader has reported missing scripts. */
   #misses = 0;
   #suppliesScripts = true;
+  /** Replies are being delivered, so other connections' results may still be on their way. */
+  #isDelivering = false;
 
   constructor(owner: PipelineOwner, port: PortState) {
     this.#owner = owner;
@@ -119,6 +121,12 @@ export class Pipeline implements Caller {
   /** Sends the waiting units, unless a request is in flight. */
   send(): void {
     if (this.#sentCount > 0 || this.#units.length === 0) return;
+    if (this.#isDelivering) {
+      // The leader leaves the end of a costly batch undone. Those connections must resend first,
+      // or a long pipeline would stay ahead of them in every batch.
+      queueMicrotask(() => this.#owner.resume());
+      return;
+    }
     const port = this.#port;
     const nowMs = realClock.nowMs();
     if (this.deadlineMs === 0) {
@@ -283,7 +291,9 @@ export class Pipeline implements Caller {
     this.#wasCut = wasCut;
     this.#mustFanOut = mustFanOut;
     if (wasCut && !mustFanOut && missingScripts.length > 0) this.#supply(missingScripts);
+    this.#isDelivering = replies.length > 0;
     this.#deliver(units, replies);
+    this.#isDelivering = false;
   }
 
   /** Prepares the first unit's next attempt, after the leader has reported missing scripts. */

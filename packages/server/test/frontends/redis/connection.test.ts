@@ -46,6 +46,19 @@ describe('a pipeline', () => {
     expect(await replies).toEqual(['+OK', 1, 2, 3]);
   });
 
+  it('lets a connection that got no reply go first in the next batch', async () => {
+    void (await start()).pipeline('INCR long', 'INCR long').catch(() => undefined);
+    const long = await leader.next();
+    const reply = leader.connect().call('INCR', 'short');
+    const short = await leader.next();
+    long.answer([':1\r\n']);
+    short.answer([]);
+    const resent = [await leader.next(), await leader.next()];
+    expect(resent.map(({ lines }) => lines)).toEqual([['INCR short'], ['INCR long']]);
+    for (const request of resent) request.answer([':2\r\n']);
+    expect(await reply).toBe(2);
+  });
+
   it('applies SELECT and HELLO only to later commands, and does not forward them', async () => {
     const client = await start();
     const replies = client.pipeline('GET a', 'SELECT 3', 'HELLO 3', 'GET b');
