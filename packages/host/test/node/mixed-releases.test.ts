@@ -14,6 +14,7 @@ import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';
 import { byNode } from '../../src/requests/calls.js';
+import { execute, query, repliesOf } from '../support/command-client.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -114,6 +115,30 @@ it('uses 64-bit counters once all members can, also in transactions', async () =
     14,
     [undefined, undefined, undefined],
   ]);
+});
+
+it('rejects commands that write until every member can apply a round', async () => {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const older = sim.nodes.find((node) => node !== leader) as SimNode;
+  const client = new HostClient(sim);
+  await client.open(leader);
+  await announce(client, leader, older, 15);
+  const newest = newestReceived(older);
+  const message = `node ${older.nodeId} runs a release that does not know this: upgrade it first`;
+  const rejected = { exceptions: [{ index: 0, code: Code.INVALID_ARGUMENT, message }] };
+  expect(await client.write(leader, [execute('INCR n')])).toMatchObject(rejected);
+  expect(await client.write(older, [execute('HSET h a 1')])).toMatchObject(rejected);
+  await client.write(leader, [set('n', '5')]);
+  expect(repliesOf(await client.read(leader, [query('GET n', 'EXISTS h')]))).toEqual(['5', 0]);
+  await sim.converge();
+  expect(newest()).toBe(1);
+
+  await announce(client, leader, older, FORMAT_VERSION);
+  expect(repliesOf(await client.write(leader, [execute('INCR n')]))).toEqual([6]);
+  await sim.converge();
+  expect(newest()).toBe(16);
+  expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
 });
 
 it('records no cordon or zone while a member could not apply it', async () => {
