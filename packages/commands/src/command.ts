@@ -139,6 +139,8 @@ export interface CommandContext {
   notify(eventClass: EventClass, event: string, key: Bytes, database?: number): void;
   /** Publishes after the commit. Returns the number of subscribers. */
   publish(channel: Bytes, message: Bytes, isSharded: boolean): number;
+  /** Throws a NOPERM error unless the caller may write every key. */
+  authorizeGlobalWrite(): void;
   /** Starts watching a key, and returns the token for `CommandUnit.watches`. */
   watch(key: Bytes): Bytes;
   /**

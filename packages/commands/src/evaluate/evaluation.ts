@@ -132,9 +132,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const space = token.indexOf(' ');
     const stored = token.slice(space + 2);
     this.charge(STEPS_PER_COMMAND);
+    // Another shard's stamp never matches, and a client would retry that abort forever.
+    this.useKey(keyOfStored(stored));
     if (!this.environment.watches.isUnchanged(stored, token.slice(0, space))) return false;
     if (!this.mayRead(keyOfStored(stored))) return false;
-    this.useKey(keyOfStored(stored));
     if (this.overlay.hasChanged(stored)) return false;
     // A key can expire or be flushed without a change that the registry would see.
     return (this.overlay.lookup(stored, false) === undefined) === (token[space + 1] === '0');
@@ -290,10 +291,18 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   /** Channels are authorized like keys of the same name. */
   publish(channel: Bytes, message: Bytes, isSharded: boolean): number {
-    const missing = this.#caller.authorizer?.check('write', channel);
-    if (missing !== undefined) throw new CommandError(`NOPERM ${missing}`);
+    this.#authorizeWrite(channel);
     this.overlay.publish({ kind: 'message', channel, message, isSharded });
     return this.environment.subscribers(channel, isSharded);
+  }
+
+  authorizeGlobalWrite(): void {
+    this.#authorizeWrite('');
+  }
+
+  #authorizeWrite(key: Bytes): void {
+    const missing = this.#caller.authorizer?.check('write', key);
+    if (missing !== undefined) throw new CommandError(`NOPERM ${missing}`);
   }
 
   looked(found: boolean): void {

@@ -97,6 +97,7 @@ function script(context: CommandContext, args: CommandArgs): Reply {
       if (args.length > 3 || !/^a?sync$/i.test(args[2] ?? 'sync')) {
         throw new CommandError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
       }
+      context.authorizeGlobalWrite();
       engineOf(context).flush();
       return OK_REPLY;
     case 'kill':

@@ -249,6 +249,14 @@ describe('slots', () => {
     expect(server.run('GET', 'a')).toBe('1');
   });
 
+  it('of watched keys must match those of the transaction', () => {
+    const server = serverWith({
+      environment: { ...environment, watches: { isUnchanged: () => false } },
+    });
+    const watching = (key) => ({ ...transaction('SET a 1'), watches: [`stamp 0${key}`] });
+    expect(round(server, watching('foreign'), watching('a'))).toEqual([crossSlot, NULL_ARRAY]);
+  });
+
   it('of another shard end the request', () => {
     const result = serverWith({ environment }).send(['INCR a', 'INCR foreign', 'INCR a'].map(unit));
     expect(repliesOf(result)).toEqual([1]);
@@ -283,6 +291,14 @@ describe('permissions', () => {
       'DBSIZE',
     );
     expect(replies).toEqual([OK_REPLY, '1', denied, denied, 2]);
+  });
+
+  it('for all keys are needed to flush the scripts', () => {
+    let flushes = 0;
+    const environment = { scripts: { flush: () => flushes++ } };
+    const flush = (overrides) => round(serverWith({ environment, ...overrides }), 'SCRIPT FLUSH');
+    expect([flush({ authorizer }), flushes]).toEqual([[denied], 0]);
+    expect([flush({ authorizer: granting({ write: '' }) }), flushes]).toEqual([[OK_REPLY], 1]);
   });
 
   it('are checked before a transaction starts', () => {
