@@ -23,6 +23,8 @@ export interface QueryView {
   readonly hints: RecencyHints | undefined;
 }
 
+/** The bytes of a request that one step decodes, if it consists of tiny commands. */
+const DECODED_BYTES_PER_STEP = 8;
 const noValue: Uint8Array = new Uint8Array(0);
 
 export class Queries {
@@ -30,6 +32,7 @@ export class Queries {
   readonly #evaluator: Evaluator;
   readonly #caller: Caller;
   readonly #budget: BatchBudget;
+  #decodedBytes = 0;
 
   constructor({ access, clusterTimeMs, commands, hints }: QueryView, origin: Origin) {
     const { unitBytesMax } = commands;
@@ -41,7 +44,7 @@ export class Queries {
 
   /** The work so far, in steps of about 0.2 µs. */
   get steps(): number {
-    return this.#evaluator.steps;
+    return this.#evaluator.steps + this.#decodedBytes / DECODED_BYTES_PER_STEP;
   }
 
   /** Whether a result depends on an expiry that is not in the log yet. */
@@ -55,6 +58,7 @@ export class Queries {
     if (this.#budget.isOverdue()) {
       return resultOf(Code.RETRY, 'the batch has used its work budget: retry this op', noValue, 0);
     }
+    this.#decodedBytes += op.valueEnd - op.valueStart;
     const request = requestOf(op);
     if (request === undefined) {
       return resultOf(Code.INVALID_ARGUMENT, 'malformed command request', noValue, 0);

@@ -24,6 +24,11 @@ import { WatchRegistry } from './watch-registry.js';
 const WALL_DRIFT_MS_MAX = 100;
 /** Room in an entry or a response for everything but the largest command. */
 const FRAMING_BYTES = 64 * 1024;
+/**
+ * Stale queries run as they arrive, outside the main loop and its budgets. After this much work
+ * they are rejected until the next tick, so that a burst of them cannot hold up heartbeats.
+ */
+const STALE_STEPS_PER_TICK = 100_000;
 
 interface CommandsOwner extends ReplicaView {
   readonly access: Pick<AccessGuard, 'authorizer'>;
@@ -34,6 +39,8 @@ interface CommandsOwner extends ReplicaView {
 export class ReplicaCommands {
   readonly keyChanges: KeyChanges;
   readonly waiters: Waiters;
+  /** The work that stale queries may still do before the next tick. */
+  staleStepsLeft: number = STALE_STEPS_PER_TICK;
   readonly #replica: CommandsOwner;
   readonly #context: ReplicaContext;
   readonly #watches: WatchRegistry;
@@ -118,6 +125,7 @@ export class ReplicaCommands {
 
   tick(nowMs: number): void {
     const { pubsub } = this.#context.commands;
+    this.staleStepsLeft = STALE_STEPS_PER_TICK;
     this.#watches.tick(nowMs);
     this.waiters.tick(nowMs);
     this.keyChanges.listen(this.#notify, this.#replica.isSettled && pubsub?.wantsEvents === true);

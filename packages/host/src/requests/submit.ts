@@ -249,7 +249,12 @@ function serveStale(
     hints: undefined,
     looked: (found: boolean) => replica.countLookup(found),
   };
-  const response = serveRead(read, view, replica.config.readAnswerBytesMax, queriesOf(read, view));
+  const queries = queriesOf(read, view);
+  if (queries !== undefined && replica.commands.staleStepsLeft <= 0) {
+    return rejectedRead(read.batch, Code.BUSY, 'stale commands have used their work budget: retry');
+  }
+  const response = serveRead(read, view, replica.config.readAnswerBytesMax, queries);
+  if (queries !== undefined) replica.commands.staleStepsLeft -= queries.steps;
   return { ...response, ageMs: Math.round(ageMs) };
 }
 

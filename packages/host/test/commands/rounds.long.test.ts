@@ -1,4 +1,4 @@
-import { Code, opFor, SplitHold } from '@cashe/codec';
+import { Code, Consistency, opFor, SplitHold } from '@cashe/codec';
 import { encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { execute, multi, query, repliesOf, startCommands } from '../support/command-client.js';
@@ -174,6 +174,19 @@ describe('a query', () => {
     const response = await client.read(leader, [query('MGET other a')]);
     expect(repliesOf(response)).toEqual([[null, null]]);
     expect(store.stats().clusterTimeMs).toBeGreaterThanOrEqual(expiry);
+  });
+
+  it('is rejected until the next tick once stale queries have used their budget', async () => {
+    const { sim, client, leader, write } = await startCommands();
+    await write(`SET long ${'x'.repeat(3000)}`);
+    const stale = { consistency: Consistency.STALE };
+    const codes = [];
+    for (const op of [query('LCS long long'), query('GET long'), 'long']) {
+      client.sendRead(leader, [op], ({ code }) => codes.push(code), stale);
+    }
+    expect(codes).toEqual([Code.OK, Code.BUSY, Code.OK]);
+    await sim.time.until(() => leader.replica.commands.staleStepsLeft > 0, 1000, 'a tick');
+    expect(repliesOf(await client.read(leader, [query('STRLEN long')], stale))).toEqual([3000]);
   });
 
   it('reads back an absolute expiry exactly', async () => {
