@@ -277,7 +277,7 @@ export class Connection implements Client, PipelineOwner {
       this.#reject(rejection);
     } else if (this.transaction !== undefined && local?.inTransaction !== 'run') {
       this.#queue(this.transaction, route, args);
-    } else if (command !== undefined && (local === undefined || local.applies?.(args) === false)) {
+    } else if (command !== undefined && this.#needsLeader(route, args)) {
       const unit = new PendingUnit(false);
       unit.add(command, args, this.port.scripts);
       unit.heldBytes = this.#parser.lastBytes;
@@ -286,6 +286,11 @@ export class Connection implements Client, PipelineOwner {
       if (local.isImmediate || this.pipeline.length === 0) this.#runLocal(local, args);
       else this.#held = { local, args };
     }
+  }
+
+  #needsLeader({ command, local }: Route<Connection>, args: CommandArgs): boolean {
+    if (local === undefined || local.applies?.(args) === false) return true;
+    return this.pipeline.publishesViaLeader && command?.group === 'pubsub';
   }
 
   #rejection({ definition, local }: Route<Connection>, args: CommandArgs): Bytes | undefined {

@@ -18,6 +18,8 @@ export class PendingUnit implements CommandUnit {
   isReadOnly = true;
   /** The unit may have to run on several shards. */
   mayFanOut = false;
+  /** The leader may send a message to subscribers for the unit. */
+  mayPublish = false;
   /** An upper bound on the encoded size. */
   bytes: number = UNIT_BYTES;
   /** The input that the arguments keep alive. */
@@ -37,6 +39,7 @@ export class PendingUnit implements CommandUnit {
   add(command: Command, args: CommandArgs, cache: ScriptCache): void {
     if (command.access === 'write') this.isReadOnly = false;
     if (command.fansOut || command.isGlobal) this.mayFanOut = true;
+    if (command.group === 'pubsub') this.mayPublish = true;
     if (this.key === undefined) {
       const { find, first } = command.keys;
       if (find !== undefined) this.key = keysOf(command, args)[0];
@@ -71,6 +74,7 @@ export class PendingUnit implements CommandUnit {
     const isEval = command.name === 'eval' || command.name === 'eval_ro';
     const script = isEval ? cache.add(args[1]!, false) : cache.get(command.scriptOf?.(args) ?? '');
     if (script === undefined) return args;
+    this.mayPublish ||= script.mayPublish;
     if (!this.scripts.includes(script)) this.scripts = [...this.scripts, script];
     if (!isEval) return args;
     return [command.name === 'eval' ? 'evalsha' : 'evalsha_ro', script.digest, ...args.slice(2)];

@@ -51,6 +51,8 @@ export class Pipeline implements Caller {
   deadlineMs = 0;
   /** The input that the units keep alive. */
   heldBytes = 0;
+  /** The leader may have sent messages for this connection, which later ones must not overtake. */
+  publishesViaLeader = false;
   readonly #owner: PipelineOwner;
   readonly #port: PortState;
   #units: PendingUnit[] = [];
@@ -87,6 +89,7 @@ export class Pipeline implements Caller {
 
   add(unit: PendingUnit): void {
     this.#units.push(unit);
+    this.publishesViaLeader ||= unit.mayPublish;
     this.heldBytes += unit.heldBytes;
   }
 

@@ -10,6 +10,8 @@ import { detached } from './parser.js';
 export interface Script {
   readonly digest: Bytes;
   readonly source: Bytes;
+  /** The source mentions PUBLISH or SPUBLISH. */
+  readonly mayPublish: boolean;
 }
 
 interface CachedScript extends Script {
@@ -54,7 +56,8 @@ export class ScriptCache {
       this.#evict();
     }
     const digest = createHash('sha1').update(source, 'latin1').digest('hex');
-    const script = { digest, source: detached(source), isLoaded, isUsed: false };
+    const mayPublish = /publish/i.test(source);
+    const script = { digest, source: detached(source), mayPublish, isLoaded, isUsed: false };
     this.#byDigest.set(digest, script);
     this.#bySource.set(script.source, script);
     this.#bytes += source.length;

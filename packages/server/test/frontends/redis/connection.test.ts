@@ -59,6 +59,24 @@ describe('a pipeline', () => {
     expect(await reply).toBe(2);
   });
 
+  it.each([
+    ['a transaction', ['MULTI', 'PUBLISH c 1', 'EXEC']],
+    ['a script', [['EVAL', "redis.call('publish', 'c', 1)", 0]]],
+  ])('sends PUBLISH through the leader once %s has published', async (_name, commands) => {
+    const client = await start({ commands: [{ name: 'publish', arity: 3, run: () => 0 }] });
+    const direct = client.pipeline(['EVAL', 'return 1', 0], 'PUBLISH c 0');
+    (await leader.next()).answer([':1\r\n']);
+    expect(await direct).toEqual([1, 0]);
+    const published = client.pipeline(...commands);
+    (await leader.next()).answer([':1\r\n']);
+    await published;
+    const reply = client.call('PUBLISH', 'c', 2);
+    const request = await leader.next();
+    expect(request.lines).toEqual(['PUBLISH c 2']);
+    request.answer([':7\r\n']);
+    expect(await reply).toBe(7);
+  });
+
   it('applies SELECT and HELLO only to later commands, and does not forward them', async () => {
     const client = await start();
     const replies = client.pipeline('GET a', 'SELECT 3', 'HELLO 3', 'GET b');
