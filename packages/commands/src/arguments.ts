@@ -40,7 +40,7 @@ export function databaseIndexOf(text: Bytes): number {
   );
 }
 
-/** How an argument states an expiry, by the name of the SET option. */
+/** The unit and origin of an expiry argument, named after the SET option. */
 export type ExpiryUnit = 'ex' | 'px' | 'exat' | 'pxat';
 
 /** Times below this cannot overflow 64 bits in any unit. */

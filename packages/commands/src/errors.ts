@@ -1,7 +1,10 @@
 /** Errors that become error replies. Their messages start with the Redis error code. */
 import type { Bytes } from '@cashe/codec';
 
-/** Ends one command and discards its writes. It is no Error, because a stack trace is costly. */
+/**
+ * Ends one command and discards its writes. It does not extend Error, because capturing a stack
+ * trace is costly.
+ */
 export class CommandError {
   readonly message: Bytes;
 

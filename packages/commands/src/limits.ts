@@ -15,7 +15,7 @@ export const STEPS_PER_EDIT = 16;
 export const BYTES_PER_STEP = 256;
 
 /**
- * In a request that writes, the replies of reads are logged up to this total size. A further read
- * is left to a following request, which need not log it.
+ * In a request that writes, the replies of reads are logged up to this total size. The caller sends
+ * any further read again as a query, whose reply is not logged.
  */
 export const LOGGED_READ_BYTES_MAX: number = 64 * 1024;

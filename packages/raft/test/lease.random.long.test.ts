@@ -95,7 +95,8 @@ const troubles: readonly Trouble[] = [
       const change = { kind: 'joint', voters: [leader, partner, third], learners: rest } as const;
       raft.changeMembership(change, raft.status().configurationIndex);
     });
-    // These voters answer the heartbeat that precedes the change, and then receive nothing more.
+    // These voters respond to the heartbeat that precedes the change, and then receive nothing
+    // more.
     group.after(0.25, () => {
       for (const other of cutOff) group.silence(leader, other, 20 + ticks);
       forget(group, leader);

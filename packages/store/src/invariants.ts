@@ -30,7 +30,7 @@ export function checkInvariants(machine: StateMachine): void {
   const hasInitialSettings = machine.settingsRevision() === 1;
   checkRecords(machine.engine, machine.genesis.hashSeed);
   const isKept = settings.eviction === 'lru' && !machine.engine.capacity.isShrinking;
-  // So is the limit after the copy of a large collection.
+  // Copying a large collection can also exceed the limits, until eviction has caught up.
   const isStrict = hasInitialSettings && !machine.engine.records.hasKinds;
   if (isStrict || isKept) checkLimits(machine.engine.capacity, settings);
   checkSessions(machine.sessions, hasInitialSettings ? settings : undefined);

@@ -15,7 +15,9 @@ export function redisPorts(
   return choosePorts(options, options.redisPort, usualPort);
 }
 
-/** Never returns a free port that is among `reserved`, which nothing listens on yet. */
+/**
+ * `reserved` lists ports that are already chosen but still look free. They are not chosen again.
+ */
 export async function restPorts(
   options: Cluster & Pick<LocalOptions, 'restPort'>,
   reserved: readonly number[],

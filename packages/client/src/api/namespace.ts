@@ -351,7 +351,7 @@ export class Namespace<T, Given = T> {
     const changed = { key, previousValue: previous && this.#decode(event.key, previous) };
     if (event.kind !== 'set') return { ...event, ...changed };
     if (event.type !== undefined) {
-      // A collection is no value of the namespace.
+      // A namespace cannot decode a collection, so it reports the key as deleted.
       const { previousRevision, revision } = event;
       return { kind: 'delete', revision, previousRevision, ...changed };
     }

@@ -50,7 +50,7 @@ function fixedKeys(args: CommandArgs, first: number, last: number, step: number)
   return keys;
 }
 
-/** The keys that follow their number. */
+/** Returns the keys that follow a `numkeys` argument at `countAt`. */
 function countedKeys(args: CommandArgs, countAt: number): Bytes[] {
   const count = countAt > 0 ? Number(args[countAt]) : 0;
   return count > 0 ? args.slice(countAt + 1, countAt + 1 + count) : [];

@@ -124,7 +124,7 @@ export class UnitRunner {
     if (isGlobal) return runOnAllShards(args, isWrite, shards);
     if (fansOut && this.isSharded) return runPerShard(args, isWrite, shards);
     const reply = await shards.run(unit, slot);
-    // The client may not have heard of a split yet.
+    // The client may not know of a split yet.
     return fansOut && isCrossSlot(reply) ? runPerShard(args, isWrite, shards) : reply;
   }
 
@@ -181,7 +181,9 @@ export class UnitRunner {
   }
 }
 
-/** Describes a write to the client's near caches and loads, as the ops that have the same reach. */
+/**
+ * Returns ops that affect the same keys as a write command, to invalidate near caches and loads.
+ */
 function writesOf(keys: readonly Bytes[], isGlobal: boolean): Op[] {
   if (isGlobal) return [opFor.clear('')];
   return keys.flatMap((key) => textOfBinary(key) ?? []).map((key) => opFor.delete(key));

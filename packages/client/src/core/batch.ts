@@ -75,7 +75,7 @@ export class ReadBatchCalls {
   /** Session and sequence number of the last write submitted before these reads. */
   readonly session: number;
   readonly sequence: number;
-  /** The write session that the latest send told the server to wait for, or 0 if none. */
+  /** The write session on which the latest send made the server wait, or 0 if none. */
   sentAfterSession = 0;
   needsSend = true;
   transmission = 0;

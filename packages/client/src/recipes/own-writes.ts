@@ -12,7 +12,7 @@ export type WriteListener = (scope: WriteScope, name: string) => void;
 type Steps = readonly object[] | undefined;
 
 export class OwnWrites {
-  /** Also sees reads. */
+  /** Called for every op that starts, including reads. */
   onAnyOp: ((op: Op) => void) | undefined = undefined;
   readonly #loads: WriteListener;
   readonly #caches: Set<WriteListener> = new Set();

@@ -90,7 +90,7 @@ export class Chaos {
     if (kind === 3) return;
     this.#later(() => {
       const body = this.#group.write(request);
-      // Send no response if the client was already told that the outcome is unknown. Also drop the
+      // Send no response if an unknown outcome was already reported to the client. Also drop the
       // rejection of a duplicated batch, because the other copy may have executed.
       if (kind === 4 || (kind === 2 && body.code !== Code.OK)) return;
       if (kind === 5) link.break({ code: 'UNAVAILABLE', message: 'reset' });

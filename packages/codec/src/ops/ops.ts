@@ -201,7 +201,7 @@ const opRules: {
   clear: { tag: 0x5a, does: 'read', takes: ['value'], isRange: true, isRemoval: true },
   // The op's value is an encoded `ChangesQuery`.
   changes: { tag: 0x72, does: 'read', takes: ['value'], isRange: true },
-  // A query shares its tag with an execute. The kind of the batch tells them apart.
+  // `query` has the same tag as `execute`. The tag means `query` in a read batch.
   query: { tag: 0x7a, does: 'read', takes: ['value'], isEvaluated: true },
 };
 

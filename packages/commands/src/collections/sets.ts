@@ -39,7 +39,10 @@ function elementsOf(set: Collection): Bytes[] {
   return set.range(0, set.size).filter((_, at) => at % 2 === 0);
 }
 
-/** Sorts few members in place: numerically if all are integers, as Redis does, or else bytewise. */
+/**
+ * Sorts a small set's members in place: numerically if all are integers, as Redis does, or else
+ * bytewise.
+ */
 function sortMembers(context: CommandContext, members: Bytes[]): Bytes[] {
   if (members.length > SMALL_SIZE_MAX) return members;
   chargeSort(context, members.length);

@@ -28,7 +28,7 @@ export interface Environment {
 
 /** The leader's registry of the keys that clients WATCH. Keys are stored keys. */
 export interface WatchedKeys {
-  /** Returns a stamp without spaces. */
+  /** Starts watching the key. Returns a stamp, without spaces, that identifies the registration. */
   register(key: Bytes): Bytes;
   /** False if the key has changed since the stamp was issued, or if that is no longer known. */
   isUnchanged(key: Bytes, stamp: Bytes): boolean;
@@ -42,7 +42,7 @@ export interface Authorizer {
   check(permission: 'read' | 'write', key: Bytes): Bytes | undefined;
 }
 
-/** Something to send to subscribers once the round has committed. */
+/** A message or keyspace event to send to subscribers once the round has committed. */
 export type Publication =
   | {
       readonly kind: 'message';

@@ -1,4 +1,7 @@
-/** Runs the commands of one unit with all their checks, and is the context that they see. */
+/**
+ * Runs and checks the commands of one unit (a command or a transaction), and implements their
+ * `CommandContext`.
+ */
 import {
   type Bytes,
   binaryOfText,
@@ -274,7 +277,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   charge(steps: number): void {
     this.stepsUsed += steps;
     if (this.stepsUsed <= this.#stepsLimit) return;
-    // Work may be charged in advance, and is then never done.
+    // A large charge may be for work that now never runs, so count only up to the limit.
     this.stepsUsed = this.#stepsLimit + 1;
     throw new LimitError(OVER_BUDGET);
   }

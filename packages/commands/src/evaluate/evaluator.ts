@@ -96,7 +96,7 @@ export class Evaluator {
       const mayList = bytes + MISSING_SCRIPTS_MAX * DIGEST_BYTES <= budget.bytesLeft;
       if (request.suppliesScripts && !mayList) break;
       if (request.suppliesScripts) missingScripts = this.#missingScripts(unit);
-      // A watch must not start before the round's earlier writes are applied: they would end it.
+      // Leave WATCH to a later query: applying this round's earlier writes would invalidate it.
       if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
       const savepoint = overlay.savepoint();
       let reply = this.#run(unit, savepoint, budget.unitBytesMax);
@@ -149,7 +149,7 @@ export class Evaluator {
     } catch (error) {
       this.#overlay.rollBack(savepoint);
       if (error instanceof ForeignSlot) return undefined;
-      // A script that a watchdog ended has taken longer than its steps show.
+      // A script that hit its CPU time limit has run longer than its step count shows.
       if (error instanceof LimitError && error.message !== CROSS_SLOT) {
         evaluation.stepsUsed += ABORTED_STEPS;
       }

@@ -85,7 +85,8 @@ export class Overlay {
 
   flush(database: number): void {
     this.#undo.push({ key: undefined, written: this.#written, flushed: this.#flushed });
-    // Keys of the database stay as deletions, so that a WATCH of them still sees a change.
+    // The round's keys in this database stay in the map, marked as deleted, so that a WATCH of them
+    // still sees a change.
     const kept: Written = new Map();
     for (const [key, value] of this.#written) {
       kept.set(key, databaseOfStored(key) === database ? null : value);
@@ -164,7 +165,8 @@ export class Overlay {
       seen.add(key);
       const before = previous === undefined ? this.view.lookup(key, false) : previous;
       const after = this.#written.get(key);
-      // As with the touch op, the overhead of a TTL is no reason to reject a write.
+      // Only a new key is charged for its TTL, so that EXPIRE works in a full cache, as `touch`
+      // does.
       if (before) bytes -= this.view.chargeOf(key, before.dataBytes, false);
       if (after) bytes += this.view.chargeOf(key, after.dataBytes, !before && after.expireAtMs > 0);
       entries += (after ? 1 : 0) - (before ? 1 : 0);

@@ -1,6 +1,6 @@
 /**
  * Fair-share quotas on a limit that clients share. Usage is charged before it is incurred, both to
- * the principal and to its connection. Anonymous clients are told apart by network address.
+ * the principal and to its connection. Anonymous clients are identified by network address.
  *
  * The algorithm is dynamic thresholds (Choudhury and Hahne, 1998). A client's threshold is
  * THRESHOLD_FACTOR times the capacity that is still free. Each of its connections may use up to

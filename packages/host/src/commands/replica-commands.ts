@@ -22,7 +22,7 @@ import { WatchRegistry } from './watch-registry.js';
  * absolute expiry reads back exactly as it was set.
  */
 const WALL_DRIFT_MS_MAX = 100;
-/** Room in an entry or a response for everything but the largest command. */
+/** The bytes of an entry or a response that are reserved for headers and framing. */
 const FRAMING_BYTES = 64 * 1024;
 /**
  * Stale queries run as they arrive, outside the main loop and its budgets. After this much work

@@ -129,7 +129,7 @@ export class Round {
     const { commands, config, limits } = this.#leader;
     if (this.#evaluator.steps > ROUND_STEPS_MAX || this.#bytes > ROUND_BYTES_MAX) return false;
     if (this.#ops + ops.length > config.entryOpsMax) return false;
-    // Effects are usually smaller than their request, so the batch will not be cut short.
+    // Effects are usually smaller than their request, so with this much room the whole batch fits.
     const needed = 2 * batch.ops.length + ROUND_BYTES_MAX;
     if (this.#bytes + needed > limits.entryBytesMax) return false;
     return commands.nowMs() - this.#startedMs <= ROUND_MS_MAX;

@@ -65,7 +65,7 @@ interface Waiter {
   reservedUntilMs: number;
   /** A consumer let its reservation lapse, so it is skipped until it polls again. */
   isAbsent: boolean;
-  /** A reader's key may have changed since the reader was last woken. */
+  /** For a waiter that only reads (XREAD): a key may have changed since its last wake-up. */
   isStale: boolean;
 }
 
@@ -190,7 +190,7 @@ export class Waiters {
       reservedIn: undefined,
       reservedUntilMs: 0,
       isAbsent: false,
-      // The leader cannot tell what a new reader has seen, so it has the reader look once more.
+      // The leader does not know which entries a new reader has seen, so it wakes it once.
       isStale:
         !consumes && queues.some(({ storedKey }) => this.#ports.lookup(storedKey)?.type === type),
     };

@@ -238,7 +238,10 @@ export class Writes {
   ): BuiltEntry[] {
     const plain: QueuedWrite[] = [];
     const later: QueuedWrite[] = [];
-    /** The sessions that have a batch in `plain`, and those that have one in `later`. */
+    /**
+     * `afterRound` holds the sessions with a batch in `plain`, and `blocked` those with one in
+     * `later`.
+     */
     const afterRound = new Set<number>();
     const blocked = new Set<number>();
     let isFull = false;

@@ -188,7 +188,7 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   /**
-   * Restarts the feeds that missed a key's removal. Their watchers are told of a gap up to `head`.
+   * Restarts the feeds that missed a key's removal. Their watchers get a gap event up to `head`.
    */
   restartIncomplete(head: ChangePosition): void {
     for (const feed of this.#incomplete) this.#restart(feed, head);

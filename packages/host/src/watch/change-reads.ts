@@ -170,7 +170,7 @@ export class ChangeReads {
   }
 
   /**
-   * Tells the other replicas again which ranges are watched here. A peer may have just restarted,
+   * Resends the ranges that are watched here to the other replicas. A peer may have just restarted,
    * and under load it records all changes only briefly.
    */
   remind(): void {

@@ -96,7 +96,7 @@ export class Checker {
   }
 
   /**
-   * Checks that no replica that was told of its removal is a member at the end. Ids are never
+   * Checks that no replica that was notified of its removal is a member at the end. Ids are never
    * reused, so it cannot have rejoined.
    */
   finish(): void {

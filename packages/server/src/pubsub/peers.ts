@@ -34,7 +34,7 @@ interface PeersOptions<Local> {
 interface Peer<Local> {
   stream: MessageStream<Local> | undefined;
   redial: TimerHandle | undefined;
-  /** Runs while messages wait for the peer's subscriptions. */
+  /** The timeout of the wait for the peer's subscriptions, during which messages are held. */
   patience: TimerHandle | undefined;
   /** The peer runs a release without pub/sub. */
   isUnsupported: boolean;
@@ -74,7 +74,7 @@ export class Peers<Local> implements PubSubHandler {
     this.#progress();
   }
 
-  /** Whether every connected peer has reported its subscriptions, or has had its time to. */
+  /** Whether every connected peer has reported its subscriptions, or the wait has timed out. */
   get isSynchronized(): boolean {
     for (const peer of this.#connected.values()) if (peer.patience !== undefined) return false;
     return true;

@@ -97,7 +97,7 @@ export class PubSub {
 
   /**
    * Subscribes to all of the names, or to none and returns the text of an error reply. Call
-   * `confirm` before telling the client.
+   * `confirm` before replying to the client.
    */
   subscribe(
     subscriber: Subscriber,

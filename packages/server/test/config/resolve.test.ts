@@ -331,7 +331,7 @@ describe('the effective settings', () => {
 });
 
 describe('the Redis port', () => {
-  it('asks for client certificates as the client port does, unless it is told otherwise', () => {
+  it('requests client certificates as the client port does, unless configured otherwise', () => {
     const tls = { 'tls.cert': 'a', 'tls.key': 'b', 'tls.ca': 'c', 'redis.listen': ':6379' };
     expect(resolve(tls).options.redis).toMatchObject({
       listen: { host: '', port: 6379 },

@@ -91,7 +91,7 @@ describe('the script cache', () => {
     expect(errorTextOf(server.run('EVALSHA', digest, 0))).toMatch(/^NOSCRIPT/);
   });
 
-  it('asks a caller that supplies scripts for the source, and reports its syntax error', () => {
+  it('requests the source from a caller that supplies it, and reports its syntax error', () => {
     const server = newServer();
     const digest = sha1('return +');
     const units = [unitOf(['EVALSHA', digest, '0'])];

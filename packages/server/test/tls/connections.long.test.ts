@@ -97,7 +97,7 @@ describe('a port with TLS', () => {
     await once(socket, 'close');
   });
 
-  it('refuses TLS 1.1', async () => {
+  it('rejects TLS 1.1', async () => {
     const port = await open({ material });
     const old = {
       minVersion: 'TLSv1.1',

@@ -71,7 +71,10 @@ export class Branch extends Totals {
     return branch.replace(index, child instanceof Leaf ? [child, leaf] : child.append(owner, leaf));
   }
 
-  /** Replaces a child whose totals have been excluded, and splits the branch if it is overfull. */
+  /**
+   * Replaces a child, and splits the branch if it is overfull. The caller has already subtracted
+   * the old child's totals.
+   */
   private replace(index: number, changed: Node | Node[]): Branch | Branch[] {
     const { children, owner, separators } = this;
     if (!Array.isArray(changed)) {

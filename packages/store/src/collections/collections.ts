@@ -7,7 +7,10 @@ import type { ElementTree } from './element-tree.js';
 
 interface Attached {
   readonly tree: ElementTree;
-  /** What the tree was charged, since it is changed in place before its record is rewritten. */
+  /**
+   * The bytes last charged for the tree. They are kept here because the tree is edited in place
+   * before its record is rewritten.
+   */
   readonly bytes: number;
 }
 

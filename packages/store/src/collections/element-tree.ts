@@ -178,7 +178,7 @@ export class ElementTree implements OrderedMap {
     }
   }
 
-  /** Returns a tree with the same entries that may be stored. Takes O(1) time if this one may. */
+  /** Returns this tree if it can be part of the store (see `Owner`), or else a copy that can. */
   toStored(): ElementTree {
     if (this.owner.isStored) return this;
     const tree = ElementTree.stored();

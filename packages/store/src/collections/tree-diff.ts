@@ -24,7 +24,10 @@ export interface Edit {
 export class TreeDiff {
   private readonly before: ElementTree;
   private readonly after: ElementTree;
-  /** The edits so far give `after` up to `afterRank`, followed by `before` from `beforeRank` on. */
+  /**
+   * Applying the edits so far yields the elements of `after` below `afterRank`, followed by those
+   * of `before` from `beforeRank` on.
+   */
   private beforeRank = 0;
   private afterRank = 0;
   /** The parts of the edit that is being built. */

@@ -1,11 +1,12 @@
 /**
- * Counts the keys of each database, and flushes a database in O(1). A record counts as deleted if
- * its stamp, its sequence number in the LRU list, is at most its database's boundary. A deleted
- * record is never used again, so its stamp stays there. A walk along the LRU list reclaims such
- * records, and starts over if a later flush has left some behind it.
+ * Counts the keys of each database, and flushes a database in O(1). A flush records the newest LRU
+ * sequence number (stamp) as the database's boundary, and its records with a stamp up to that
+ * boundary count as deleted. They are never used again, so their stamps never change. A walk along
+ * the LRU list reclaims them, and starts over if a later flush deletes records that it has already
+ * passed.
  *
- * The boundaries and `walked` are replicated state, so a replica restored from a snapshot resumes at
- * the same point.
+ * The boundaries and `walked` are replicated state, so a replica restored from a snapshot resumes
+ * at the same point.
  */
 import { DATABASE_COUNT } from '@cashe/codec';
 import { Hash64 } from '../digest/hash.js';

@@ -29,7 +29,7 @@ const MARK_BITS = 7;
 const TAKEN = 0x80;
 const HOME_MASK = 0xffff;
 const HOMES_PER_TABLE: number = HOME_MASK + 1;
-/** A scan's position is a table and a bit-reversed home. Cursors spread them over 32 bits. */
+/** A scan's position is a table and a bit-reversed home bucket. Cursors scale it to 32 bits. */
 const CURSORS_PER_POSITION: number = 2 ** 32 / (TABLES * HOMES_PER_TABLE);
 /** A scan page visits at most this many buckets in addition to one per requested key. */
 const SCANNED_BUCKETS_MIN = 2048;

@@ -80,8 +80,8 @@ export class Records {
   /** Records in use. */
   count = 0;
   /**
-   * True until any record gets a TTL, a tag or a kind, or is flushed. While it is true, the engine
-   * skips the handling of all these.
+   * True until any record gets a TTL or a tag, is a collection, has an extended key, or is flushed.
+   * While it is true, the engine skips the handling of all these.
    */
   arePlain = true;
   /** False as long as every record has been a string with a plain key. */

@@ -6,7 +6,9 @@
 import type { NumberedBatch, RoundAdmission, SessionPosition } from '../types.js';
 import type { SessionTable } from './session-table.js';
 
-/** One session may hold this fraction of the table in large replies, or a single larger one. */
+/**
+ * One session's large replies may fill this fraction of the table. A single reply may exceed it.
+ */
 const SESSION_SHARE = 1 / 8;
 
 interface Pending extends SessionPosition {

@@ -162,8 +162,8 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   /**
-   * Writes the next part of a large collection, and returns the visits that it is worth. Every part
-   * has the key's current TTL, so that the copy does not expire during a long transfer.
+   * Writes the next part of a large collection, and returns its cost, counted in visited keys.
+   * Every part has the key's current TTL, so that the copy does not expire during a long transfer.
    */
   #sendEdit(transfer: Transfer, writer: MovedKeysWriter): number {
     const engine = this.#engine;

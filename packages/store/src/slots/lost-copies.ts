@@ -1,14 +1,13 @@
 /**
  * Detects removals that watchers would miss during a slot migration. If a key expires, is evicted
  * or is invalidated in a group that does not serve its slot at that moment, that group emits no
- * change event. The key's watchers are then told that they missed changes. This state is not
- * replicated.
+ * change event. The key's watchers then get a gap event. This state is not replicated.
  */
 import { decodeMovedKeys, type KeySpan } from '@cashe/codec';
 import type { ChangeObserver } from '../types.js';
 import type { SlotTable } from './slot-table.js';
 
-/** Maximum removed keys to track. Beyond that, all watchers are told that they missed changes. */
+/** Maximum removed keys to track. Beyond that, all watchers get a gap event. */
 const KEYS_MAX = 4096;
 
 export class LostCopies {

@@ -62,7 +62,10 @@ export function abortImport({ engine, slots }: Importer): void {
   slots.dropImport();
 }
 
-/** Returns false if the key is an edit of a copy that is gone, although nothing is ever evicted. */
+/**
+ * Imports a collection or an edit of one. Returns false if an edit's collection is missing and
+ * eviction, being off, cannot explain that.
+ */
 function takeCollection(engine: Engine, key: MovedKey, sourceMs: number): boolean {
   const record = key.isEdit ? engine.stored(key) : NONE;
   if (key.isEdit && (record === NONE || engine.records.typeOf(record) === STRING_TYPE)) {

@@ -10,8 +10,8 @@ import { type Subject, subjectTitles } from './subjects.js';
 interface Style {
   readonly color: string;
   /**
-   * SVG dash pattern. The two unary gRPC clients are dashed, so that they can be told from the SDK
-   * and Redis without colour.
+   * SVG dash pattern. The two unary gRPC clients are dashed, so that they can be distinguished from
+   * the SDK and Redis without colour.
    */
   readonly dash: string;
 }

@@ -5,7 +5,7 @@ import { type Page, Skip } from '../import/key-reader.js';
 import { KeyWriter } from '../import/key-writer.js';
 import type { KvApi } from '../keys/kv-commands.js';
 
-/** What became of a key. */
+/** The result of restoring one key. */
 export type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
 
 const commandsByType: ReadonlyMap<string, string> = new Map([

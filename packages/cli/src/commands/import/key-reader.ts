@@ -49,7 +49,7 @@ export function unlessRejected(error: unknown): undefined {
   throw error;
 }
 
-/** Throws a Skip or a RedisError. `onLoss` is told what the pages leave out. */
+/** Throws a Skip or a RedisError. Calls `onLoss` with any data that the pages leave out. */
 export async function* pagesOf(
   redis: RedisSource,
   source: SourceKey,

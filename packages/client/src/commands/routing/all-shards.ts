@@ -25,7 +25,8 @@ export async function runOnAllShards(
 
 /**
  * Returns each shard's reply, or only the first error. A read returns undefined if a slot has moved
- * to a shard that is visited later, because its keys would count twice. A write is idempotent.
+ * to a shard that is visited later, because its keys would count twice. A write may safely cover a
+ * slot twice.
  */
 async function visitShards(
   args: CommandArgs,

@@ -18,7 +18,7 @@ const CURSORS = SLOT_COUNT * FINGERPRINTS * SHARD_CURSORS;
 export async function scanShards(args: CommandArgs, shards: Shards): Promise<Reply> {
   const [name = '', text = '', ...options] = args;
   const cursor = /^\d+$/.test(text) ? Number(text) : CURSORS;
-  // No scan has returned this cursor. A shard rejects it, or treats it as it likes.
+  // No scan returns such a cursor. Pass it to a shard, which validates it as Redis does.
   if (cursor >= CURSORS) return shards.run(unitOf(args), 0);
   const own = cursor % SHARD_CURSORS;
   const place = (cursor - own) / SHARD_CURSORS;

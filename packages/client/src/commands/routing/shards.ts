@@ -10,7 +10,7 @@ import {
 import { CasheError } from '../../core/error.js';
 
 export interface Shards {
-  /** The shard that is believed to own the slot. An outdated answer only costs round trips. */
+  /** The shard that is believed to own the slot. An outdated result only costs round trips. */
   shardOf(slot: number): number;
   /** Runs the unit on the shard that owns the slot. Rejects with a CasheError. */
   run(unit: CommandUnit, slot: number): Promise<Reply>;
@@ -35,7 +35,7 @@ export const GLOBAL_IN_TRANSACTION =
 
 const ABORTED = /^EXECABORT Transaction discarded because of: /;
 
-/** Runs a command on the owner of a slot, and atomically asks that shard which slots it owns. */
+/** Runs a command on the owner of a slot, and atomically reads which slots that shard owns. */
 export async function askShard(
   args: CommandArgs,
   slot: number,

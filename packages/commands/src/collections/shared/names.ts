@@ -50,7 +50,7 @@ export function compareBytes(a: Bytes, b: Bytes): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Charges for sorting so many items. */
+/** Charges the work budget for a sort of this length. */
 export function chargeSort(context: CommandContext, count: number): void {
   context.charge((count * Math.log2(count + 1)) / 4);
 }

@@ -53,7 +53,7 @@ export function isSecondWord(text: Bytes, low: string, high: string): boolean {
   return word === high;
 }
 
-/** The keys that follow their number at `countAt`, and the destination at 1 if there is one. */
+/** The keys after the `numkeys` argument at `countAt`, and the destination at 1 if there is one. */
 export function countedKeys(countAt: number, hasDestination: boolean = false): KeySpec {
   const fixed = hasDestination ? 1 : 0;
   const find = (args: CommandArgs): Bytes[] => {

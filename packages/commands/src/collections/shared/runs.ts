@@ -1,4 +1,4 @@
-/** Reads a collection piece by piece, for searches that may end early. */
+/** Reads a collection in chunks, for searches that may end early. */
 import type { Bytes } from '@cashe/codec';
 import type { Collection } from '../../command.js';
 

@@ -13,7 +13,7 @@ const write = { group: 'sorted-set', access: 'write', keys: ONE_KEY } as const;
 const LIMIT_SYNTAX = '[LIMIT offset count]';
 const RANGE_SYNTAX = `start stop [BYSCORE | BYLEX] [REV] ${LIMIT_SYNTAX}`;
 
-/** What the name of a command fixes. Options may choose the rest. */
+/** The properties that a command's name implies. Its options may set the others. */
 interface Form {
   readonly kind?: RangeKind;
   readonly isReverse?: boolean;

@@ -112,7 +112,9 @@ function waitForEntries(args: CommandArgs): Blocking | undefined {
   return { ...wait, pin: { reads, argsFrom } };
 }
 
-/** An error also gives 0-0. XREAD then reports that error itself. */
+/**
+ * Returns the first entry's ID, or 0-0 for an empty or error reply. XREAD itself reports errors.
+ */
 function firstIdIn(reply: Reply): Bytes {
   const entry = isArrayReply(reply) ? (reply[0] ?? null) : null;
   return isArrayReply(entry) && typeof entry[0] === 'string' ? entry[0] : '0-0';

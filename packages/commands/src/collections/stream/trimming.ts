@@ -17,7 +17,7 @@ interface StreamOptions {
   isApproximate: boolean;
   limit: number | undefined;
   mustExist: boolean;
-  /** The index of the first argument that is no option. */
+  /** The index of the first argument that is not an option. */
   end: number;
 }
 

@@ -13,8 +13,9 @@ export interface ConnectionCommand<Caller = Client>
   /** If this returns false, the command of the same name in the command table runs instead. */
   readonly applies?: (args: CommandArgs) => boolean;
   /**
-   * What happens after MULTI, unless the command table has the name. `run`: the command runs at
-   * once. `queue`: it runs right after the transaction. Otherwise it is rejected.
+   * How the command behaves after MULTI, unless the command table has one of the same name. `run`:
+   * the command runs at once. `queue`: it runs right after the transaction. Otherwise it is
+   * rejected.
    */
   readonly inTransaction?: 'run' | 'queue';
   /** The command does not depend on earlier ones, so it need not wait for their replies. */

@@ -367,7 +367,8 @@ export class Connection implements Client, PipelineOwner {
     if (!this.#isOverQuota) return;
     input.add(this.peer, growth);
     if (!isStarved || this.pipeline.length > 0) return;
-    // No reply will free this input, so the incomplete command and its transaction must fail.
+    // No request is in flight whose reply would free input quota, so the incomplete command and its
+    // transaction must fail.
     dispatcher.reporters?.refused('bytesInFlight');
     this.transaction?.abort();
     if (this.#parser.skip()) this.#reject(`TRYAGAIN ${input.refusal}`);

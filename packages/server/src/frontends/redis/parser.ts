@@ -19,7 +19,7 @@ type Parsed = CommandArgs | typeof TOO_LARGE | ProtocolError;
 /** An upper bound on the framing of one argument in a CommandRequest. */
 export const ARGUMENT_BYTES = 5;
 
-// Up to Redis's own limits, a length is valid.
+// Redis's own protocol limits. Exceeding one is a protocol error.
 const LINE_BYTES_MAX = 64 * 1024;
 const BULK_BYTES_MAX = 512 * 1024 * 1024;
 const ARGUMENTS_MAX = 2 ** 31 - 1;

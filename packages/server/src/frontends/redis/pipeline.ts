@@ -64,9 +64,9 @@ export class Pipeline implements Caller {
   #core: Core | undefined;
   /** These abort the ops of a unit that runs on several shards. */
   #cancels: (() => void)[] | undefined;
-  /** The last result ended before the first unit, so reads at the front go into a query. */
+  /** The leader left part of the last request undone, so leading reads are sent as a query. */
   #wasCut = false;
-  /** The number of first units that are sent one by one, to find those that are rejected. */
+  /** How many of the next units are sent one by one, to find out which of them are rejected. */
   #singleCount = 0;
   /** The first unit spans shards that this node did not know of. */
   #mustFanOut = false;
@@ -279,7 +279,8 @@ export class Pipeline implements Caller {
       return;
     }
     const { missingScripts } = result;
-    // The last command changed nothing if it spans shards, so it can run again in its turn.
+    // A command that got CROSSSLOT changed nothing, so if it is the last one, it can be resent per
+    // shard without breaking the order.
     const last = this.#units[result.replies.length - 1];
     const mustFanOut =
       last?.mayFanOut === true && !last.isTransaction && result.replies.at(-1)!.startsWith(CROSS);

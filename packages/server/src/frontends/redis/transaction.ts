@@ -22,7 +22,7 @@ export class Transaction {
     return this.unit?.heldBytes ?? 0;
   }
 
-  /** Queues a command, or a connection command if it is undefined. Returns any error. */
+  /** Queues a command, or a connection command if `command` is undefined. Returns any error. */
   queue(
     command: Command | undefined,
     args: CommandArgs,

@@ -119,7 +119,7 @@ function packField(lua: Lua, L: State, format: Format, argument: number): Bytes 
   if (option === 's') return `${lua.checkString(L, argument)}\0`;
   if (option === 'c') {
     const text = lua.checkString(L, argument);
-    // Redis names the following argument in this error.
+    // Redis reports the position of the next argument in this error.
     if (text.length < size) lua.raiseArgument(L, argument + 1, 'string too short');
     return size === 0 ? text : text.slice(0, size);
   }

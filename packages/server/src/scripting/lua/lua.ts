@@ -48,7 +48,7 @@ export class Lua {
   readonly api: LuaApi;
   /** The main thread. */
   readonly state: State;
-  /** Pays for all work. It is undefined while the interpreter is set up or reset. */
+  /** The work budget that is charged. It is undefined while the interpreter is set up or reset. */
   #payer: Payer | undefined;
   #refuels = 0;
   #clock: CpuClock | undefined;

@@ -41,6 +41,6 @@ export interface RejectionReporter {
 /** The reporters given to the frontends; implemented in `call-metrics.ts`. */
 export interface Reporters extends RejectionReporter {
   calls(surface: Frontend): CallReporter;
-  /** Records that a watcher was told it had missed changes (a gap event). */
+  /** Records that a watcher was sent a gap event because it missed changes. */
   missed(reason: GapReason): void;
 }

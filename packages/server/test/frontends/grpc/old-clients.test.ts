@@ -13,7 +13,7 @@ describe('a client that may be unable to follow a split', () => {
     ]);
   });
 
-  it('holds splits, and is told to upgrade when it writes to the wrong shard', async () => {
+  it('holds splits, and gets an upgrade error when it writes to the wrong shard', async () => {
     const fixture = await ApiFixture.start({});
     try {
       const client = new SessionClient(fixture);

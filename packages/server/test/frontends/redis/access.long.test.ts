@@ -48,7 +48,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-it('tells a plaintext client to use TLS', async () => {
+it('sends a plaintext client an error that names TLS', async () => {
   expect(await cluster.connect().call('PING')).toBe('-ERR this port speaks TLS: use rediss://');
 });
 

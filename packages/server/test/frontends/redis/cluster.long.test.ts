@@ -37,7 +37,7 @@ describe('three nodes', () => {
     }
   });
 
-  it('tell libraries what they check at connect', async () => {
+  it('report what libraries check when they connect', async () => {
     const client = cluster.connect(follower);
     const info = await client.call('INFO');
     expect(info).toMatch(/redis_version:7\.0\.\d+\r\n/);

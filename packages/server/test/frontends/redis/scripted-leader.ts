@@ -1,4 +1,4 @@
-/** A Redis port whose requests a test answers by hand, in place of the leader. */
+/** A Redis port whose requests a test responds to, in place of the leader. */
 import { CasheError } from '@cashe/client/core';
 import { bytesOfBinary, decodeCommandRequest, encodeCommandResult, openPolicy } from '@cashe/codec';
 import { Quotas } from '@cashe/host';

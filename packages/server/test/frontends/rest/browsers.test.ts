@@ -137,7 +137,7 @@ describe('an EventSource', () => {
   afterEach(() => rest.stop());
   const headers = { accept: 'text/event-stream', 'last-event-id': '0.42.1' };
 
-  it.each(['UNAVAILABLE', 'RESOURCE_EXHAUSTED'])('is told to reconnect after %s', async (code) => {
+  it.each(['UNAVAILABLE', 'RESOURCE_EXHAUSTED'])('is made to reconnect after %s', async (code) => {
     rest = new RestFixture();
     await rest.start();
     rest.principal = { code, outcome: 'notCommitted', message: 'no leader\ndata: forged' };
@@ -148,7 +148,7 @@ describe('an EventSource', () => {
     expect([429, 503]).toContain((await requestUrl(rest.url('/v1/watch'), 'GET')).status);
   });
 
-  it('is told to reconnect when the watch itself cannot start', async () => {
+  it('is made to reconnect when the watch itself cannot start', async () => {
     rest = new RestFixture();
     await rest.start();
     rest.calls.hello = () => undefined;

@@ -86,7 +86,7 @@ describe('proxy sessions', () => {
     expect(calls.writes.at(-1)?.session).not.toBe(byKey[1]);
   });
 
-  it('are refused at the limit while all are busy, and available afterwards', async () => {
+  it('are rejected at the limit while all are busy, and available afterwards', async () => {
     const { sessions, calls } = start(2);
     calls.hold();
     const busy = [set(sessions.core('client/a'), 'a'), set(sessions.core('client/b'), 'b')];

@@ -160,7 +160,7 @@ describe('docs/monitoring.md', () => {
     );
   });
 
-  it('lists every reason of a refusal, and no other', () => {
+  it('lists every rejection reason, and no other', () => {
     const file = join(root, 'packages/server/src/telemetry/metrics/reporters.ts');
     const source = readFileSync(file, 'utf8');
     const union = /export type RefusalReason =([^;]+);/.exec(source)?.[1] ?? '';

@@ -73,7 +73,9 @@ const WAIT_MS = 4000;
 /** The deadline of a poll: the longest wait plus the round trip. */
 const POLL_MS = 6000;
 const RETRY_MS = 50;
-/** After this many failed polls in a row, an attempt finds out whether the command is to blame. */
+/**
+ * After this many failed polls in a row, the command is run again, which reports any lasting error.
+ */
 const FAILURES_PER_ATTEMPT = 20;
 const NULL_REPLIES: ReadonlySet<Bytes> = new Set(['_\r\n', '*-1\r\n', '$-1\r\n']);
 /** Errors of a poll that no retry can fix. */
@@ -174,7 +176,9 @@ class Call implements BlockedCall {
     return true;
   }
 
-  /** A poll on a leader that was cut off would hear nothing until its deadline. */
+  /**
+   * Restarts the poll, because a partitioned former leader would not respond before the deadline.
+   */
   leaderChanged(group: number): void {
     if (group === this.#group && !this.#isExecuting) this.#restartPoll(0);
   }

@@ -33,7 +33,7 @@ interface Executed {
 
 /** A blocking command stops waiting this long before the deadline, so a last pop can finish. */
 const UNBLOCK_MARGIN_MS = 500;
-/** Stands for the failure of a blocking command's attempt, until the call throws the failure. */
+/** A placeholder reply for a blocking command's failed attempt. The call throws the real error. */
 const FAILED_ATTEMPT = '-ERR the attempt failed\r\n';
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED)$/;
 

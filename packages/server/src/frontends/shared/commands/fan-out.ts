@@ -72,7 +72,7 @@ export class FanOut {
       return (isGlobal(args) ? runOnAllShards : runPerShard)(args, isWrite, shards);
     }
     const reply = await shards.run(unit, slotOfBinary(firstKeyOf(unit) ?? ''));
-    // This node may not have heard of a split yet.
+    // This node may not know of a split yet.
     const isSplit = isCrossSlot(reply) && !unit.isTransaction && commandNamed(args[0]!)?.fansOut;
     return isSplit ? runPerShard(args, isWrite, shards) : reply;
   }
