@@ -17,8 +17,10 @@ export interface Edit {
   readonly run: Uint8Array;
   /** The number of tree operations that applying the edit takes. */
   readonly changeCount: number;
-  /** The number of leaves that were read to find the edit, roughly. */
+  /** The number of leaves that were read to find the edit. Applying it changes about as many. */
   readonly leafCount: number;
+  /** The number of shared subtrees that were skipped. */
+  readonly skipCount: number;
 }
 
 export class TreeDiff {
@@ -51,17 +53,21 @@ export class TreeDiff {
     if (this.beforeRank === this.before.size && !this.isDone) {
       const { run, size } = this.after.runFrom(this.afterRank);
       this.afterRank += size;
-      return { deleted: [], run, changeCount: 1, leafCount: 1 };
+      return { deleted: [], run, changeCount: 1, leafCount: 1, skipCount: 0 };
     }
     this.deleted = [];
     this.entries = [];
     this.entryBytes = 0;
     this.addedCount = 0;
-    let steps = 0;
-    for (; steps < STEPS_PER_EDIT_MAX && this.entryBytes < LEAF_BYTES_MAX; steps++) {
+    let [leafCount, skipCount] = [0, 0];
+    while (leafCount + skipCount < STEPS_PER_EDIT_MAX && this.entryBytes < LEAF_BYTES_MAX) {
       if (this.beforeRank === this.before.size) break;
       if (this.afterRank === this.after.size) this.deleteUpTo(this.before.size);
-      else if (!this.skipShared()) this.compareLeaves();
+      else if (this.skipShared()) skipCount++;
+      else {
+        this.compareLeaves();
+        leafCount++;
+      }
     }
     const { deleted, entries } = this;
     const run = new Uint8Array(this.entryBytes);
@@ -70,7 +76,8 @@ export class TreeDiff {
       run.set(entry, at);
       at += entry.length;
     }
-    return { deleted, run, changeCount: entries.length + deleted.length / 2, leafCount: steps };
+    const changeCount = entries.length + deleted.length / 2;
+    return { deleted, run, changeCount, leafCount, skipCount };
   }
 
   private skipShared(): boolean {

@@ -22,8 +22,11 @@ import {
 } from '../limits.js';
 import type { KeyWalk, KeyWalkOptions, KeyWatcher } from './types.js';
 
-/** The target takes about as long to apply this many changed elements as to import one key. */
-const EDITS_PER_KEY = 4;
+/**
+ * A chunk's work is limited in keys. Reading or changing a leaf counts as one key, and so do this
+ * many changed elements or skipped subtrees.
+ */
+const STEPS_PER_KEY = 4;
 const noRanks: readonly number[] = [];
 
 /** The copying of one large collection. */
@@ -174,14 +177,14 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
       this.#forget(key);
       return 0;
     }
-    const { changeCount, deleted, leafCount, run } = transfer.diff.next();
+    const { changeCount, deleted, leafCount, run, skipCount } = transfer.diff.next();
     const item = itemFor(key, run.length);
     item.bytes.set(run, item.valueStart);
     this.#write(writer, record, item, transfer.isEdit, deleted);
-    writer.count += Math.floor(changeCount / EDITS_PER_KEY);
+    writer.count += leafCount + Math.floor(changeCount / STEPS_PER_KEY);
     transfer.isEdit = true;
     if (transfer.diff.isDone) this.#transfer = undefined;
-    return leafCount;
+    return leafCount + Math.floor(skipCount / STEPS_PER_KEY);
   }
 
   #write(
