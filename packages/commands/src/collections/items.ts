@@ -6,7 +6,7 @@ import { BY_SCORE, decodeScore } from './sorted-set/sorted-set.js';
 import { formatId } from './stream/ids.js';
 import { METADATA, unpack } from './stream/stream.js';
 
-export interface CollectionItems {
+interface CollectionItems {
   /** The arguments of HSET, SADD, ZADD, RPUSH or XADD for each field, member, item or entry. */
   readonly items: Bytes[][];
   /** A stream's last ID, number of entries ever added and greatest deleted ID; otherwise empty. */

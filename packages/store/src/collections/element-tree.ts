@@ -13,7 +13,7 @@ import { countEntries, elementAt, skipEntries, unpack, valueAt } from './packed.
  * A collection up to this size is stored as its record's value. This and the two overheads below
  * affect digests and eviction, so changing them requires a new log format.
  */
-export const PACKED_BYTES_MAX = 2048;
+const PACKED_BYTES_MAX = 2048;
 /** The measured overhead of a tree: a fixed part, and one byte for this many bytes of entries. */
 const TREE_BYTES = 384;
 const BYTES_PER_OVERHEAD_BYTE = 7;

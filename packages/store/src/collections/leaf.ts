@@ -39,7 +39,7 @@ export class Totals extends DigestSum {
 }
 
 /** Where an element is in a leaf, or where it would be inserted. */
-export interface Position {
+interface Position {
   readonly index: number;
   readonly offset: number;
   readonly isFound: boolean;

@@ -10,7 +10,7 @@ import { compareElement, elementAt, isSameRange, skipEntries } from './packed.js
 /** The limit on the steps for one edit. A step skips a subtree or compares at most a leaf. */
 const STEPS_PER_EDIT_MAX = 64;
 
-export interface Edit {
+interface Edit {
   /** The start and end of each range of ranks to delete first, one after the other. */
   readonly deleted: readonly number[];
   /** The entries to put. */

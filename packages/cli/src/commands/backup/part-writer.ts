@@ -6,7 +6,7 @@ import { KeyWriter } from '../import/key-writer.js';
 import type { KvApi } from '../keys/kv-commands.js';
 
 /** The result of restoring one key. */
-export type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
+type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
 
 const commandsByType: ReadonlyMap<string, string> = new Map([
   ['string', 'SET'],
