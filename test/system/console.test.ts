@@ -1,5 +1,5 @@
-// The web console in Chromium, against a real cluster. Needs `chromium` on the PATH. The tests share
-// the cluster and the page, and the last ones take nodes away.
+// The web console in Chromium, against a real cluster. Needs `chromium` on the PATH. The tests
+// share the cluster and the page, and the last one takes the nodes away.
 import { existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
@@ -282,11 +282,19 @@ it("asks for a token, and applies the token's permissions", async () => {
   await open('live');
   await sees('secret:1');
   const { revision } = await (await rest('GET', 'cluster/access')).json();
-  await rest('PUT', 'cluster/access', { policy: consolePolicy(false), expected_revision: revision });
+  await rest('PUT', 'cluster/access', {
+    policy: consolePolicy(false),
+    expected_revision: revision,
+  });
+  await sees('No key that you may read was found.');
+  await open('keys');
+  await page.getByRole('link', { name: 'Sign in' }).click();
   await signIn('wrong');
   await page.getByRole('alert').waitFor();
   await expectAccessible();
   await signIn('reader-secret');
+  await button('Sign out').waitFor();
+  await page.getByRole('link', { name: 'Live' }).click();
   await sees('app:set', region('Largest keys'));
   expect(await page.content()).not.toContain('secret');
   await open('keys?prefix=app:&key=secret:1');
@@ -297,6 +305,10 @@ it("asks for a token, and applies the token's permissions", async () => {
   await sees('token/reader needs admin', dialog());
   await page.keyboard.press('Escape');
   await button('Sign out').click();
+  await button('Sign in').waitFor();
+  // A token that is no longer valid leads back to the form.
+  await page.evaluate("sessionStorage.setItem('cashe.token', 'revoked')");
+  await page.reload();
   await signIn('admin-secret');
   await sees('Healthy');
 });

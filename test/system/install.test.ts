@@ -99,6 +99,10 @@ describe.each([
     try {
       await dev.printed('Ctrl-C stops it');
       expect(dev.stdout).toContain('Cashe serves: 2 nodes');
+      const [, url] = /Console: (\S+)/.exec(dev.stdout);
+      for (const file of ['', 'main.js', 'console.css', 'lib/preact.js', 'lib/uplot.js']) {
+        expect([file, (await fetch(url + file)).status]).toEqual([file, 200]);
+      }
       expect(dev.stdout).toContain(`import { connect } from '${nameOf('client')}';`);
     } finally {
       expect(await dev.stop()).toEqual({ code: 0, signal: null });

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
-import { firstTakenPort, redisPorts } from '../../src/dev-cluster/ports.js';
+import { firstTakenPort, redisPorts, restPorts } from '../../src/dev-cluster/ports.js';
 
 const hasIpv6 = Object.values(networkInterfaces())
   .flat()
@@ -36,5 +36,24 @@ describe('redisPorts', () => {
     expect(whileBusy).toEqual([expect.any(Number)]);
     expect(whileBusy).not.toContain(port);
     expect(await redisPorts(options, port)).toEqual([port]);
+  });
+});
+
+describe('restPorts', () => {
+  it('counts up from a chosen port', async () => {
+    expect(await restPorts({ basePort: 3000, nodes: 2, restPort: 7000 }, [])).toEqual([7000, 7001]);
+  });
+
+  it('takes the usual port only if it is neither busy nor reserved', async () => {
+    const options = { basePort: 3000, nodes: 1 };
+    const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address();
+    const whileBusy = await restPorts(options, [], port);
+    await once(server.close(), 'close');
+    expect(whileBusy).toEqual([expect.any(Number)]);
+    expect(whileBusy).not.toEqual([port]);
+    expect(await restPorts(options, [port], port)).not.toEqual([port]);
+    expect(await restPorts(options, [], port)).toEqual([port]);
   });
 });

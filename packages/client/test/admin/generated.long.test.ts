@@ -46,7 +46,9 @@ it('has every RPC, and resends only those that change nothing', () => {
   const paths = (methods) => Object.values(methods).map(({ path }) => path);
   expect(paths(methodSchemas)).toEqual(paths(proto.ClusterService));
   const safe = Object.keys(methodSchemas).filter((name) => methodSchemas[name].effect !== 'write');
-  expect(safe.join(' ')).toBe('Status ListMembers GetAccess GetSettings Backup WatchTopology');
+  expect(safe.join(' ')).toBe(
+    'Status GetOverview ListMembers GetAccess GetSettings Backup WatchTopology',
+  );
 });
 
 it('gains a working, typed method when an RPC is added to the proto', async () => {

@@ -6,6 +6,8 @@ export interface Change {
   /** Absent for a gap. */
   readonly key?: string;
   readonly revision?: number;
+  /** Present for a collection, whose value is not sent. */
+  readonly type?: string;
   /** In base64. */
   readonly value?: string;
 }

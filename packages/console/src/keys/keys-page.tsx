@@ -52,7 +52,7 @@ export function KeysPage({ api, route }: { api: Api; route: Route }): VNode {
           <form class="row fields" onSubmit={find}>
             <label class="grow">
               Prefix
-              <input ref={prefixInput} name="prefix" placeholder="user:" autocomplete="off" />
+              <input ref={prefixInput} name="prefix" placeholder="All keys" autocomplete="off" />
             </label>
             <label class="grow">
               Contains

@@ -5,7 +5,16 @@ import type { Api } from '../api/client.js';
 import { type Change, watchPrefix } from '../api/watch.js';
 import { bytesOfBase64 } from '../ui/bytes.js';
 import { counted, timeOfDay } from '../ui/format.js';
-import { Badge, Card, type Column, Failure, onFields, Stored, Table } from '../ui/parts.js';
+import {
+  Badge,
+  Card,
+  type Column,
+  Failure,
+  onFields,
+  Stored,
+  Table,
+  TypeBadge,
+} from '../ui/parts.js';
 
 interface Row extends Change {
   readonly number: number;
@@ -15,7 +24,7 @@ interface Row extends Change {
 const ROWS_MAX = 100;
 const RENDER_MS = 250;
 /** A multiple of 4, so that the shortened base64 stays valid. */
-const PREVIEW_CHARACTERS = 120;
+const PREVIEW_CHARACTERS = 88;
 
 const columns: readonly Column<Row>[] = [
   { title: 'Time', cell: ({ timeMs }) => <span class="muted">{timeOfDay(timeMs)}</span> },
@@ -27,7 +36,12 @@ const columns: readonly Column<Row>[] = [
     title: 'Key',
     cell: ({ key }) => (key === undefined ? 'Some changes were missed.' : <Stored text={key} />),
   },
-  { title: 'Value', class: 'wide', cell: ({ value = '' }) => <Stored text={previewOf(value)} /> },
+  {
+    title: 'Value',
+    class: 'wide',
+    cell: ({ type, value = '' }) =>
+      type ? <TypeBadge type={type} /> : <Stored text={previewOf(value)} />,
+  },
   { title: 'Revision', class: 'number', cell: ({ revision }) => revision },
 ];
 

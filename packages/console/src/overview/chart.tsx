@@ -20,6 +20,8 @@ export interface ChartSpec {
   }[];
   /** Returns the top of the y axis, given the highest value. */
   top?(highest: number): number;
+  /** The distances between the y axis's labels to choose from. Default: decimal steps. */
+  readonly steps?: number[];
 }
 
 interface ChartProps {
@@ -117,8 +119,9 @@ function optionsOf(
         ...axis,
         size: 62,
         space: 26,
+        ...(spec.steps && { incrs: spec.steps }),
         grid: { stroke: '#8b91a72e', width: 1 },
-        values: (_plot, values) => values.map(spec.format),
+        values: (_plot, values) => values.map((value) => (value === 0 ? '' : spec.format(value))),
       },
     ],
     series: [

@@ -47,7 +47,8 @@ const memory = single(INDIGO, {
   unit: '',
   format: size,
   headline: ({ bytes }) => bytes,
-  top: (highest) => Math.max(1000, 1.3 * highest),
+  top: (highest) => Math.max(1024, 1.3 * highest),
+  steps: Array.from({ length: 45 }, (_, power) => 2 ** power),
 });
 
 const evictions = single(PINK, {

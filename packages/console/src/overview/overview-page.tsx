@@ -13,7 +13,7 @@ export function OverviewPage(props: { api: Api; overview: Overview | undefined }
   const [action, setAction] = useState<Action | undefined>(undefined);
   return (
     <>
-      <div class="row">
+      <div class="row title">
         <h1>Overview</h1>
         <span class="muted grow">{overview && summaryOf(overview)}</span>
         <button type="button" onClick={() => setAction({ kind: 'backup' })}>

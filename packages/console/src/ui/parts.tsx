@@ -1,7 +1,8 @@
 /** Small components that all pages share. */
 import type { ComponentChildren, VNode } from 'preact';
-import { messageOf } from '../api/client.js';
+import { hasCode, messageOf } from '../api/client.js';
 import { visible } from './bytes.js';
+import { linkTo } from './route.js';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'info' | '';
 
@@ -31,7 +32,8 @@ export function Failure({ error }: { error: unknown }): VNode | null {
   if (error === undefined) return null;
   return (
     <p class="notice bad" role="alert">
-      {visible(messageOf(error))}
+      {visible(messageOf(error))}{' '}
+      {hasCode(error, 'PERMISSION_DENIED') && <a href={linkTo({ page: 'login' })}>Sign in</a>}
     </p>
   );
 }

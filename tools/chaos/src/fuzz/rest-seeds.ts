@@ -111,6 +111,10 @@ const clusterSeeds: readonly HttpSeed[] = [
     target: '/v1/cluster/transfer',
     body: JSON.stringify({ group: 7, node_id: 'nobody' }),
   },
+  { method: 'GET', target: '/v1/cluster/overview?history_seconds=2&samples' },
+  { method: 'POST', target: '/v1/cluster/backup' },
+  { method: 'GET', target: '/v1/describe?key=fuzz' },
+  { method: 'GET', target: '/console/main.js' },
   { method: 'GET', target: '/v1/cluster/settings' },
   {
     method: 'PATCH',

@@ -91,6 +91,7 @@ async function play(node: Play): Promise<string> {
       call.write(WatchTopologyResponse.create({}));
       call.once('cancelled', () => node.watches?.push('ended'));
     },
+    getOverview: unused,
     getAccess: unused,
     setAccess: unused,
     getSettings: unused,

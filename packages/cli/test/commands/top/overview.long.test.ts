@@ -4,7 +4,10 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { eventually, startConsoleCluster } from '../../../../server/test/support/console-cluster.js';
+import {
+  eventually,
+  startConsoleCluster,
+} from '../../../../server/test/support/console-cluster.js';
 import type { RedisNodes } from '../../../../server/test/support/redis-nodes.js';
 import { runHere } from '../../../src/main.js';
 import { cashe } from '../../support/command.js';
@@ -33,7 +36,10 @@ beforeAll(async () => {
   for (const name of ['admin', 'reader']) writeFileSync(join(cluster.home, name), `${name}-secret`);
   const { nodes } = await json('/v1/cluster/overview');
   follower = nodes.findIndex(({ leads }) => leads.length === 0);
-  const sdk = await connect({ endpoints: [cluster.nodes[0]!.clientAddress], token: 'admin-secret' });
+  const sdk = await connect({
+    endpoints: [cluster.nodes[0]!.clientAddress],
+    token: 'admin-secret',
+  });
   await sdk.set('secret:sdk', 'x'.repeat(5_000));
   await sdk.set('app:tagged', 'abc', { ttlMs: 600_000, tags: ['né', 'b'] });
   await sdk.set(hostile, 'x');
@@ -61,7 +67,10 @@ it('samples the SDK, REST and Redis paths, and names only readable keys', async 
   expect(JSON.stringify(restricted)).not.toContain('secret:');
   expect(names(restricted.samples.hot_keys)).toContain('app:hash');
   expect(names(restricted.samples.largest_keys)[0]).toBe('app:rest');
-  expect((await rest('/v1/cluster/overview', '')).status).toBe(403);
+  const anonymous = await json('/v1/cluster/overview?samples', '');
+  expect(anonymous.samples).toMatchObject({ hot_keys: [], largest_keys: [] });
+  expect(JSON.stringify(anonymous)).not.toMatch(/secret:|app:/);
+  expect((await rest('/v1/cluster/overview', 'unknown')).status).toBe(401);
   expect((await rest('/v1/cluster/overview?history_seconds=301')).status).toBe(400);
 });
 
@@ -112,7 +121,9 @@ it('serves the console to anyone under a strict policy, in at most 150 kB', asyn
   expect(policy).toContain("default-src 'none'");
   expect(policy).not.toMatch(/unsafe|\*|https?:|data:/);
   const html = await page.text();
-  const paths = new Set([...html.matchAll(/"(?:\.\/)?([\w/-]+\.(?:js|css|svg))"/g)].map((m) => m[1]));
+  const paths = new Set(
+    [...html.matchAll(/"(?:\.\/)?([\w/-]+\.(?:js|css|svg))"/g)].map((m) => m[1]),
+  );
   let bytes = gzipSync(html).length;
   for (const path of paths) {
     const response = await rest(`/console/${path}`, '');

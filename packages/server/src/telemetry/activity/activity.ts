@@ -22,9 +22,9 @@ interface Counters {
 export const HISTORY_SECONDS_MAX = 300;
 /** More than are shown, because a caller may not be allowed to read all of them. */
 const HOT_KEYS_MAX = 128;
-/** The walk for the largest keys takes 1 % of the node's time, and only while someone looks. */
+/** The walk for the largest keys takes 0.5 % of the node's time, and only while someone looks. */
 const WALK_STEP_MS = 1;
-const WALK_PAUSE_MS = 100;
+const WALK_PAUSE_MS = 200;
 const WALK_REST_MS = 3_000;
 const WALK_WANTED_MS = 60_000;
 

@@ -77,6 +77,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
       'cashe.v1.Cluster/ConfigureNode',
       'cashe.v1.Cluster/CordonMember',
       'cashe.v1.Cluster/GetAccess',
+      'cashe.v1.Cluster/GetOverview',
       'cashe.v1.Cluster/GetSettings',
       'cashe.v1.Cluster/ListMembers',
       'cashe.v1.Cluster/MoveReplica',
