@@ -10,7 +10,7 @@ const bench = join(__dirname, '../../tools/bench/dist/main.js');
 
 it('compares Cashe with Redis', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'cashe-comparison-'));
-  const short = ['--callers=10', '--seconds=0.1', '--warm-up=0.05', '--rounds=2'];
+  const short = ['--callers=10', '--clients=3', '--seconds=0.1', '--warm-up=0.05', '--rounds=2'];
   const args = ['--compare=redis', ...short, `--data-dir=${dir}`, `--plot=${dir}/plot.svg`];
   const output = await new Promise<string>((resolve, reject) => {
     execFile(process.execPath, [bench, ...args], (error, stdout, stderr) => {
@@ -19,9 +19,10 @@ it('compares Cashe with Redis', async () => {
     });
   });
   for (const op of ['set', 'get']) {
-    expect(output).toMatch(
-      new RegExp(`^${op} +10 +[\\d,]+ +[\\d,]+ +[\\d.]+ \\([\\d.-]+\\)$`, 'm'),
-    );
+    for (const workload of ['1 client × 10', '3 clients × 1']) {
+      const row = `^\\| ${op}, ${workload} (\\| +[\\d,]+ ){2}\\| +[\\d.]+ \\([\\d.-]+\\) \\|$`;
+      expect(output).toMatch(new RegExp(row, 'm'));
+    }
   }
   expect(readdirSync(dir)).toEqual(['plot.svg']);
   rmSync(dir, { recursive: true });

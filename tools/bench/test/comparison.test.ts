@@ -7,8 +7,11 @@ import { EtcdClient } from '../src/clients/etcd-client.js';
 import { ForeignProcess } from '../src/compare/foreign-process.js';
 import { isComparison, parseCompareOptions } from '../src/compare/options.js';
 import { inkColor, plotOf, subjectStyles } from '../src/compare/plot.js';
-import { ratiosOf, spreadOf } from '../src/compare/ratios.js';
 import { reportOf } from '../src/compare/report.js';
+import { hasWaitAof } from '../src/compare/rival-server.js';
+import { ratiosOf, spreadOf } from '../src/rounds/ratios.js';
+import { runRounds } from '../src/rounds/rounds.js';
+import type { Trial } from '../src/rounds/trial.js';
 
 const results = [
   { op: 'set', callers: 1, rates: { sdk: [500, 300, 400], redis: [1_000, 1_000, 500] } },
@@ -22,6 +25,19 @@ describe('comparison options', () => {
     expect(isComparison(['--callers=1'])).toBe(false);
   });
 
+  it('select only the workload that is named, and need no list of servers', () => {
+    expect(parseCompareOptions(['--compare', '--clients=50'])).toMatchObject({
+      rivals: ['redis', 'redis-replicated'],
+      callers: [],
+      clients: [50],
+    });
+    expect(parseCompareOptions(['--callers=1', '--compare', 'none'])).toMatchObject({
+      rivals: [],
+      clients: [],
+    });
+    expect(() => parseCompareOptions(['--compare', '--baseline=/dev'])).toThrow('npm run build');
+  });
+
   it('have defaults and reject unknown values', () => {
     expect(parseCompareOptions(['--compare', 'etcd,redis', '--seconds=0.5'])).toMatchObject({
       rivals: ['redis', 'etcd'],
@@ -32,7 +48,9 @@ describe('comparison options', () => {
       rounds: 3,
     });
     expect(parseCompareOptions(['--compare=redis', '--help'])).toBeUndefined();
-    expect(() => parseCompareOptions(['--compare=mysql'])).toThrow('takes redis, etcd; not mysql');
+    expect(() => parseCompareOptions(['--compare=mysql'])).toThrow(
+      'redis-replicated, etcd; not mysql',
+    );
     expect(() => parseCompareOptions(['--compare=redis', '--seconds=0'])).toThrow('0.05 to 60');
   });
 });
@@ -49,14 +67,36 @@ describe('comparison statistics', () => {
     expect(() => ratiosOf([1, 2], [1])).toThrow(RangeError);
   });
 
-  it('are printed in a table with both sides and their ratio', () => {
-    expect(reportOf(results, ['redis'])).toBe(
-      [
-        'op   callers  Cashe, SDK/s  Redis, ioredis/s       sdk : redis',
-        'set        1           400             1,000  0.50 (0.30-0.80)',
-        'set     1000        90,000            52,500  1.75 (1.50-2.00)',
-      ].join('\n'),
-    );
+  it('are printed in Markdown tables, without the columns that nothing measured', async () => {
+    const trialOf = (system: string, rates: number[]): Trial => {
+      let leader = 0;
+      return {
+        caseName: 'set',
+        system,
+        servers: { cpuMicros: async () => ({ leader, followers: [leader / 2, 0] }) },
+        run: async () => {
+          const ops = rates.shift() ?? 0;
+          leader += 20 * ops;
+          return { ops, seconds: 1 };
+        },
+      };
+    };
+    // The first rate of each system is its warm-up.
+    const trials = [
+      trialOf('Cashe, SDK', [1, 500, 300, 400]),
+      trialOf('Redis, ioredis', [1, 1_000, 1_000, 500]),
+    ];
+    const series = await runRounds(trials, { seconds: 1, warmupSeconds: 1, rounds: 3 });
+    expect(reportOf(series, ['sdk', 'redis', 'redis-replicated']).split('\n')).toEqual([
+      '| Case | Cashe, SDK | Redis, ioredis | Cashe, SDK : Redis, ioredis |',
+      '| ---- | ---------: | -------------: | --------------------------: |',
+      '| set  |        400 |          1,000 |            0.50 (0.30-0.80) |',
+      '',
+      '| Case |         System | Leader µs/op | Each follower µs/op |',
+      '| ---- | -------------: | -----------: | ------------------: |',
+      '| set  |     Cashe, SDK |         20.0 |                 5.0 |',
+      '| set  | Redis, ioredis |         20.0 |                 5.0 |',
+    ]);
   });
 });
 
@@ -100,6 +140,10 @@ describe('third-party servers', () => {
     await expect(ForeignProcess.start(program, [], '/dev/null')).rejects.toThrow(
       'no-such-server is not installed; on Debian: apt-get update && apt-get install -y no-such-pa',
     );
+  });
+
+  it('include a replicated Redis from version 7.2 on', () => {
+    expect(['6.2.1', '7.0.15', '7.2.0', '8.0.0'].filter(hasWaitAof)).toEqual(['7.2.0', '8.0.0']);
   });
 
   it('the etcd client follows the etcd gRPC API', async () => {

@@ -1,12 +1,12 @@
 /** Adapts each benchmarked client to a common interface with string keys and byte values. */
 
 import { Agent, type IncomingMessage, request } from 'node:http';
-import { connect } from '@cashe/client';
 import { Consistency, type GetResponse, KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
+import { sdkOf } from '../common/checkout.js';
 import type { ClientKind } from '../load/load-messages.js';
 import { EtcdClient } from './etcd-client.js';
-import { connectRedis } from './redis-client.js';
+import { connectRedis, connectReplicatedRedis } from './redis-client.js';
 import { unaryCall } from './unary-call.js';
 
 export interface LoadClient {
@@ -22,18 +22,25 @@ const callTimeoutMs = 30_000;
 export async function openClient(
   kind: ClientKind,
   endpoints: readonly string[],
+  checkout?: string,
 ): Promise<LoadClient> {
   const [endpoint] = endpoints;
   if (endpoint === undefined) throw new RangeError('a client needs an endpoint');
   switch (kind) {
     case 'sdk':
-      return connect({ endpoints, values: 'bytes', timeoutMs: callTimeoutMs });
+      return (await sdkOf(checkout)).connect({
+        endpoints,
+        values: 'bytes',
+        timeoutMs: callTimeoutMs,
+      });
     case 'grpc':
       return new GrpcLoadClient(endpoint);
     case 'rest':
       return new RestClient(endpoint);
     case 'redis':
       return connectRedis(endpoint);
+    case 'redis-replicated':
+      return connectReplicatedRedis(endpoint);
     case 'etcd':
       return new EtcdClient(endpoint);
   }

@@ -1,18 +1,66 @@
 /** A Redis client for comparisons. Loads ioredis lazily, because it is only a dev dependency. */
+import type { Redis } from 'ioredis';
+
 interface RedisClient {
   set(key: string, value: Uint8Array): Promise<unknown>;
   get(key: string): Promise<Uint8Array | undefined>;
   close(): Promise<void>;
 }
 
-export async function connectRedis(endpoint: string): Promise<RedisClient> {
-  const Redis = await loadIoredis();
-  const [host = '', port = ''] = endpoint.split(':');
+export async function openRedis(endpoint: string): Promise<Redis> {
+  const Client = await loadIoredis();
   // Never reconnect: a lost connection must fail the benchmark.
   const once = { lazyConnect: true, retryStrategy: () => null };
-  const redis = new Redis({ host, port: Number(port), ...once });
+  const redis = new Client({ ...hostAndPort(endpoint), ...once });
   redis.on('error', () => undefined); // Pending calls reject with the same error.
   await redis.connect();
+  return redis;
+}
+
+/** Runs `work` on a connection of its own. */
+export async function withRedis<T>(
+  endpoint: string,
+  work: (redis: Redis) => Promise<T>,
+): Promise<T> {
+  const redis = await openRedis(endpoint);
+  try {
+    return await work(redis);
+  } finally {
+    redis.disconnect();
+  }
+}
+
+export function hostAndPort(endpoint: string): { readonly host: string; readonly port: number } {
+  const [host = '', port = ''] = endpoint.split(':');
+  return { host, port: Number(port) };
+}
+
+/** Returns a field of the reply to INFO. */
+export async function infoField(redis: Redis, section: string, name: string): Promise<string> {
+  const lines = (await redis.info(section)).split('\r\n');
+  const line = lines.find((one) => one.startsWith(`${name}:`));
+  if (line === undefined) throw new Error(`INFO ${section} has no field ${name}`);
+  return line.slice(name.length + 1);
+}
+
+export async function connectRedis(endpoint: string): Promise<RedisClient> {
+  return clientOf(await openRedis(endpoint));
+}
+
+/**
+ * A client whose sets resolve once the primary and one replica have synced them. WAITAOF is sent
+ * without waiting for the reply to SET, so a write takes one round trip, as it does on Cashe.
+ */
+export async function connectReplicatedRedis(endpoint: string): Promise<RedisClient> {
+  const redis = await openRedis(endpoint);
+  const client = clientOf(redis);
+  return {
+    ...client,
+    set: (key, value) => Promise.all([client.set(key, value), redis.call('WAITAOF', 1, 1, 0)]),
+  };
+}
+
+function clientOf(redis: Redis): RedisClient {
   return {
     // ioredis needs a Buffer, so wrap the bytes without copying.
     set: (key, value) => redis.set(key, Buffer.from(value.buffer, value.byteOffset, value.length)),
@@ -24,7 +72,7 @@ export async function connectRedis(endpoint: string): Promise<RedisClient> {
 }
 
 /** Imports ioredis, or throws an error that explains how to install it. */
-async function loadIoredis(): Promise<typeof import('ioredis').Redis> {
+async function loadIoredis(): Promise<typeof Redis> {
   try {
     return (await import('ioredis')).Redis;
   } catch (error) {

@@ -6,6 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type GroupStatus, Role, type StatusResponse } from '@cashe/proto';
+import type { runtimeForNode } from '@cashe/server/runtime';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import { listMembers, nodeStatus } from './cluster-calls.js';
 import { freePorts } from './free-ports.js';
@@ -21,6 +22,8 @@ export interface ClusterProcessOptions {
   readonly config?: object;
   /** Path to another build's `cashe` command, such as `old/packages/cli/bin/cashe.mjs`. */
   readonly command?: string | undefined;
+  /** That build's choice of V8 flags and malloc settings. */
+  readonly runtime?: typeof runtimeForNode | undefined;
   /** Node.js arguments for the node with this index, such as `--cpu-prof`. */
   readonly execArgs?: (index: number) => readonly string[];
   /** Where to create the temporary directory. Defaults to the system's temporary directory. */
@@ -249,7 +252,7 @@ export class ClusterProcess {
   #add({ id, client, raft }: NodePlace, args: readonly string[]): NodeProcess {
     const dataDir = join(this.dir, id);
     mkdirSync(dataDir);
-    const { execArgs, logLevel, command } = this.#options;
+    const { execArgs, logLevel, command, runtime } = this.#options;
     const node = new NodeProcess({
       id,
       clientAddress: client,
@@ -259,6 +262,7 @@ export class ClusterProcess {
       args: [`--id=${id}`, `--data-dir=${dataDir}`, `--log-level=${logLevel ?? 'warn'}`, ...args],
       execArgs: execArgs?.(this.#nodes.length) ?? [],
       command,
+      runtime,
     });
     this.#nodes.push(node);
     return node;

@@ -1,8 +1,9 @@
 /**
  * Preloaded into a server process with `node --import`. Reports the process's resource usage to the
- * launcher over IPC on request.
+ * launcher over IPC on request, and lets the launcher profile the process.
  */
 import { readdirSync } from 'node:fs';
+import type { Session } from 'node:inspector/promises';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { isMainThread } from 'node:worker_threads';
 
@@ -57,6 +58,28 @@ function serveUsageRequests(send: (response: unknown) => void): void {
   process.channel?.unref();
 }
 
+/** Responds to each `{ kind: 'inspect', id, method }` message with the V8 inspector's result. */
+function serveInspectorRequests(send: (response: unknown) => void): void {
+  let session: Session | undefined;
+  const post = async (method: string): Promise<unknown> => {
+    if (session === undefined) {
+      session = new (await import('node:inspector/promises')).Session();
+      session.connect();
+    }
+    return session.post(method);
+  };
+  process.on('message', ({ kind, id, method }: { kind?: string; id?: number; method: string }) => {
+    if (kind !== 'inspect') return;
+    post(method).then(
+      (value) => send({ id, value }),
+      (error: unknown) => send({ id, error: String(error) }),
+    );
+  });
+}
+
 // Worker threads inherit `--import`, but only the main thread should respond.
 const send = process.send?.bind(process);
-if (isMainThread && send !== undefined) serveUsageRequests(send);
+if (isMainThread && send !== undefined) {
+  serveInspectorRequests(send);
+  serveUsageRequests(send);
+}

@@ -21,6 +21,8 @@ interface NodeProcessOptions {
   readonly execArgs: readonly string[];
   /** Path to the `cashe` command. Defaults to the one in this repository. */
   readonly command: string | undefined;
+  /** Chooses the V8 flags and malloc settings. Defaults to this repository's. */
+  readonly runtime: typeof runtimeForNode | undefined;
 }
 
 export interface NodeExit {
@@ -90,9 +92,15 @@ export class NodeProcess {
   /** Spawns the process. Use `ClusterProcess.waitUntilServing` to wait for readiness. */
   start(): void {
     if (this.#run !== undefined) throw new Error(`${this.id} is already running`);
-    const { logFile, execArgs, args, command = ownCommand } = this.#options;
+    const {
+      logFile,
+      execArgs,
+      args,
+      command = ownCommand,
+      runtime = runtimeForNode,
+    } = this.#options;
     const log = openSync(logFile, 'a');
-    const { env, execArgv } = runtimeForNode(execArgs);
+    const { env, execArgv } = runtime(execArgs);
     // The node exits when the IPC channel closes, so it cannot outlive this process.
     const child = spawn(process.execPath, [...execArgv, '--import', probeUrl, command, ...args], {
       env,
@@ -142,6 +150,11 @@ export class NodeProcess {
   /** Queries the probe in the node's process for its resource usage. */
   usage(): Promise<ProcessUsage> {
     return this.#running().calls.request<ProcessUsage>({ kind: 'usage' }, usageTimeoutMs);
+  }
+
+  /** Calls a method of the V8 inspector in the node's process. */
+  inspect(method: string): Promise<unknown> {
+    return this.#running().calls.request({ kind: 'inspect', method }, usageTimeoutMs);
   }
 
   /** The last few KiB of the node's log. */

@@ -34,6 +34,18 @@ export function oneOf<T extends string>(name: string, word: string, allowed: rea
   throw new UsageError(`--${name} takes ${allowed.join(', ')}; not ${word}`);
 }
 
+/** Parses a comma-separated list, without duplicates and in the order of `allowed`. */
+export function listOf<T extends string>(name: string, words: string, allowed: readonly T[]): T[] {
+  const chosen = words.split(',').map((word) => oneOf(name, word, allowed));
+  return allowed.filter((one) => chosen.includes(one));
+}
+
+export function secondsOf(name: string, word: string): number {
+  const value = /^[0-9]{1,2}(\.[0-9]{1,3})?$/.test(word) ? Number(word) : 0;
+  if (value >= 0.05 && value <= 60) return value;
+  throw new UsageError(`--${name} must be a number from 0.05 to 60, not ${word}`);
+}
+
 type CommandLoader = () => Promise<{ main(args: readonly string[]): Promise<void> }>;
 
 /** Runs the subcommand that the first argument names, or else `fallback` with all arguments. */

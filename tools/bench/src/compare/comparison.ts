@@ -2,116 +2,164 @@
  * `npm run bench -- --compare`: starts Cashe, Redis and etcd and runs each case on them in turn.
  */
 import { writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { ClusterProcess } from '../cluster/cluster-process.js';
+import { serverOf } from '../common/checkout.js';
 import { describeMachine, machineText } from '../common/machine.js';
-import type { LoadResult } from '../load/load.js';
 import { LoadProcess } from '../load/load-process.js';
+import { profile } from '../rounds/profile.js';
+import { ratesOf } from '../rounds/report.js';
+import { runRounds, type Series } from '../rounds/rounds.js';
+import type { Trial } from '../rounds/trial.js';
 import type { CompareOptions } from './options.js';
 import { plotOf } from './plot.js';
-import { type CompareCase, type Measured, reportOf } from './report.js';
-import { RivalServer } from './rival-server.js';
-import { type Rival, rivals, type Subject, subjectsOf } from './subjects.js';
+import { type CompareCase, caseNameOf, type Measured, reportOf } from './report.js';
+import { hasWaitAof, RivalServer, redisVersion } from './rival-server.js';
+import { type Rival, type Subject, subjectsOf, subjectTitles } from './subjects.js';
 
-/**
- * Time budget for all measured rounds. A round that is expected to exceed it is skipped, so that a
- * default comparison takes under ten minutes.
- */
-const roundsMsMax = 540_000;
+/** A subject with its servers and its load generator. */
+interface System {
+  readonly subject: Subject;
+  readonly servers: ClusterProcess | RivalServer;
+  readonly load: LoadProcess;
+}
 
-type Loads = ReadonlyMap<Subject, LoadProcess>;
 type Say = (text: string) => void;
 
 export async function runComparison(options: CompareOptions): Promise<void> {
-  const dataDir = options.dataDir ?? tmpdir();
-  const machine = describeMachine(dataDir);
+  const machine = describeMachine(options.dataDir);
   const say: Say = (text) => (options.json ? process.stderr : process.stdout).write(`${text}\n`);
   say(machineText(machine));
-  const results = await withServers(options, dataDir, async (endpoints) => {
-    const loads = new Map<Subject, LoadProcess>();
-    try {
-      for (const subject of subjectsOf(options.rivals)) {
-        const load = new LoadProcess([]);
-        loads.set(subject, load);
-        await load.connect(endpoints(subject), subject);
-        await load.fill(options.valueBytes);
-      }
-      return await measureAll(loads, options, say);
-    } finally {
-      await Promise.all([...loads.values()].map((load) => load.stop()));
-    }
+  const workloads = workloadsOf(options);
+  const subjects = subjectsOf(availableRivals(options, say), options.baseline !== undefined).filter(
+    (subject) => workloads.flat().some((one) => takesPart(subject, one)),
+  );
+  const series: Series[] = [];
+  await withSystems(subjects, options, async (systems) => {
+    for (const cases of workloads) series.push(...(await measure(systems, cases, options, say)));
   });
-  say(`\n${reportOf(results, options.rivals)}`);
+  say(`\n${reportOf(series, subjects)}`);
   const date = new Date().toISOString().slice(0, 10);
-  if (options.plot !== undefined) {
+  const plotted = workloads.flat().filter(({ clients }) => clients === 1);
+  if (options.plot !== undefined && plotted.length > 0) {
     const subtitle = `${machine.cpu}, ${machine.cores} cores, Node ${machine.node}, ${date}`;
+    const results = plotted.map((one) => measuredOf(one, series, subjects));
     writeFileSync(options.plot, plotOf(results, subtitle));
   }
   if (options.json) {
-    process.stdout.write(`${JSON.stringify({ machine, date, options, results }, undefined, 2)}\n`);
+    process.stdout.write(`${JSON.stringify({ machine, date, options, series }, undefined, 2)}\n`);
   }
 }
 
-/** Starts Cashe and the other servers, runs `work`, and always stops them afterwards. */
-async function withServers<T>(
-  { rivals: chosen }: CompareOptions,
-  parentDir: string,
-  work: (endpoints: (subject: Subject) => readonly string[]) => Promise<T>,
-): Promise<T> {
-  const servers = new Map<Rival, RivalServer>();
-  // Cashe is started after Redis and etcd, so that a missing installation is reported immediately.
-  let cluster: ClusterProcess | undefined;
+/** Groups the cases by their number of clients, so that no idle clients burden a measurement. */
+function workloadsOf({ ops, callers, clients }: CompareOptions): CompareCase[][] {
+  const one = ops.flatMap((op) => callers.map((count) => ({ op, clients: 1, callers: count })));
+  const many = clients.map((count) => ops.map((op) => ({ op, clients: count, callers: count })));
+  return [one, ...many].filter((cases) => cases.length > 0);
+}
+
+function takesPart(subject: Subject, { op, clients }: CompareCase): boolean {
+  // WAITAOF blocks its connection, so one client cannot have concurrent writes.
+  if (subject === 'redis-replicated') return op === 'set' && clients > 1;
+  return clients === 1 || (subject !== 'grpc' && subject !== 'etcd');
+}
+
+function availableRivals({ rivals }: CompareOptions, say: Say): readonly Rival[] {
+  const version = rivals.some((rival) => rival !== 'etcd') ? redisVersion() : undefined;
+  if (version === undefined) return rivals;
+  say(`Redis ${version}`);
+  if (hasWaitAof(version) || !rivals.includes('redis-replicated')) return rivals;
+  say('skipping the replicated Redis: WAITAOF needs redis-server 7.2 or newer on the PATH');
+  return rivals.filter((rival) => rival !== 'redis-replicated');
+}
+
+/** Starts the subjects' servers and load generators, runs `work`, and always stops them. */
+async function withSystems(
+  subjects: readonly Subject[],
+  { dataDir: parentDir, baseline }: CompareOptions,
+  work: (systems: readonly System[]) => Promise<void>,
+): Promise<void> {
+  const started: (ClusterProcess | RivalServer)[] = [];
+  const systems: System[] = [];
+  const start = async (subject: Exclude<Subject, 'grpc'>): Promise<void> => {
+    const build = await serverOf(subject === 'baseline' ? baseline : undefined);
+    const servers = await (subject === 'sdk' || subject === 'baseline'
+      ? ClusterProcess.start({ ...build, parentDir })
+      : RivalServer.start(subject, parentDir));
+    started.push(servers);
+    const users: Subject[] = subject === 'sdk' ? ['sdk', 'grpc'] : [subject];
+    for (const user of users.filter((one) => subjects.includes(one))) {
+      systems.push({ subject: user, servers, load: new LoadProcess([]) });
+    }
+  };
   try {
-    for (const rival of chosen) servers.set(rival, await RivalServer.start(rival, parentDir));
-    cluster = await ClusterProcess.start({ parentDir });
-    const { endpoints } = cluster;
-    const leader = (await cluster.leader()).clientAddress;
-    return await work((subject) => {
-      const rival = rivals.find((one) => one === subject);
-      if (rival !== undefined) return [servers.get(rival)?.endpoint ?? ''];
-      return subject === 'grpc' ? [leader] : endpoints;
-    });
+    // Cashe is started after Redis and etcd, so that a missing installation is reported at once.
+    for (const subject of subjects.toReversed()) if (subject !== 'grpc') await start(subject);
+    await work(subjects.flatMap((subject) => systems.filter((one) => one.subject === subject)));
   } finally {
-    await Promise.all([cluster?.stop('kill'), ...[...servers.values()].map((one) => one.stop())]);
+    await Promise.all(systems.map(({ load }) => load.stop()));
+    await Promise.all(started.map((servers) => servers.stop('kill')));
   }
 }
 
-async function measureAll(
-  loads: Loads,
-  { ops, callers, valueBytes, seconds, warmupSeconds, rounds }: CompareOptions,
+async function connect(
+  { subject, servers, load }: System,
+  clients: number,
+  baseline: string | undefined,
+): Promise<void> {
+  const kind = subject === 'baseline' ? 'sdk' : subject;
+  const options = { clients, checkout: subject === 'baseline' ? baseline : undefined };
+  if (servers instanceof RivalServer) return load.connect([servers.endpoint], kind, options);
+  const endpoints = kind === 'grpc' ? [(await servers.leader()).clientAddress] : servers.endpoints;
+  return load.connect(endpoints, kind, options);
+}
+
+/** Measures cases that have the same number of clients. */
+async function measure(
+  systems: readonly System[],
+  cases: readonly CompareCase[],
+  options: CompareOptions,
   say: Say,
-): Promise<readonly Measured[]> {
-  const cases = ops.flatMap((op) => callers.map((count) => ({ op, callers: count })));
-  const results = cases.map((one) => ({ ...one, runs: new Map<Subject, LoadResult[]>() }));
-  // Warm up all cases before measuring any, because each new case triggers JIT recompilation.
-  for (const one of cases) {
-    for (const load of loads.values())
-      await load.run({ ...one, valueBytes, seconds: warmupSeconds });
+): Promise<Series[]> {
+  const { valueBytes, baseline, profileDir } = options;
+  const clients = cases[0]?.clients ?? 1;
+  for (const system of systems) {
+    if (!cases.some((one) => takesPart(system.subject, one))) continue;
+    await connect(system, clients, baseline);
+    // Only gets need the keys to exist, and the replicated Redis would fill them one at a time.
+    if (system.subject !== 'redis-replicated') await system.load.fill(valueBytes);
   }
-  const startMs = performance.now();
-  for (let round = 0; round < rounds; round += 1) {
-    const elapsedMs = performance.now() - startMs;
-    if (round > 0 && elapsedMs + elapsedMs / round > roundsMsMax) {
-      say(`no time for more than ${round} of ${rounds} rounds`);
-      break;
-    }
-    for (const { runs, ...one } of results) {
-      // Reverse the order in every other round to cancel out ordering effects.
-      const order = round % 2 === 0 ? [...loads] : [...loads].reverse();
-      for (const [subject, load] of order) {
-        const result = await load.run({ ...one, valueBytes, seconds });
-        runs.set(subject, [...(runs.get(subject) ?? []), result]);
-      }
-    }
-    say(`round ${round + 1} of ${rounds} done`);
+  const trials = cases.flatMap((one) =>
+    systems
+      .filter(({ subject }) => takesPart(subject, one))
+      .map(
+        ({ subject, servers, load }): Trial => ({
+          caseName: caseNameOf(one),
+          system: subjectTitles[subject],
+          servers,
+          client: load,
+          run: (seconds) => load.run({ op: one.op, callers: one.callers, valueBytes, seconds }),
+        }),
+      ),
+  );
+  const series = await runRounds(trials, options);
+  process.stderr.write(`measured ${clients === 1 ? 'one client' : `${clients} clients`}\n`);
+  if (profileDir === undefined) return series;
+  for (const trial of trials) {
+    for (const summary of await profile(trial, options.seconds, profileDir)) say(`\n${summary}`);
   }
-  return results.map(({ runs, ...one }) => measured(one, runs));
+  return series;
 }
 
-function measured(one: CompareCase, runs: ReadonlyMap<Subject, readonly LoadResult[]>): Measured {
-  const rates = [...runs].map(([subject, results]) => [
-    subject,
-    results.map(({ ops, seconds }) => ops / seconds),
-  ]);
+function measuredOf(
+  one: CompareCase,
+  series: readonly Series[],
+  subjects: readonly Subject[],
+): Measured {
+  const ofCase = series.filter(({ caseName }) => caseName === caseNameOf(one));
+  const rates = subjects.flatMap((subject) =>
+    ofCase
+      .filter(({ system }) => system === subjectTitles[subject])
+      .map((found) => [subject, ratesOf(found)]),
+  );
   return { ...one, rates: Object.fromEntries(rates) };
 }

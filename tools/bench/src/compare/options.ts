@@ -1,44 +1,42 @@
 /** Command-line options of `npm run bench -- --compare`. */
-import {
-  oneOf,
-  parseCommand,
-  UsageError,
-  wholeNumber,
-  wholeNumbers,
-} from '../common/command-line.js';
+import { listOf, parseCommand, wholeNumber, wholeNumbers } from '../common/command-line.js';
+import { type RoundOptions, roundFlags, roundOptionsOf, roundUsage } from '../rounds/options.js';
 import { type Rival, rivals } from './subjects.js';
 
 const compareOps = ['set', 'get'] as const;
 export type CompareOp = (typeof compareOps)[number];
 
-export interface CompareOptions {
+export interface CompareOptions extends RoundOptions {
   readonly rivals: readonly Rival[];
   readonly ops: readonly CompareOp[];
+  /** Numbers of concurrent requests on one client. */
   readonly callers: readonly number[];
+  /** Numbers of separate clients, each with one request in flight. */
+  readonly clients: readonly number[];
   readonly valueBytes: number;
-  readonly seconds: number;
-  readonly warmupSeconds: number;
-  readonly rounds: number;
   /** Output path of the SVG plot. */
   readonly plot: string | undefined;
   readonly json: boolean;
-  readonly dataDir: string | undefined;
 }
 
-export const compareUsage = `usage: npm run bench -- --compare redis,etcd [options]
+export const compareUsage: string = `usage: npm run bench -- --compare [LIST] [options]
 
-Compares a Cashe cluster with other servers on this machine and prints throughput ratios: Redis
-(one instance, every write synced, ioredis) against the SDK, etcd (three nodes) against unary gRPC.
+Compares a three-node Cashe cluster with other servers on this machine, and prints throughput
+ratios, latency and CPU time per op. LIST is none, or any of these; the default is the first two:
 
-  --compare LIST      redis, etcd or both
+  redis               one instance, every write synced; ioredis against the SDK
+  redis-replicated    a primary and two replicas, with WAITAOF 1 1 after each write; needs Redis
+                      7.2; measured for the sets of many clients
+  etcd                three nodes, against Cashe's unary gRPC; measured for one client
+
+If only one of --callers and --clients is given, the other workload is left out.
+
+  --callers LIST      concurrent requests of one client; default 1,10,100,1000
+  --clients LIST      separate clients with one request each; default 50,500
   --ops LIST          set, get or both; default both
-  --callers LIST      concurrent requests; default 1,10,100,1000
   --value-bytes N     default 64
-  --seconds N         duration of each run, such as 0.5; default 3
-  --warm-up N         warm-up seconds per case, before any measurement; default 3
-  --rounds N          default 3
-  --plot FILE         writes the rates as SVG
-  --data-dir DIR      disk to measure; default the system's temporary directory
+${roundUsage}
+  --plot FILE         writes the rates of the one-client workload as SVG
   --json              print all measurements as JSON`;
 
 export function isComparison(args: readonly string[]): boolean {
@@ -50,44 +48,31 @@ export function parseCompareOptions(args: readonly string[]): CompareOptions | u
   const text = { type: 'string' } as const;
   const flag = { type: 'boolean', default: false } as const;
   const { values } = parseCommand({
-    args: [...args],
+    // parseArgs has no optional values, so a --compare without a list is dropped.
+    args: args.filter((arg, at) => arg !== '--compare' || /^[^-]/.test(args[at + 1] ?? '')),
     options: {
-      compare: { ...text, default: '' },
+      compare: { ...text, default: 'redis,redis-replicated' },
       ops: { ...text, default: compareOps.join(',') },
-      callers: { ...text, default: '1,10,100,1000' },
+      callers: text,
+      clients: text,
       'value-bytes': { ...text, default: '64' },
-      seconds: { ...text, default: '3' },
-      'warm-up': { ...text, default: '3' },
-      rounds: { ...text, default: '3' },
+      ...roundFlags,
       plot: text,
-      'data-dir': text,
       json: flag,
       help: flag,
     },
   });
   if (values.help) return undefined;
+  const isDefault = values.callers === undefined && values.clients === undefined;
+  const { callers, clients } = isDefault ? { callers: '1,10,100,1000', clients: '50,500' } : values;
   return {
-    rivals: listOf('compare', values.compare, rivals),
+    ...roundOptionsOf(values),
+    rivals: values.compare === 'none' ? [] : listOf('compare', values.compare, rivals),
     ops: listOf('ops', values.ops, compareOps),
-    callers: wholeNumbers('callers', values.callers, 1, 10_000),
+    callers: callers === undefined ? [] : wholeNumbers('callers', callers, 1, 10_000),
+    clients: clients === undefined ? [] : wholeNumbers('clients', clients, 2, 2_000),
     valueBytes: wholeNumber('value-bytes', values['value-bytes'], 1, 1_048_576),
-    seconds: secondsOf('seconds', values.seconds),
-    warmupSeconds: secondsOf('warm-up', values['warm-up']),
-    rounds: wholeNumber('rounds', values.rounds, 1, 99),
     plot: values.plot,
     json: values.json,
-    dataDir: values['data-dir'],
   };
-}
-
-/** Parses a comma-separated list, without duplicates and in the order of `allowed`. */
-function listOf<T extends string>(name: string, words: string, allowed: readonly T[]): T[] {
-  const chosen = words.split(',').map((word) => oneOf(name, word, allowed));
-  return allowed.filter((one) => chosen.includes(one));
-}
-
-function secondsOf(name: string, word: string): number {
-  const value = /^[0-9]{1,2}(\.[0-9]{1,3})?$/.test(word) ? Number(word) : 0;
-  if (value >= 0.05 && value <= 60) return value;
-  throw new UsageError(`--${name} must be a number from 0.05 to 60, not ${word}`);
 }

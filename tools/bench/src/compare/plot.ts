@@ -3,7 +3,7 @@
  * and dark pages, because an embedded image cannot detect the page's theme.
  */
 import { grouped } from '../common/table.js';
-import { type Spread, spreadOf } from './ratios.js';
+import { type Spread, spreadOf } from '../rounds/ratios.js';
 import type { Measured } from './report.js';
 import { type Subject, subjectTitles } from './subjects.js';
 
@@ -22,6 +22,8 @@ export const subjectStyles: Readonly<Record<Subject, Style>> = {
   redis: { color: '#e5484d', dash: '' },
   grpc: { color: '#2f81f7', dash: '7 4' },
   etcd: { color: '#b8730a', dash: '7 4' },
+  'redis-replicated': { color: '#e5484d', dash: '7 4' },
+  baseline: { color: inkColor, dash: '' },
 };
 
 const width = 890;

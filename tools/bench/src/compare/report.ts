@@ -1,41 +1,29 @@
-/** Formats comparison results as a text table. */
-import { grouped, table } from '../common/table.js';
+/** Formats comparison results as Markdown tables. */
+import { costTable, rateTable, systemRatio } from '../rounds/report.js';
+import type { Series } from '../rounds/rounds.js';
 import type { CompareOp } from './options.js';
-import { ratiosOf, spreadOf } from './ratios.js';
-import { pairsOf, type Rival, type Subject, subjectsOf, subjectTitles } from './subjects.js';
+import { counterpartOf, type Subject, subjectTitles } from './subjects.js';
 
 export interface CompareCase {
   readonly op: CompareOp;
+  readonly clients: number;
+  /** Concurrent requests of all clients together. */
   readonly callers: number;
 }
 
-export interface Measured extends CompareCase {
+export interface Measured extends Omit<CompareCase, 'clients'> {
   /** Throughput in ops/s, one value per round. */
   readonly rates: Readonly<Partial<Record<Subject, readonly number[]>>>;
 }
 
-/**
- * Shows median rates. Each ratio is the median of the per-round ratios, followed by their range.
- */
-export function reportOf(results: readonly Measured[], rivals: readonly Rival[]): string {
-  const subjects = subjectsOf(rivals);
-  const pairs = pairsOf(rivals);
-  const head = [
-    'op',
-    'callers',
-    ...subjects.map((subject) => `${subjectTitles[subject]}/s`),
-    ...pairs.map(({ ours, theirs }) => `${ours} : ${theirs}`),
-  ];
-  const rows = results.map(({ op, callers, rates }) => [
-    op,
-    String(callers),
-    ...subjects.map((subject) => grouped(spreadOf(rates[subject] ?? []).median)),
-    ...pairs.map(({ ours, theirs }) => ratioText(rates[ours] ?? [], rates[theirs] ?? [])),
-  ]);
-  return table([head, ...rows]);
+export function caseNameOf({ op, clients, callers }: CompareCase): string {
+  return clients === 1 ? `${op}, 1 client × ${callers}` : `${op}, ${clients} clients × 1`;
 }
 
-function ratioText(ours: readonly number[], theirs: readonly number[]): string {
-  const { median, min, max } = ratiosOf(ours, theirs);
-  return `${median.toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`;
+export function reportOf(series: readonly Series[], subjects: readonly Subject[]): string {
+  const ratios = subjects.flatMap((theirs) => {
+    const ours = counterpartOf(theirs);
+    return ours === undefined ? [] : [systemRatio(subjectTitles[ours], subjectTitles[theirs])];
+  });
+  return `${rateTable(series, ratios)}\n\n${costTable(series)}`;
 }

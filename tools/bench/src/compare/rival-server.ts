@@ -1,17 +1,21 @@
 /** Runs Redis or etcd on loopback for comparison, with data in a temporary directory. */
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Redis } from 'ioredis';
 import { EtcdClient } from '../clients/etcd-client.js';
-import { connectRedis } from '../clients/redis-client.js';
+import { hostAndPort, infoField, openRedis } from '../clients/redis-client.js';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
+import type { ServerCpu } from '../rounds/trial.js';
 import { ForeignProcess, type ForeignProgram } from './foreign-process.js';
 import type { Rival } from './subjects.js';
 
 const redis: ForeignProgram = { command: 'redis-server', debianPackage: 'redis-server' };
 const etcd: ForeignProgram = { command: 'etcd', debianPackage: 'etcd-server' };
 const etcdNodes = 3;
+const redisReplicas = 2;
 const startTimeoutMs = 30_000;
 const logTailBytes = 2_000;
 
@@ -20,6 +24,8 @@ export class RivalServer {
   endpoint = '';
   readonly #dir: string;
   readonly #processes: ForeignProcess[] = [];
+  /** A connection to each Redis process, the primary first. */
+  readonly #monitors: Redis[] = [];
 
   private constructor(parentDir: string) {
     this.#dir = mkdtempSync(join(parentDir, 'cashe-rival-'));
@@ -29,7 +35,7 @@ export class RivalServer {
   static async start(rival: Rival, parentDir: string = tmpdir()): Promise<RivalServer> {
     const server = new RivalServer(parentDir);
     try {
-      server.endpoint = await (rival === 'redis' ? server.#startRedis() : server.#startEtcd());
+      server.endpoint = await server.#start(rival);
       return server;
     } catch (error) {
       const log = server.#logTail();
@@ -40,6 +46,7 @@ export class RivalServer {
 
   /** Stops the processes and deletes the data. */
   async stop(): Promise<void> {
+    for (const monitor of this.#monitors) monitor.disconnect();
     try {
       await Promise.all(this.#processes.map((one) => one.stop()));
     } finally {
@@ -47,24 +54,46 @@ export class RivalServer {
     }
   }
 
-  /**
-   * Starts a single Redis instance that syncs its AOF before acknowledging a write. RDB snapshots
-   * are off.
-   */
-  async #startRedis(): Promise<string> {
+  async cpuMicros(): Promise<ServerCpu | undefined> {
+    const [leader, ...followers] = await Promise.all(this.#monitors.map(cpuMicrosOf));
+    return leader === undefined ? undefined : { leader, followers };
+  }
+
+  #start(rival: Rival): Promise<string> {
+    if (rival === 'etcd') return this.#startEtcd();
+    return rival === 'redis' ? this.#startRedis('redis', {}) : this.#startReplicatedRedis();
+  }
+
+  /** Starts a Redis that syncs its AOF before acknowledging a write. RDB snapshots are off. */
+  async #startRedis(name: string, extra: Readonly<Record<string, string>>): Promise<string> {
     const [port] = await freePorts(1);
-    const options = { bind: '127.0.0.1', port, dir: this.#dir, save: '' };
+    const dir = join(this.#dir, name);
+    mkdirSync(dir);
+    const options = { bind: '127.0.0.1', port, dir, save: '' };
     const durable = { appendonly: 'yes', appendfsync: 'always' };
-    const args = Object.entries({ ...options, ...durable }).flatMap(([name, value]) => [
-      `--${name}`,
+    const args = Object.entries({ ...options, ...durable, ...extra }).flatMap(([key, value]) => [
+      `--${key}`,
       String(value),
     ]);
-    await this.#spawn(redis, args, 'redis');
+    await this.#spawn(redis, args, name);
     const endpoint = `127.0.0.1:${port}`;
-    await this.#waitUntil('Redis responds', async () => {
-      const client = await connectRedis(endpoint);
-      await client.close();
-      return true;
+    this.#monitors.push(await this.#waitUntil('Redis responds', () => openRedis(endpoint)));
+    return endpoint;
+  }
+
+  /** Starts a primary and two replicas, and returns the primary's endpoint. */
+  async #startReplicatedRedis(): Promise<string> {
+    const endpoint = await this.#startRedis('primary', { 'repl-diskless-sync-delay': '0' });
+    const { host, port } = hostAndPort(endpoint);
+    for (let replica = 0; replica < redisReplicas; replica += 1) {
+      await this.#startRedis(`replica${replica}`, {});
+      await this.#monitors.at(-1)?.replicaof(host, port);
+    }
+    const primary = this.#monitors[0] as Redis;
+    await this.#waitUntil('both replicas sync writes', async () => {
+      await primary.set('bench:replicated', '');
+      const [, synced] = (await primary.call('WAITAOF', 1, redisReplicas, 200)) as number[];
+      return synced === redisReplicas ? true : undefined;
     });
     return endpoint;
   }
@@ -118,4 +147,22 @@ export class RivalServer {
     const written = texts.filter((text) => text !== '');
     return written.map((text) => `\n${text.slice(-logTailBytes)}`).join('');
   }
+}
+
+/** The version of the `redis-server` on the PATH, or undefined if there is none. */
+export function redisVersion(): string | undefined {
+  const { stdout } = spawnSync(redis.command, ['--version'], { encoding: 'utf8' });
+  return /\bv=([0-9.]+)/.exec(stdout ?? '')?.[1];
+}
+
+/** WAITAOF was added in Redis 7.2. */
+export function hasWaitAof(version: string): boolean {
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  return major > 7 || (major === 7 && minor >= 2);
+}
+
+async function cpuMicrosOf(server: Redis): Promise<number> {
+  const user = await infoField(server, 'cpu', 'used_cpu_user');
+  const system = await infoField(server, 'cpu', 'used_cpu_sys');
+  return (Number(user) + Number(system)) * 1e6;
 }

@@ -9,19 +9,27 @@ export const loadOps = ['set', 'get', 'unary', 'rest'] as const;
 export type LoadOp = (typeof loadOps)[number];
 
 /** Cashe's SDK, generated gRPC client or REST API, or another server's client. */
-export type ClientKind = 'sdk' | 'grpc' | 'rest' | 'redis' | 'etcd';
+export type ClientKind = 'sdk' | 'grpc' | 'rest' | 'redis' | 'redis-replicated' | 'etcd';
+
+export interface ConnectOptions {
+  /** The number of separate clients, among which the concurrent requests are divided. Default 1. */
+  readonly clients?: number;
+  /** Another checkout whose SDK is used instead of this one's. */
+  readonly checkout?: string | undefined;
+}
 
 export type LoadRequest =
-  | {
+  | (ConnectOptions & {
       readonly kind: 'connect';
       readonly client: ClientKind;
       readonly endpoints: readonly string[];
-    }
+    })
   /** Sets every benchmark key to a value of this size. */
   | { readonly kind: 'fill'; readonly valueBytes: number }
   | {
       readonly kind: 'run';
-      readonly op: LoadOp;
+      /** `mixed` is nine gets for each set. */
+      readonly op: LoadOp | 'mixed';
       readonly callers: number;
       readonly valueBytes: number;
       readonly seconds: number;

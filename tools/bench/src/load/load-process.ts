@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import type { ProcessUsage } from '../cluster/node-probe.js';
 import { ProcessCalls } from '../cluster/process-calls.js';
 import type { LoadResult } from './load.js';
-import type { ClientKind, LoadRequest } from './load-messages.js';
+import type { ClientKind, ConnectOptions, LoadRequest } from './load-messages.js';
 
 type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
 
@@ -24,8 +24,13 @@ export class LoadProcess {
     this.#calls = new ProcessCalls(this.#child, 'load process');
   }
 
-  connect(endpoints: readonly string[], client: ClientKind = 'sdk'): Promise<void> {
-    return this.#request({ kind: 'connect', client, endpoints });
+  /** Replaces the process's clients with new ones. */
+  connect(
+    endpoints: readonly string[],
+    client: ClientKind = 'sdk',
+    options: ConnectOptions = {},
+  ): Promise<void> {
+    return this.#request({ kind: 'connect', client, endpoints, ...options });
   }
 
   fill(valueBytes: number): Promise<void> {
@@ -38,6 +43,11 @@ export class LoadProcess {
 
   usage(): Promise<ProcessUsage> {
     return this.#calls.request({ kind: 'usage' }, callTimeoutMs);
+  }
+
+  /** Calls a method of the V8 inspector in the process. */
+  inspect(method: string): Promise<unknown> {
+    return this.#calls.request({ kind: 'inspect', method }, callTimeoutMs);
   }
 
   /** Resolves when the process has exited. */

@@ -5,30 +5,36 @@
 import { type LoadClient, openClient } from '../clients/load-clients.js';
 import { filled } from './filled.js';
 import { type LoadResult, runLoad } from './load.js';
-import type { ClientKind, LoadOp, LoadRequest } from './load-messages.js';
+import type { ClientKind, LoadRequest } from './load-messages.js';
 // The resource usage probe is imported here rather than preloaded with --import. If preloaded, it
 // would start reading IPC messages before this module listens, and early load requests would be
 // lost.
 import '../cluster/node-probe.js';
 
 type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
+type ConnectRequest = Extract<LoadRequest, { kind: 'connect' }>;
 
 const keyCount = 10_000;
 /** Concurrent sets while filling the keys. */
 const fillers = 100;
+/** Clients that connect at the same time. */
+const connectsMax = 50;
+const mixedReadShare = 0.9;
 
 /** Ops that open a dedicated client for each run. */
-const ownClients: Readonly<Partial<Record<LoadOp, ClientKind>>> = { unary: 'grpc', rest: 'rest' };
+const ownClients: Readonly<Partial<Record<RunRequest['op'], ClientKind>>> = {
+  unary: 'grpc',
+  rest: 'rest',
+};
 
 class LoadWorker {
   readonly #keys: readonly string[] = Array.from({ length: keyCount }, (_, i) => `bench:${i}`);
-  #client: LoadClient | undefined;
+  readonly #clients: LoadClient[] = [];
 
   async handle(request: LoadRequest): Promise<LoadResult | undefined> {
     switch (request.kind) {
       case 'connect':
-        this.#client = await openClient(request.client, request.endpoints);
-        return undefined;
+        return this.#connect(request);
       case 'fill':
         return this.#fill(filled(request.valueBytes));
       case 'run':
@@ -37,7 +43,7 @@ class LoadWorker {
   }
 
   async #fill(value: Uint8Array): Promise<undefined> {
-    const client = this.#connected();
+    const client = this.#connected()[0] as LoadClient;
     for (let at = 0; at < this.#keys.length; at += fillers) {
       const keys = this.#keys.slice(at, at + fillers);
       await Promise.all(keys.map((key) => client.set(key, value)));
@@ -53,23 +59,40 @@ class LoadWorker {
     const { nodeEndpoint } = request;
     const client = await openClient(kind, nodeEndpoint === undefined ? [] : [nodeEndpoint]);
     try {
-      return await this.#runWith(client, request);
+      return await this.#runWith([client], request);
     } finally {
       await client.close();
     }
   }
 
-  #runWith(client: LoadClient, { op, valueBytes, callers, seconds }: RunRequest) {
+  #runWith(clients: readonly LoadClient[], { op, valueBytes, callers, seconds }: RunRequest) {
     const value = filled(valueBytes);
     const options = { callers, seconds, keys: this.#keys };
-    return op === 'get'
-      ? runLoad(options, (key) => client.get(key))
-      : runLoad(options, (key) => client.set(key, value));
+    const clientOf = (caller: number) => clients[caller % clients.length] as LoadClient;
+    const get = (key: string, caller: number) => clientOf(caller).get(key);
+    const set = (key: string, caller: number) => clientOf(caller).set(key, value);
+    if (op !== 'mixed') return runLoad(options, op === 'get' ? get : set);
+    return runLoad(options, (key, caller) =>
+      (Math.random() < mixedReadShare ? get : set)(key, caller),
+    );
   }
 
-  #connected(): LoadClient {
-    if (this.#client === undefined) throw new Error('received a request before connect');
-    return this.#client;
+  async #connect({ client, endpoints, clients = 1, checkout }: ConnectRequest): Promise<undefined> {
+    await Promise.all(this.#clients.splice(0).map(async (old) => old.close()));
+    const open = async (): Promise<void> => {
+      const opened = await openClient(client, endpoints, checkout);
+      this.#clients.push(opened);
+      // The SDK opens its session with the first write, which must not fall into a measurement.
+      await opened.set('bench:connected', filled(1));
+    };
+    for (let left = clients; left > 0; left -= connectsMax) {
+      await Promise.all(Array.from({ length: Math.min(left, connectsMax) }, open));
+    }
+  }
+
+  #connected(): readonly LoadClient[] {
+    if (this.#clients.length === 0) throw new Error('received a request before connect');
+    return this.#clients;
   }
 }
 

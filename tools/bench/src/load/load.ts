@@ -22,7 +22,7 @@ const stride = 7_919;
 /** Rejects on the first error, because failures invalidate the measurement. */
 export async function runLoad(
   { callers, seconds, keys }: LoadOptions,
-  op: (key: string) => Promise<unknown>,
+  op: (key: string, caller: number) => Promise<unknown>,
 ): Promise<LoadResult> {
   const latencies = new Latencies();
   const startMs = performance.now();
@@ -32,7 +32,7 @@ export async function runLoad(
     let at = (index * stride) % keys.length;
     let nowMs = performance.now();
     while (nowMs < endMs && !failed) {
-      await op(keys[at] as string);
+      await op(keys[at] as string, index);
       at = (at + 1) % keys.length;
       const doneMs = performance.now();
       latencies.note(doneMs - nowMs);

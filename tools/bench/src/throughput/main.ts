@@ -6,7 +6,7 @@ import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { transferLeadership } from '../cluster/cluster-calls.js';
 import { ClusterProcess } from '../cluster/cluster-process.js';
-import { RestAddresses } from '../cluster/rest-addresses.js';
+import { ExtraPorts } from '../cluster/extra-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
 import { runCommand } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
@@ -38,7 +38,7 @@ async function run(args: readonly string[]): Promise<number> {
   say(machineText(machine));
   say(headline(options));
   const { dataDir: parentDir } = options;
-  const rest = new RestAddresses();
+  const rest = new ExtraPorts('restaddr');
   const cluster = await ClusterProcess.start({
     execArgs: profiler.node,
     ...(parentDir === undefined ? {} : { parentDir }),

@@ -1,14 +1,14 @@
 /** Measures one benchmark case: several runs of the same load, with each process's resource use. */
 import type { ClusterProcess } from '../cluster/cluster-process.js';
+import type { ExtraPorts } from '../cluster/extra-ports.js';
 import type { NodeProcess } from '../cluster/node-process.js';
-import type { RestAddresses } from '../cluster/rest-addresses.js';
 import type { LoadResult } from '../load/load.js';
 import type { LoadOp } from '../load/load-messages.js';
 import type { LoadProcess } from '../load/load-process.js';
 
 export interface Measurable {
   readonly cluster: ClusterProcess;
-  readonly rest: RestAddresses;
+  readonly rest: ExtraPorts;
 }
 
 export interface LoadCase {

@@ -35,6 +35,8 @@ disk before every response. The load generator runs in a separate process.
   --json              print all measurements as JSON
 
 Subcommands (each has its own --help):
+  redis       the Redis port, compared with Redis
+  memory      resident bytes per entry and per connection, compared with Redis
   engine      the store alone, compared with lru-cache
   skeleton    Cashe's overhead over bare networking and fsync
   trace       hit ratio on an access trace, compared with an exact LRU cache
@@ -42,7 +44,7 @@ Subcommands (each has its own --help):
   growth      scaling as nodes are added
   leadership  failover time and spurious elections
 
-To compare Cashe with other servers, see: npm run bench -- --compare=redis --help`;
+To compare Cashe with other servers, see: npm run bench -- --compare --help`;
 
 /** Returns undefined for --help. */
 export function parseBenchOptions(args: readonly string[]): BenchOptions | undefined {

@@ -1,8 +1,13 @@
-/** Assigns a REST port to each initial member of a cluster. */
+/** Assigns a REST or Redis port to each initial member of a cluster. */
 import type { MemberRoute, MemberRoutes, NodePlace } from './cluster-process.js';
 
-export class RestAddresses implements MemberRoutes {
+export class ExtraPorts implements MemberRoutes {
   readonly #byClient = new Map<string, string>();
+  readonly #flag: string;
+
+  constructor(flag: 'restaddr' | 'redisaddr') {
+    this.#flag = flag;
+  }
 
   portCount(initialNodes: number): number {
     return initialNodes;
@@ -12,11 +17,11 @@ export class RestAddresses implements MemberRoutes {
     return places.map(({ client }, index) => {
       const address = `127.0.0.1:${ports[index]}`;
       this.#byClient.set(client, address);
-      return { client, args: [`--restaddr=${address}`] };
+      return { client, args: [`--${this.#flag}=${address}`] };
     });
   }
 
-  /** The REST address of the node with this gRPC client address. */
+  /** The extra address of the node with this gRPC client address. */
   of(clientAddress: string): string {
     const address = this.#byClient.get(clientAddress);
     if (address === undefined) throw new RangeError(`${clientAddress} is not an initial member`);

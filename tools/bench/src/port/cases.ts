@@ -1,0 +1,135 @@
+/** The cases of `npm run bench -- redis`. */
+import { createHash } from 'node:crypto';
+import type { Redis } from 'ioredis';
+import { UsageError } from '../common/command-line.js';
+import { addElements, twelveDigits, value64 } from './fill.js';
+import type { BenchmarkLoad } from './redis-benchmark.js';
+
+type Setup = (redis: Redis) => Promise<unknown>;
+
+export interface BenchmarkLoadCase extends BenchmarkLoad {
+  readonly kind: 'redis-benchmark';
+  /** Runs once, before the warm-up. */
+  readonly fill?: Setup;
+  /** Runs before every run. */
+  readonly reset?: Setup;
+}
+
+export interface PortCase {
+  readonly name: string;
+  /** The cases of a group are measured in the same rounds. */
+  readonly group: string;
+  /** The case of the same group whose rate this one's is divided by. */
+  readonly versus?: string;
+  readonly load:
+    | BenchmarkLoadCase
+    | { readonly kind: 'ioredis'; readonly op: 'set' | 'mixed' }
+    | { readonly kind: 'bullmq'; readonly concurrency: number };
+}
+
+const random = '__rand_int__';
+const keyCount = 10_000;
+/** A 64-byte value that differs between requests, so that no write is a no-op. */
+const randomValue = random + value64.slice(random.length);
+/** So large that nearly every SADD adds a member. */
+const unboundedRange = 2_000_000_000;
+
+/** A fixed-window rate limiter. */
+const limiterScript = [
+  "local used = redis.call('INCR', KEYS[1])",
+  "if used == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end",
+  'return used <= tonumber(ARGV[2]) and 1 or 0',
+].join('\n');
+
+function benchmark(
+  command: readonly string[],
+  more: Partial<BenchmarkLoadCase> = {},
+): BenchmarkLoadCase {
+  return {
+    kind: 'redis-benchmark',
+    command,
+    range: keyCount,
+    connections: 50,
+    pipeline: 1,
+    ...more,
+  };
+}
+
+const set = ['SET', `key:${random}`, value64];
+
+function stringCases(suffix: string, shape: Partial<BenchmarkLoad>): PortCase[] {
+  const fill: Setup = (redis) =>
+    addElements(redis, ['MSET'], keyCount, (index) => [`key:${twelveDigits(index)}`, value64]);
+  const get = benchmark(['GET', `key:${random}`], { ...shape, fill });
+  return [
+    { name: `set-${suffix}`, group: 'strings', load: benchmark(set, shape) },
+    { name: `get-${suffix}`, group: 'strings', load: get },
+  ];
+}
+
+/**
+ * HSET and ZADD overwrite random elements. SADD and LPUSH add new ones, so the small collection is
+ * reset to a thousand elements before each run, and grows during it.
+ */
+function collectionCases(
+  command: string,
+  args: readonly string[],
+  elementOf: (digits: string) => readonly string[],
+  grows: boolean,
+): PortCase[] {
+  const name = command.toLowerCase();
+  const loadOf = (size: number, when: 'fill' | 'reset'): BenchmarkLoadCase => {
+    const key = `${name}:${size}`;
+    const setup: Setup = async (redis) => {
+      await redis.del(key);
+      await addElements(redis, [command, key], size, (index) => elementOf(twelveDigits(index)));
+    };
+    return benchmark([command, key, ...args], {
+      range: grows ? unboundedRange : size,
+      [when]: setup,
+    });
+  };
+  return [
+    { name, group: 'commands', versus: 'set', load: loadOf(1_000, grows ? 'reset' : 'fill') },
+    { name: `${name}-million`, group: 'commands', versus: name, load: loadOf(1_000_000, 'fill') },
+  ];
+}
+
+const limiterSha = createHash('sha1').update(limiterScript).digest('hex');
+const limiter = benchmark(['EVALSHA', limiterSha, '1', `limit:${random}`, '60000', '100'], {
+  fill: (redis) => redis.script('LOAD', limiterScript),
+});
+
+/** The large collections come last, so that no other group runs with them in memory. */
+const portCases: readonly PortCase[] = [
+  ...stringCases('50', {}),
+  ...stringCases('500', { connections: 500 }),
+  ...stringCases('pipelined', { pipeline: 16 }),
+  { name: 'ioredis-writes', group: 'ioredis', load: { kind: 'ioredis', op: 'set' } },
+  {
+    name: 'ioredis-mixed',
+    group: 'ioredis',
+    versus: 'ioredis-writes',
+    load: { kind: 'ioredis', op: 'mixed' },
+  },
+  { name: 'bullmq-1', group: 'bullmq', load: { kind: 'bullmq', concurrency: 1 } },
+  { name: 'bullmq-50', group: 'bullmq', load: { kind: 'bullmq', concurrency: 50 } },
+  { name: 'script', group: 'commands', versus: 'set', load: limiter },
+  { name: 'incr', group: 'commands', versus: 'set', load: benchmark(['INCR', 'hot']) },
+  { name: 'set', group: 'commands', load: benchmark(set) },
+  ...collectionCases('HSET', [random, randomValue], (digits) => [digits, value64], false),
+  ...collectionCases('SADD', [random], (digits) => [digits], true),
+  ...collectionCases('ZADD', [random, random], (digits) => [digits, digits], false),
+  ...collectionCases('LPUSH', [value64], () => [value64], true),
+];
+
+/** Selects cases by name or group, and adds the cases that they are compared with. */
+export function selectCases(words: string | undefined): readonly PortCase[] {
+  if (words === undefined) return portCases;
+  const chosen = words.split(',').flatMap((word) => {
+    const found = portCases.filter(({ name, group }) => name === word || group === word);
+    if (found.length === 0) throw new UsageError(`--cases has no case or group named ${word}`);
+    return found;
+  });
+  return portCases.filter((one) => chosen.some((to) => to === one || to.versus === one.name));
+}

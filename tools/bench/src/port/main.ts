@@ -1,0 +1,195 @@
+/** `npm run bench -- redis`: the Redis port of a three-node cluster, next to one Redis. */
+import { withRedis } from '../clients/redis-client.js';
+import { parseCommand, runCommand } from '../common/command-line.js';
+import { describeMachine, machineText } from '../common/machine.js';
+import { redisVersion } from '../compare/rival-server.js';
+import { LoadProcess } from '../load/load-process.js';
+import { type RoundOptions, roundFlags, roundOptionsOf, roundUsage } from '../rounds/options.js';
+import { profile } from '../rounds/profile.js';
+import {
+  costTable,
+  type RatioColumn,
+  rateTable,
+  ratioText,
+  systemRatio,
+} from '../rounds/report.js';
+import { runRounds, type Series } from '../rounds/rounds.js';
+import type { Trial } from '../rounds/trial.js';
+import { type BullMq, librariesDir, loadBullMq, runJobs } from './bullmq.js';
+import { type BenchmarkLoadCase, type PortCase, selectCases } from './cases.js';
+import { CountedRuns } from './counted-runs.js';
+import { value64 } from './fill.js';
+import { type PortServer, portSystemsOf, startPortServer } from './port-servers.js';
+import { redisBenchmark } from './redis-benchmark.js';
+
+const usage = `usage: npm run bench -- redis [options]
+
+Measures the Redis port on the leader of three nodes, next to one Redis that syncs every write.
+Values have 64 bytes. Needs redis-server and redis-benchmark. The groups and their cases are:
+
+  strings   set-50, get-50, set-500, get-500: redis-benchmark with that many connections
+            set-pipelined, get-pipelined: 50 connections with pipelines of 16
+  ioredis   ioredis-writes, ioredis-mixed (90% reads): one connection, 100 concurrent requests
+  bullmq    bullmq-1, bullmq-50: jobs added and completed, with that worker concurrency
+  commands  set, incr (one key), script (a rate limiter): 50 connections
+            hset, sadd, zadd, lpush: one key that starts each run with a thousand elements
+            hset-million, sadd-million, zadd-million, lpush-million: with a million elements
+
+For the memory of an idle connection, see: npm run bench -- memory --cases connections
+
+  --cases LIST        cases or groups, to which their reference cases are added; default all
+  --no-redis          leaves Redis out
+  --bullmq DIR        a project that has BullMQ installed; default test/system/redis-libraries
+${roundUsage}`;
+
+const ioredisCallers = 100;
+/** A shorter run would mostly measure the opening of connections. */
+const requestsPerConnectionMin = 10;
+const jobsMin = 100;
+
+type Load = Pick<Trial, 'client' | 'prepare' | 'run'>;
+
+const say = (text: string): void => void process.stdout.write(`${text}\n`);
+
+async function benchmarkLoad(server: PortServer, load: BenchmarkLoadCase): Promise<Load> {
+  let endpoint = await server.endpoint();
+  if (load.fill !== undefined) await withRedis(endpoint, load.fill);
+  const countMin = requestsPerConnectionMin * load.connections * load.pipeline;
+  const runs = new CountedRuns(countMin, (count) => redisBenchmark(endpoint, load, count));
+  return {
+    prepare: async () => {
+      endpoint = await server.endpoint();
+      if (load.reset !== undefined) await withRedis(endpoint, load.reset);
+    },
+    run: (seconds) => runs.run(seconds),
+  };
+}
+
+/** Starts servers and load generators, and stops them all at the end. */
+class PortBench {
+  readonly #options: RoundOptions;
+  readonly #bullMq: BullMq | undefined;
+  readonly #servers: PortServer[] = [];
+  readonly #clients = new Map<PortServer, LoadProcess>();
+
+  constructor(options: RoundOptions, bullMq: BullMq | undefined) {
+    this.#options = options;
+    this.#bullMq = bullMq;
+  }
+
+  async start(hasRedis: boolean): Promise<void> {
+    const { baseline, dataDir } = this.#options;
+    // Redis starts first, so that a missing installation is reported at once.
+    for (const system of portSystemsOf(baseline, hasRedis).toReversed()) {
+      this.#servers.unshift(await startPortServer(system, { baseline, dataDir, nodes: 3 }));
+    }
+  }
+
+  async measure(cases: readonly PortCase[]): Promise<Series[]> {
+    const trials: Trial[] = [];
+    for (const { name, load } of cases) {
+      for (const server of this.#servers) {
+        const { system, servers } = server;
+        trials.push({ caseName: name, system, servers, ...(await this.#loadOf(server, load)) });
+      }
+    }
+    const series = await runRounds(trials, this.#options);
+    const { profileDir, seconds } = this.#options;
+    if (profileDir === undefined) return series;
+    for (const trial of trials) {
+      for (const summary of await profile(trial, seconds, profileDir)) say(`\n${summary}`);
+    }
+    return series;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#clients.values()].map((client) => client.stop()));
+    await Promise.all(this.#servers.map((server) => server.stop()));
+  }
+
+  async #loadOf(server: PortServer, load: PortCase['load']): Promise<Load> {
+    if (load.kind === 'redis-benchmark') return benchmarkLoad(server, load);
+    if (load.kind === 'ioredis') {
+      const client = await this.#ioredisOf(server);
+      const request = { op: load.op, callers: ioredisCallers, valueBytes: value64.length };
+      return { client, run: (seconds) => client.run({ ...request, seconds }) };
+    }
+    const runs = new CountedRuns(jobsMin, async (count) =>
+      runJobs(this.#bullMq as BullMq, await server.endpoint(), load.concurrency, count),
+    );
+    return { run: (seconds) => runs.run(seconds) };
+  }
+
+  async #ioredisOf(server: PortServer): Promise<LoadProcess> {
+    const known = this.#clients.get(server);
+    if (known !== undefined) return known;
+    const client = new LoadProcess([]);
+    this.#clients.set(server, client);
+    await client.connect([await server.endpoint()], 'redis');
+    await client.fill(value64.length);
+    return client;
+  }
+}
+
+function ratioColumnsOf(cases: readonly PortCase[]): RatioColumn[] {
+  const versusOf = (caseName: string): string =>
+    cases.find(({ name }) => name === caseName)?.versus ?? '';
+  return [
+    systemRatio('Cashe', 'Baseline'),
+    systemRatio('Cashe', 'Redis'),
+    { title: 'Reference', cell: (_, name) => versusOf(name) },
+    {
+      title: 'Cashe : its reference',
+      cell: (find, name) => ratioText(find('Cashe'), find('Cashe', versusOf(name))),
+    },
+  ];
+}
+
+async function run(args: readonly string[]): Promise<number> {
+  const flag = { type: 'boolean', default: false } as const;
+  const { values } = parseCommand({
+    args: [...args],
+    options: {
+      cases: { type: 'string' },
+      'no-redis': flag,
+      bullmq: { type: 'string', default: librariesDir },
+      ...roundFlags,
+      help: flag,
+    },
+  });
+  if (values.help) {
+    say(usage);
+    return 0;
+  }
+  const options = roundOptionsOf(values);
+  let cases = selectCases(values.cases);
+  say(`${machineText(describeMachine(options.dataDir))}\nRedis ${redisVersion() ?? 'is missing'}`);
+  const needsBullMq = cases.some(({ group }) => group === 'bullmq');
+  const bullMq = needsBullMq ? loadBullMq(values.bullmq) : undefined;
+  if (needsBullMq && bullMq === undefined) {
+    say(
+      `skipping BullMQ, which is not installed: npm ci --omit=optional --prefix ${values.bullmq}`,
+    );
+    cases = cases.filter(({ group }) => group !== 'bullmq');
+    if (cases.length === 0) return 1;
+  }
+  const bench = new PortBench(options, bullMq);
+  const series: Series[] = [];
+  try {
+    await bench.start(!values['no-redis']);
+    for (const name of new Set(cases.map(({ group }) => group))) {
+      series.push(...(await bench.measure(cases.filter(({ group }) => group === name))));
+      process.stderr.write(`measured ${name}\n`);
+    }
+  } finally {
+    await bench.stop();
+    // Print the finished groups even if a later one failed.
+    if (series.length > 0)
+      say(`\n${rateTable(series, ratioColumnsOf(cases))}\n\n${costTable(series)}`);
+  }
+  return 0;
+}
+
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('redis', usage, () => run(args));
+}

@@ -1,0 +1,70 @@
+/** Formats the results of side-by-side runs as Markdown tables. */
+import { grouped, markdownTable } from '../common/table.js';
+import { ratiosOf, spreadOf } from './ratios.js';
+import type { Series } from './rounds.js';
+import type { Sample } from './trial.js';
+
+export function ratesOf({ samples }: Series): number[] {
+  return samples.map(({ rate }) => rate);
+}
+
+/** The median of the per-round ratios, followed by their range. Empty if a side is missing. */
+export function ratioText(ours: Series | undefined, theirs: Series | undefined): string {
+  if (ours === undefined || theirs === undefined) return '';
+  const { median, min, max } = ratiosOf(ratesOf(ours), ratesOf(theirs));
+  return `${median.toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`;
+}
+
+export interface RatioColumn {
+  readonly title: string;
+  /** `find` looks up a system's series, by default in the row's own case. */
+  cell(find: (system: string, caseName?: string) => Series | undefined, caseName: string): string;
+}
+
+export function systemRatio(ours: string, theirs: string): RatioColumn {
+  return { title: `${ours} : ${theirs}`, cell: (find) => ratioText(find(ours), find(theirs)) };
+}
+
+/** One row per case, with each system's median rate. Columns without any value are left out. */
+export function rateTable(all: readonly Series[], ratios: readonly RatioColumn[]): string {
+  const systems = [...new Set(all.map(({ system }) => system))];
+  const rows = [...new Set(all.map(({ caseName }) => caseName))].map((caseName) => {
+    const find = (system: string, name = caseName): Series | undefined =>
+      all.find((one) => one.system === system && one.caseName === name);
+    const rates = systems.map((system) => medianText(find(system), 'rate', grouped));
+    return [caseName, ...rates, ...ratios.map((ratio) => ratio.cell(find, caseName))];
+  });
+  return filledColumns(['Case', ...systems, ...ratios.map(({ title }) => title)], rows);
+}
+
+/** One row per case and system, with the medians of latency and of CPU time per op. */
+export function costTable(all: readonly Series[]): string {
+  const ms = (value: number): string => value.toFixed(2);
+  const micros = (value: number): string => value.toFixed(1);
+  return filledColumns(
+    ['Case', 'System', 'p50 ms', 'p99 ms', 'Client µs/op', 'Leader µs/op', 'Each follower µs/op'],
+    all.map((series) => [
+      series.caseName,
+      series.system,
+      medianText(series, 'p50Ms', ms),
+      medianText(series, 'p99Ms', ms),
+      medianText(series, 'clientMicros', micros),
+      medianText(series, 'leaderMicros', micros),
+      medianText(series, 'followerMicros', micros),
+    ]),
+  );
+}
+
+function medianText(
+  series: Series | undefined,
+  field: keyof Sample,
+  format: (value: number) => string,
+): string {
+  const values = series?.samples.flatMap((sample) => sample[field] ?? []) ?? [];
+  return values.length === 0 ? '' : format(spreadOf(values).median);
+}
+
+function filledColumns(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const isFilled = head.map((_, column) => rows.some((row) => row[column] !== ''));
+  return markdownTable([head, ...rows].map((row) => row.filter((_, column) => isFilled[column])));
+}

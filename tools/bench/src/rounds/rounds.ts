@@ -1,0 +1,27 @@
+/** Measures trials in alternation, so that a drift in the machine's speed affects all alike. */
+import type { RoundOptions } from './options.js';
+import { type Sample, sampleOf, type Trial } from './trial.js';
+
+export interface Series {
+  readonly caseName: string;
+  readonly system: string;
+  /** One per round. */
+  readonly samples: readonly Sample[];
+}
+
+/** Trials that are compared with each other should be adjacent in `trials`. */
+export async function runRounds(
+  trials: readonly Trial[],
+  { seconds, warmupSeconds, rounds }: Pick<RoundOptions, 'seconds' | 'warmupSeconds' | 'rounds'>,
+): Promise<Series[]> {
+  // Warm up all cases before measuring any, because each new case triggers JIT recompilation.
+  for (const trial of trials) await sampleOf(trial, warmupSeconds);
+  const runs = trials.map((trial) => ({ trial, samples: [] as Sample[] }));
+  for (let round = 0; round < rounds; round += 1) {
+    // Reverse the order in every other round to cancel out ordering effects.
+    for (const { trial, samples } of round % 2 === 0 ? runs : runs.toReversed()) {
+      samples.push(await sampleOf(trial, seconds));
+    }
+  }
+  return runs.map(({ trial: { caseName, system }, samples }) => ({ caseName, system, samples }));
+}

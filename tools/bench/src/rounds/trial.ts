@@ -1,0 +1,72 @@
+/** A trial is one case on one system. This file measures a single run of it. */
+import type { ClusterProcess } from '../cluster/cluster-process.js';
+import type { LoadProcess } from '../load/load-process.js';
+
+/** CPU time in microseconds. For Redis, the leader is the primary. */
+export interface ServerCpu {
+  readonly leader: number;
+  readonly followers: readonly number[];
+}
+
+/** A Cashe cluster, or a third-party server that may not report its CPU time. */
+export type Servers = ClusterProcess | { cpuMicros(): Promise<ServerCpu | undefined> };
+
+export interface Work {
+  readonly ops: number;
+  readonly seconds: number;
+  readonly p50Ms?: number;
+  readonly p99Ms?: number;
+}
+
+export interface Trial {
+  readonly caseName: string;
+  readonly system: string;
+  readonly servers: Servers;
+  /** Undefined if another program generates the load. */
+  readonly client?: LoadProcess;
+  /** Runs before each run, and is not measured. */
+  prepare?(seconds: number): Promise<unknown>;
+  run(seconds: number): Promise<Work>;
+}
+
+export interface Sample {
+  readonly rate: number;
+  readonly p50Ms: number | undefined;
+  readonly p99Ms: number | undefined;
+  /** CPU time per op. */
+  readonly clientMicros: number | undefined;
+  readonly leaderMicros: number | undefined;
+  /** The mean of the followers. */
+  readonly followerMicros: number | undefined;
+}
+
+export async function sampleOf(trial: Trial, seconds: number): Promise<Sample> {
+  await trial.prepare?.(seconds);
+  const serverCpu = await cpuReader(trial.servers);
+  const read = async (): Promise<readonly (number | undefined)[]> => {
+    const [client, servers] = await Promise.all([trial.client?.usage(), serverCpu()]);
+    return [client?.cpuMicros, servers?.leader, meanOf(servers?.followers ?? [])];
+  };
+  const before = await read();
+  const { ops, p50Ms, p99Ms, seconds: elapsed } = await trial.run(seconds);
+  const [clientMicros, leaderMicros, followerMicros] = (await read()).map((micros, index) =>
+    micros === undefined ? undefined : (micros - (before[index] ?? 0)) / ops,
+  );
+  return { rate: ops / elapsed, p50Ms, p99Ms, clientMicros, leaderMicros, followerMicros };
+}
+
+/** Looks up the leader once, so that both readings of a run come from the same processes. */
+async function cpuReader(servers: Servers): Promise<() => Promise<ServerCpu | undefined>> {
+  if ('cpuMicros' in servers) return () => servers.cpuMicros();
+  const first = await servers.leader();
+  const nodes = [first, ...servers.nodes.filter((node) => node !== first)];
+  return async () => {
+    const usages = await Promise.all(nodes.map((node) => node.usage()));
+    const [leader = 0, ...followers] = usages.map(({ cpuMicros }) => cpuMicros);
+    return { leader, followers };
+  };
+}
+
+function meanOf(values: readonly number[]): number | undefined {
+  return values.length === 0 ? undefined : values.reduce((a, b) => a + b) / values.length;
+}
