@@ -4,6 +4,12 @@ import type { Configuration, EntryKind } from './types.js';
 
 const NO_DATA = new Uint8Array(0);
 
+/**
+ * Applied entries that no follower is known to need are kept in memory up to this size. They spare
+ * a new leader from reading its WAL for a follower that is slightly behind.
+ */
+const REPLICATED_BYTES_MAX: number = 8 * 1024 * 1024;
+
 /** Appends one entry to the leader's log. The next Ready replicates it. */
 export function appendAtLeader(state: RaftState, kind: EntryKind, data: Uint8Array): void {
   const { log } = state;
@@ -30,4 +36,14 @@ export function appendConfiguration(state: RaftState, configuration: Configurati
 /** Drops applied, durable entries from memory until at most `keepBytes` remain, if possible. */
 export function trimTail(state: RaftState, keepBytes: number): void {
   state.log.trim(keepBytes, Number.MAX_SAFE_INTEGER);
+}
+
+/** Drops applied entries early, except those that a leader still has to send to a follower. */
+export function trimReplicated({ log, progress }: RaftState): void {
+  if (log.bytes <= REPLICATED_BYTES_MAX) return;
+  let replicatedIndex = log.appliedIndex;
+  for (const { matchIndex } of progress.values()) {
+    replicatedIndex = Math.min(replicatedIndex, matchIndex);
+  }
+  log.trim(REPLICATED_BYTES_MAX, replicatedIndex);
 }

@@ -1,5 +1,5 @@
 /** Builds each Ready (the core's batched output) and handles the host's acknowledgements. */
-import { trimTail } from './append.js';
+import { trimReplicated, trimTail } from './append.js';
 import { maybeCommit } from './commit.js';
 import { decideElection } from './election.js';
 import { assert } from './errors.js';
@@ -92,6 +92,7 @@ export function persisted(state: RaftState, number: number): void {
 
 export function applied(state: RaftState, index: LogIndex): void {
   state.log.appliedTo(index);
+  trimReplicated(state);
   trimTail(state, state.config.tailBytesMax);
 }
 

@@ -300,6 +300,21 @@ describe('limits', () => {
     expect(node.raft.status().tailBytes).toBeLessThanOrEqual(2000);
   });
 
+  it('a leader keeps more than 8 MiB of applied entries only for a lagging follower', () => {
+    const mib = 1 << 20;
+    const node = leader({ tailBytesMax: 64 * mib });
+    const commit = (index: number, followers: readonly number[]): void => {
+      node.raft.propose([new Uint8Array(mib)]);
+      node.settle();
+      for (const follower of followers) node.step(appendSuccess(follower, 1, index));
+    };
+    for (let index = 2; index < 14; index += 1) commit(index, [2]);
+    expect(node.raft.status().tailBytes).toBeGreaterThan(12 * mib);
+    commit(14, [3, 2]);
+    expect(node.raft.status().tailBytes).toBeGreaterThan(7 * mib);
+    expect(node.raft.status().tailBytes).toBeLessThanOrEqual(8 * mib);
+  });
+
   it('a follower drops appends while it holds twice its in-memory limit', () => {
     const node = replica({ tailBytesMax: 1000, applyingBytesMax: 1 });
     const append = (index: number): Message[] => {
