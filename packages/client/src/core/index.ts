@@ -1,4 +1,6 @@
 // @cashe/client/core is internal: it may change in any release.
+
+export { FrameReader, framed, OversizedMessage } from '../transport/framing.js';
 export { type Core, createCore } from './core.js';
 export type { Failure } from './error.js';
 export {

@@ -9,6 +9,8 @@ export function framed(message: Uint8Array): Buffer {
   return frame;
 }
 
+export class OversizedMessage extends Error {}
+
 /** Reassembles messages from received chunks. A message within a single chunk is not copied. */
 export class FrameReader {
   readonly #messageBytesMax: number;
@@ -50,6 +52,8 @@ export class FrameReader {
     if (bytes[start] !== 0) throw new Error('compressed messages are not supported');
     const length = bytes.readUInt32BE(start + 1);
     if (length <= this.#messageBytesMax) return length;
-    throw new Error(`a message of ${length} bytes exceeds the limit of ${this.#messageBytesMax}`);
+    throw new OversizedMessage(
+      `a message of ${length} bytes exceeds the limit of ${this.#messageBytesMax}`,
+    );
   }
 }

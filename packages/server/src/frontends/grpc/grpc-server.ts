@@ -25,7 +25,7 @@ import type { NodeConfiguration } from './node-configuration.js';
 import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
-import { SessionService, sessionMethod } from './session-service.js';
+import { SessionService, sessionPath } from './session-service.js';
 import { StreamGuard } from './stream-guard.js';
 import { UnaryMethods } from './unary-methods.js';
 import { UnaryStreams } from './unary-streams.js';
@@ -91,7 +91,14 @@ export class GrpcServer {
     this.#server = new Server(serverOptions(limits));
     const unary = new UnaryMethods({ dispatcher, principalOf, log });
     const scheduler = realScheduler;
-    this.#sessions = new SessionService({ dispatcher, limits, scheduler, principalOf });
+    this.#sessions = new SessionService({
+      server: this.#server,
+      dispatcher,
+      limits,
+      scheduler,
+      originOf: this.#originOf,
+      messageBytesMax,
+    });
     this.#health = new Health(calls);
     const guard = (name: string): StreamGuard =>
       new StreamGuard(name, () => limits.watchStreamsMax, originOf, reporters);
@@ -106,7 +113,6 @@ export class GrpcServer {
     const kv = new KvService({
       limits,
       unary,
-      sessions: this.#sessions,
       commands: new CommandExecutor(dispatcher),
       watches: new WatchService({ dispatcher, watches, principalOf }),
     });
@@ -170,7 +176,7 @@ export class GrpcServer {
     const guard = new TrafficGuard({
       limits: this.#limits.traffic,
       originOf: this.#originOf,
-      streamingPaths: new Set([sessionMethod.path, ...reflectionPaths]),
+      streamingPaths: new Set([sessionPath, ...reflectionPaths]),
       watchPaths: [
         watchMethod.path,
         clusterDefinition.watchTopology.path,
@@ -180,7 +186,8 @@ export class GrpcServer {
         this.#dispatcher.reporters?.refused(reason);
         logRejection(reason);
       },
-      serve: (stream, headers) => this.#unaryStreams.serve(stream, headers),
+      serve: (stream, headers) =>
+        this.#sessions.serve(stream, headers) || this.#unaryStreams.serve(stream, headers),
     });
     if (!guard.watch(this.#server)) {
       this.#log.warn('client buffer limits are not enforced: unsupported grpc-js version');

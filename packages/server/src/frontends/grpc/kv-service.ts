@@ -80,7 +80,6 @@ import {
 } from './kv-results.js';
 import type { GrpcLimits } from './limits.js';
 import { receiving, receivingBytes } from './received.js';
-import { type SessionCall, type SessionService, sessionMethod } from './session-service.js';
 import type { ServeBytes, UnaryHandler, UnaryMethods } from './unary-methods.js';
 import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
 
@@ -109,13 +108,11 @@ const definition = {
   watch: watchMethod,
   clear: receiving(KVService.clear, decodeClear),
   count: receiving(KVService.count, decodeScan),
-  session: sessionMethod,
 };
 
 interface KvServiceOptions {
   readonly limits: Pick<GrpcLimits, 'answerBytesMax'>;
   readonly unary: UnaryMethods;
-  readonly sessions: SessionService;
   readonly watches: WatchService;
   readonly commands: CommandExecutor;
 }
@@ -128,7 +125,7 @@ export class KvService {
   }
 
   addToServer(server: Server): void {
-    const { unary, sessions, watches } = this.#options;
+    const { unary, watches } = this.#options;
     server.addService(definition, {
       get: unary.handle('get', this.#get),
       set: unary.handle('set', this.#set),
@@ -148,7 +145,6 @@ export class KvService {
       watch: (call: WatchCall) => watches.handle(call),
       clear: unary.handle('clear', this.#clear),
       count: unary.handle('count', this.#count),
-      session: (call: SessionCall) => sessions.handle(call),
     });
   }
 

@@ -1,9 +1,10 @@
 /**
- * The KV.Session method on grpc-js. Frames use the hand-written codec, so a batch's op bytes stay a
- * view of the received message and are never re-encoded.
+ * The KV.Session method, served directly on its HTTP/2 stream. With many clients a batch is one op,
+ * and grpc-js's promises, copies and object streams would cost more than the op. Frames use the
+ * hand-written codec, so a batch's op bytes stay a view of the received message.
  */
-import type { Buffer } from 'node:buffer';
-import type { Scheduler } from '@cashe/client/core';
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import { FrameReader, OversizedMessage, type Scheduler } from '@cashe/client/core';
 import {
   decodeSessionRequest,
   deriveLimits,
@@ -12,45 +13,35 @@ import {
 } from '@cashe/codec';
 import { type Calls, Quotas } from '@cashe/host';
 import { KVService } from '@cashe/proto';
-import type { MethodDefinition, ServerDuplexStream } from '@grpc/grpc-js';
-import { connectionOf } from '../../net/grpc-js/call-stream.js';
+import type { Server } from '@grpc/grpc-js';
+import type { OriginOfConnection } from '../../net/connection-origins.js';
+import { errorText } from '../../net/errors.js';
+import { countStream } from '../../net/grpc-js/http2-servers.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
 import { BatchObserver } from '../shared/batch-observer.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { mayBeOldClient } from '../shared/old-clients.js';
 import { SessionStream } from '../shared/session-stream.js';
+import { fail, isGrpc } from './grpc-stream.js';
 import type { GrpcLimits } from './limits.js';
-import type { PrincipalOf } from './principal.js';
-import { type Received, receive, servesOnly } from './received.js';
 import { GrpcSessionSink } from './session-sink.js';
 import { toStatus } from './status.js';
 
-export type SessionCall = ServerDuplexStream<Received<SessionRequest>, Buffer>;
-
-/**
- * The method definition decodes requests but passes responses through as bytes. GrpcSessionSink
- * encodes those itself, because it needs their size for backpressure.
- */
-export const sessionMethod: MethodDefinition<Received<SessionRequest>, Buffer> = {
-  path: KVService.session.path,
-  requestStream: true,
-  responseStream: true,
-  requestSerialize: servesOnly,
-  requestDeserialize: (bytes) => receive(bytes, decodeSessionRequest),
-  responseSerialize: (bytes) => bytes,
-  responseDeserialize: servesOnly,
-};
+export const sessionPath: string = KVService.session.path;
 
 interface SessionServiceOptions {
+  readonly server: Server;
   readonly dispatcher: Dispatcher;
   readonly limits: GrpcLimits;
   readonly scheduler: Scheduler;
-  readonly principalOf: PrincipalOf;
+  readonly originOf: OriginOfConnection;
+  /** The largest request message. */
+  readonly messageBytesMax: number;
 }
 
 /** The connection that a stream runs on and the caller that opened it. */
 interface Opened {
-  readonly connection: object | undefined;
+  readonly connection: object;
   readonly caller: Authenticated;
 }
 
@@ -75,25 +66,33 @@ export class SessionService {
     return this.#streams.size;
   }
 
-  handle(call: SessionCall): void {
-    const { dispatcher, limits, scheduler, principalOf } = this.#options;
-    const { calls, load, reporters } = dispatcher;
-    const caller = principalOf(call);
+  /** Returns false, leaving the stream untouched, unless it is a Session call. */
+  serve(http2: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
+    const connection = http2.session;
+    if (headers[':path'] !== sessionPath || !isGrpc(headers) || !connection) return false;
+    const { dispatcher, originOf, server } = this.#options;
+    const { authenticator, reporters } = dispatcher;
+    countStream(server, http2);
+    const caller = authenticator.authenticate(originOf(connection), headers.authorization);
     if (!caller.ok) {
       reporters?.refused('unauthenticated');
-      call.emit('error', toStatus(caller.failure));
-      return;
-    }
-    const { origin } = caller;
-    if (!this.#quotas.take(origin, 1)) {
+      fail(http2, toStatus(caller.failure));
+    } else if (this.#quotas.take(caller.origin, 1)) {
+      this.#open(http2, { connection, caller }, headers['user-agent'] ?? '');
+    } else {
       reporters?.refused('streams');
       const message = this.#quotas.refusal;
-      const failure = { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message } as const;
-      call.emit('error', toStatus(failure));
-      return;
+      fail(http2, toStatus({ code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message }));
     }
+    return true;
+  }
+
+  #open(http2: ServerHttp2Stream, opened: Opened, userAgent: string): void {
+    const { dispatcher, limits, scheduler } = this.#options;
+    const { calls, load, reporters } = dispatcher;
+    const { origin } = opened.caller;
     const sink = new GrpcSessionSink({
-      call,
+      stream: http2,
       scheduler,
       pauseBytes: limits.outputPauseBytes,
       stallMs: limits.outputStallMs,
@@ -113,26 +112,37 @@ export class SessionService {
       sink,
       observer: this.#observer,
       rejections: reporters,
-      isOldClient: mayBeOldClient(call.metadata.get('user-agent').join(' ')),
+      isOldClient: mayBeOldClient(userAgent),
       onClosed: () => {
         this.#streams.delete(stream);
         this.#quotas.give(origin, 1);
       },
     });
-    this.#streams.set(stream, { connection: connectionOf(call), caller });
-    call.on('data', (frame: Received<SessionRequest>) => {
-      if (frame.ok) stream.receive(frame.value);
-      else {
-        reporters?.refused('malformed');
-        stream.fail(frame.failure.code, frame.failure.message);
-      }
-    });
-    call.on('end', () => stream.halfClosed());
-    call.on('cancelled', () => {
+    this.#streams.set(stream, opened);
+    const reader = new FrameReader(this.#options.messageBytesMax);
+    http2.on('data', (chunk: Buffer) => this.#receive(stream, reader, chunk));
+    http2.on('end', () => stream.halfClosed());
+    http2.on('close', () => {
       stream.closed();
       sink.closed();
     });
     if (this.#isDraining) stream.drain();
+  }
+
+  #receive(stream: SessionStream, reader: FrameReader, chunk: Buffer): void {
+    if (!this.#streams.has(stream)) return;
+    const requests: SessionRequest[] = [];
+    let malformed: unknown;
+    try {
+      for (const message of reader.read(chunk)) requests.push(decodeSessionRequest(message));
+    } catch (error) {
+      malformed = error;
+    }
+    for (const request of requests) stream.receive(request);
+    if (malformed === undefined) return;
+    this.#options.dispatcher.reporters?.refused('malformed');
+    const code = malformed instanceof OversizedMessage ? 'RESOURCE_EXHAUSTED' : 'INVALID_ARGUMENT';
+    stream.fail(code, `the request is malformed: ${errorText(malformed)}`);
   }
 
   /** Ends the streams of a connection at its maximum age, once their in-flight batches complete. */

@@ -1,6 +1,6 @@
-/** Writes the responses of one Session stream to grpc-js, with backpressure on slow clients. */
-import { Buffer } from 'node:buffer';
-import type { Scheduler, TimerHandle } from '@cashe/client/core';
+/** Writes the responses of one Session stream, with backpressure on slow clients. */
+import { constants, type ServerHttp2Stream } from 'node:http2';
+import { framed, type Scheduler, type TimerHandle } from '@cashe/client/core';
 import {
   Code,
   encodeSessionResponse,
@@ -8,14 +8,13 @@ import {
   type ReadResult,
   type SessionResponse,
 } from '@cashe/codec';
-import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { resetStream, writeTogether } from '../../net/grpc-js/call-stream.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { SessionSink } from '../shared/session-stream.js';
+import { beginResponse, fail, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 
 interface GrpcSinkOptions {
-  readonly call: ServerDuplexStream<unknown, Buffer>;
+  readonly stream: ServerHttp2Stream;
   readonly scheduler: Scheduler;
   /** Stop reading requests while more than this many response bytes are unsent. */
   readonly pauseBytes: number;
@@ -36,6 +35,10 @@ export class GrpcSessionSink implements SessionSink {
   bufferedBytes = 0;
   readonly #options: GrpcSinkOptions;
   #stallTimer: TimerHandle | undefined;
+  /** Framed responses that wait for the write in flight. */
+  readonly #unsent: Uint8Array[] = [];
+  #writingBytes = 0;
+  #ending: { readonly failure: CallFailure | undefined } | undefined;
   #isPaused = false;
   #isEnded = false;
 
@@ -44,60 +47,86 @@ export class GrpcSessionSink implements SessionSink {
   }
 
   send(response: SessionResponse): void {
-    if (this.#isEnded) return;
-    const { call, pauseBytes } = this.#options;
-    const bytes = this.#encode(response);
-    this.bufferedBytes += bytes.length;
-    const taken = (): void => this.#taken(bytes.length);
-    if (this.bufferedBytes <= togetherBytesMax) writeTogether(call, bytes, taken);
-    else call.write(bytes, taken);
+    const { stream, pauseBytes } = this.#options;
+    if (this.#isEnded || !beginResponse(stream)) return;
+    const frame = framed(this.#encode(response));
+    this.bufferedBytes += frame.length;
+    this.#unsent.push(frame);
+    // Wait a tick, so that responses that are ready together share a packet.
+    if (this.#unsent.length === 1 && this.#writingBytes === 0) process.nextTick(this.#write);
     if (this.#isPaused || this.bufferedBytes <= pauseBytes) return;
     this.#isPaused = true;
-    call.pause();
+    stream.pause();
     this.#watchForStall();
   }
 
   end(failure: CallFailure | undefined): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    const { call } = this.#options;
-    // Stop reading, so that further requests do not accumulate in memory.
-    call.pause();
+    // Further requests are read and discarded, because a stream with unread input never closes.
+    this.#options.stream.resume();
     this.#watchForStall();
-    if (failure === undefined) call.end();
-    else call.emit('error', toStatus(failure));
+    this.#ending = { failure };
+    this.#write();
   }
 
-  reset(failure: CallFailure): void {
-    this.#isEnded = true;
+  /** gRPC clients see RESOURCE_EXHAUSTED. A status would only follow the unsent output. */
+  reset(): void {
     this.closed();
-    const { call } = this.#options;
-    if (!resetStream(call)) call.emit('error', toStatus(failure));
+    this.#options.stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   }
+
+  /** Starts the next write, unless one is in flight. After the last one, ends the stream. */
+  readonly #write = (): void => {
+    const { stream } = this.#options;
+    const unsent = this.#unsent;
+    if (this.#writingBytes > 0 || stream.destroyed || stream.closed) return;
+    let count = 0;
+    while (count < unsent.length && this.#writingBytes < togetherBytesMax) {
+      this.#writingBytes += unsent[count++]!.length;
+    }
+    if (count > 0) {
+      const frames = count === 1 ? unsent.shift()! : Buffer.concat(unsent.splice(0, count));
+      stream.write(frames, this.#written);
+    } else if (this.#ending !== undefined) {
+      const { failure } = this.#ending;
+      if (failure === undefined) succeed(stream);
+      else fail(stream, toStatus(failure));
+    }
+  };
+
+  readonly #written = (): void => {
+    const bytes = this.#writingBytes;
+    this.#writingBytes = 0;
+    this.#write();
+    this.#taken(bytes);
+  };
 
   /** Call this when the gRPC call has ended. */
   closed(): void {
     this.#isEnded = true;
+    this.#unsent.length = 0;
     this.#stopWatching();
   }
 
-  #encode(response: SessionResponse): Buffer {
+  #encode(response: SessionResponse): Uint8Array {
     const bytes = encodeSessionResponse(response);
-    if (bytes.length <= largeResponseBytesMin || response.kind !== 'read') return bufferOf(bytes);
+    if (bytes.length <= largeResponseBytesMin || response.kind !== 'read') return bytes;
     const bytesMax = this.#options.messageBytesMax();
-    if (bytes.length <= bytesMax) return bufferOf(bytes);
-    return bufferOf(encodeSessionResponse(boundedResponse(response, bytesMax)));
+    return bytes.length <= bytesMax
+      ? bytes
+      : encodeSessionResponse(boundedResponse(response, bytesMax));
   }
 
   #taken(bytes: number): void {
     this.bufferedBytes -= bytes;
     if (this.#stallTimer !== undefined) this.#watchForStall();
     if (this.#isEnded) return;
-    const { call, pauseBytes, onDrained } = this.#options;
+    const { stream, pauseBytes, onDrained } = this.#options;
     if (this.#isPaused && this.bufferedBytes <= pauseBytes / 2) {
       this.#isPaused = false;
       this.#stopWatching();
-      call.resume();
+      stream.resume();
     }
     onDrained();
   }
@@ -107,11 +136,7 @@ export class GrpcSessionSink implements SessionSink {
     const { scheduler, stallMs, onStalled } = this.#options;
     this.#stallTimer = scheduler.schedule(stallMs, () => {
       onStalled();
-      this.reset({
-        code: 'RESOURCE_EXHAUSTED',
-        outcome: 'unknown',
-        message: `the client read no response for ${stallMs} ms`,
-      });
+      this.reset();
     });
   }
 
@@ -122,16 +147,12 @@ export class GrpcSessionSink implements SessionSink {
 }
 
 /**
- * Writes are coalesced only up to this many buffered bytes. Coalesced writes complete together,
- * which would hide a slow client's progress from the stall timer.
+ * Responses are coalesced only up to this many bytes. They complete together, so larger writes
+ * would hide a slow client's progress from the stall timer.
  */
 const togetherBytesMax = 128 * 1024;
 /** The message size limit is never below this, so smaller responses need no size check. */
 const largeResponseBytesMin = 4 * 1024 * 1024;
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
 
 const resultOverheadBytes = 64;
 const noValue = new Uint8Array(0);

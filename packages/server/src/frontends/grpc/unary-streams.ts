@@ -3,7 +3,8 @@
  * listeners and ticks that grpc-js allocates per call cost more than a small op itself. Handlers,
  * decoders and errors are the same on both paths, and unusual requests still go to grpc-js.
  */
-import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import { framed } from '@cashe/client/core';
 import type { Logger } from '@cashe/host';
 import { Metadata, type Server, type StatusObject, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
@@ -11,6 +12,7 @@ import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
 import type { Authenticator } from '../shared/authenticate.js';
 import { refused } from '../shared/failure.js';
+import { fail, isGrpc, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 import type { CallHead, ServeBytes } from './unary-methods.js';
 
@@ -77,7 +79,7 @@ export class UnaryStreams {
     };
     const response = await serve(call);
     hasResponded = true;
-    if (response instanceof Uint8Array) succeed(stream, response);
+    if (response instanceof Uint8Array) succeed(stream, framed(response));
     else fail(stream, response);
   }
 }
@@ -134,25 +136,6 @@ class RequestBytes {
   }
 }
 
-/** Only the headers that gRPC requires: each extra one costs CPU time on both ends. */
-const head = {
-  [constants.HTTP2_HEADER_STATUS]: 200,
-  [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
-};
-const headOptions = { waitForTrailers: true, sendDate: false };
-const trailers = { 'grpc-status': status.OK };
-
-function succeed(stream: ServerHttp2Stream, response: Uint8Array): void {
-  if (isOver(stream)) return;
-  const framed = Buffer.allocUnsafe(prefixBytes + response.length);
-  framed.writeUInt8(0, 0);
-  framed.writeUInt32BE(response.length, 1);
-  framed.set(response, prefixBytes);
-  stream.respond(head, headOptions);
-  stream.once('wantTrailers', () => stream.sendTrailers(trailers));
-  stream.end(framed);
-}
-
 const tooLarge = (bytesMax: number): StatusObject =>
   toStatus(refused('RESOURCE_EXHAUSTED', `the message exceeds ${bytesMax} bytes`).failure);
 
@@ -161,23 +144,3 @@ const notOneMessage: StatusObject = {
   details: 'a unary call takes one message',
   metadata: new Metadata(),
 };
-
-function fail(stream: ServerHttp2Stream, { code, details, metadata }: StatusObject): void {
-  if (isOver(stream)) return;
-  const failed = {
-    'grpc-status': code,
-    'grpc-message': encodeURI(details),
-    'grpc-accept-encoding': 'identity',
-  };
-  stream.respond({ ...head, ...failed, ...metadata.toHttp2Headers() }, { endStream: true });
-  // Ask the client to stop sending the rest of the request.
-  if (!stream.readableEnded) stream.close(constants.NGHTTP2_NO_ERROR);
-}
-
-function isOver(stream: ServerHttp2Stream): boolean {
-  return stream.destroyed || stream.closed || stream.headersSent;
-}
-
-function isGrpc(headers: IncomingHttpHeaders): boolean {
-  return headers['content-type']?.startsWith('application/grpc') === true;
-}

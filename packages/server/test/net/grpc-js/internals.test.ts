@@ -1,11 +1,10 @@
 // Checks the grpc-js internals that src/net/grpc-js uses, so that an incompatible release fails.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { join } from 'node:path';
-import { Server, type ServerDuplexStream, type ServerOptions } from '@grpc/grpc-js';
+import { Server, type ServerOptions } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { resetStream, writeTogether } from '../../../src/net/grpc-js/call-stream.js';
 import {
   countStream,
   http2ServersOf,
@@ -91,62 +90,5 @@ describe('a stream that grpc-js does not serve', () => {
 
   it('is left to grpc-js if its internals differ', () => {
     expect(countStream({} as never, {} as never)).toBe(false);
-  });
-});
-
-describe('resetting a stream', () => {
-  it('ends it at once with ENHANCE_YOUR_CALM, which gRPC calls RESOURCE_EXHAUSTED', async () => {
-    const grpc = await start();
-    const same = (bytes: Buffer): Buffer => bytes;
-    const codec = { requestSerialize: same, requestDeserialize: same };
-    const method = { path: '/x/Stream', requestStream: true, responseStream: true, ...codec };
-    const definition = {
-      stream: { ...method, responseSerialize: same, responseDeserialize: same },
-    };
-    const reset = new Promise<boolean>((resolve) => {
-      grpc.addService(definition, {
-        stream: (call: { write(bytes: Buffer): boolean }) => {
-          for (let index = 0; index < 100; index++) call.write(Buffer.alloc(64 * 1024));
-          resolve(resetStream(call));
-        },
-      });
-    });
-    const session = connect(`http://127.0.0.1:${listener?.port}`);
-    const headers = { 'content-type': 'application/grpc', te: 'trailers' };
-    const stream = session.request({ ':method': 'POST', ':path': '/x/Stream', ...headers });
-    stream.on('error', () => undefined);
-    const closed = new Promise<void>((resolve) => stream.on('close', resolve));
-    expect(await reset).toBe(true);
-    stream.resume();
-    await closed;
-    expect(stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
-    session.destroy();
-  });
-
-  it('is reported as impossible if the grpc-js internals differ', () => {
-    expect(resetStream({ call: { stream: undefined } })).toBe(false);
-    expect(resetStream({})).toBe(false);
-  });
-});
-
-describe('coalesced messages', () => {
-  it('bypass the grpc-js queue and keep their order', async () => {
-    const same = (bytes: Buffer): Buffer => bytes;
-    const queued: number[] = [];
-    const answer = (call: ServerDuplexStream<Buffer, Buffer>): void => {
-      for (const text of 'abcde') {
-        if (text === 'c' || text === 'd') call.write(Buffer.from(text));
-        else writeTogether(call, Buffer.from(text), () => undefined);
-        queued.push(call.writableLength);
-      }
-      call.end();
-    };
-    (await start()).register('/a/b', answer, same, same, 'bidi');
-    const session = connect(`http://127.0.0.1:${listener?.port}`);
-    const head = { ':method': 'POST', ':path': '/a/b', 'content-type': 'application/grpc' };
-    const received = Buffer.concat(await session.request(head).end().toArray());
-    session.destroy();
-    expect(received.toString().replace(/[^a-z]/g, '')).toBe('abcde');
-    expect(queued).toEqual([0, 0, 1, 2, 3]);
   });
 });

@@ -1,0 +1,49 @@
+/**
+ * The response side of a gRPC call that is served directly on its HTTP/2 stream, without grpc-js.
+ */
+import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { type StatusObject, status } from '@grpc/grpc-js';
+
+/** Only the headers that gRPC requires: each extra one costs CPU time on both ends. */
+const head = {
+  [constants.HTTP2_HEADER_STATUS]: 200,
+  [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
+};
+const headOptions = { waitForTrailers: true, sendDate: false };
+const okTrailers = { 'grpc-status': status.OK };
+
+export function isGrpc(headers: IncomingHttpHeaders): boolean {
+  return headers['content-type']?.startsWith('application/grpc') === true;
+}
+
+/** Sends the response headers, unless they are sent. Returns false if the stream has ended. */
+export function beginResponse(stream: ServerHttp2Stream): boolean {
+  if (stream.destroyed || stream.closed || stream.writableEnded) return false;
+  if (!stream.headersSent) stream.respond(head, headOptions);
+  return true;
+}
+
+/** Ends the call successfully, after a last framed message if there is one. */
+export function succeed(stream: ServerHttp2Stream, frame?: Uint8Array): void {
+  if (!beginResponse(stream)) return;
+  stream.once('wantTrailers', () => stream.sendTrailers(okTrailers));
+  stream.end(frame);
+}
+
+/** Ends the call with an error, after the messages that were already written. */
+export function fail(stream: ServerHttp2Stream, { code, details, metadata }: StatusObject): void {
+  if (stream.destroyed || stream.closed || stream.writableEnded) return;
+  const trailers = {
+    'grpc-status': code,
+    'grpc-message': encodeURI(details),
+    ...metadata.toHttp2Headers(),
+  };
+  if (stream.headersSent) {
+    stream.once('wantTrailers', () => stream.sendTrailers(trailers));
+    stream.end();
+    return;
+  }
+  stream.respond({ ...head, ...trailers, 'grpc-accept-encoding': 'identity' }, { endStream: true });
+  // Ask the client to stop sending the rest of the request.
+  if (!stream.readableEnded) stream.close(constants.NGHTTP2_NO_ERROR);
+}
