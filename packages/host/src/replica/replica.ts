@@ -31,6 +31,7 @@ import { Outbox } from '../loop/outbox.js';
 import { takeDecoded } from '../loop/received-entries.js';
 import { knownToAll } from '../node/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
+import { ProposalPacing } from '../requests/proposal-pacing.js';
 import { type BarrierDone, barrierRead, type QueuedRead, Reads } from '../requests/reads.js';
 import {
   type BuiltEntry,
@@ -87,6 +88,7 @@ export class Replica implements ReplicaView {
   #inbox: PeerMessage[] = [];
   readonly #committed = new CommittedEntries();
   readonly #catchUp = new CatchUp();
+  readonly #pacing = new ProposalPacing();
   #held: BuiltEntry[] = [];
   #role: Role = 'follower';
   #leaderId: ReplicaId = 0;
@@ -304,6 +306,7 @@ export class Replica implements ReplicaView {
     const nowMs = this.#context.clock.nowMs();
     this.#writes.expire(nowMs, this.#held);
     this.#reads.expire(nowMs);
+    this.#pacing.tick();
     this.raft.tick(isBeat);
     this.#catchUp.tick(isNeeded && !this.raft.hasVote, this.#store.appliedIndex, this.#context);
     this.#maybeClock(false);
@@ -333,7 +336,7 @@ export class Replica implements ReplicaView {
         knownToAll(this.access.permit(write), this.#context.members());
       const takePlain = (): BuiltEntry[] => this.#writes.take(this.#limits, stamp, permit);
       if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
-      else this.#append(takePlain());
+      else if (!this.#pacing.waits(this.#writes)) this.#append(takePlain());
     }
     this.#reads.startRound((id) => this.raft.readIndex(id, this.#context.clock.nowMs()));
   }
@@ -365,7 +368,7 @@ export class Replica implements ReplicaView {
       this.raft.applied(this.#store.appliedIndex);
       this.#leases.applied();
       const isSettledNow = this.#leaderStamp.applied(this.#store.appliedIndex);
-      if (isSettledNow || this.#writes.awaitsRound) this.#context.wake();
+      if (isSettledNow || this.#writes.hasQueued) this.#context.wake();
       this.changes.applied();
       this.commands.waiters.applied();
     }

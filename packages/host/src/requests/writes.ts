@@ -97,6 +97,8 @@ interface Waiter extends BuiltEntry {
 }
 
 export class Writes {
+  /** The number of batches that are in the log but not applied yet. */
+  proposedCount = 0;
   readonly #config: HostConfig;
   #queue: QueuedWrite[] = [];
   #head = 0;
@@ -115,6 +117,10 @@ export class Writes {
 
   get hasQueued(): boolean {
     return this.#queue.length > this.#head || this.#commands.length > 0;
+  }
+
+  get queuedBytes(): number {
+    return this.#queueBytes;
   }
 
   /** Whether a queued batch holds commands, and so waits for a round. */
@@ -298,6 +304,7 @@ export class Writes {
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
     for (const [i, { data, decoded, writes, command, onAccepted }] of built.entries()) {
       this.#waiters.set(firstIndex + i, { data, decoded, writes, command, onAccepted, term });
+      this.proposedCount += writes.length;
     }
   }
 
@@ -337,6 +344,7 @@ export class Writes {
     const waiter = this.#waiters.get(index);
     if (waiter === undefined) return;
     this.#waiters.delete(index);
+    this.proposedCount -= waiter.writes.length;
     if (waiter.term !== term || result === undefined) {
       this.refuse([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
@@ -355,6 +363,7 @@ export class Writes {
   abandon(): void {
     const waiters = [...this.#waiters.values()];
     this.#waiters.clear();
+    this.proposedCount = 0;
     const message = 'leadership was lost after the batch was proposed';
     for (const waiter of waiters) {
       for (const write of waiter.writes) {
