@@ -137,6 +137,7 @@ class ClientCore implements Core {
   }
 
   submit(caller: Caller, op: Op, index: number): OpCall {
+    if (this.#ledger.openOps === 0) this.#sweeper.forgetDeadlines();
     const call = this.#accept(caller, op, index);
     const failure = this.#refuse(call);
     if (failure !== undefined) {
@@ -145,13 +146,14 @@ class ClientCore implements Core {
     }
     if (call.isForAll) this.#spread(call);
     else this.#lanes.push(call);
-    this.#sweeper.start();
+    this.#sweeper.start(caller.deadlineMs);
     return call;
   }
 
   abort(call: OpCall, reason: string): void {
     if (call.isSettled) return;
     this.#hasAborted = true;
+    this.#sweeper.start(0);
     const isUnknown = (call.isWrite || opRule(call.op.kind).isRemoval) && !call.isWaiting;
     this.#ledger.failed(
       call,
@@ -174,6 +176,7 @@ class ClientCore implements Core {
 
   onceRoom(deadlineMs: number, run: (hasRoom: boolean) => void): void {
     this.#roomWaiters.add(deadlineMs, run);
+    this.#sweeper.start(deadlineMs);
   }
 
   onceReady(run: () => void): () => void {

@@ -4,6 +4,11 @@ import type { Clock, Scheduler, TimerHandle } from './ports.js';
 const LATE_INTERVALS = 5;
 /** Event loop iterations that a paused process gets to read its sockets before the sweep. */
 const READING_TURNS = 2;
+/**
+ * While no deadline is near, sweeps are up to this many intervals apart. A client with one request
+ * at a time would otherwise spend a noticeable part of its CPU time on them.
+ */
+const SPARSE_INTERVALS = 8;
 
 /**
  * Runs the periodic check for expired deadlines and silent nodes while calls are open. After this
@@ -16,6 +21,10 @@ export class Sweeper {
   readonly #intervalMs: number;
   readonly #sweep: () => void;
   #timer: TimerHandle | undefined;
+  /** When the scheduled sweep is due. */
+  #dueMs = 0;
+  /** A lower bound on the deadlines of the open calls. */
+  #deadlineMs = Infinity;
   #isStopped = false;
 
   constructor(
@@ -29,12 +38,27 @@ export class Sweeper {
     this.#sweep = sweep;
   }
 
-  /** Schedules a sweep, unless one is already scheduled. */
-  start(): void {
-    if (this.#timer !== undefined || this.#isStopped) return;
-    const lateMs = this.#clock.nowMs() + (1 + LATE_INTERVALS) * this.#intervalMs;
-    this.#timer = this.#scheduler.schedule(this.#intervalMs, () => {
-      if (this.#clock.nowMs() < lateMs) this.#run();
+  /** Call this when no call is open. */
+  forgetDeadlines(): void {
+    this.#deadlineMs = Infinity;
+  }
+
+  /** Makes sure that a sweep is scheduled, at most one interval after the earliest deadline. */
+  start(deadlineMs: number = Infinity): void {
+    if (deadlineMs < this.#deadlineMs) this.#deadlineMs = deadlineMs;
+    const intervalMs = this.#intervalMs;
+    const isScheduled = this.#timer !== undefined;
+    if (this.#isStopped || (isScheduled && this.#dueMs <= deadlineMs + intervalMs)) return;
+    const nowMs = this.#clock.nowMs();
+    const leftMs = Math.ceil(this.#deadlineMs - nowMs);
+    const delayMs = Math.max(intervalMs, Math.min(leftMs, SPARSE_INTERVALS * intervalMs));
+    if (this.#timer !== undefined) {
+      if (this.#dueMs <= nowMs + delayMs) return;
+      this.#scheduler.cancel(this.#timer);
+    }
+    this.#dueMs = nowMs + delayMs;
+    this.#timer = this.#scheduler.schedule(delayMs, () => {
+      if (this.#clock.nowMs() < this.#dueMs + LATE_INTERVALS * intervalMs) this.#run();
       else this.#runAfter(READING_TURNS);
     });
   }

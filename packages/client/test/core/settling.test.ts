@@ -68,7 +68,7 @@ describe('an op', () => {
     serve(node, new ModelGroup(4));
     harness.start([node.address]);
     harness.set('a', 'v');
-    harness.time.advance(20);
+    harness.time.advance(100);
     expect(harness.time.timerCount).toBe(0);
   });
 
