@@ -29,8 +29,10 @@ afterAll(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-it('there is no example that is not run here', () => {
-  expect(readdirSync(join(repositoryRoot, 'examples')).sort()).toEqual(Object.keys(shown));
+it('there is no example that is not run', () => {
+  // test/system/redis-libraries.test.ts runs bullmq.mjs, because it installs BullMQ.
+  const tested = ['bullmq.mjs', ...Object.keys(shown)].sort();
+  expect(readdirSync(join(repositoryRoot, 'examples')).sort()).toEqual(tested);
 });
 
 it.each(Object.entries(shown))('%s', async (file, output) => {
