@@ -42,6 +42,7 @@ export function steadyLoad(drawn: Swarm): Swarm {
     eviction: 'lru',
     unaryCount: 0,
     rogueCount: 0,
+    commandClients: 0,
     contention: 0,
     ttls: 0,
     conditions: 0,

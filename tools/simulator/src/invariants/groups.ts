@@ -6,6 +6,7 @@ import { groupOfKey } from '@cashe/codec';
 import type { History } from '../checker/history.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
+import { CommandLedger } from '../reference/command-ledger.js';
 import { type Executed, Ledger } from '../reference/ledger.js';
 import { SlotsBetween } from '../reference/reference-slots.js';
 import type { ReferenceGenesis } from '../reference/reference-store.js';
@@ -21,6 +22,7 @@ export interface WatchedGroup {
 export class Groups {
   readonly #all: WatchedGroup[] = [];
   readonly meta: WatchedGroup;
+  readonly commands: CommandLedger = new CommandLedger();
   /** Number of groups at the start of the run. Splits add more. */
   readonly initialCount: number;
   readonly #genesis: Omit<ReferenceGenesis, 'group'>;
@@ -60,7 +62,12 @@ export class Groups {
   watch(group: number): WatchedGroup {
     while (this.#all.length <= group) {
       const next = { ...this.#genesis, group: this.#all.length };
-      const shared = { history: this.#history, removals: this.#removals, sets: this.#sets };
+      const shared = {
+        history: this.#history,
+        removals: this.#removals,
+        sets: this.#sets,
+        commands: this.commands,
+      };
       const ledger = new Ledger(next, shared);
       ledger.ttlCheck.clockErrorMs = () => this.clockErrorMs();
       ledger.ttlCheck.wallErrorMs = () => this.wallErrorMs();

@@ -45,6 +45,25 @@ export const commandMutants: readonly Mutant[] = [
     put: 'if (false) { // TTLs are about',
   },
   {
+    name: 'round-after-eviction',
+    breaks: "a round's effects are applied after the entry has expired and evicted keys",
+    test: 'edits a key that the same entry would evict after a limit was lowered',
+    find: 'const round = decoded.outcomes &&',
+    put: `engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
+      engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);
+      const round = decoded.outcomes &&`,
+  },
+  {
+    name: 'round-evicts-midway',
+    breaks: "a command's effects evict a key that a later command of the round has read",
+    test: 'applies its effects before anything is evicted',
+    find: 'for (const effects of changes) { engine.revision++;',
+    put: `for (const effects of changes) {
+      engine.endEffects(EVICTIONS_PER_ENTRY_MAX);
+      engine.beginEffects();
+      engine.revision++;`,
+  },
+  {
     name: 'round-overfills',
     breaks: 'a round ignores the memory that its earlier commands have taken',
     test: 'rejects only the command that does not fit under noeviction',

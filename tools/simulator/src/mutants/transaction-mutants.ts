@@ -13,7 +13,7 @@ export const transactionMutants: readonly Mutant[] = [
     name: 'tag-outlives',
     breaks: 'keys with an invalidated tag stay readable until their memory is reclaimed',
     test: 'hides its current keys from every kind of op',
-    find: 'if (this.tags.isInvalid(record)) return true;',
-    put: '',
+    find: 'if (this.tags.isInvalid(record) || this.databases.isFlushed(record)) return true;',
+    put: 'if (this.databases.isFlushed(record)) return true;',
   },
 ];

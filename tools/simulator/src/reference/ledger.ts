@@ -4,12 +4,13 @@
  * every client call must be consistent with this history.
  */
 
-import type { Previous, Settings } from '@cashe/codec';
+import { databaseOfStored, type Previous, type Settings } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import type { AppliedEntry, BatchResponse, StateMachine } from '@cashe/store';
 import type { History } from '../checker/history.js';
 import { replicaName } from '../node/members.js';
 import { SimulationFailure } from '../run/failure.js';
+import { type CommandLedger, isCommandKey } from './command-ledger.js';
 import type { ReferenceAccess } from './reference-access.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
 import {
@@ -36,6 +37,7 @@ interface Shared {
   readonly history: History;
   readonly removals: Removals;
   readonly sets: Map<string, Executed>;
+  readonly commands: CommandLedger;
 }
 
 /**
@@ -73,6 +75,7 @@ export class Ledger {
   readonly changes: Effect[] = [];
   readonly #history: History;
   readonly #removals: Removals;
+  readonly #commands: CommandLedger;
   readonly #reference: ReferenceStore;
   readonly #results: Map<number, ReferenceResult | undefined> = new Map();
   /**
@@ -98,9 +101,10 @@ export class Ledger {
   #principal = '';
   #nowMs = 0;
 
-  constructor(genesis: ReferenceGenesis, { history, removals, sets }: Shared) {
+  constructor(genesis: ReferenceGenesis, { history, removals, sets, commands }: Shared) {
     this.group = genesis.group;
     this.#sets = sets;
+    this.#commands = commands;
     this.#history = history;
     this.#removals = removals;
     this.#reference = new ReferenceStore(genesis, {
@@ -113,6 +117,7 @@ export class Ledger {
         this.#tags.set(tag, this.index);
         this.#principal = envelope.principal;
       },
+      onEvaluated: (op) => commands.evaluated(this.group, op),
       onTransaction: (revision, result) => {
         this.#transactions.set(revision, { index: this.index, result });
       },
@@ -230,8 +235,13 @@ export class Ledger {
 
   #onEffect(effect: Effect): void {
     const { kind, key, revision, record, before } = effect;
+    const isWatched = kind !== 'touch' && kind !== 'restart' && databaseOfStored(key) === 0;
+    if (isWatched) this.changes.push(effect);
+    if (isCommandKey(key)) {
+      this.#commands.changed(effect);
+      return;
+    }
     this.timeline.add(this.index, effect);
-    if (kind !== 'touch' && kind !== 'restart') this.changes.push(effect);
     this.ttlCheck.onEffect(effect, this.term, this.#nowMs);
     switch (kind) {
       case 'set':

@@ -19,9 +19,13 @@ import {
   recordBytes,
   TTL_BYTES,
 } from '@cashe/store';
+import { bytesOfElements, type Elements } from './reference-elements.js';
 
 export interface ReferenceRecord {
+  /** Empty for a collection. */
   readonly value: string;
+  /** Set only if the key is a collection. */
+  readonly elements?: Elements | undefined;
   /** Size of the key plus the value. */
   readonly dataBytes: number;
   readonly revision: number;
@@ -37,6 +41,9 @@ export interface ReferenceRecord {
    */
   readonly lockHolder?: number | undefined;
 }
+
+/** What an effect writes. */
+type Content = Pick<ReferenceRecord, 'value' | 'elements' | 'tags' | 'ttlMs' | 'expireAtMs'>;
 
 interface Size {
   readonly entries: number;
@@ -250,6 +257,65 @@ export class ReferenceCache {
     this.#isAtomic = false;
     this.#evict();
     return true;
+  }
+
+  /** Like `recordOf`, during a round, when keys that have expired are not removed yet. */
+  liveRecordOf(key: string): ReferenceRecord | undefined {
+    const record = this.recordOf(key);
+    return record?.expireAtMs && record.expireAtMs <= this.nowMs ? undefined : record;
+  }
+
+  /** Runs the effects of one command or transaction under one revision. */
+  withoutEviction(change: () => void): void {
+    this.revision += 1;
+    this.#isAtomic = true;
+    change();
+    this.#isAtomic = false;
+  }
+
+  /** Writes a key for an effect. Keys and values are binary strings. */
+  put(key: string, content: Content): void {
+    const old = this.liveRecordOf(key);
+    if (old === undefined && this.#records.has(key)) this.#letGo(key);
+    const { elements, value } = content;
+    const { revision } = this;
+    const record = {
+      ...content,
+      dataBytes: key.length + (elements === undefined ? value.length : bytesOfElements(elements)),
+      revision,
+      version: (old?.version ?? 0) + (old?.revision === revision ? 0 : 1),
+      lockHolder: undefined,
+    };
+    this.#replace('set', key, record);
+  }
+
+  /** Replaces a record with one that differs only in its TTL. */
+  retime(key: string, record: ReferenceRecord): void {
+    this.#replace('touch', key, record);
+  }
+
+  #replace(kind: EffectKind, key: string, record: ReferenceRecord): void {
+    const before = this.#records.get(key);
+    this.forget(key);
+    this.#records.set(key, record);
+    this.#count(record, 1);
+    this.#onEffect({ kind, key, revision: this.revision, record, before });
+  }
+
+  /** Makes room after a round's effects, first by removing expired keys in order of expiry. */
+  evictAfterRound(): void {
+    if (this.settings.eviction !== 'lru') return;
+    const due = this.#due().sort((one, other) => {
+      const [a, b] = [one, other].map((key) => this.#records.get(key)) as [
+        ReferenceRecord,
+        ReferenceRecord,
+      ];
+      return a.expireAtMs - b.expireAtMs || a.revision - b.revision || (one < other ? -1 : 1);
+    });
+    for (const key of due) {
+      if (this.#isAbove(this.#entriesLimit, this.#bytesLimit)) this.#letGo(key);
+    }
+    this.#evict();
   }
 
   /**

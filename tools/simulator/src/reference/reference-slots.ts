@@ -2,11 +2,13 @@
  * A simple, independent model of slot ownership and migration. Checks across groups that no slot
  * has two owners and that migrated keys arrive unchanged.
  */
+import { isDeepStrictEqual } from 'node:util';
 import {
   Code,
   type EntryCommand,
   encodeScanPage,
   initialSlots,
+  keyOfStored,
   packSlots,
   slotOfKey,
 } from '@cashe/codec';
@@ -70,7 +72,7 @@ export class ReferenceSlots {
   }
 
   has(key: string): boolean {
-    return this.#map[slotOfKey(key)] === this.#group;
+    return this.#map[slotOfKey(keyOfStored(key))] === this.#group;
   }
 
   takes(key: string): boolean {
@@ -89,6 +91,12 @@ export class ReferenceSlots {
     if (this.#taking?.attempt !== attempt || this.#taking.portions !== portion) return false;
     this.#taking.portions += 1;
     return true;
+  }
+
+  /** Ends the import in progress, whose copies are incomplete. */
+  dropImport(): void {
+    this.#taking = undefined;
+    this.#hasStrays = true;
   }
 
   /**
@@ -122,8 +130,7 @@ export class ReferenceSlots {
       this.#own(taking);
       this.#taking = undefined;
     } else if (step === 'drop' && taking?.attempt === attempt) {
-      this.#taking = undefined;
-      this.#hasStrays = true;
+      this.dropImport();
     } else if (step === 'keep' && giving?.attempt === attempt) {
       this.#own(giving);
       this.#giving = undefined;
@@ -151,6 +158,9 @@ export class ReferenceSlots {
       if (!isIn(move, key)) continue;
       const was = given.get(key);
       const isSame = was?.revision === record.revision && was.version === record.version;
+      if (!isDeepStrictEqual(was?.elements, record.elements) && was !== undefined) {
+        fail(`${key} arrives with other elements than it had at the source`);
+      }
       if (was?.value === record.value && isSame) continue;
       const text = `${key} arrives as ${record.value} @${record.revision}`;
       fail(`${text}, and was ${was?.value ?? 'none'} @${was?.revision ?? 0} at the source`);
@@ -186,7 +196,7 @@ export class ReferenceSlots {
 }
 
 function isIn({ end, first }: Pick<Move, 'first' | 'end'>, key: string): boolean {
-  const slot = slotOfKey(key);
+  const slot = slotOfKey(keyOfStored(key));
   return slot >= first && slot < end;
 }
 

@@ -5,6 +5,7 @@
 import {
   type AccessPolicy,
   type BatchEnvelope,
+  binaryOf,
   Code,
   type Counted,
   changedSettings,
@@ -16,18 +17,30 @@ import {
   decodeTransaction,
   deriveLimits,
   type EntryCommand,
+  type EntryPayload,
+  EXTENDED_KEY_MARK,
   encodeTransactionResult,
   type KeyPlace,
   keyText,
+  type MovedKey,
   type OpException,
   type Previous,
   type Settings,
   type StepResult,
   type Transaction,
 } from '@cashe/codec';
-import { type BatchResponse, decodeEntry } from '@cashe/store';
+import { type BatchResponse, decodeEntry, decodeRound } from '@cashe/store';
+import { SimulationFailure } from '../run/failure.js';
 import { ReferenceAccess } from './reference-access.js';
 import { type Effect, ReferenceCache, type ReferenceRecord } from './reference-cache.js';
+import { applyEffects } from './reference-effects.js';
+import {
+  bytesOfElements,
+  type Elements,
+  unpackElements,
+  withElement,
+  withoutRanks,
+} from './reference-elements.js';
 import { ReferenceSessions } from './reference-sessions.js';
 import { ReferenceSlots, type SlotsBetween } from './reference-slots.js';
 
@@ -59,12 +72,27 @@ export interface ReferenceCounts {
   readonly clusterTimeMs: number;
 }
 
+/** An op of a committed round, before its effects are applied. */
+export interface EvaluatedOp {
+  /** An encoded CommandResult. */
+  readonly result: Uint8Array;
+  /** The number of its commands and transactions that have effects. */
+  readonly changeCount: number;
+  readonly nowMs: number;
+  readonly defaultTtlMs: number;
+  /** Also returns a record that has expired but is not removed yet. */
+  recordOf(key: string): ReferenceRecord | undefined;
+  applyEffects(): void;
+}
+
 interface ReferenceListener {
   onEffect(effect: Effect): void;
   /** Called when a batch executes. `tag` is the batch's unique nonce. */
   onExecuted(envelope: BatchEnvelope, tag: string): void;
   /** Called when a transaction takes effect. `result` is an encoded TransactionResult. */
   onTransaction(revision: number, result: Uint8Array): void;
+  /** Called for each evaluated op of a round. It must apply the op's effects. */
+  onEvaluated(op: EvaluatedOp): void;
 }
 
 /** A group's initial state. */
@@ -104,18 +132,22 @@ export class ReferenceStore {
   }
 
   apply(index: number, data: Uint8Array): ReferenceResult {
-    const { header, batches } = decodeEntry(data);
+    const payload = decodeEntry(data);
+    const { header, batches } = payload;
     const cache = this.#cache;
     cache.nowMs = Math.max(cache.nowMs, header.clusterTimeMs);
+    const round = header.evaluatedAfter === undefined ? undefined : this.#round(index, payload);
     if (header.restartLeases) cache.restartLeases();
     cache.expire();
     cache.shrink();
     this.#sessions.trim(cache.nowMs);
-    for (const key of header.recencyHints) cache.use(keyText(key));
+    for (const key of header.recencyHints) cache.use(keyOf(key));
     const command = this.#execute(header.command, index);
-    const answers = header.envelopes.map((envelope, at) => {
-      return this.#answer(envelope, batches[at] ?? new Uint8Array(0));
-    });
+    const answers =
+      round ??
+      header.envelopes.map((envelope, at) => {
+        return this.#answer(envelope, batches[at] ?? new Uint8Array(0));
+      });
     const revisions = {
       settingsRevision: this.settingsRevision,
       accessRevision: this.access.revision,
@@ -127,6 +159,47 @@ export class ReferenceStore {
     const { entries, bytes, evictions, expiries, revision, nowMs } = this.#cache;
     const sessions = this.#sessions.size;
     return { entries, bytes, evictions, expiries, sessions, revision, clusterTimeMs: nowMs };
+  }
+
+  /** Applies a round, whose batches the leader has admitted and evaluated. */
+  #round(index: number, payload: EntryPayload): BatchResponse[] {
+    const { envelopes, evaluatedAfter } = payload.header;
+    const busy = { code: Code.BUSY, firstRevision: 0, exceptions: [] };
+    if (evaluatedAfter !== index - 1) return envelopes.map(() => busy);
+    const cache = this.#cache;
+    const { nowMs, revision: before } = cache;
+    const { outcomes = [] } = decodeRound(payload);
+    const evaluated = envelopes.map((envelope, at) => {
+      const ops = outcomes[at] ?? [];
+      if (ops.length === 0) return undefined;
+      if (this.#sessions.admit(envelope, nowMs) !== undefined) {
+        const which = `batch ${envelope.sequence} of session ${envelope.session}`;
+        throw new SimulationFailure('safety', `${which} was evaluated but is not admissible`);
+      }
+      const { revision } = cache;
+      const exceptions = ops.map(({ code, group, result, changes }, place): OpException => {
+        if (code !== Code.OK) return { index: place, code, message: '', revision: group };
+        this.#listener.onEvaluated({
+          result,
+          changeCount: changes.length,
+          nowMs,
+          defaultTtlMs: this.#settings.defaultTtlMs,
+          recordOf: (key) => cache.recordOf(key),
+          applyEffects: () => {
+            for (const effects of changes) applyEffects(cache, effects);
+          },
+        });
+        return { index: place, code, message: '', revision: 0, result };
+      });
+      const firstRevision = cache.revision > revision ? revision + 1 : 0;
+      const answer = { code: Code.OK, firstRevision, exceptions };
+      this.#sessions.remember(envelope, answer, nowMs);
+      return answer;
+    });
+    if (cache.revision > before) cache.evictAfterRound();
+    return envelopes.map((envelope, at) => {
+      return evaluated[at] ?? this.#sessions.admit(envelope, nowMs) ?? busy;
+    });
   }
 
   #execute(command: EntryCommand | undefined, index: number): Code | undefined {
@@ -177,6 +250,9 @@ export class ReferenceStore {
     // To clients, keys lost in the migration look like evictions that happen now.
     const { revision } = cache;
     for (const key of lost) {
+      if (cache.evictions + cache.expiries === 0) {
+        throw new SimulationFailure('safety', `${key} was lost in a migration without a reason`);
+      }
       this.#listener.onEffect({ kind: 'evict', key, revision, record: undefined });
     }
     cache.settings = this.#shareOf(this.#settings);
@@ -196,9 +272,20 @@ export class ReferenceStore {
     for (const key of keys) {
       const { bytes, expireAtMs, revision, tags, ttlMs, valueEnd, valueStart, version } = key;
       const leftMs = Math.max(1, expireAtMs - nowMs);
+      if (!this.slots.takes(keyOf(key))) continue;
+      const copy = key.isEdit ? cache.records.get(keyOf(key))?.elements : [];
+      // The copy that this chunk edits is gone. Only a cache that evicts may lose the key.
+      if (copy === undefined && this.#settings.eviction === 'lru') continue;
+      if (copy === undefined) {
+        this.slots.dropImport();
+        return Code.ABORTED;
+      }
+      const elements = key.type === 0 ? undefined : movedElements(copy, key);
+      const valueBytes = elements ? bytesOfElements(elements) : valueEnd - valueStart;
       const record = {
-        value: new TextDecoder().decode(bytes.subarray(valueStart, valueEnd)),
-        dataBytes: key.keyEnd - key.keyStart + valueEnd - valueStart,
+        value: elements ? '' : new TextDecoder().decode(bytes.subarray(valueStart, valueEnd)),
+        elements,
+        dataBytes: key.keyEnd - key.keyStart + valueBytes,
         revision,
         version,
         tags,
@@ -206,7 +293,7 @@ export class ReferenceStore {
         expireAtMs: ttlMs === 0 ? 0 : cache.nowMs + leftMs,
         lockHolder: key.lock ? 0 : undefined,
       };
-      if (this.slots.takes(keyOf(key))) cache.take(keyOf(key), record);
+      cache.take(keyOf(key), record);
     }
     return Code.OK;
   }
@@ -278,8 +365,24 @@ function previousOf({ revision, value }: ReferenceRecord): Previous {
   return { value: new TextEncoder().encode(value), revision };
 }
 
-function keyOf({ bytes, keyEnd, keyStart }: KeyPlace): string {
-  return new TextDecoder().decode(bytes.subarray(keyStart, keyEnd));
+/** An extended key is not UTF-8, so it is kept as a binary string. */
+function keyOf(key: KeyPlace): string {
+  const { bytes, keyEnd, keyStart } = key;
+  return bytes[keyStart] === EXTENDED_KEY_MARK ? binaryOf(bytes, keyStart, keyEnd) : keyText(key);
+}
+
+function movedElements(
+  copy: Elements,
+  { bytes, deleted, valueEnd, valueStart }: MovedKey,
+): Elements {
+  let elements = copy;
+  for (let at = 0; at < deleted.length; at += 2) {
+    elements = withoutRanks(elements, deleted[at] ?? 0, deleted[at + 1] ?? 0);
+  }
+  for (const [element, value] of unpackElements(bytes.subarray(valueStart, valueEnd))) {
+    elements = withElement(elements, element, value);
+  }
+  return elements;
 }
 
 /**

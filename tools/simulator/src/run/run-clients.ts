@@ -2,6 +2,7 @@
 import { groupOfKey } from '@cashe/codec';
 import type { CallRecord, CallSpec } from '../clients/call-record.js';
 import { type RunClient, SimClient } from '../clients/client.js';
+import { CommandClient } from '../clients/command-client.js';
 import { Counter } from '../clients/counter.js';
 import { RANGES } from '../clients/principals.js';
 import { RangeClient } from '../clients/range-client.js';
@@ -25,6 +26,7 @@ export class RunClients {
   readonly #probes: SimClient[] = [];
   readonly #watchers: readonly Watcher[];
   readonly #transactors: readonly (Transactor | Counter)[];
+  readonly #commandClients: readonly CommandClient[];
 
   constructor(world: World) {
     this.#world = world;
@@ -45,6 +47,11 @@ export class RunClients {
       return [new Transactor(world, `t${index}`, client), new Counter(world, index, client)];
     });
     this.#transactors = transactors.flat();
+    const sdks = this.#clients.filter((client) => client instanceof SimClient);
+    const length = sdks.length === 0 ? 0 : world.swarm.commandClients;
+    this.#commandClients = Array.from({ length }, (_, index) => {
+      return new CommandClient(world, `e${index}`, (sdks[index % sdks.length] as SimClient).core);
+    });
   }
 
   get records(): readonly CallRecord[] {
@@ -52,18 +59,21 @@ export class RunClients {
   }
 
   get openCalls(): number {
-    return this.#clients.reduce((sum, { openCalls }) => sum + openCalls, 0);
+    const clients = [...this.#clients, ...this.#commandClients];
+    return clients.reduce((sum, { openCalls }) => sum + openCalls, 0);
   }
 
   start(): void {
     for (const client of this.#clients) client.startWorkload();
     for (const watcher of this.#watchers) watcher.start();
     for (const transactor of this.#transactors) transactor.start();
+    for (const client of this.#commandClients) client.start();
   }
 
   stop(): void {
     for (const client of this.#clients) client.stopWorkload();
     for (const transactor of this.#transactors) transactor.stop();
+    for (const client of this.#commandClients) client.stop();
   }
 
   /** Returns a function that reports whether all watchers have reached the current revisions. */

@@ -88,6 +88,12 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly watcherCount: number;
   /** Number of clients that run transactions. */
   readonly transactorCount: number;
+  /** Number of clients that run evaluated commands. */
+  readonly commandClients: number;
+  /** Number of hash tags over which their keys are spread. */
+  readonly commandTags: number;
+  /** Size of the elements that they put into collections. */
+  readonly elementBytes: number;
 }
 
 export function swarmOf(random: SeededRandom): Swarm {
@@ -144,13 +150,36 @@ export function swarmOf(random: SeededRandom): Swarm {
     transactorCount: random.pick([0, 1, 2]),
     ttlAfterRestart: 'reset' as const,
     locks: 0,
+    commandClients: 0,
+    commandTags: 1,
+    elementBytes: 0,
   };
-  return {
+  return withCommands(random, {
     ...withManyGroups(random, withSplits(random, all)),
     ttlAfterRestart: random.pick(['reset', 'continue'] as const),
     locks: random.pick([0, 0.3]),
+  });
+}
+
+/** Adds command clients to a share of the runs, and to most of those with splits. */
+function withCommands(random: SeededRandom, swarm: Swarm): Swarm {
+  if (!random.chance(swarm.splitGapMs > 0 ? 0.6 : 0.3)) return swarm;
+  // Rounds and migrated collections make larger entries than small values do.
+  const factor = Math.ceil(COMMAND_BLOCK_BYTES_MIN / swarm.blockBytesMax);
+  return {
+    ...swarm,
+    commandClients: random.pick([1, 3, 6]),
+    commandTags: random.pick([1, 2, 4]),
+    elementBytes: random.pick([0, 60, 150]),
+    // Usually leave room for a few large collections, even if the limit is small.
+    bytesMax: swarm.bytesMax + random.pick([0, 16_384, 65_536]),
+    blockBytesMax: factor * swarm.blockBytesMax,
+    segmentBytes: factor * swarm.segmentBytes,
+    walBytesMax: factor * swarm.walBytesMax,
   };
 }
+
+const COMMAND_BLOCK_BYTES_MIN = 256 * 1024;
 
 /** Enables automatic splits only in runs that also have manual splits. */
 function withSplits(random: SeededRandom, swarm: Swarm): Swarm {

@@ -1,0 +1,205 @@
+/**
+ * Checks evaluated commands against `RedisModel`, replayed in log order. The log carries replies
+ * and effects but not requests, so each request starts with an ECHO of its unique id. One instance
+ * serves all shards, and so a key must keep its value when its slot migrates.
+ */
+import {
+  type Bytes,
+  type CommandUnit,
+  databaseOfStored,
+  decodeCommandResult,
+  decodeReply,
+  encodeReply,
+  hashTag,
+  keyOfStored,
+  NULL_ARRAY,
+  type Reply,
+  storedKeyOf,
+} from '@cashe/codec';
+import { SimulationFailure } from '../run/failure.js';
+import { type ModelValue, RedisModel } from './redis-model.js';
+import type { Effect } from './reference-cache.js';
+import { PACKED_BYTES_MAX } from './reference-elements.js';
+import type { EvaluatedOp } from './reference-store.js';
+
+/** Prefix of the keys that command clients use. */
+export const COMMAND_PREFIX = '{of-commands-';
+
+export function isCommandKey(stored: Bytes): boolean {
+  return keyOfStored(stored).startsWith(COMMAND_PREFIX);
+}
+
+/** The keys with one hash tag in one database. A request stays within one family. */
+export interface Family {
+  readonly database: number;
+  readonly tag: string;
+}
+
+/** A key that a client has watched and read in one query. */
+export interface WatchedRead {
+  readonly key: Bytes;
+  readonly read: CommandUnit;
+  readonly reply: Bytes;
+  /** The result of `changesOf` when the reply arrived. */
+  readonly changes: number;
+}
+
+export interface CommandCall {
+  readonly family: Family;
+  /** Without the ECHO. */
+  readonly units: readonly CommandUnit[];
+  readonly watched: WatchedRead | undefined;
+}
+
+type State = ReadonlyMap<string, ModelValue>;
+
+/** The errors with which a unit may be rejected as a whole, given the run's limits and policies. */
+const REJECTED = /^-(OOM|NOPERM|EXECABORT .*NOPERM)/;
+const ABORTED: Bytes = encodeReply(NULL_ARRAY, 2);
+
+export class CommandLedger {
+  /** How often each kind of event was checked, so that tests can tell what a run covered. */
+  readonly counts = { units: 0, reads: 0, rejected: 0, watched: 0, aborted: 0, trees: 0, moved: 0 };
+  readonly #calls: Map<string, CommandCall> = new Map();
+  /** The logged result of each call, or undefined if it was reported as not committed. */
+  readonly #results: Map<string, Uint8Array | undefined> = new Map();
+  /** Every state that each family has had. */
+  readonly #states: Map<string, State[]> = new Map();
+  readonly #changes: Map<Bytes, number> = new Map();
+  /** The group that last executed a request of each family. */
+  readonly #groups: Map<State[], number> = new Map();
+
+  called(id: string, call: CommandCall): void {
+    this.#calls.set(id, call);
+  }
+
+  /** Checks that the client received the result that the log has. */
+  returned(id: string, result: Uint8Array): void {
+    const logged = this.#results.get(id);
+    const isUndone = decodeCommandResult(result).replies.length === 0;
+    if (logged === undefined ? isUndone : Buffer.compare(logged, result) === 0) return;
+    fail(`${id} returned a result that the log does not have`);
+  }
+
+  notCommitted(id: string): void {
+    if (this.#results.has(id)) fail(`${id} was executed but reported as not committed`);
+    this.#results.set(id, undefined);
+  }
+
+  /** The position of the family's current state in its history. */
+  positionOf(family: Family): number {
+    return this.#statesOf(family).length - 1;
+  }
+
+  changesOf({ database }: Family, key: Bytes): number {
+    return this.#changes.get(storedKeyOf(database, key)) ?? 0;
+  }
+
+  /**
+   * Checks that a read matches a state from position `from` on, and returns the first such
+   * position.
+   */
+  read(family: Family, unit: CommandUnit, reply: Bytes, from: number): number {
+    if (REJECTED.test(reply)) return from;
+    this.counts.reads += 1;
+    const states = this.#statesOf(family).slice(from);
+    const replies = states.map((state) => replyOf(new RedisModel(state, 0, 0), unit));
+    if (replies.includes(reply)) return from + replies.indexOf(reply);
+    return fail(`${textOf(unit)} returned ${brief(reply)}, expected one of ${brief(...replies)}`);
+  }
+
+  /** Called for every change of a command key. Only removals without a command change the model. */
+  changed({ key: stored, kind, record }: Effect): void {
+    if (kind === 'restart') return;
+    this.#changes.set(stored, (this.#changes.get(stored) ?? 0) + 1);
+    if ((record?.dataBytes ?? 0) > stored.length + PACKED_BYTES_MAX) this.counts.trees += 1;
+    if (kind !== 'expire' && kind !== 'evict') return;
+    const key = keyOfStored(stored);
+    const states = this.#statesOf({ database: databaseOfStored(stored), tag: hashTag(key) });
+    states.push(new Map([...(states.at(-1) ?? [])].filter(([other]) => other !== key)));
+  }
+
+  /** Replays one op of a committed round, and compares replies, keys and expiries. */
+  evaluated(group: number, op: EvaluatedOp): void {
+    const [echo, ...replies] = decodeCommandResult(op.result).replies;
+    if (echo === undefined) {
+      if (op.changeCount > 0) fail('an op that was left undone has effects');
+      return;
+    }
+    const id = String(decodeReply(echo));
+    const call = this.#calls.get(id) ?? fail(`the log has the unknown request ${brief(echo)}`);
+    if (this.#results.has(id)) fail(`${id} was executed twice, or reported as not committed`);
+    this.#results.set(id, op.result);
+    const states = this.#statesOf(call.family);
+    if ((this.#groups.get(states) ?? group) !== group) this.counts.moved += 1;
+    this.#groups.set(states, group);
+
+    const before = states.at(-1) ?? new Map();
+    const recordOf = (key: Bytes) => op.recordOf(storedKeyOf(call.family.database, key));
+    const model = new RedisModel(before, op.nowMs, op.defaultTtlMs);
+    // Restarts and migrations shift expiries, so they are read from the reference cache.
+    for (const key of before.keys()) {
+      const { expireAtMs } = recordOf(key) ?? fail(`${key} is lost in group ${group}`);
+      if (expireAtMs > op.nowMs) model.expiries.set(key, expireAtMs);
+      else if (expireAtMs > 0) model.values.delete(key);
+    }
+    for (const [at, reply] of replies.entries()) this.#replay(id, call, model, at, reply);
+
+    op.applyEffects();
+    const after = new Map(model.values);
+    for (const key of new Set([...before.keys(), ...after.keys()])) {
+      const expireAtMs = recordOf(key)?.expireAtMs;
+      const isDue = expireAtMs !== undefined && expireAtMs > 0 && expireAtMs <= op.nowMs;
+      const expected = model.values.has(key) ? (model.expiries.get(key) ?? 0) : undefined;
+      if ((isDue ? undefined : expireAtMs) === expected) continue;
+      fail(`after ${id}, ${key} has the expiry ${expireAtMs}, expected ${expected}`);
+    }
+    states.push(after);
+  }
+
+  #replay(id: string, call: CommandCall, model: RedisModel, at: number, reply: Bytes): void {
+    const unit = call.units[at] ?? fail(`${id} has more replies than units`);
+    const watched = unit.watches.length > 0 ? call.watched : undefined;
+    if (REJECTED.test(reply)) this.counts.rejected += 1;
+    else if (watched !== undefined && reply === ABORTED) this.counts.aborted += 1;
+    else {
+      if (watched !== undefined) this.#checkUnchanged(id, call.family, model, watched);
+      this.counts.units += 1;
+      const expected = replyOf(model, unit);
+      if (reply === expected) return;
+      fail(`${id}: ${textOf(unit)} returned ${brief(reply)}, expected ${brief(expected)}`);
+    }
+  }
+
+  #checkUnchanged(id: string, family: Family, model: RedisModel, watched: WatchedRead): void {
+    const { key, read, reply, changes } = watched;
+    this.counts.watched += 1;
+    if (this.changesOf(family, key) === changes && replyOf(model, read) === reply) return;
+    fail(`${id} was executed although the watched key ${key} had changed`);
+  }
+
+  #statesOf({ database, tag }: Family): State[] {
+    const name = `${database}/${tag}`;
+    const states = this.#states.get(name) ?? [new Map()];
+    this.#states.set(name, states);
+    return states;
+  }
+}
+
+function replyOf(model: RedisModel, { commands, isTransaction }: CommandUnit): Bytes {
+  const replies: Reply[] = commands.map((args) => model.run(args));
+  return encodeReply(isTransaction ? replies : (replies[0] ?? null), 2);
+}
+
+function textOf({ commands }: CommandUnit): string {
+  return brief(commands.map((args) => args.join(' ')).join('; '));
+}
+
+/** Omits the padding of long elements. */
+function brief(...texts: readonly Bytes[]): string {
+  return texts.map((text) => JSON.stringify(text.replace(/_+/g, '_').slice(0, 400))).join(', ');
+}
+
+function fail(message: string): never {
+  throw new SimulationFailure('safety', message);
+}
