@@ -25,6 +25,7 @@ it('a cluster survives joins, all faults and steady load with a greedy client', 
   const done = new Set(faults?.steps.map(({ name }) => name));
   expect(faultKinds.filter((kind) => !done.has(kind))).toEqual([]);
   expect(faults?.counts.writes.ok).toBeGreaterThan(1_000);
+  expect(faults?.redisOps).toBeGreaterThan(50);
   expect(steady?.ops).toBeGreaterThan(100);
   expect(greedy?.rejectedOps).toBeGreaterThan(0);
 });

@@ -3,6 +3,7 @@
  */
 import type { ClusterProcess } from '@cashe/bench';
 import { recoveryMsMax } from '../faults/faults.js';
+import { RedisCaller } from '../workload/redis-caller.js';
 import { UnaryCaller } from '../workload/unary-caller.js';
 import type { Recorder } from './recorder.js';
 
@@ -34,6 +35,14 @@ export async function readEverything(
     }),
   );
   return [...failures.flat(), ...(await differences(cluster))];
+}
+
+/** Reads the counters and drains the queues, then returns the violations in their history. */
+export async function checkRedisHistory(address: string, recorder: Recorder): Promise<string[]> {
+  const caller = new RedisCaller(address, readTimeoutMs, recorder);
+  const isFinished = await caller.finish();
+  caller.close();
+  return isFinished ? recorder.redis.violations() : ['a final call through the Redis port failed'];
 }
 
 async function differences(cluster: ClusterProcess): Promise<string[]> {

@@ -6,6 +6,7 @@ import {
   type HistoryResult,
 } from '@cashe/simulator';
 import type { Availability } from './availability.js';
+import { RedisHistory } from './redis-history.js';
 
 export interface Call {
   readonly client: string;
@@ -32,6 +33,7 @@ const finalOpsMax = 50_000;
 
 export class Recorder {
   readonly history: History;
+  readonly redis: RedisHistory = new RedisHistory();
   readonly counts: Counts = {
     reads: { ok: 0, notCommitted: 0, unknown: 0 },
     writes: { ok: 0, notCommitted: 0, unknown: 0 },

@@ -46,7 +46,7 @@ export class ChaosCluster {
 
   /** Cleans up all processes and proxies if startup fails. */
   static async start({ dir, command }: ChaosClusterOptions): Promise<ChaosCluster> {
-    const routes = new ProxiedMembers();
+    const routes = new ProxiedMembers({ hasRedis: true });
     let processes: ClusterProcess | undefined;
     try {
       processes = await ClusterProcess.start({
@@ -83,6 +83,11 @@ export class ChaosCluster {
   /** The proxy addresses that clients connect to. */
   get endpoints(): string[] {
     return this.processes.nodes.map((_, node) => this.network.address('clients', node));
+  }
+
+  /** The proxy addresses of the Redis ports. */
+  get redisEndpoints(): string[] {
+    return this.processes.nodes.map((_, node) => this.network.redisAddress(node));
   }
 
   /** The leader's index, or `otherwise` if no leader appears within the timeout. */

@@ -49,19 +49,20 @@ export function tlsFrom(dir: string): FuzzTls {
  */
 const groups = ['--groups=2'];
 
-interface HttpPlace {
+interface ExtraPorts {
   readonly rest: string;
   readonly metrics: string;
+  readonly redis: string;
 }
 
 export class FuzzCluster {
   readonly processes: ClusterProcess;
-  readonly #places: readonly HttpPlace[];
+  readonly #places: readonly ExtraPorts[];
   readonly #tls: FuzzTls | undefined;
 
   private constructor(
     processes: ClusterProcess,
-    places: readonly HttpPlace[],
+    places: readonly ExtraPorts[],
     tls: FuzzTls | undefined,
   ) {
     this.processes = processes;
@@ -71,21 +72,22 @@ export class FuzzCluster {
 
   /** Writes node data and logs to `dir`. Stops all processes if startup fails. */
   static async start(dir: string, tls: FuzzTls | undefined): Promise<FuzzCluster> {
-    let places: readonly HttpPlace[] = [];
+    let places: readonly ExtraPorts[] = [];
     const processes = await ClusterProcess.start({
       dir,
       execArgs: () => ['--expose-gc'],
       ...(tls === undefined ? {} : { credentials: credentialsOf(tls.client) }),
       routes: {
-        portCount: (initialNodes) => 2 * initialNodes,
+        portCount: (initialNodes) => 3 * initialNodes,
         plan: (nodes, ports) => {
           places = nodes.map((_, index) => ({
-            rest: `127.0.0.1:${ports[2 * index]}`,
-            metrics: `127.0.0.1:${ports[2 * index + 1]}`,
+            rest: `127.0.0.1:${ports[3 * index]}`,
+            metrics: `127.0.0.1:${ports[3 * index + 1]}`,
+            redis: `127.0.0.1:${ports[3 * index + 2]}`,
           }));
           const routes = nodes.map(({ id, client }, index) => ({
             client,
-            args: [...groups, ...httpArgs(places[index] as HttpPlace), ...tlsArgs(tls, id)],
+            args: [...groups, ...portArgs(places[index] as ExtraPorts), ...tlsArgs(tls, id)],
           }));
           return Promise.resolve(routes);
         },
@@ -99,7 +101,7 @@ export class FuzzCluster {
     const { clusterId } = await this.processes.status(0);
     return this.processes.nodes.flatMap(({ id, clientAddress, raftAddress }, index) => {
       const facts = { clusterId, nodeId: id };
-      const { rest, metrics } = this.#places[index] as HttpPlace;
+      const { rest, metrics, redis } = this.#places[index] as ExtraPorts;
       const tls = this.#tls?.client;
       const peerTls = this.#tls?.node;
       const seeds = { kind: 'grpc', seeds: clientSeeds(facts) } as const;
@@ -111,13 +113,14 @@ export class FuzzCluster {
         { name: `peer port of ${id}`, address: raftAddress, tls: peerTls, speaks: forPeers },
         { name: `REST port of ${id}`, address: rest, tls, speaks: forRest },
         { name: `metrics port of ${id}`, address: metrics, tls, speaks: forMetrics },
+        { name: `Redis port of ${id}`, address: redis, tls, speaks: { kind: 'resp' } as const },
       ];
     });
   }
 }
 
-function httpArgs({ rest, metrics }: HttpPlace): readonly string[] {
-  return [`--restaddr=${rest}`, `--metricsaddr=${metrics}`, '--compat'];
+function portArgs({ rest, metrics, redis }: ExtraPorts): readonly string[] {
+  return [`--restaddr=${rest}`, `--metricsaddr=${metrics}`, `--redisaddr=${redis}`, '--compat'];
 }
 
 function tlsArgs(tls: FuzzTls | undefined, id: string): readonly string[] {

@@ -87,6 +87,25 @@ export const ops: Cases<OpKind> = {
   },
 };
 
+const commandOf = (...args: string[]) => ({ args: args.map((arg) => Buffer.from(arg)) });
+
+/** Commands that write: a collection in another database, a watched transaction and a script. */
+const writingCommands: CommandRequest = CommandRequest.fromPartial({
+  database: 2,
+  units: [
+    { commands: [commandOf('ZADD', key, '1', 'a', '2', 'b')] },
+    { commands: [commandOf('ZPOPMIN', key), commandOf('PEXPIRE', key, '900')], transaction: true },
+    {
+      commands: [commandOf('DEL', key)],
+      transaction: true,
+      watches: [Buffer.from(`1.1.1:${key}`)],
+    },
+    { commands: [commandOf('EVALSHA', '0'.repeat(40), '1', key)] },
+  ],
+  scripts: [Buffer.from('return 1')],
+  suppliesScripts: true,
+});
+
 const reads: readonly OpKind['$case'][] = [
   'get',
   'has',
@@ -106,6 +125,7 @@ export const batches: Readonly<Record<'writes' | 'reads' | 'changes', Uint8Array
   writes: batchOf([
     { $case: 'set', value: fullSet },
     { $case: 'increment', value: wideCount },
+    { $case: 'commands', value: { key, request: writingCommands } },
     ...all.filter(({ $case }) => !reads.includes($case) && $case !== 'changes'),
   ]),
   reads: batchOf(all.filter(({ $case }) => reads.includes($case))),

@@ -19,7 +19,7 @@ export interface BytesEnd {
   readonly closedBy: 'server' | 'client';
   /** The first bytes of the response. */
   readonly answer: string;
-  /** Whether a REST response reported an INTERNAL error. */
+  /** Whether a REST response or a Redis reply reported an internal error. */
   readonly isInternal: boolean;
 }
 
@@ -29,7 +29,7 @@ const lingerMs = 60;
 /** Time to wait after a half-close. The server usually closes its side immediately. */
 const halfClosedMs = 250;
 const responseCharactersMax = 400;
-const internal = '"code":"INTERNAL"';
+const internal: readonly string[] = ['"code":"INTERNAL"', '-ERR internal error'];
 
 export function bytesInput(random: SeededRandom, parts: readonly Buffer[]): BytesInput {
   return { kind: 'bytes', parts, leave: random.pick(['half', 'half', 'abrupt', 'linger']) };
@@ -58,7 +58,7 @@ export function sendBytes(
     );
     socket.on('data', (bytes: Buffer) => {
       if (answer.length < responseCharactersMax) answer += bytes.toString('latin1');
-      isInternal ||= bytes.includes(internal);
+      isInternal ||= internal.some((text) => bytes.includes(text));
     });
     socket.on('error', () => undefined); // A 'close' event follows.
     socket.on('close', () => {

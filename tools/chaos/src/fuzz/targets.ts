@@ -8,6 +8,7 @@ import { type CallInput, callInput } from './grpc-call.js';
 import { http1Bytes } from './http1-bytes.js';
 import { http2Bytes } from './http2-bytes.js';
 import { type BytesInput, bytesInput } from './raw-port.js';
+import { respBytes } from './resp-bytes.js';
 import type { HttpSeed } from './rest-seeds.js';
 import type { MethodSeed } from './service-seeds.js';
 
@@ -22,7 +23,8 @@ export interface Target {
 
 type Speech =
   | { readonly kind: 'grpc'; readonly seeds: readonly MethodSeed[] }
-  | { readonly kind: 'http'; readonly seeds: readonly HttpSeed[] };
+  | { readonly kind: 'http'; readonly seeds: readonly HttpSeed[] }
+  | { readonly kind: 'resp' };
 
 export interface FuzzInput {
   readonly target: Target;
@@ -39,6 +41,9 @@ export function inputOf(seed: number, index: number, targets: readonly Target[])
     return { target, isBare: true, input: bytesInput(random, strangeBytes(random)) };
   }
   const { speaks } = target;
+  if (speaks.kind === 'resp') {
+    return { target, isBare: false, input: bytesInput(random, respBytes(random)) };
+  }
   if (speaks.kind === 'http') {
     const parts = http1Bytes(random, speaks.seeds);
     return { target, isBare: false, input: bytesInput(random, parts) };

@@ -1,6 +1,6 @@
 /**
  * A fault-injecting network for real processes: one proxy per directed pair of nodes, plus one in
- * front of each node's client port.
+ * front of each node's client port and Redis port.
  */
 import { TcpProxy } from './tcp-proxy.js';
 import { Wire } from './wire.js';
@@ -9,11 +9,13 @@ import { Wire } from './wire.js';
 export interface NodePorts {
   readonly client: number;
   readonly raft: number;
+  readonly redis?: number | undefined;
 }
 
 interface Path {
   readonly from: number | 'clients';
   readonly to: number;
+  readonly isRedis: boolean;
   readonly port: number;
   readonly proxy: TcpProxy;
   isCut: boolean;
@@ -25,21 +27,27 @@ export class Network {
   readonly #wires: Map<string, Wire> = new Map();
   readonly #down: Set<number> = new Set();
 
-  /** `ports` must contain `portCount(nodes.length)` free ports. */
+  /** `ports` must contain `portCount(nodes.length)` free ports, and one per Redis port. */
   constructor(nodes: readonly NodePorts[], ports: readonly number[]) {
     const left = [...ports];
     this.#paths = nodes.flatMap((target, to) => {
       const dialers = [...nodes.keys()].filter((from) => from !== to);
-      return (['clients', ...dialers] as const).map((from) => {
+      const { client, raft, redis } = target;
+      const ends = [
+        { from: 'clients' as const, targetPort: client },
+        ...dialers.map((from) => ({ from, targetPort: raft })),
+        ...(redis === undefined ? [] : [{ from: 'clients' as const, targetPort: redis }]),
+      ];
+      return ends.map(({ from, targetPort }) => {
         const port = left.shift();
         if (port === undefined) throw new RangeError('too few ports for the proxies');
         const proxy = new TcpProxy({
           port,
-          targetPort: from === 'clients' ? target.client : target.raft,
+          targetPort,
           there: this.wire(from, to),
           back: this.wire(to, from),
         });
-        return { from, to, port, proxy, isCut: false };
+        return { from, to, isRedis: targetPort === redis, port, proxy, isCut: false };
       });
     });
   }
@@ -60,6 +68,12 @@ export class Network {
   address(from: number | 'clients', to: number): string {
     const path = this.#paths.find((one) => one.from === from && one.to === to);
     if (path === undefined) throw new RangeError(`there is no path from ${from} to ${to}`);
+    return `127.0.0.1:${path.port}`;
+  }
+
+  redisAddress(to: number): string {
+    const path = this.#paths.find((one) => one.isRedis && one.to === to);
+    if (path === undefined) throw new RangeError(`node ${to} has no Redis port`);
     return `127.0.0.1:${path.port}`;
   }
 

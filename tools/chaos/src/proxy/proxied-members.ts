@@ -6,24 +6,36 @@ import type { MemberRoute, MemberRoutes, NodePlace } from '@cashe/bench';
 import { Network } from './network.js';
 
 export class ProxiedMembers implements MemberRoutes {
+  readonly #hasRedis: boolean;
   #network: Network | undefined;
 
+  constructor({ hasRedis }: { readonly hasRedis: boolean } = { hasRedis: false }) {
+    this.#hasRedis = hasRedis;
+  }
+
+  /** A Redis port needs one port for the node and one for its proxy. */
   portCount(initialNodes: number): number {
-    return Network.portCount(initialNodes);
+    return Network.portCount(initialNodes) + (this.#hasRedis ? 2 * initialNodes : 0);
   }
 
   async plan(
     places: readonly NodePlace[],
     ports: readonly number[],
   ): Promise<readonly MemberRoute[]> {
+    const left = [...ports];
     const nodes = places.map(({ client, raft }) => ({
       client: portOf(client),
       raft: portOf(raft),
+      redis: this.#hasRedis ? left.pop() : undefined,
     }));
-    const network = new Network(nodes, ports);
+    const network = new Network(nodes, left);
     this.#network = network;
     await network.open();
-    return places.map((_, to) => routeOf(network, places, to));
+    return nodes.map(({ redis }, to) => {
+      const { client, args } = routeOf(network, places, to);
+      const redisArgs = redis === undefined ? [] : [`--redisaddr=127.0.0.1:${redis}`];
+      return { client, args: [...args, ...redisArgs] };
+    });
   }
 
   /** Available after `plan` has been called. */

@@ -3,7 +3,7 @@
  * faults, then without.
  */
 import { Availability } from '../check/availability.js';
-import { readEverything } from '../check/final-reads.js';
+import { checkRedisHistory, readEverything } from '../check/final-reads.js';
 import { Recorder } from '../check/recorder.js';
 import { withTtlBounds } from '../check/ttl-bounds.js';
 import { judge } from '../check/verdict.js';
@@ -66,7 +66,8 @@ async function observe(
   const { totalMs, say } = options;
   const availability = new Availability(calm, performance.now());
   const recorder = new Recorder(availability, opsMax);
-  const workload = await Workload.connect(cluster.endpoints, recorder, options);
+  const { endpoints, redisEndpoints } = cluster;
+  const workload = await Workload.connect(endpoints, recorder, { ...options, redisEndpoints });
   const startMs = performance.now();
   workload.start();
   const faults: FaultRun = { steps: [], restarts: [], problems: [] };
@@ -81,6 +82,7 @@ async function observe(
       onStep: (step) => say(describeStep(step)),
     });
     await workload.stop();
+    others.push(...(await checkRedisHistory(redisEndpoints[0] ?? '', recorder)));
     others.push(...(await readEverything(cluster.processes, recorder)));
   } catch (error) {
     others.push(`liveness: ${describeError(error)}`);
@@ -119,10 +121,12 @@ async function conclude(
   const { recorder, availability, faults, loadMs } = seen;
   const ops = withTtlBounds(recorder.history.ops, faults.restarts);
   await writeHistory(dir, ops);
+  writeJson(dir, 'redis-history.json', recorder.redis.ops);
   writeJson(dir, 'steps.json', faults.steps);
   const figures: FaultResult = {
     loadMs,
     ops: ops.length,
+    redisOps: recorder.redis.ops.filter(({ outcome }) => outcome === 'ok').length,
     keys: recorder.keys.size,
     counts: recorder.counts,
     steps: faults.steps,

@@ -63,10 +63,11 @@ function describeCluster({ faults, steady, greedy }: ClusterResult): string[] {
 }
 
 function describeFaults(figures: FaultResult): string[] {
-  const { loadMs, ops, keys, counts } = figures;
+  const { loadMs, ops, keys, counts, redisOps } = figures;
   const rate = Math.round((ops * 1_000) / loadMs);
   return [
     `${ops} ops on ${keys} keys in ${(loadMs / 1_000).toFixed(1)} s, ${rate} ops/s`,
+    `${redisOps} successful calls on counters and queues through the Redis port`,
     `reads:  ${outcomes(counts.reads)}`,
     `writes: ${outcomes(counts.writes)}`,
     `failures by code: ${[...counts.codes].map(([code, count]) => `${code} ${count}`).join(', ')}`,

@@ -28,6 +28,8 @@ export interface ClusterResult {
 export interface FaultResult {
   readonly loadMs: number;
   readonly ops: number;
+  /** Successful calls on counters and queues, which `ops` does not include. */
+  readonly redisOps: number;
   readonly keys: number;
   readonly counts: Counts;
   readonly steps: readonly StepDone[];

@@ -85,6 +85,6 @@ function plainKey(random: SeededRandom, epoch: number): string {
   return `plain-${epoch}-${random.below(plainKeys)}`;
 }
 
-function epochOf(nowMs: number): number {
+export function epochOf(nowMs: number): number {
   return Math.floor(nowMs / epochMs);
 }

@@ -1,8 +1,9 @@
-/** The workload of a chaos run: SDK and unary clients contending on the same keys. */
+/** The workload of a chaos run: SDK, unary and Redis clients contending on the same keys. */
 import { type Cashe, connect } from '@cashe/client';
 import { SeededRandom } from '@cashe/simulator';
 import type { Recorder } from '../check/recorder.js';
 import { nextPlan, type Planner, probeOf, ValueNames } from './plan.js';
+import { RedisCaller } from './redis-caller.js';
 import { callSdk, sdkTimeoutMs } from './sdk-caller.js';
 import { UnaryCaller } from './unary-caller.js';
 
@@ -10,6 +11,8 @@ const sdkClients = 3;
 const callersPerSdkClient = 6;
 const unaryCallersPerNode = 2;
 const unaryTimeoutMs = 2_000;
+const redisCallersPerNode = 2;
+const redisTimeoutMs = 3_000;
 /** Think time between calls. The checkers need interesting interleavings, not high throughput. */
 const thinkMsMax = 30;
 /**
@@ -24,6 +27,8 @@ interface WorkloadOptions {
   readonly seed: number;
   /** Multiplier for the clients' think time while no fault is active (see `hurry`). */
   readonly calmPauses: number;
+  /** The addresses of the nodes' Redis ports, if they have any. */
+  readonly redisEndpoints?: readonly string[];
 }
 
 export class Workload {
@@ -35,6 +40,7 @@ export class Workload {
   readonly #sdks: Cashe[] = [];
   readonly #unaries: UnaryCaller[] = [];
   readonly #probers: UnaryCaller[] = [];
+  readonly #redisCallers: RedisCaller[] = [];
   #workers: Promise<void>[] = [];
   #startMs = 0;
   #isStopping = false;
@@ -61,6 +67,11 @@ export class Workload {
       }
       workload.#probers.push(new UnaryCaller(address, probeTimeoutMs));
     }
+    for (const address of options.redisEndpoints ?? []) {
+      for (let at = 0; at < redisCallersPerNode; at += 1) {
+        workload.#redisCallers.push(new RedisCaller(address, redisTimeoutMs, recorder));
+      }
+    }
     return workload;
   }
 
@@ -86,6 +97,11 @@ export class Workload {
       );
     }
     this.#startProbes();
+    for (const [at, redis] of this.#redisCallers.entries()) {
+      const planner = this.#planner(`r${at}`, false);
+      const call = (): Promise<void> => redis.call(planner, this.#elapsedMs());
+      this.#workers.push(this.#lane(planner.random.fork(), call));
+    }
   }
 
   /** Raises the call rate during a fault, because an anomaly may be visible only briefly. */
@@ -110,6 +126,7 @@ export class Workload {
   async close(): Promise<void> {
     await this.stop();
     for (const unary of [...this.#unaries, ...this.#probers]) unary.close();
+    for (const redis of this.#redisCallers) redis.close();
     await Promise.all(this.#sdks.map((cashe) => cashe.close()));
   }
 
