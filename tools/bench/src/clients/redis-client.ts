@@ -49,14 +49,17 @@ export async function connectRedis(endpoint: string): Promise<RedisClient> {
 
 /**
  * A client whose sets resolve once the primary and one replica have synced them. WAITAOF is sent
- * without waiting for the reply to SET, so a write takes one round trip, as it does on Cashe.
+ * after the reply to SET, because pipelining the two gives Redis a lower throughput.
  */
 export async function connectReplicatedRedis(endpoint: string): Promise<RedisClient> {
   const redis = await openRedis(endpoint);
   const client = clientOf(redis);
   return {
     ...client,
-    set: (key, value) => Promise.all([client.set(key, value), redis.call('WAITAOF', 1, 1, 0)]),
+    set: async (key, value) => {
+      await client.set(key, value);
+      return redis.call('WAITAOF', 1, 1, 0);
+    },
   };
 }
 
