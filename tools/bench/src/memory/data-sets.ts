@@ -6,7 +6,7 @@ import { hostAndPort, withRedis } from '../clients/redis-client.js';
 import { filled } from '../load/filled.js';
 import { addElements, forEachIndex, twelveDigits, value64 } from '../port/fill.js';
 
-export interface Target {
+interface Target {
   readonly redisEndpoint: string;
   /** Undefined for Redis. */
   readonly sdkEndpoints: readonly string[] | undefined;

@@ -4,7 +4,7 @@ import { ExtraPorts } from '../cluster/extra-ports.js';
 import { serverOf } from '../common/checkout.js';
 import { RivalServer } from '../compare/rival-server.js';
 
-export type PortSystem = 'Baseline' | 'Cashe' | 'Redis';
+type PortSystem = 'Baseline' | 'Cashe' | 'Redis';
 
 export interface PortServer {
   readonly system: PortSystem;

@@ -35,7 +35,7 @@ export async function profile(trial: Trial, runSeconds: number, dir: string): Pr
 }
 
 /** Lists the folders and the functions with the most self time, as shares of the non-idle time. */
-export function profileSummary({ nodes }: Pick<Profiler.Profile, 'nodes'>): string {
+function profileSummary({ nodes }: Pick<Profiler.Profile, 'nodes'>): string {
   const busy = nodes.filter(({ callFrame }) => callFrame.functionName !== '(idle)');
   const total = busy.reduce((sum, { hitCount = 0 }) => sum + hitCount, 0);
   const top = (nameOf: (file: string, functionName: string) => string): string[][] => {

@@ -9,7 +9,7 @@ export interface ServerCpu {
 }
 
 /** A Cashe cluster, or a third-party server that may not report its CPU time. */
-export type Servers = ClusterProcess | { cpuMicros(): Promise<ServerCpu | undefined> };
+type Servers = ClusterProcess | { cpuMicros(): Promise<ServerCpu | undefined> };
 
 export interface Work {
   readonly ops: number;
