@@ -44,7 +44,7 @@ export interface WatchedRead {
   readonly changes: number;
 }
 
-export interface CommandCall {
+interface CommandCall {
   readonly family: Family;
   /** Without the ECHO. */
   readonly units: readonly CommandUnit[];

@@ -1,0 +1,37 @@
+// Runs in which most of the load is commands. The counts show that the checks had something to do.
+import { describe, expect, it } from '@jest/globals';
+import { planOf } from '../src/run/run-plan.js';
+import { Simulation } from '../src/run/simulation.js';
+import type { Swarm } from '../src/run/swarm.js';
+
+async function countsOf(seed: number, changes: Partial<Swarm>) {
+  const fixed: Partial<Swarm> = {
+    nodeCount: 3,
+    replicationFactor: 3,
+    thinkMs: 20,
+    ttls: 0.2,
+    ttlsMs: [30, 1_000],
+    commandClients: 6,
+    commandTags: 2,
+    elementBytes: 150,
+    ...changes,
+  };
+  const load = { steady: true, safetyMs: 2_500, clientCount: 2, callersPerClient: 1 };
+  const simulation = new Simulation({ ...planOf(seed), ...load, fixed }, undefined);
+  await simulation.run();
+  return { ...simulation.groups.commands.counts, ...simulation.groups.meta.ledger.counts() };
+}
+
+describe('simulated command clients', () => {
+  it('keep their collections while shards split under faults', async () => {
+    const counts = await countsOf(1, { splitGapMs: 500 });
+    for (const name of ['units', 'reads', 'watched', 'aborted', 'trees', 'moved'] as const) {
+      expect([name, counts[name] > 0]).toEqual([name, true]);
+    }
+  });
+
+  it('get consistent replies while their keys expire and are evicted', async () => {
+    const { units, evictions, expiries } = await countsOf(2, { splitGapMs: 0, entriesMax: 12 });
+    expect(Math.min(units, evictions, expiries)).toBeGreaterThan(0);
+  });
+});
