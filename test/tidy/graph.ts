@@ -52,7 +52,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
     /^(?!@cashe\/(?!client|(codec|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
-  ['chaos', /^(?!@cashe\/(?!(bench|client|proto|simulator)$))/],
+  ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto|simulator)$))/],
   ['console', /^(preact(\/hooks)?|uplot)$/],
   ['keyv', /^(?!@cashe\/(?!client$))/],
   ['testing', /^(?!@cashe\/(?!(codec|commands|store|client(\/core|\/commands)?)$))/],
