@@ -51,12 +51,12 @@ export interface Command {
   run(context: CommandContext, args: CommandArgs): Reply;
 }
 
-export type CommandGroup =
+type CommandGroup =
   | ('string' | 'bitmap' | 'generic' | 'hash' | 'set' | 'sorted-set' | 'list' | 'stream')
   | ('scripting' | 'pubsub' | 'transactions' | 'connection' | 'server');
 
 /** `string` is a bulk string, `strings` an array of them, and `?` allows null. */
-export type ReplyType =
+type ReplyType =
   | ('status' | 'integer' | 'integer?' | 'string' | 'string?' | 'double' | 'double?')
   | ('strings' | 'strings?[]' | 'integers' | 'doubles?[]' | 'map' | 'scan' | 'any');
 

@@ -50,7 +50,7 @@ describe('glob patterns', () => {
         return globMatches(sourceOf(pattern), text, free) === expected;
       }),
     );
-    fc.assert(property, { seed: 1, numRuns: 1000 });
+    void fc.assert(property, { seed: 1, numRuns: 1000 });
     expect(matches).toBeGreaterThan(500);
   });
 
@@ -63,7 +63,7 @@ describe('glob patterns', () => {
         globMatches(pattern, text, free) === (text === literal)
       );
     });
-    fc.assert(property, { seed: 1, numRuns: 1000 });
+    void fc.assert(property, { seed: 1, numRuns: 1000 });
     expect(literalOf('a\\*\\')).toBe('a*\\');
   });
 

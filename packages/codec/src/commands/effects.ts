@@ -73,8 +73,8 @@ export class DecodedEffect implements KeySpan {
 }
 
 /**
- * Decodes concatenated effects, which form a `cashe.raft.v1.EffectList`. Throws a CodecError if they
- * are malformed.
+ * Decodes concatenated effects, which form a `cashe.raft.v1.EffectList`. Throws a CodecError if
+ * they are malformed.
  */
 export function decodeEffects(
   bytes: Uint8Array,

@@ -70,7 +70,7 @@ describe('the overlay', () => {
       expect(replies).toEqual(batches.flat().flatMap((one) => single.send([one]).replies));
       expect(batched.keys).toEqual(single.keys);
     });
-    fc.assert(property, { seed: 1, numRuns: 100 });
+    void fc.assert(property, { seed: 1, numRuns: 100 });
   });
 
   it('limits SELECT to its unit', () => {

@@ -13,7 +13,7 @@ import { StringValue } from './string-value.js';
 interface KeyDetailProps {
   readonly api: Api;
   readonly name: string;
-  /** The key reloads when this changes, and only then, so that an edit is based on what is shown. */
+  /** The key reloads only when this changes, so that an edit is based on what is shown. */
   readonly version: number;
   reload(): void;
   onDeleted(): void;

@@ -73,7 +73,8 @@ function Cordon({ api, node, onClose }: ActionProps & { node: NodeOverview }): V
       <p>
         {node.cordoned
           ? 'The node may lead and vote again.'
-          : 'Leaderships move away from the node, and so do its votes if another node can take them. It stays a member and keeps its data.'}
+          : 'Leaderships move away from the node, and so do its votes if another node can ' +
+            'take them. It stays a member and keeps its data.'}
       </p>
     </Dialog>
   );

@@ -1,6 +1,6 @@
 /** Indents JSON token by token. Parsing it would round large numbers and drop duplicate names. */
 
-export interface JsonToken {
+interface JsonToken {
   readonly kind: 'name' | 'string' | 'literal' | 'syntax';
   readonly text: string;
 }

@@ -4,7 +4,7 @@ import { hasCode, messageOf } from '../api/client.js';
 import { visible } from './bytes.js';
 import { linkTo } from './route.js';
 
-export type Tone = 'good' | 'warn' | 'bad' | 'info' | '';
+type Tone = 'good' | 'warn' | 'bad' | 'info' | '';
 
 export function Badge(props: { tone?: Tone; children: ComponentChildren }): VNode {
   return <span class={`badge ${props.tone ?? ''}`}>{props.children}</span>;

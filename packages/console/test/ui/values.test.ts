@@ -12,7 +12,7 @@ it('indents JSON as JSON.stringify does', () => {
   const property = fc.property(fc.jsonValue({ maxDepth: 4 }), (value) => {
     expect(indented(JSON.stringify(value))).toBe(JSON.stringify(value, null, 2));
   });
-  fc.assert(property, { seed: 1 });
+  void fc.assert(property, { seed: 1 });
 });
 
 it('keeps large numbers and duplicate names, and rejects other text', () => {
@@ -27,7 +27,7 @@ it('converts bytes to hex and base64 and back', () => {
     expect(bytesOfHex(hexOf(bytes))).toEqual(bytes);
     expect(bytesOfBase64(base64Of(bytes))).toEqual(bytes);
   });
-  fc.assert(property, { seed: 1 });
+  void fc.assert(property, { seed: 1 });
   expect(() => bytesOfHex('abc')).toThrow('pairs of hex digits');
   expect(() => bytesOfHex('zz')).toThrow('pairs of hex digits');
 });

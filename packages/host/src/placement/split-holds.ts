@@ -73,7 +73,7 @@ export class HoldRecorder {
     this.#reported |= added;
     this.#log.warn('automatic splits are held', {
       reason: describeSplitHolds(added).join('; '),
-      release: 'upgrade all clients, then run: cashe config set cluster.auto_split on',
+      release: 'once all clients can work with shards, run: cashe config set cluster.auto_split on',
     });
     this.step();
   }

@@ -55,7 +55,7 @@ export interface HttpOptions {
   };
 }
 
-export interface RedisOptions {
+interface RedisOptions {
   /** The listen address. Undefined disables the Redis port. */
   readonly listen: HostPort | undefined;
   /** The HOST:PORT that SENTINEL reports. If undefined, it is derived once the port is bound. */

@@ -12,7 +12,7 @@ import {
 import { commandNamed, keysOf } from '@cashe/commands';
 import { detached } from './hot-keys.js';
 
-export interface SlowBatch {
+interface SlowBatch {
   readonly wallMs: number;
   readonly ms: number;
   /** The distinct names of its ops and commands, in order. They never contain a client's text. */

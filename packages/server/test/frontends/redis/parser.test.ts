@@ -31,7 +31,7 @@ describe('valid input', () => {
     const property = fc.property(commands, sizes, (sent, split) => {
       expect(parse(sent.map(encodeCommand).join(''), split)).toEqual(sent);
     });
-    fc.assert(property, seeded);
+    void fc.assert(property, seeded);
   });
 
   it.each([
@@ -91,7 +91,7 @@ describe('malformed input', () => {
       const input = tokens.join('');
       expect(parse(input, split)).toEqual(parse(input));
     });
-    fc.assert(property, { ...seeded, numRuns: 1500 });
+    void fc.assert(property, { ...seeded, numRuns: 1500 });
   });
 });
 

@@ -14,7 +14,7 @@ import type {
 import { LISTED_MAX } from './node-report.js';
 
 /** The report of each member, by node id; undefined if the member did not respond. */
-export type Reports = ReadonlyMap<string, NodeReport | undefined>;
+type Reports = ReadonlyMap<string, NodeReport | undefined>;
 
 type Summary = Pick<GetOverviewResponse, 'problems' | 'nodes' | 'shards' | 'history' | 'samples'>;
 type Layout = Pick<TopologyView, 'groupCount' | 'members' | 'replicas' | 'slots'>;
