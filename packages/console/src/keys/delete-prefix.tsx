@@ -6,6 +6,7 @@ import { Dialog } from '../ui/dialog.js';
 import { counted } from '../ui/format.js';
 import { Failure, Stored } from '../ui/parts.js';
 import { useLoad } from '../ui/use-load.js';
+import { SCAN_MS } from './listing.js';
 
 interface DeletePrefixProps {
   readonly api: Api;
@@ -22,7 +23,7 @@ export function DeletePrefix({ api, prefix, onClose }: DeletePrefixProps): VNode
     let total = 0;
     let start: string | undefined;
     do {
-      const call = { query: { prefix, start, limit: 8192 }, signal };
+      const call = { query: { prefix, start, limit: 8192, timeout: SCAN_MS }, signal };
       const page = await api.json<{ count: number; cursor?: string }>('count', call);
       total += page.count;
       start = page.cursor;

@@ -23,6 +23,8 @@ interface ListQuery {
   readonly start: string | undefined;
 }
 
+/** The first scan of a shard builds its index, which takes seconds for millions of keys. */
+export const SCAN_MS = 60_000;
 const PAGE_KEYS = 100;
 const SEARCH_STEP_KEYS = 1_024;
 /** After this many requests a page ends, however few keys it has. */
@@ -43,7 +45,7 @@ export async function listKeys(
       : { limit: SEARCH_STEP_KEYS };
   let listing: Listing = { keys: [], examinedCount: 0, next: start };
   for (let requests = 1; ; requests++) {
-    const query = { prefix, start: listing.next, keys_only: true, ...range };
+    const query = { prefix, start: listing.next, keys_only: true, timeout: SCAN_MS, ...range };
     const page = await api.json<{ keys: ListedKey[]; cursor?: string }>('keys', { query, signal });
     const keys = [...listing.keys, ...page.keys.filter(matches)];
     listing = {

@@ -38,7 +38,9 @@ export class FullScreen {
   }
 
   draw(): Promise<void> {
-    const lines = this.#render(this.#io.screen ?? { rows: 24, columns: 80 });
+    const { screen } = this.#io;
+    // A terminal that was never given a size reports 0, as in some containers.
+    const lines = this.#render({ rows: screen?.rows || 24, columns: screen?.columns || 80 });
     const drawn = lines.map((line, at) => `${ERASE_LINE}${styled(line, at)}`).join('\r\n');
     return this.#io.write(Buffer.from(`${HOME}${drawn}${END_OF_SCREEN}`));
   }
