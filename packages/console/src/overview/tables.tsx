@@ -28,7 +28,9 @@ function statusOf(node: NodeOverview): VNode {
 
 function roleOf({ leads, voter }: NodeOverview, groupCount: number): VNode | string {
   if (leads.length === 0) return voter ? 'Follower' : 'Learner';
-  return <Badge tone="info">{groupCount === 1 ? 'Leader' : `Leads group ${leads.join(', ')}`}</Badge>;
+  return (
+    <Badge tone="info">{groupCount === 1 ? 'Leader' : `Leads group ${leads.join(', ')}`}</Badge>
+  );
 }
 
 function measure(title: string, text: (node: NodeOverview) => string): Column<NodeOverview> {

@@ -428,7 +428,7 @@ export interface ReplicaOverview {
 
 /** ActivityPoint measures one second. */
 export interface ActivityPoint {
-  /** Ops and commands served. Their sum is exact, and above 500 per node the split is an estimate. */
+  /** Ops and commands served. Above 200 per node, the split into reads and writes is an estimate. */
   reads: number;
   writes: number;
   hits: number;

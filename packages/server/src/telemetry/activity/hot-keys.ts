@@ -14,8 +14,8 @@ interface Score {
 }
 
 /** When this many keys are tracked, all but the `KEYS_KEPT` hottest are forgotten. */
-const KEYS_MAX = 2_048;
-const KEYS_KEPT = 512;
+const KEYS_MAX = 1_024;
+const KEYS_KEPT = 256;
 /** The weight that a score keeps each second, so that rates cover about the last five seconds. */
 const DECAY = 0.8;
 const SCORE_MIN = 0.1;

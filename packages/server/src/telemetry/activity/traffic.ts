@@ -31,7 +31,7 @@ interface TrafficPorts {
   random(): number;
 }
 
-const SAMPLES_PER_SECOND = 500;
+const SAMPLES_PER_SECOND = 200;
 /** Of a command or transaction with more keys, only the first are counted. */
 const KEYS_PER_SAMPLE_MAX = 8;
 

@@ -46,15 +46,15 @@ it('finds a hot key in heavy traffic from a bounded number of samples', () => {
   for (let second = 0; second < 20; second++) {
     sampled.mockClear();
     for (let batch = 0; batch < 10; batch++) traffic.served(ops, 1);
-    expect(sampled.mock.calls.length).toBeLessThan(second === 0 ? 3_000 : 600);
+    expect(sampled.mock.calls.length).toBeLessThan(second === 0 ? 1_500 : 250);
     const { reads, writes } = traffic.tick();
     expect(reads + writes).toBe(100_000);
-    expect(Math.abs(writes - 10_000)).toBeLessThan(6_000);
+    expect(Math.abs(writes - 10_000)).toBeLessThan(9_000);
     hottest = traffic.hotKeys.tick(1);
   }
   expect(hottest[0]?.key).toBe('hot');
-  expect(Math.abs(hottest[0]!.writesPerSecond - 10_000)).toBeLessThan(2_000);
-  expect(traffic.hotKeys.tick(Number.POSITIVE_INFINITY).length).toBeLessThanOrEqual(2_048);
+  expect(Math.abs(hottest[0]!.writesPerSecond - 10_000)).toBeLessThan(3_000);
+  expect(traffic.hotKeys.tick(Number.POSITIVE_INFINITY).length).toBeLessThanOrEqual(1_024);
 });
 
 it('reports latency quantiles within five percent', () => {
