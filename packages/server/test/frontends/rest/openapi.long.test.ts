@@ -6,7 +6,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { CasheError } from '@cashe/client';
-import { bytesOfBinary, encodeCommandResult, encodeTransactionResult } from '@cashe/codec';
+import {
+  bytesOfBinary,
+  encodeCommandResult,
+  encodeReply,
+  encodeTransactionResult,
+} from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type PublicCode, publicCodes } from '../../../src/frontends/rest/status.js';
 import { failed, RestFixture } from './support/rest-fixture.js';
@@ -69,8 +74,10 @@ describe('the OpenAPI document', () => {
       'get /v1/cluster',
       'get /v1/cluster/access',
       'get /v1/cluster/members',
+      'get /v1/cluster/overview',
       'get /v1/cluster/settings',
       'get /v1/count',
+      'get /v1/describe',
       'get /v1/keys',
       'get /v1/keys/{key}',
       'get /v1/keys/{key}/ttl',
@@ -78,6 +85,7 @@ describe('the OpenAPI document', () => {
       'head /v1/keys/{key}',
       'patch /v1/cluster/settings',
       'post /v1/batch',
+      'post /v1/cluster/backup',
       'post /v1/cluster/members',
       'post /v1/cluster/members/{id}/cordon',
       'post /v1/cluster/members/{id}/readmit',
@@ -242,6 +250,18 @@ function repliesOne(fixture: RestFixture): void {
   ];
 }
 
+const queried =
+  (reply: (string | number)[] | null): Prepare =>
+  (fixture) => {
+    const { run } = fixture;
+    const encoded = encodeCommandResult({ replies: [encodeReply(reply, 3)], missingScripts: [] });
+    fixture.run = async (ops) => {
+      fixture.run = run;
+      const result = { found: true, value: bytesOfBinary(encoded), revision: 0, version: 0 };
+      return ops.map(() => ({ kind: 'read', result, ageMs: 0 }));
+    };
+  };
+
 const requests: readonly Request[] = [
   [`get ${key}`, '/v1/keys/k'],
   [`get ${key}`, '/v1/keys/k', { headers: { 'if-none-match': '"7"' } }],
@@ -274,6 +294,10 @@ const requests: readonly Request[] = [
   ['post /v1/tags/{tag}/invalidate', '/v1/tags/t/invalidate'],
   ['get /v1/cluster', '/v1/cluster'],
   ['get /v1/cluster/members', '/v1/cluster/members'],
+  ['get /v1/cluster/overview', '/v1/cluster/overview'],
+  ['post /v1/cluster/backup', '/v1/cluster/backup'],
+  ['get /v1/describe', '/v1/describe?key=k', {}, queried(['hash', 7, 3, -1])],
+  ['get /v1/describe', '/v1/describe?key=k', {}, queried(null)],
   ['post /v1/cluster/members', '/v1/cluster/members', json(someNode())],
   ['post /v1/cluster/transfer', '/v1/cluster/transfer', {}, hits],
   ['post /v1/cluster/transfer', '/v1/cluster/transfer', {}, accessMoved],

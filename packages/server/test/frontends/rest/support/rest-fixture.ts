@@ -3,6 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { CasheError, type CasheErrorCode, type CasheOutcome } from '@cashe/client/core';
 import { type Op, type Origin, opRule, type ReadResult } from '@cashe/codec';
 import { type AdminResponse, noAudit, Quotas } from '@cashe/host';
+import { GetOverviewResponse } from '@cashe/proto';
 import type { HttpPort } from '../../../../src/frontends/rest/http-port.js';
 import {
   defaultHttpLimits,
@@ -54,8 +55,11 @@ export class RestFixture {
         dispatcher: this.dispatcher,
         log: { error: log, warn: log, info: log, debug: log },
         version: '1.2.3',
-        overview: { collect: () => Promise.reject(new Error('the fixture has no overview')) },
-        backup: (_group, _origin, sink) => sink.end({ details: 'the fixture has no backups' }),
+        overview: { collect: async () => GetOverviewResponse.create() },
+        backup: (_group, _origin, sink) => {
+          const part = { $case: 'end', value: { entries: 0 } } as const;
+          sink.write({ $case: 'backup', value: { part } }, () => sink.end());
+        },
         addByAddress: () => Promise.resolve(added),
       },
       httpLimits: { ...defaultHttpLimits, ...limits },
