@@ -123,6 +123,12 @@ describe('serve', () => {
           zone: '',
           insecure: true,
           leaveOnExit: true,
+          redis: {
+            advertise: undefined,
+            clientAuth: 'none',
+            listen: undefined,
+            sentinelName: 'mymaster',
+          },
           rejoin: true,
           audit: 'denials',
           raft: defaults.raft,

@@ -103,6 +103,11 @@ export class OpParser implements Cursor {
   /** Returns the op, or undefined after setting `refusal`. Leaves `pos` unspecified. */
   parse(start: number, end: number): DecodedOp | undefined {
     if (start === end) return this.#reject('the op is empty');
+    // Field numbers up to 15 are all in use, so a newer op has a tag of two bytes.
+    if (this.bytes[start]! >= 0x80 && this.bytes[start + 1] !== 0) {
+      this.#failUnknown('this op');
+      return undefined;
+    }
     const tagged = layouts[this.bytes[start]!];
     const layout = this.isReading && tagged?.kind === 'execute' ? queryLayout : tagged;
     this.pos = start + 1;

@@ -40,7 +40,7 @@ function decode(bytes: Uint8Array, kind: OpsKind): string {
 
 const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
   ['an empty op', [], 'INVALID_ARGUMENT: the op is empty'],
-  ['an unknown kind', bytesField(15, key), 'INVALID_ARGUMENT: this node does not know this op: it'],
+  ['an unknown kind', bytesField(16, key), 'INVALID_ARGUMENT: this node does not know this op: it'],
   [
     'an op that is a number',
     numberField(1, 0),
@@ -217,7 +217,7 @@ describe('the log format that a batch needs', () => {
   });
 
   it('is unknown for newer ops, whose error names the older node', () => {
-    const bytes = writeBatchOf(bytesField(15, key));
+    const bytes = writeBatchOf(bytesField(16, key));
     const decoded = decodeOps(bytes, { kind: 'write', limits, nodeId: 'n2' });
     expect(decoded).toMatchObject({
       verdicts: [{ message: 'node n2 does not know this op: it may run an older release' }],

@@ -73,7 +73,8 @@ export class HoldRecorder {
     this.#reported |= added;
     this.#log.warn('automatic splits are held', {
       reason: describeSplitHolds(added).join('; '),
-      release: 'once all clients can work with shards, run: cashe config set cluster.auto_split on',
+      release:
+        'make sure all clients support shards, then run: cashe config set cluster.auto_split on',
     });
     this.step();
   }

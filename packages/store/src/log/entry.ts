@@ -59,10 +59,10 @@ function isExtended({ bytes, keyStart, keyEnd }: KeySpan): boolean {
   return keyEnd > keyStart && bytes[keyStart] === EXTENDED_KEY_MARK;
 }
 
-function readHint(reader: WireReader): KeySpan {
+function readStoredHint(reader: WireReader): KeySpan {
   const key = { bytes: reader.bytes, keyStart: reader.start(), keyEnd: reader.pos };
   if (isStoredKey(key.bytes, key.keyStart, key.keyEnd)) return key;
-  throw new CodecError('entry: a recency hint is not UTF-8');
+  throw new CodecError('entry: a recency hint is not a stored key');
 }
 
 /** Returns an upper bound on the encoded size, excluding any command. */
@@ -97,7 +97,8 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   writer.uint(2, header.clusterTimeMs);
   writer.bool(3, header.restartLeases);
   for (const envelope of header.envelopes) writeEnvelope(writer, 4, envelope);
-  for (const key of header.recencyHints) writer.keyAlways(5, key);
+  const hintsField = header.recencyHints.some(isExtended) ? 25 : 5;
+  for (const key of header.recencyHints) writer.keyAlways(hintsField, key);
   if (header.digest !== undefined) writeStateDigest(writer, 6, header.digest);
   if (command !== undefined) writer.raw(command);
   writer.uint(24, header.evaluatedAfter ?? 0);
@@ -134,12 +135,13 @@ function readHeader(reader: WireReader): EntryHeader {
   let seen = 0;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag !== 0x22 && tag !== 0x2a) seen = seenOnce(seen, tag);
+    if (tag !== 0x22 && tag !== 0x2a && tag !== 0xca) seen = seenOnce(seen, tag);
     if (tag === 0x08) formatVersion = readFormatVersion(reader);
     else if (tag === 0x10) clusterTimeMs = reader.uint();
     else if (tag === 0x18) restartLeases = reader.bool();
     else if (tag === 0x22) envelopes.push(readEnvelope(reader));
-    else if (tag === 0x2a) recencyHints.push(readHint(reader));
+    else if (tag === 0x2a) recencyHints.push(reader.key());
+    else if (tag === 0xca) recencyHints.push(readStoredHint(reader));
     else if (tag === 0x32) digest = readStateDigest(reader);
     else if (tag === 0xc0) evaluatedAfter = reader.uint();
     else if (command === undefined) command = readCommand(reader, tag);

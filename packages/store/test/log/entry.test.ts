@@ -38,7 +38,7 @@ function generated({ header, batches }: EntryPayload): Generated {
     header: {
       ...header,
       envelopes: header.envelopes.map((one) => ({ ...one, verdicts: [...one.verdicts] })),
-      recencyHints: header.recencyHints.map((key) => Buffer.from(keyText(key))),
+      recencyHints: header.recencyHints.map(keyText),
       command: header.command && commandCase(header.command),
     },
     batches: [...batches],

@@ -18,7 +18,10 @@ export function heldSplits({ cache }: StatusResponse, isSharded: boolean): HeldS
   }
   const reasons = describeSplitHolds(cache?.splitHolds ?? 0);
   if (cache?.autoSplit === AutoSplit.ON || isSharded || reasons.length === 0) return undefined;
-  return { reasons, release: `upgrade all clients, then run ${releaseCommand}` };
+  return {
+    reasons,
+    release: `make sure that all clients work with shards, then run ${releaseCommand}`,
+  };
 }
 
 export function heldSplitsText({ reasons, release }: HeldSplits): string {

@@ -10,9 +10,12 @@ import type { Actions } from '../../../src/program/actions.js';
 import { runProgram } from '../../../src/program/program.js';
 import { fakeIo } from '../../support/io.js';
 
-type Verb = Exclude<keyof typeof KVService, 'session'>;
+type Verb = Exclude<keyof typeof KVService, 'session' | 'execute'>;
 
-const verbs = Object.keys(KVService).filter((name) => name !== 'session') as Verb[];
+/** Execute is left out: its names and options come from the command table. */
+const verbs = Object.keys(KVService).filter(
+  (name) => !['session', 'execute'].includes(name),
+) as Verb[];
 /** Options that exist only in the SDK. */
 const local = ['as', 'failOpen', 'onProgress', 'signal', 'timeoutMs'];
 let cashe: Cashe;

@@ -25,7 +25,7 @@ export interface EntryHeader {
   clusterTimeMs: number;
   restartLeases: boolean;
   envelopes: BatchEnvelope[];
-  recencyHints: Uint8Array[];
+  recencyHints: string[];
   digest: StateDigest | undefined;
   command:
     | { $case: "openSession"; value: OpenSessionCommand }
@@ -44,6 +44,7 @@ export interface EntryHeader {
     | { $case: "moveKeys"; value: MoveKeysCommand }
     | undefined;
   evaluatedAfter: number;
+  storedRecencyHints: Uint8Array[];
 }
 
 export interface BatchEnvelope {
@@ -195,6 +196,7 @@ function createBaseEntryHeader(): EntryHeader {
     digest: undefined,
     command: undefined,
     evaluatedAfter: 0,
+    storedRecencyHints: [],
   };
 }
 
@@ -213,7 +215,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       BatchEnvelope.encode(v!, writer.uint32(34).fork()).join();
     }
     for (const v of message.recencyHints) {
-      writer.uint32(42).bytes(v!);
+      writer.uint32(42).string(v!);
     }
     if (message.digest !== undefined) {
       StateDigest.encode(message.digest, writer.uint32(50).fork()).join();
@@ -264,6 +266,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     if (message.evaluatedAfter !== 0) {
       writer.uint32(192).uint64(message.evaluatedAfter);
+    }
+    for (const v of message.storedRecencyHints) {
+      writer.uint32(202).bytes(v!);
     }
     return writer;
   },
@@ -318,7 +323,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
               break;
             }
 
-            message.recencyHints.push(reader.bytes());
+            message.recencyHints.push(reader.string());
             continue;
           }
           case 6: {
@@ -447,6 +452,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             }
 
             message.evaluatedAfter = longToNumber(reader.uint64());
+            continue;
+          }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.storedRecencyHints.push(reader.bytes());
             continue;
           }
         }

@@ -128,9 +128,9 @@ export interface EntryHeader {
   envelopes: BatchEnvelope[];
   /**
    * Keys that the leader has read since it last logged this list, least recent first. Replicas use
-   * it to keep the same LRU order. At most 1,024. UTF-8 or, from format 16, extended keys.
+   * it to keep the same LRU order. At most 1,024.
    */
-  recencyHints: Uint8Array[];
+  recencyHints: string[];
   /** A digest of the leader's state, included periodically to detect diverged replicas. */
   digest:
     | StateDigest
@@ -185,6 +185,8 @@ export interface EntryHeader {
    * Unless the entry directly follows that index, all its batches are rejected. Format 16.
    */
   evaluatedAfter: number;
+  /** Replaces recency_hints if one of the keys is not UTF-8 or not in database 0. Format 16. */
+  storedRecencyHints: Uint8Array[];
 }
 
 /** BatchOutcome holds the results and effects of a batch of commands in a round. */
@@ -638,6 +640,7 @@ function createBaseEntryHeader(): EntryHeader {
     digest: undefined,
     command: undefined,
     evaluatedAfter: 0,
+    storedRecencyHints: [],
   };
 }
 
@@ -656,7 +659,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       BatchEnvelope.encode(v!, writer.uint32(34).fork()).join();
     }
     for (const v of message.recencyHints) {
-      writer.uint32(42).bytes(v!);
+      writer.uint32(42).string(v!);
     }
     if (message.digest !== undefined) {
       StateDigest.encode(message.digest, writer.uint32(50).fork()).join();
@@ -707,6 +710,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     if (message.evaluatedAfter !== 0) {
       writer.uint32(192).uint64(message.evaluatedAfter);
+    }
+    for (const v of message.storedRecencyHints) {
+      writer.uint32(202).bytes(v!);
     }
     return writer;
   },
@@ -761,7 +767,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
               break;
             }
 
-            message.recencyHints.push(reader.bytes());
+            message.recencyHints.push(reader.string());
             continue;
           }
           case 6: {
@@ -892,6 +898,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             message.evaluatedAfter = longToNumber(reader.uint64());
             continue;
           }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.storedRecencyHints.push(reader.bytes());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -925,9 +939,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         ? object.envelopes.map((e: any) => BatchEnvelope.fromJSON(e))
         : [],
       recencyHints: globalThis.Array.isArray(object?.recencyHints)
-        ? object.recencyHints.map((e: any) => bytesFromBase64(e))
+        ? object.recencyHints.map((e: any) => globalThis.String(e))
         : globalThis.Array.isArray(object?.recency_hints)
-        ? object.recency_hints.map((e: any) => bytesFromBase64(e))
+        ? object.recency_hints.map((e: any) => globalThis.String(e))
         : [],
       digest: isSet(object.digest) ? StateDigest.fromJSON(object.digest) : undefined,
       command: isSet(object.openSession)
@@ -992,6 +1006,11 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         : isSet(object.evaluated_after)
         ? globalThis.Number(object.evaluated_after)
         : 0,
+      storedRecencyHints: globalThis.Array.isArray(object?.storedRecencyHints)
+        ? object.storedRecencyHints.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.stored_recency_hints)
+        ? object.stored_recency_hints.map((e: any) => bytesFromBase64(e))
+        : [],
     };
   },
 
@@ -1010,7 +1029,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       obj.envelopes = message.envelopes.map((e) => BatchEnvelope.toJSON(e));
     }
     if (message.recencyHints?.length) {
-      obj.recencyHints = message.recencyHints.map((e) => base64FromBytes(e));
+      obj.recencyHints = message.recencyHints;
     }
     if (message.digest !== undefined) {
       obj.digest = StateDigest.toJSON(message.digest);
@@ -1046,6 +1065,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     if (message.evaluatedAfter !== 0) {
       obj.evaluatedAfter = Math.round(message.evaluatedAfter);
+    }
+    if (message.storedRecencyHints?.length) {
+      obj.storedRecencyHints = message.storedRecencyHints.map((e) => base64FromBytes(e));
     }
     return obj;
   },
@@ -1150,6 +1172,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       }
     }
     message.evaluatedAfter = object.evaluatedAfter ?? 0;
+    message.storedRecencyHints = object.storedRecencyHints?.map((e) => e) || [];
     return message;
   },
 };
