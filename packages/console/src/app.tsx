@@ -26,7 +26,7 @@ export function App(): VNode {
     sessionStorage.setItem(TOKEN_ITEM, next);
     setToken(next);
   };
-  // The key discards everything that was loaded with the previous token.
+  // A new `key` prop remounts Session, which discards all data loaded with the previous token.
   return <Session key={token} api={api} setToken={changeToken} />;
 }
 

@@ -1,4 +1,7 @@
-/** Reads and writes of single keys. They use batches, because `.` and `..` cannot be in a path. */
+/**
+ * Reads and writes of single keys. They use `/v1/batch`, because the keys `.` and `..` cannot
+ * appear in a URL path.
+ */
 import { base64Of, bytesOfBase64 } from '../ui/bytes.js';
 import { type Api, ApiError } from './client.js';
 
@@ -53,7 +56,10 @@ export async function readKey(api: Api, key: string, signal: AbortSignal): Promi
   return { ...described, key, value: bytesOfBase64(value) };
 }
 
-/** Replaces the revision `shown` and keeps its tags, or creates the key if nothing was shown. */
+/**
+ * Overwrites the key, keeping its tags, if it still has the revision that the user saw (`shown`).
+ * Without `shown`, creates the key if it does not exist.
+ */
 export async function writeKey(
   api: Api,
   write: { key: string; value: Uint8Array; expiry: object; shown: KeyState | undefined },

@@ -3,7 +3,7 @@ import { type Api, hasCode } from './client.js';
 
 export interface Change {
   readonly kind: string;
-  /** Absent for a gap. */
+  /** Absent in a `gap` event, which reports that changes were missed. */
   readonly key?: string;
   readonly revision?: number;
   /** Present for a collection, whose value is not sent. */

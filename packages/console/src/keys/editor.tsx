@@ -9,14 +9,16 @@ import { Stored } from '../ui/parts.js';
 
 interface EditorProps {
   readonly api: Api;
-  /** Undefined creates a key, whose name starts as `prefix`. */
+  /**
+   * The key to edit. If undefined, the dialog creates a key, with `prefix` prefilled as its name.
+   */
   readonly shown: KeyState | undefined;
   readonly prefix?: string;
   onSaved(key: string): void;
   onClose(): void;
 }
 
-/** In base64, a larger value would not fit into a batch. */
+/** A larger value, once encoded in base64, would not fit into a `/v1/batch` request. */
 export const EDITABLE_BYTES_MAX: number = 1024 * 1024;
 
 export function Editor({ api, shown, prefix = '', onSaved, onClose }: EditorProps): VNode {
@@ -24,7 +26,7 @@ export function Editor({ api, shown, prefix = '', onSaved, onClose }: EditorProp
   const [{ initial, isHex }] = useState(() => {
     const bytes = shown?.value ?? new Uint8Array(0);
     const text = textOf(bytes);
-    // A text area would turn carriage returns into line feeds.
+    // Edit a value with control characters as hex: a text area would turn CR into LF, for example.
     const isText = text !== undefined && !/[^\P{Cc}\n\t]/u.test(text);
     return { initial: isText ? text : hexOf(bytes), isHex: !isText };
   });

@@ -24,7 +24,10 @@ export function LivePage({ api, overview }: { api: Api; overview: Overview | und
   );
 }
 
-/** `share` draws a bar below the name. Only text keys of database 0 can be opened. */
+/**
+ * A key's name, with a bar of width `share` (0 to 1) below it. The name is a link only for text
+ * keys of database 0, because the console cannot open others.
+ */
 function KeyCell({ name: key, share }: { name: KeyName; share?: number }): VNode {
   const { name, escaped, database } = key;
   const text = <Stored text={name} />;

@@ -8,10 +8,10 @@ import { CHART_SECONDS } from '../use-overview.js';
 
 export interface ChartSpec {
   readonly title: string;
-  /** Follows the headline figure. */
+  /** The unit of measurement, shown after the headline figure. */
   readonly unit: string;
   format(value: number): string;
-  /** A value of null leaves a gap. */
+  /** The card's large figure for a point in time; null if there is no measurement. */
   headline(point: Point): number | null;
   readonly series: readonly {
     readonly label: string;
@@ -20,7 +20,7 @@ export interface ChartSpec {
   }[];
   /** Returns the top of the y axis, given the highest value. */
   top?(highest: number): number;
-  /** The distances between the y axis's labels to choose from. Default: decimal steps. */
+  /** The allowed intervals between the y axis's labels. Default: decimal steps. */
   readonly steps?: number[];
 }
 

@@ -23,7 +23,7 @@ export function TypeBadge({ type }: { type: string }): VNode {
   return <span class={`badge type ${typeTones[type] ?? ''}`}>{type}</span>;
 }
 
-/** Shows a key or other stored text, which must not affect the text around it. */
+/** Shows stored text, isolated so that right-to-left characters cannot reorder the text nearby. */
 export function Stored({ text }: { text: string }): VNode {
   return <bdi class="mono">{visible(text)}</bdi>;
 }

@@ -1,6 +1,6 @@
 /**
- * Runs pub/sub work in order, and yields to the event loop when a turn's budget is used up, so that
- * a large fan-out cannot delay Raft. Work runs at once while there is budget and nothing waits.
+ * Runs pub/sub work in order, and yields to the event loop after a fixed amount of work, so that a
+ * large fan-out cannot delay Raft. Until then, work runs synchronously if nothing is queued.
  */
 import type { Scheduler } from '@cashe/host';
 import type { PubSubLimits } from './limits.js';
@@ -30,7 +30,7 @@ export class Backlog {
     return true;
   }
 
-  /** The work done since the last yield. */
+  /** The work done since the last yield to the event loop, in steps of about 0.2 µs. */
   get steps(): number {
     return this.#steps;
   }
@@ -50,7 +50,7 @@ export class Backlog {
     }
   }
 
-  /** Holds all work until the event loop has had a pass. */
+  /** Postpones all work until the next iteration of the event loop. */
   yield(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;

@@ -15,7 +15,10 @@ type Permission = 'read' | 'write';
 
 const NO_POLICY = 'LOADING this node has no access policy yet: retry, or use another node';
 
-/** Grants are UTF-8 prefixes, so bytes that are not UTF-8 can only follow the granted part. */
+/**
+ * Decodes a channel name for the permission check, replacing invalid UTF-8. Permissions cover valid
+ * UTF-8 prefixes, so invalid bytes can only come after the prefix that matters.
+ */
 function textOf(name: Bytes): string {
   return textOfBinary(name) ?? Buffer.from(name, 'latin1').toString('utf8');
 }

@@ -26,7 +26,10 @@ export function eventOf(kind: KeyChange, storedKey: Bytes): Publication | undefi
   return { kind: 'event', eventClass, event, database, key: keyOfStored(storedKey) };
 }
 
-/** Whether the `cache.notify_keyspace_events` setting selects both a channel and a class. */
+/**
+ * Whether the `cache.notify_keyspace_events` flags produce any events. As in Redis, that takes K or
+ * E, and at least one event class.
+ */
 export function publishesEvents(flags: number): boolean {
   const channels = KEYSPACE | KEYEVENT;
   return (flags & channels) !== 0 && (flags & ~channels) !== 0;

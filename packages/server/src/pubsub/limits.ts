@@ -1,17 +1,23 @@
-/** The limits of pub/sub on one node. docs/redis.md lists those that users can meet. */
+/** The limits of pub/sub on one node. docs/redis.md lists those that users can run into. */
 import { KEY_BYTES_MAX } from '@cashe/codec';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 export interface PubSubLimits {
-  /** The length of a channel or pattern. The longest key fits behind `__keyspace@15__:`. */
+  /** Maximum length of a channel or pattern. It fits `__keyspace@15__:` plus the longest key. */
   readonly nameBytesMax: number;
-  /** Subscriptions to channels and shard channels, as a fair-share quota. */
+  /** Maximum subscriptions to channels and shard channels, shared fairly among clients. */
   readonly subscriptionsMax: number;
-  /** Subscriptions to patterns, as a fair-share quota. Every node matches all nodes' patterns. */
+  /**
+   * Maximum pattern subscriptions, shared fairly among clients. It is low because a publishing node
+   * matches each channel against the patterns of all nodes.
+   */
   readonly patternsMax: number;
-  /** Work for matching one channel, against one pattern and against all, in steps of 0.2 µs. */
+  /**
+   * Maximum work to match a channel against one pattern (`patternStepsMax`) and against all
+   * patterns (`matchStepsMax`), in steps of about 0.2 µs.
+   */
   readonly patternStepsMax: number;
   readonly matchStepsMax: number;
   /** Messages queued for one peer. Further messages to that peer are dropped. */
@@ -20,7 +26,7 @@ export interface PubSubLimits {
   readonly backlogBytesMax: number;
   /** The target size of a frame. */
   readonly frameBytes: number;
-  /** Work after which pub/sub yields to the event loop, in steps. */
+  /** Pub/sub yields to the event loop after this much work, in steps of about 0.2 µs. */
   readonly turnStepsMax: number;
   /** How long a subscription or message waits for a peer that is connected but does not respond. */
   readonly peerWaitMs: number;

@@ -61,7 +61,8 @@ export class MessageStream<Local> implements SubscriptionReceiver {
         this.#subscribed.add(topic);
       }
     }
-    // Additions can arrive before the removals that made room for them, hence the factor.
+    // Close the stream if the peer reports too many subscriptions. Allow twice the limit, because
+    // additions can arrive before the removals that made room for them.
     if (this.#subscribed.size > 2 * (limits.subscriptionsMax + limits.patternsMax)) {
       this.onClosed(false);
     } else if (version !== 0) {

@@ -34,7 +34,7 @@ interface PeersOptions<Local> {
 interface Peer<Local> {
   stream: MessageStream<Local> | undefined;
   redial: TimerHandle | undefined;
-  /** The timeout of the wait for the peer's subscriptions, during which messages are held. */
+  /** Limits how long outgoing messages wait for this peer to report its subscriptions. */
   patience: TimerHandle | undefined;
   /** The peer runs a release without pub/sub. */
   isUnsupported: boolean;
@@ -50,7 +50,7 @@ export class Peers<Local> implements PubSubHandler {
   readonly #options: PeersOptions<Local>;
   readonly #connected = new Map<string, Peer<Local>>();
   readonly #incoming = new Map<string, SubscriptionStream>();
-  /** In ascending order of version. */
+  /** Pending `confirm` calls, ordered by the version of the subscriptions that they wait for. */
   readonly #confirmations = new Set<Confirmation>();
   #version = 1;
   #state: 'unused' | 'running' | 'closed' = 'unused';

@@ -113,7 +113,7 @@ export class PubSub {
       const error = this.#lengthError(name) ?? this.#checkRead(origin, kind, name);
       if (error !== undefined) return error;
     }
-    // One at a time, because a quota admits a client's first request whatever its size.
+    // Take quota per name, because a client's first `take` succeeds whatever its size.
     for (let taken = 0; taken < added.size; taken++) {
       if (quota.take(origin, 1)) continue;
       if (taken > 0) quota.give(origin, taken);
@@ -193,7 +193,7 @@ export class PubSub {
   /** Publishes what a leader has committed. Permissions were checked during evaluation. */
   publish(publications: readonly Publication[]): void {
     const flags = this.#options.eventFlags();
-    // The caller is applying an entry, which must not wait for the subscribers.
+    // Defer delivery: the caller is applying a Raft log entry and must not wait for subscribers.
     this.#outgoing.yield();
     for (const publication of publications) {
       for (const message of messagesOf(publication, flags)) {
@@ -203,15 +203,16 @@ export class PubSub {
     }
   }
 
-  /** Publishes the event for a change that no command made. */
+  /** Publishes the keyspace event for a change that no Redis command made, such as an expiry. */
   keyChanged(kind: KeyChange, storedKey: Bytes): void {
     const event = eventOf(kind, storedKey);
     if (event !== undefined) this.publish([event]);
   }
 
   /**
-   * Counts the subscriptions in the cluster that a message to the channel would reach. Evaluation
-   * cannot yield, so patterns are left out once they have used up this turn's budget.
+   * Counts the subscriptions in the cluster that a message to the channel would reach. The leader
+   * cannot yield while it runs a command, so pattern subscriptions are not counted once the work
+   * limit for pattern matching is reached in this event-loop iteration.
    */
   subscribers(channel: Bytes, isSharded: boolean): number {
     if (this.#outgoing.steps > this.#options.limits.matchStepsMax) {
@@ -326,7 +327,7 @@ export class PubSub {
     return receivers;
   }
 
-  /** Both directions share the event loop, so both yield once the budget is used up. */
+  /** Counts work against both the outgoing and the incoming queue, which share the event loop. */
   #charge(steps: number): void {
     this.#outgoing.charge(steps);
     this.#incoming.charge(steps);

@@ -46,7 +46,7 @@ export class SubscriptionStream implements FrameReceiver<MessageFrame> {
   }
 
   changed(kind: SubscriptionKind, name: Bytes): void {
-    // A peer that is this far behind starts again from the current subscriptions.
+    // Too many unsent changes: close the stream. The peer reconnects and gets a full list instead.
     if (this.#changed[kind].add(name).size > 2 * this.#options.limits.subscriptionsMax) {
       this.onClosed();
     } else {

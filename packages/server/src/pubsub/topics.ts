@@ -8,14 +8,14 @@ import type { PubSubLimits } from './limits.js';
 export interface Topic<Local, Peer> {
   readonly kind: SubscriptionKind;
   readonly name: Bytes;
-  /** Every matching channel starts with it. */
+  /** Every channel that matches this topic starts with this prefix. */
   readonly prefix: Bytes;
   readonly local: Set<Local>;
   /** The number of subscribers on each peer. */
   readonly remote: Map<Peer, number>;
 }
 
-/** Channels whose matching patterns are cached, and the most patterns cached for one of them. */
+/** Limits of the match cache: the number of channels, and the matching patterns per channel. */
 const CACHED_CHANNELS_MAX = 1024;
 const CACHED_PATTERNS_MAX = 64;
 const STEPS_PER_PREFIX = 0.125;
@@ -50,7 +50,7 @@ export class Topics<Local, Peer> {
   };
   readonly #matches = new Map<Bytes, readonly Topic<Local, Peer>[]>();
 
-  /** `charge` receives the work of pattern matching. */
+  /** `charge` is called with the amount of work that pattern matching has done. */
   constructor(limits: PubSubLimits, charge: (steps: number) => void) {
     this.#limits = limits;
     this.#charge = charge;
@@ -86,8 +86,9 @@ export class Topics<Local, Peer> {
   }
 
   /**
-   * A pattern that exceeds its budget does not match. The oldest patterns are tried first, so that
-   * new expensive ones cannot use up the total budget of those that already work.
+   * Returns the patterns that match the channel. A pattern that exceeds the work limit counts as
+   * not matching. The oldest are tried first, so that new, expensive patterns cannot use up the
+   * total limit and break existing subscriptions.
    */
   #patternsOf(channel: Bytes): readonly Topic<Local, Peer>[] {
     if (this.#byKind.pattern.size === 0) return NO_TOPICS;

@@ -1,4 +1,4 @@
-/** Compiles and runs scripts in the sandbox, and recovers when a budget interrupts one. */
+/** Compiles and runs scripts in the sandbox, and resets Lua after a script exceeds a limit. */
 import { type Bytes, errorReply, type Reply } from '@cashe/codec';
 import { CommandError, type ScriptCall, type ScriptContext } from '@cashe/commands';
 import {
@@ -16,10 +16,13 @@ import type { ScriptLog } from './script-log.js';
 import type { ScriptRun } from './script-run.js';
 import { parseShebang, type ScriptHeader } from './shebang.js';
 
-/** The stack position of the error handler, which is the top between scripts. */
+/** The error handler's position on Lua's stack. Between scripts, nothing is above it. */
 const ERROR_HANDLER = REAL_GLOBALS + 1;
 const GC_COUNT_KIB = 3;
-/** A stack this deep shows that "stack overflow" comes from Lua, and not from `error`. */
+/**
+ * A "stack overflow" error counts as real only if the call stack is at least this deep. A script
+ * can raise the same text itself, with `error("stack overflow")`.
+ */
 const DEEP_STACK_LEVELS = 150;
 const STEPS_PER_RUN = 15;
 
@@ -82,7 +85,7 @@ export class Interpreter {
     try {
       return work();
     } catch (error) {
-      // A script that is rejected before it starts has interrupted nothing.
+      // An error can leave Lua's memory inconsistent, unless the script was rejected before it ran.
       isIntact = error instanceof CommandError && this.#run === undefined;
       throw isNativeStackOverflow(error) ? overBudget('stack') : error;
     } finally {
@@ -135,7 +138,7 @@ export class Interpreter {
     api.lua_rawset(L, REAL_GLOBALS);
   }
 
-  /** Runs where the error is raised, while the call stack still exists. */
+  /** Lua's error handler. It records the error's position before the call stack is unwound. */
   #onError(L: State): number {
     const lua = this.#lua;
     const isOverflow = lua.stringAt(L, 1).endsWith('stack overflow');
@@ -159,7 +162,7 @@ export class Interpreter {
   }
 }
 
-/** The error may come from another realm, so `instanceof` does not work. */
+/** Checks the message, because `instanceof` fails for an error from another V8 context. */
 function isNativeStackOverflow(error: unknown): boolean {
   return (error as Partial<Error> | undefined)?.message === 'Maximum call stack size exceeded';
 }

@@ -1,31 +1,45 @@
-/** The budgets of scripts. Work is counted in the command layer's steps of about 0.2 µs. */
+/** The limits of scripts. As for commands, work is counted in steps of about 0.2 µs of CPU time. */
 import { LimitError } from '@cashe/commands';
 
 const MIB = 1024 * 1024;
 
-/** The fuel of one step. A simple Lua instruction takes one unit. */
+/**
+ * The interpreter counts its work as fuel, about 1 per simple Lua instruction. This much fuel
+ * equals one step (0.2 µs) of a script's work budget.
+ */
 export const FUEL_PER_STEP = 24;
 /**
- * A backstop for work that is much slower than its steps suggest, as with cache misses or on a slow
- * machine. It is below the default election timeout.
+ * Maximum CPU time of a script, for when counted work underestimates real time, as with CPU cache
+ * misses or on a slow machine. It is below the default election timeout.
  */
 export const CPU_MS_MAX = 130;
-/** The bytes that one step copies within Lua's memory. */
+/** Copying this many bytes within Lua's memory costs one step of a script's work budget. */
 export const COPIED_BYTES_PER_STEP = 256;
-/** The bytes that one step moves between Lua and JavaScript. It also bounds their heap use. */
+/**
+ * Moving this many bytes between Lua and JavaScript costs one step of a script's work budget. This
+ * also bounds how much of the JavaScript heap a script can use.
+ */
 export const MOVED_BYTES_PER_STEP = 64;
-/** Raising a Lua error throws a JavaScript exception through WebAssembly frames. */
+/**
+ * The work charged for a Lua error, which throws a slow JavaScript exception through WebAssembly.
+ */
 export const STEPS_PER_ERROR = 60;
-/** Unwinding a deep stack takes no fuel, so beyond this time it is charged by the clock. */
+/**
+ * Unwinding the stack after an error is not metered, so any CPU time that it takes beyond this is
+ * converted to work and charged to the script.
+ */
 export const UNWINDING_MS_FREE = 0.1;
 export const STEPS_PER_MS = 5000;
 
 /** The interpreter's whole memory, including its C stack and the compiled scripts. */
 export const MEMORY_BYTES_MAX: number = 64 * MIB;
-/** If a script leaves more than this behind, the interpreter is reset to make room for the next. */
+/** If Lua still uses more memory than this after a script, the interpreter is reset. */
 export const RETAINED_BYTES_MAX: number = 16 * MIB;
 
-/** The nesting of a script's reply. It leaves room below the codec's limit for a transaction. */
+/**
+ * Maximum nesting of a script's reply. It is below the codec's limit, so that the reply still fits
+ * inside the reply to EXEC.
+ */
 export const REPLY_NESTING_MAX = 100;
 /** The nesting of JSON and MessagePack values. */
 export const DATA_NESTING_MAX = 1000;
@@ -33,7 +47,7 @@ export const DATA_NESTING_MAX = 1000;
 export const CACHED_SCRIPTS_MAX = 10_000;
 export const CACHED_BYTES_MAX: number = 16 * MIB;
 export const COMPILED_SCRIPTS_MAX = 1000;
-/** Measured as the size of the sources. */
+/** Maximum total source size of the scripts that are kept compiled. */
 export const COMPILED_BYTES_MAX: number = 4 * MIB;
 
 export const LOG_LINES_PER_SECOND_MAX = 10;

@@ -21,7 +21,7 @@ export class ScriptLru<Entry extends { readonly digest: Bytes; readonly bytes: n
     const entry = this.#entries.get(digest);
     if (entry === undefined || entry === this.#newest) return entry;
     this.#entries.delete(digest);
-    // The caller's digest may be a slice that would keep a whole request in memory.
+    // Key by the entry's own digest: the caller's may be a slice that keeps a request in memory.
     this.#entries.set(entry.digest, entry);
     this.#newest = entry;
     return entry;

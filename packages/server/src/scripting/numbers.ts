@@ -2,7 +2,7 @@
 import type { Bytes } from '@cashe/codec';
 
 const INT64_LIMIT = 2 ** 63;
-/** More digits than a double that lies exactly between two roundings can have. */
+/** Enough digits to tell whether a double lies exactly halfway between two rounded results. */
 const TIE_DIGITS = 60;
 
 /** Formats a number like `printf("%.*g")`. */

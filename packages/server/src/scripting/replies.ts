@@ -155,7 +155,10 @@ function typedReply(
   }
 }
 
-/** Replaces line breaks here, where the work is charged, and not only when the reply is encoded. */
+/**
+ * Replaces line breaks with spaces. The reply encoder would also do so, but here the work counts
+ * against the script's budget.
+ */
 export function oneLine(lua: Lua, text: Bytes): Bytes {
   lua.charge(text.length / 4);
   return text.replace(/[\r\n]/g, ' ');

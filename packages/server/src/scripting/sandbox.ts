@@ -19,7 +19,10 @@ import type { CurrentRun } from './script-run.js';
 export const REAL_GLOBALS = 1;
 
 const READ_ONLY = 'Attempt to modify a readonly table';
-/** `newproxy` allows finalizers and `setfenv` changes cached functions: both outlast a script. */
+/**
+ * Globals that scripts must not use. The effects of `newproxy` (finalizers) and `setfenv` (changes
+ * to cached functions) would outlast the script.
+ */
 const removedGlobals = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv'];
 const lastingGcOptions = /^(stop|restart|setpause|setstepmul)(\0|$)/;
 
@@ -48,7 +51,7 @@ export function buildSandbox(lua: Lua, current: CurrentRun, log: ScriptLog): voi
     },
     table: () => {
       standard('table');
-      // The other functions of this library do not write to an empty table.
+      // Read-only tables are empty proxies, and only `insert` can modify an empty table.
       guard(lua, 'insert', (insert) => proxies.rejecting(insert));
     },
     math: () => {

@@ -3,9 +3,9 @@ import type { Bytes } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 
 export interface ScriptHeader {
-  /** The offset of the Lua code. It includes the line break, so that line numbers stay right. */
+  /** Where the Lua code starts: at the shebang's line break, so that line numbers stay right. */
   readonly codeStart: number;
-  /** Undefined for a script without a shebang, which may run either way. */
+  /** Undefined for a script without a shebang, which does not declare whether it writes. */
   readonly access: 'read' | 'write' | undefined;
 }
 

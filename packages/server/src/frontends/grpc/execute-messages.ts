@@ -52,11 +52,11 @@ function readArgs(reader: WireReader, readOther: (tag: number) => void): Bytes[]
   return text.concat(binary);
 }
 
-/** Far more than a command's work budget allows. It bounds the time spent on decoding. */
+/** Bounds the time spent on decoding. No command could process this many arguments anyway. */
 const ARGS_MAX = 500_000;
 
 export function executeResponse({ args }: ExecuteInput, reply: Reply): ExecuteResponse {
-  // The tokens of WATCH go back into a bytes field.
+  // WATCH replies with tokens that the client sends back in a bytes field, so return them as bytes.
   const isBinary = args[0]?.toLowerCase() === 'watch';
   return { reply: replyMessage(reply, isBinary) };
 }

@@ -70,7 +70,10 @@ export class GrpcSessionSink implements SessionSink {
     this.#write();
   }
 
-  /** gRPC clients see RESOURCE_EXHAUSTED. A status would only follow the unsent output. */
+  /**
+   * Resets the HTTP/2 stream, which gRPC clients see as RESOURCE_EXHAUSTED. A gRPC status cannot be
+   * used, because it would queue behind the output that the client is not reading.
+   */
   reset(): void {
     this.closed();
     this.#options.stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);

@@ -13,9 +13,9 @@ export interface ConnectionCommand<Caller = Client>
   /** If this returns false, the command of the same name in the command table runs instead. */
   readonly applies?: (args: CommandArgs) => boolean;
   /**
-   * How the command behaves after MULTI, unless the command table has one of the same name. `run`:
-   * the command runs at once. `queue`: it runs right after the transaction. Otherwise it is
-   * rejected.
+   * How the command behaves after MULTI. `run`: it runs at once. `queue`: it runs on this node
+   * right after the transaction. Unset: it is rejected. Except with `run`, a command of the same
+   * name in the leader's command table takes precedence and is queued instead.
    */
   readonly inTransaction?: 'run' | 'queue';
   /** The command does not depend on earlier ones, so it need not wait for their replies. */

@@ -25,8 +25,8 @@ import { SocketOutput } from './socket-output.js';
 import type { Transaction, Watches } from './transaction.js';
 
 /**
- * The work after which a connection lets the event loop run. A connection command counts 1, plus 1
- * for every WORK_BYTES of its reply.
+ * A connection yields to the event loop after this much work. Each command that this node runs
+ * itself counts 1, plus 1 for every WORK_BYTES of its reply.
  */
 const WORK_MAX = 128;
 const WORK_BYTES = 256;
@@ -54,14 +54,17 @@ export class Connection implements Client, PipelineOwner {
   watches: Watches | undefined = undefined;
   readonly #parser: RequestParser;
   readonly #output: SocketOutput;
-  /** A connection command that waits for the replies of earlier commands. */
+  /** A command that this node runs itself, held until all earlier commands have their replies. */
   #held: { readonly local: ConnectionCommand<Connection>; readonly args: CommandArgs } | undefined;
-  /** A connection command has yet to reply. */
+  /** True while a command that this node runs itself has started but not replied. */
   #isWaiting = false;
   #closeHooks: Set<() => void> | undefined;
   /** The close hooks have run, so a waiting command may never reply. */
   #isAbandoned = false;
-  /** `retiring` still finishes an open transaction. `closing` parses nothing more. */
+  /**
+   * Before it closes, a `retiring` connection still reads an open MULTI up to its EXEC. A `closing`
+   * one parses no more commands.
+   */
   #state: 'open' | 'retiring' | 'closing' | 'closed' = 'open';
   #hasInputEnded = false;
   #chargedBytes = 0;
@@ -367,8 +370,8 @@ export class Connection implements Client, PipelineOwner {
     if (!this.#isOverQuota) return;
     input.add(this.peer, growth);
     if (!isStarved || this.pipeline.length > 0) return;
-    // No request is in flight whose reply would free input quota, so the incomplete command and its
-    // transaction must fail.
+    // The input quota is exceeded, and no request is in flight whose reply would free some of it.
+    // Waiting cannot help, so fail the partly received command and any open transaction.
     dispatcher.reporters?.refused('bytesInFlight');
     this.transaction?.abort();
     if (this.#parser.skip()) this.#reject(`TRYAGAIN ${input.refusal}`);

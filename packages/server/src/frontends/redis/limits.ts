@@ -4,11 +4,11 @@ import type { CallLimits } from '../shared/limits.js';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** The limits that the Redis port has in common with the client port. They change at run time. */
+/** The limits that the Redis port shares with the gRPC port. They can change at run time. */
 export interface PortLimits extends ConnectionLimits, Pick<CallLimits, 'callDeadlineMs'> {
-  /** A connection that is paused for its output is closed if it reads nothing for this long. */
+  /** A connection paused by backpressure is closed if its client reads nothing for this long. */
   readonly outputStallMs: number;
-  /** The quota for the input that all connections hold. */
+  /** The quota for buffered request bytes across all connections. */
   readonly traffic: { readonly totalBytesMax: number };
 }
 
@@ -16,11 +16,11 @@ export interface RedisLimits {
   /** With this many commands or bytes awaiting their replies, a connection parses no more. */
   readonly pendingCommandsMax: number;
   readonly pendingBytesMax: number;
-  /** A connection that cannot parse stops reading once it has buffered this much. */
+  /** While parsing is paused, a connection stops reading once it has buffered this many bytes. */
   readonly unparsedBytesMax: number;
-  /** The input that one transaction may hold, including script sources. */
+  /** Maximum request bytes that one transaction may buffer, including script sources. */
   readonly transactionBytesMax: number;
-  /** The input, and separately the output, that a connection may hold outside the quotas. */
+  /** A connection may buffer this much input, and as much output, without using the quotas. */
   readonly freeBytes: number;
   /**
    * With more unsent output, a connection parses no more. It is large because some clients send a

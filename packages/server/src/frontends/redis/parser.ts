@@ -16,7 +16,7 @@ export const TOO_LARGE: unique symbol = Symbol('too large');
 
 type Parsed = CommandArgs | typeof TOO_LARGE | ProtocolError;
 
-/** An upper bound on the framing of one argument in a CommandRequest. */
+/** The most bytes that encoding adds to one argument in the request to the leader. */
 export const ARGUMENT_BYTES = 5;
 
 // Redis's own protocol limits. Exceeding one is a protocol error.
@@ -27,14 +27,20 @@ const UNAUTHENTICATED_BULK_BYTES_MAX = 16 * 1024;
 const UNAUTHENTICATED_ARGUMENTS_MAX = 10;
 /** A sign and the digits of a 64-bit integer. */
 const LENGTH_CHARACTERS_MAX = 20;
-/** A concatenated string costs memory per piece, so it is flattened at this many pieces. */
+/**
+ * V8 keeps a concatenated string as separate pieces, each with a memory overhead. The input buffer
+ * is therefore copied into one flat string after this many appends.
+ */
 const PIECES_MAX = 256;
 
 const INCOMPLETE = Number.POSITIVE_INFINITY;
 const INVALID = Number.NEGATIVE_INFINITY;
 const [CR, LF, STAR, DOLLAR, MINUS, ZERO] = [13, 10, 42, 36, 45, 48];
 const TLS_HANDSHAKE = 0x16;
-/** A web page can make a browser send these lines, followed by commands in the body. */
+/**
+ * Detects HTTP requests. A malicious web page could make a browser send one to this port, with
+ * Redis commands in its body.
+ */
 const HTTP_LINE =
   /^((POST|Host:)(\s|$)|(GET|HEAD|PUT|DELETE|OPTIONS|PATCH|CONNECT|PRI) \S+ HTTP\/\d)/i;
 
@@ -44,16 +50,16 @@ export function detached(text: Bytes): Bytes {
 }
 
 export class RequestParser {
-  /** The limit on a command's arguments, each counted with ARGUMENT_BYTES. */
+  /** Maximum total size of a command's arguments, including ARGUMENT_BYTES of overhead for each. */
   commandBytesMax: number;
   /** While false, only small commands are valid. */
   isAuthenticated = true;
-  /** The input that the last command took, including blank lines before it. */
+  /** The input bytes that the last command consumed, including blank lines before it. */
   lastBytes = 0;
   #input: Bytes = '';
   #pos = 0;
   #pieces = 0;
-  /** The input that the current command has taken so far. */
+  /** The input bytes that the current command has consumed so far. */
   #takenBytes = 0;
   #args: Bytes[] = [];
   #argumentsLeft = 0;

@@ -1,10 +1,13 @@
-/** A command or transaction on its way to the leader, with what the pipeline needs to send it. */
+/**
+ * A unit (one command or one MULTI transaction) on its way to the leader, with what the pipeline
+ * needs to send it.
+ */
 import type { Bytes, CommandArgs, CommandUnit } from '@cashe/codec';
 import { type Command, keysOf } from '@cashe/commands';
 import { ARGUMENT_BYTES } from './parser.js';
 import type { Script, ScriptCache } from './script-cache.js';
 
-/** Upper bounds on the framing of a unit and of a command in a CommandRequest. */
+/** The most bytes that encoding adds per unit and per command in the request to the leader. */
 const UNIT_BYTES = 8;
 const COMMAND_BYTES = 5;
 const none: readonly never[] = Object.freeze([]);
@@ -18,17 +21,17 @@ export class PendingUnit implements CommandUnit {
   isReadOnly = true;
   /** The unit may have to run on several shards. */
   mayFanOut = false;
-  /** The leader may send a message to subscribers for the unit. */
+  /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
   /** An upper bound on the encoded size. */
   bytes: number = UNIT_BYTES;
-  /** The input that the arguments keep alive. */
+  /** The bytes of client input that the arguments keep in memory. */
   heldBytes = 0;
-  /** The scripts that the unit runs. It keeps them, because the cache may evict them. */
+  /** The scripts that these commands run, kept here because the script cache may evict them. */
   scripts: readonly Script[] = none;
-  /** Receives the reply instead of the client. */
+  /** If set, the reply goes to this callback and is not written to the client. */
   done: ((reply: Bytes) => void) | undefined = undefined;
-  /** The replies of the following commands that did not need the leader. */
+  /** Replies to later commands that this node ran itself. They are sent after this reply. */
   after: Bytes = '';
 
   constructor(isTransaction: boolean) {
@@ -67,7 +70,8 @@ export class PendingUnit implements CommandUnit {
   }
 
   #byDigest(command: Command, args: CommandArgs, cache: ScriptCache): CommandArgs {
-    // SCRIPT LOAD in a transaction does not pass through the connection command.
+    // In a transaction, SCRIPT LOAD goes to the leader and skips this node's SCRIPT handler, so
+    // cache the script here.
     if (this.isTransaction && command.name === 'script' && /^load$/i.test(args[1]!) && args[2]) {
       cache.add(args[2], true);
     }

@@ -1,6 +1,7 @@
 /**
- * Sends one connection's commands to the leader. One request is in flight at a time, with all the
- * units that were waiting, which keeps program order. See docs/internals.md#commands.
+ * Sends one connection's units (single commands or MULTI transactions) to the leader. To keep them
+ * in order, only one request is in flight at a time, and it carries all the units that were
+ * waiting. See docs/internals.md#commands.
  */
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
@@ -47,11 +48,14 @@ const timedOut: CallFailure = {
 
 export class Pipeline implements Caller {
   readonly isStale = false;
-  /** The deadline of the first unit; 0 until it is sent. */
+  /** The deadline of the oldest pending command or transaction; 0 until it is sent. */
   deadlineMs = 0;
-  /** The input that the units keep alive. */
+  /** The bytes of client input that the pending commands keep in memory. */
   heldBytes = 0;
-  /** The leader may have sent messages for this connection, which later ones must not overtake. */
+  /**
+   * A command of this connection may have published through the leader. A later PUBLISH must take
+   * the same path, or its message could overtake the earlier one.
+   */
   publishesViaLeader = false;
   readonly #owner: PipelineOwner;
   readonly #port: PortState;
@@ -62,20 +66,32 @@ export class Pipeline implements Caller {
   #startedMs = 0;
   #call: OpCall | undefined;
   #core: Core | undefined;
-  /** These abort the ops of a unit that runs on several shards. */
+  /** Callbacks that abort the per-shard ops of a command that runs on several shards. */
   #cancels: (() => void)[] | undefined;
-  /** The leader left part of the last request undone, so leading reads are sent as a query. */
+  /**
+   * The leader ran only part of the last request. If the remaining commands start with reads, the
+   * next request carries only those reads, as a read-only query.
+   */
   #wasCut = false;
-  /** How many of the next units are sent one by one, to find out which of them are rejected. */
+  /**
+   * After a request was denied as a whole, this many of its commands or transactions remain to be
+   * resent one by one, so that only those without permission fail.
+   */
   #singleCount = 0;
-  /** The first unit spans shards that this node did not know of. */
+  /**
+   * The next command got CROSSSLOT, because its keys span shards that this node did not know of. It
+   * must be resent in parts, one per shard.
+   */
   #mustFanOut = false;
-  /** The scripts that the leader lacks for the first unit. */
+  /** Script sources to attach to the next request, because the leader reported missing scripts. */
   #sources = none;
   /** How many times in a row the leader has reported missing scripts. */
   #misses = 0;
   #suppliesScripts = true;
-  /** Replies are being delivered, so other connections' results may still be on their way. */
+  /**
+   * True while replies are being delivered. Other connections whose commands shared the batch may
+   * not have received their results yet.
+   */
   #isDelivering = false;
 
   constructor(owner: PipelineOwner, port: PortState) {
@@ -93,7 +109,7 @@ export class Pipeline implements Caller {
     this.heldBytes += unit.heldBytes;
   }
 
-  /** Writes replies of this node after those of the units that were added so far. */
+  /** Writes replies that this node produced itself, after the replies to all pending commands. */
   append(replies: Bytes): void {
     const { length } = this.#units;
     if (length === 0) {
@@ -125,8 +141,8 @@ export class Pipeline implements Caller {
   send(): void {
     if (this.#sentCount > 0 || this.#units.length === 0) return;
     if (this.#isDelivering) {
-      // The leader leaves the end of a costly batch undone. Those connections must resend first,
-      // or a long pipeline would stay ahead of them in every batch.
+      // The leader may run only the start of an expensive batch. Wait until the connections whose
+      // commands it skipped have resent them, or a long pipeline would starve those connections.
       queueMicrotask(() => this.#owner.resume());
       return;
     }
@@ -149,7 +165,7 @@ export class Pipeline implements Caller {
     }
   }
 
-  /** Chooses the units of the next request, and whether it is a query. */
+  /** Chooses the commands and transactions of the next request, and notes if all are read-only. */
   #nextUnits(): readonly PendingUnit[] {
     const units = this.#units;
     const first = units[0]!;
@@ -257,7 +273,8 @@ export class Pipeline implements Caller {
   onFailed(_index: number, error: CasheError): void {
     this.#call = undefined;
     const failure = failureOfOp(error);
-    // A principal that may not write cannot send a request that writes, but its reads must work.
+    // One forbidden write gets the whole request denied. Resend its commands one by one, so that
+    // the permitted reads still succeed.
     if (failure.code === 'PERMISSION_DENIED' && this.#sentCount > 1) {
       this.#singleCount = this.#sentCount;
       this.#sentCount = 0;
@@ -300,7 +317,7 @@ export class Pipeline implements Caller {
     this.#isDelivering = false;
   }
 
-  /** Prepares the first unit's next attempt, after the leader has reported missing scripts. */
+  /** Prepares to resend the oldest pending command after the leader reported missing scripts. */
   #supply(digests: readonly Bytes[]): void {
     const unit = this.#units[0];
     if (unit === undefined) return;
@@ -311,7 +328,8 @@ export class Pipeline implements Caller {
     this.#sources = fits ? sources : none;
     this.#misses += 1;
     if (this.#misses === 1 && missing.length > 0 && fits) return;
-    // As an EVAL, a script that does not compile gets the compiler's error.
+    // The scripts are too large to attach, or attaching them did not help, perhaps because one does
+    // not compile. Send EVAL in place of EVALSHA, so that the client gets any compiler error.
     for (const script of missing) {
       unit.inline(script);
       if (this.#misses > 1) this.#port.scripts.delete(script.digest);
@@ -326,7 +344,9 @@ export class Pipeline implements Caller {
     this.#finish(failed.map((unit) => encodeError(failureText(failure, !unit.isReadOnly))));
   }
 
-  /** Ends the first units with these replies. */
+  /**
+   * Removes one pending command or transaction per reply, oldest first, and delivers the replies.
+   */
   #finish(replies: readonly Bytes[]): void {
     const units = this.#units;
     this.#remove(replies.length);

@@ -23,7 +23,7 @@ export interface PortStateOptions {
   readonly isTls: boolean;
 }
 
-/** Room in an op for everything but its routing key and its units. */
+/** Bytes reserved in a request for everything except its routing key and its commands. */
 const REQUEST_OVERHEAD_BYTES = 128;
 
 export class PortState {
@@ -36,9 +36,9 @@ export class PortState {
   readonly fanOut: FanOut;
   readonly scripts: ScriptCache;
   readonly slowLog: SlowLog;
-  /** The quota for the input that connections hold. */
+  /** The quota for buffered request bytes across all connections. */
   readonly input: Quotas;
-  /** The limit on the units and scripts of one request. */
+  /** Maximum total size of the commands and scripts in one request to the leader. */
   requestBytesMax = 0;
   isSharded = false;
   /** Anonymous clients have no permission, so they must send AUTH first. */

@@ -17,7 +17,7 @@ import {
 } from '../../wire/pubsub.js';
 import { type Client, type ConnectionCommand, LATER } from './client.js';
 
-/** The letter that starts the names of a kind's commands and pushes. */
+/** The prefix of command and message names for each kind of subscription, as in PSUBSCRIBE. */
 const LETTERS: Record<SubscriptionKind, string> = { channel: '', pattern: 'p', shard: 's' };
 const NOUNS: Record<SubscriptionKind, string> = {
   channel: 'channel',
@@ -99,7 +99,8 @@ class ClientSubscriber implements Subscriber {
       replies += this.#encode([type, name, this.#countFor(kind)]);
     }
     this.#updateMode();
-    // Waiting for the other nodes makes their counts exact once the client has the reply.
+    // Reply only once the other nodes know of the change, so that their subscriber counts are
+    // exact.
     this.#pubsub.confirm(() => this.#client.replyEncoded(replies));
   }
 

@@ -172,7 +172,8 @@ export class RedisServer {
   #refresh(): void {
     const { dispatcher, needsAuthentication } = this.#port;
     this.#port.refresh();
-    // Clients run transactions and scripts on any keys, which a split would break.
+    // Suspend automatic shard splits. Redis clients use arbitrary keys together in transactions and
+    // scripts, which fail once those keys are on different shards.
     dispatcher.calls.holdSplits(SplitHold.REDIS_PORT);
     const isNowClosed = this.#port.needsAuthentication && !needsAuthentication;
     for (const connection of this.#connections) {

@@ -15,7 +15,7 @@ export interface Script {
 }
 
 interface CachedScript extends Script {
-  /** Clients keep only the digest of a script from SCRIPT LOAD, so it is evicted last. */
+  /** Added by SCRIPT LOAD. Such a script is evicted last, because clients keep only its digest. */
   isLoaded: boolean;
   isUsed: boolean;
 }

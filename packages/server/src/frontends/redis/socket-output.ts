@@ -8,7 +8,10 @@ export class SocketOutput {
   isFull = false;
   readonly #socket: Socket;
   readonly #port: PortState;
-  /** The identity from before any AUTH, so that it is the same for every charge. */
+  /**
+   * The client's identity before any AUTH. It never changes, so output quota is always returned to
+   * the client that it was taken from.
+   */
   readonly #origin: Origin;
   #text: Bytes = '';
   #chargedBytes = 0;
@@ -34,7 +37,7 @@ export class SocketOutput {
     this.#text = '';
     const { limits, portLimits, dispatcher } = this.#port;
     const unsent = socket.writableLength;
-    // Only a socket that needs to drain emits the event that ends the charge.
+    // Count output against the quota only if the socket will emit 'drain', which releases it.
     if (unsent <= limits.freeBytes || !socket.writableNeedDrain || socket.destroyed) return;
     const growth = unsent - this.#chargedBytes;
     if (growth <= 0) return;

@@ -5,7 +5,7 @@ import { tooLarge } from './error-replies.js';
 import { bytesOf, PendingUnit } from './pending-unit.js';
 import type { PortState } from './port-state.js';
 
-/** A connection command, which runs after the transaction. */
+/** A queued command that this node runs itself, after the leader has run the transaction. */
 export interface QueuedLocal {
   /** The position of its reply in the reply to EXEC. */
   readonly index: number;
@@ -22,7 +22,10 @@ export class Transaction {
     return this.unit?.heldBytes ?? 0;
   }
 
-  /** Queues a command, or a connection command if `command` is undefined. Returns any error. */
+  /**
+   * Queues a command for the leader or, if `command` is undefined, for this node to run itself.
+   * Returns the error text if it cannot be queued.
+   */
   queue(
     command: Command | undefined,
     args: CommandArgs,
@@ -53,17 +56,23 @@ export class Transaction {
   }
 }
 
-/** They run without yielding to the event loop, so their number is limited. */
+/**
+ * Maximum commands per transaction that this node runs itself. They run without yielding to the
+ * event loop.
+ */
 const LOCALS_MAX = 16;
 const TOO_MANY_LOCALS = `ERR a transaction may have ${LOCALS_MAX} connection commands and one LIST`;
 
-/** CLIENT LIST takes time proportional to the number of connections. */
+/** A transaction may have only one CLIENT LIST, whose cost grows with the number of connections. */
 function isList(args: CommandArgs): boolean {
   return /^list$/i.test(args[1] ?? '');
 }
 
 export class Watches {
-  /** The first token of each key, by database and key. */
+  /**
+   * The token that the first WATCH of each key returned, by database and key. The leader uses it to
+   * detect a change.
+   */
   readonly #tokens = new Map<Bytes, Bytes>();
   firstKey: Bytes | undefined;
   /** A WATCH has failed, so the transaction must not run. */
@@ -74,7 +83,7 @@ export class Watches {
     return [...this.#tokens.values()];
   }
 
-  /** The arguments must not be slices of the input. */
+  /** Pass copies of `key` and `token`: a slice would keep its whole input buffer in memory. */
   add(database: number, key: Bytes, token: Bytes): void {
     const name = `${database} ${key}`;
     if (this.#tokens.has(name)) return;

@@ -39,7 +39,7 @@ export function addBackupRoute(scope: FastifyInstance, { node, served }: RoutePa
       };
       const copyAll = async (): Promise<void> => {
         for (const group of groups) await copy(node, group, call.origin, file, write);
-        // A split during the backup could have moved keys past it.
+        // A split during the backup may have moved keys to a new shard, which was not copied.
         if ((await shardsOf(call)).length !== groups.length) throw splitting();
         file.end(backupFrame(new Uint8Array(0)));
       };

@@ -27,7 +27,7 @@ const types: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** The libraries' own builds, by the paths that the console's page uses. */
+/** Maps the URL paths of third-party libraries to the files in their npm packages. */
 const libraries: Readonly<Record<string, string>> = {
   'lib/preact.js': 'preact',
   'lib/preact-hooks.js': 'preact/hooks',

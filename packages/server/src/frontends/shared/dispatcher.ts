@@ -168,7 +168,10 @@ export class Dispatcher {
     }
   }
 
-  /** The principal's proxy session, for a frontend with its own quotas. */
+  /**
+   * Returns the SDK core through which this node runs a principal's ops. Using it directly skips
+   * the dispatcher's quotas, so the frontend must enforce its own.
+   */
   core(principal: string): Core {
     return this.#options.sessions.core(principal);
   }

@@ -1,7 +1,7 @@
 /** Integers and floats as binary strings, for `struct` and `cmsgpack`. All are big-endian. */
 import type { Bytes } from '@cashe/codec';
 
-/** Up to this size, an integer is exact as a number. */
+/** An integer of up to this many bytes fits a JavaScript number exactly. */
 const EXACT_BYTES = 6;
 
 /** Encodes the low bytes of a whole number in two's complement. */

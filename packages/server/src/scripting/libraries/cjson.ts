@@ -64,7 +64,10 @@ function settingFunctions(lua: Lua, current: CurrentRun): Record<string, LuaFunc
   };
   const flagOrNull: Parser = (L, index) =>
     lua.stringAt(L, index) === 'null' ? 'null' : flag(L, index);
-  /** Builds a function that changes the settings for which it gets arguments, and returns all. */
+  /**
+   * Builds a Lua function such as `cjson.encode_max_depth`. Each non-nil argument changes one
+   * setting, and the function returns the current values of its settings.
+   */
   const accessor = (parsers: Partial<Record<keyof JsonSettings, Parser>>): LuaFunction => {
     const entries = Object.entries(parsers) as [keyof JsonSettings, Parser][];
     return (L) => {

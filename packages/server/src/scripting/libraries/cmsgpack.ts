@@ -67,7 +67,9 @@ function encodeNumber(lua: Lua, value: number): Bytes {
   return tagged((value < 0 ? 0xd0 : 0xcc) + power, value, 1 << power);
 }
 
-/** The header of a string, an array or a map. The tag for 32 bits follows the one for 16. */
+/**
+ * Encodes the header of a string, array or map. The type byte for a 32-bit length is `tag16` + 1.
+ */
 function header(length: number, fixedLimit: number, fixedTag: number, tag16: number): Bytes {
   if (length < fixedLimit) return String.fromCharCode(fixedTag + length);
   return length <= 0xffff ? tagged(tag16, length, 2) : tagged(tag16 + 1, length, 4);
@@ -144,7 +146,7 @@ function unpack(lua: Lua, L: State, limit: number, offset: number): number {
   const { api } = lua;
   const data = lua.checkString(L, 1);
   if (offset < 0 || limit < 0) {
-    // Redis prints the length of the input in place of the limit.
+    // The "limit" in this message is the input's length, to match Redis's message exactly.
     lua.raise(L, `Invalid request to unpack with offset of ${offset} and limit of ${data.length}.`);
   }
   if (offset > data.length) {

@@ -104,7 +104,7 @@ class Format {
 function pack(lua: Lua, L: State): number {
   let packed = '';
   let argument = 1;
-  // Redis reports the first missing argument as nil.
+  // Push a nil, so that the error for a missing argument says "got nil", as in Redis.
   lua.api.lua_pushnil(L);
   for (const format = new Format(lua, L); format.next(); ) {
     packed += '\0'.repeat(format.padding(packed.length));
@@ -119,7 +119,7 @@ function packField(lua: Lua, L: State, format: Format, argument: number): Bytes 
   if (option === 's') return `${lua.checkString(L, argument)}\0`;
   if (option === 'c') {
     const text = lua.checkString(L, argument);
-    // Redis reports the position of the next argument in this error.
+    // `argument + 1` is off by one on purpose, to match Redis's error message.
     if (text.length < size) lua.raiseArgument(L, argument + 1, 'string too short');
     return size === 0 ? text : text.slice(0, size);
   }
@@ -162,7 +162,7 @@ function unpack(lua: Lua, L: State): number {
   return api.lua_gettop(L) - base;
 }
 
-/** The length of a `c0` field is the value before it, which is then not returned. */
+/** Pops the previously unpacked value, which gives the length of a `c0` (string) field. */
 function popSize(lua: Lua, L: State, base: number): number {
   if (lua.api.lua_gettop(L) === base || lua.api.lua_isnumber(L, -1) === 0) {
     lua.raise(L, "format 'c0' needs a previous size");

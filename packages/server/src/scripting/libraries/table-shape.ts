@@ -3,8 +3,8 @@ import { LuaType, type State } from '../lua/api.js';
 import type { Lua } from '../lua/lua.js';
 
 /**
- * Returns the number of keys and the largest one if all are positive integers, and otherwise
- * undefined. The table is on top of the stack, which needs two free slots.
+ * If all keys of the table on top of the stack are positive integers, returns their count and the
+ * largest key, and otherwise undefined. Needs two free stack slots.
  */
 export function arrayShape(lua: Lua, L: State): { count: number; last: number } | undefined {
   const { api } = lua;

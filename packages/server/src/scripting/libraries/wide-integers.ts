@@ -12,7 +12,10 @@ const radixes: Readonly<Record<string, number>> = { d: 10, i: 10, u: 10, o: 8, x
 const STEPS_PER_WIDE_INTEGER = 8;
 const UINT64_MAX = 2n ** 64n - 1n;
 
-/** Formats each integer that needs more than 31 bits here, and passes it on as a string. */
+/**
+ * Wraps `string.format`. Integer arguments that are negative or exceed 31 bits are formatted in
+ * JavaScript, and passed to the original function as strings.
+ */
 export function wideFormat(lua: Lua, format: LuaFunction): LuaFunction {
   const { api } = lua;
   return (L) => {

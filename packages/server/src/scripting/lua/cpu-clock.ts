@@ -24,7 +24,7 @@ export class CpuClock {
   readonly #allowedMs: number;
   readonly #startCpuMs: number;
   readonly #startMs = performance.now();
-  /** The wall time before which the allowance cannot be used up. */
+  /** Before this wall time, `allowedMs` cannot be exceeded, so the CPU clock need not be read. */
   #earliestMs: number;
 
   constructor(cpuMs: () => number, allowedMs: number) {
@@ -34,7 +34,7 @@ export class CpuClock {
     this.#earliestMs = this.#startMs + allowedMs;
   }
 
-  /** Returns how far the work has exceeded the allowance, or 0. */
+  /** Returns the CPU time used beyond `allowedMs`, or 0. */
   excessMs(): number {
     const nowMs = performance.now();
     if (nowMs <= this.#earliestMs) return 0;

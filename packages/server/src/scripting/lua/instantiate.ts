@@ -23,7 +23,7 @@ declare const WebAssembly: {
 
 /** Everything that the interpreter can reach outside its own memory. */
 interface Runtime {
-  /** Returns more fuel, or throws. */
+  /** Called when the interpreter has used up its fuel (work allowance). Returns more, or throws. */
   refuel(): number;
   /** Calls a function pointer and catches `longjmp`. */
   invoke(pointer: number, first: number, second: number): void;
@@ -34,8 +34,9 @@ interface Runtime {
 }
 
 /**
- * A new import would renumber all functions, so the metering calls an existing one that has the
- * right type. Only `os.clock`, which scripts do not get, uses it otherwise.
+ * The WebAssembly import through which metered code requests more fuel. Adding an import would
+ * renumber all functions, so an existing one of the right type is reused. Its only other caller is
+ * `os.clock`, which scripts cannot use.
  */
 const REFUEL_IMPORT = { index: 5, name: '_emscripten_get_now_is_monotonic' };
 

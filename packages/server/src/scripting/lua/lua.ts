@@ -22,9 +22,15 @@ import { functionLinker, instantiateLua } from './instantiate.js';
 const PAGE_BYTES = 64 * 1024;
 const SCRATCH_BYTES = 16 * 1024;
 const STEPS_PER_REFUEL = 50;
-/** Most scripts end within this many refuelings, and never read the clock. */
+/**
+ * The CPU time limit starts only after the interpreter has requested more fuel (work allowance)
+ * this many times. Most scripts end sooner, and so avoid the cost of reading the clock.
+ */
 const UNTIMED_REFUELS = 100;
-/** The C stack has no guard page. This is more than it can grow between two refuelings. */
+/**
+ * A script is stopped when less C stack than this is free. The stack has no guard page and is
+ * checked only periodically, so this exceeds what it can grow between two checks.
+ */
 const STACK_RESERVE_BYTES = 2 * 1024 * 1024;
 const BYTECODE_MARK = '\x1b';
 /** The size of `lua_Debug`, and the offsets of its fields. */
@@ -90,9 +96,11 @@ export class Lua {
     this.state = api.luaL_newstate();
   }
 
-  /** Saves the memory for `reset`. It holds static data, the stack and the heap, in that order. */
+  /**
+   * Snapshots Lua's memory for `reset`. Its layout is static data, then the stack, then the heap.
+   */
   save(): void {
-    // The allocator has no free block of this size, so it takes it from the end of the heap.
+    // Find the end of the used heap: no free block is this large, so malloc allocates at the end.
     const last = this.api.malloc(PAGE_BYTES);
     this.#saved = {
       statics: this.#bytes.slice(0, this.#stackEnd),
@@ -108,7 +116,7 @@ export class Lua {
     this.api.stackRestore(this.#stackBase);
   }
 
-  /** Starts to charge the work to a payer, or stops charging. */
+  /** Sets the work budget that pays for further execution; undefined stops the accounting. */
   chargeTo(payer: Payer | undefined): void {
     this.#payer = payer;
     this.#refuels = 0;
@@ -127,7 +135,7 @@ export class Lua {
     this.api.lua_settop(L, -count - 1);
   }
 
-  /** Makes room on the stack. A function may push 20 values without it. */
+  /** Makes room on Lua's stack. A function that pushes at most 20 values need not call this. */
   reserve(L: State, slots: number): void {
     if (this.api.lua_checkstack(L, slots) === 0) this.raise(L, 'stack overflow');
   }
@@ -233,7 +241,7 @@ export class Lua {
     };
   }
 
-  /** Copies the text into Lua's memory. The caller frees the result unless it is the scratch. */
+  /** Copies the text into Lua's memory. The caller must free the result unless it is `#scratch`. */
   #place(text: Bytes): number {
     this.charge(text.length / MOVED_BYTES_PER_STEP);
     const pointer = text.length <= SCRATCH_BYTES ? this.#scratch : this.api.malloc(text.length);
@@ -265,7 +273,7 @@ export class Lua {
   }
 
   #checkStack(): void {
-    // `stackSave` is metered too, and must not check the stack again when it refuels.
+    // Suspend metering: `stackSave` is metered code too, and could trigger this check recursively.
     const payer = this.#payer;
     this.#payer = undefined;
     const freeBytes = this.api.stackSave() - this.#stackEnd;
@@ -295,7 +303,7 @@ export class Lua {
   #grow(bytes: number): number {
     if (bytes > MEMORY_BYTES_MAX) throw overBudget('memory');
     const { memory } = this.api;
-    // Growing is slow, and pages take no physical memory until they are used.
+    // Grow to the maximum at once: growing is slow, and unused pages take no physical memory.
     memory.grow((MEMORY_BYTES_MAX - this.#bytes.length) / PAGE_BYTES);
     this.#bytes = new Uint8Array(memory.buffer);
     this.#words = new Int32Array(memory.buffer);

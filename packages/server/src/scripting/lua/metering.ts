@@ -7,7 +7,10 @@ const GLOBAL_SECTION = 6;
 const CODE_SECTION = 10;
 const HEADER_BYTES = 8;
 const LOOP = 0x03;
-/** A loop iteration costs 1. A call costs 1 more per this many bytes of code, up to a limit. */
+/**
+ * A loop iteration costs 1 fuel. A call costs 1, plus 1 per this many bytes of the called
+ * function's code, up to CALL_FUEL_MAX.
+ */
 const CODE_BYTES_PER_FUEL = 160;
 const CALL_FUEL_MAX = 4;
 

@@ -20,9 +20,9 @@ interface Counters {
 }
 
 export const HISTORY_SECONDS_MAX = 300;
-/** More than are shown, because a caller may not be allowed to read all of them. */
+/** More hot keys are kept than shown, because those that a caller may not read are filtered out. */
 const HOT_KEYS_MAX = 128;
-/** The walk for the largest keys takes 0.5 % of the node's time, and only while someone looks. */
+/** The scan for the largest keys runs 1 ms in every 200, and only for a minute after a request. */
 const WALK_STEP_MS = 1;
 const WALK_PAUSE_MS = 200;
 const WALK_REST_MS = 3_000;

@@ -2,7 +2,7 @@
 import type { Bytes } from '@cashe/codec';
 
 export interface KeyRate {
-  /** A stored key. */
+  /** The key as the store holds it, which also encodes its Redis database. */
   readonly key: Bytes;
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
@@ -16,7 +16,7 @@ interface Score {
 /** When this many keys are tracked, all but the `KEYS_KEPT` hottest are forgotten. */
 const KEYS_MAX = 1_024;
 const KEYS_KEPT = 256;
-/** The weight that a score keeps each second, so that rates cover about the last five seconds. */
+/** Scores are multiplied by this every second, so that rates cover about the last five seconds. */
 const DECAY = 0.8;
 const SCORE_MIN = 0.1;
 
@@ -35,7 +35,7 @@ export class HotKeys {
     else score.reads += weight;
   }
 
-  /** Ends a second, and returns the rates of the hottest keys. */
+  /** Call this once per second. Returns the rates of the hottest keys, and decays all scores. */
   tick(countMax: number): KeyRate[] {
     const rates = this.#ranked(countMax).map(([key, { reads, writes }]) => ({
       key,

@@ -2,13 +2,13 @@
 import { type Bytes, DATABASE_COUNT, type KeyView, type ValueType } from '@cashe/codec';
 
 export interface KeySize {
-  /** A stored key. */
+  /** The key as the store holds it, which also encodes its Redis database. */
   readonly key: Bytes;
   readonly type: ValueType;
   readonly bytes: number;
 }
 
-/** The keys of each shard that this node leads, by group. Valid until the caller returns. */
+/** The keys of each shard that this node leads, by group. Use the views only synchronously. */
 export type ShardViews = ReadonlyMap<number, Pick<KeyView, 'scan' | 'lookup'>>;
 
 interface Candidate {
@@ -22,10 +22,10 @@ const CANDIDATES_KEPT = 128;
 const PAGE_KEYS = 64;
 
 export class LargestKeys {
-  /** The number of keys that the longest walk has examined since the last complete one began. */
+  /** Keys examined by the last complete scan, or by the current one if it has examined more. */
   examinedCount = 0;
   #candidates = new Map<Bytes, Candidate>();
-  /** Only a larger key becomes a candidate. */
+  /** A key becomes a candidate for the largest keys only if it is larger than this. */
   #thresholdBytes = -1;
   #group = 0;
   #database = 0;

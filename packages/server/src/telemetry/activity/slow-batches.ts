@@ -17,7 +17,7 @@ interface SlowBatch {
   readonly ms: number;
   /** The distinct names of its ops and commands, in order. They never contain a client's text. */
   readonly names: readonly string[];
-  /** The first key, as a stored key. */
+  /** The batch's first key as the store holds it, which also encodes its Redis database. */
   readonly key: Bytes | undefined;
   readonly opCount: number;
 }
@@ -26,13 +26,13 @@ const BATCHES_PER_MINUTE_MAX = 10;
 const MINUTES_MAX = 5;
 const NAMES_MAX = 4;
 /**
- * A batch must be this much slower than the one that it replaces. Otherwise every batch would have
- * to be described while latency rises steadily.
+ * To enter a full list, a batch must be this many times slower than the fastest one in it.
+ * Otherwise steadily rising latency would incur the cost of recording every batch.
  */
 const REPLACEMENT_FACTOR = 1.1;
 
 export class SlowBatches {
-  /** Only a batch that took longer is worth passing to `add`. */
+  /** Callers can skip `add` for a batch that took no longer than this. */
   thresholdMs = 0;
   /** Slowest first. */
   #current: SlowBatch[] = [];

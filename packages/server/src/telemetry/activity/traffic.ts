@@ -32,7 +32,7 @@ interface TrafficPorts {
 }
 
 const SAMPLES_PER_SECOND = 200;
-/** Of a command or transaction with more keys, only the first are counted. */
+/** At most this many keys of a sampled command or transaction count towards the hot keys. */
 const KEYS_PER_SAMPLE_MAX = 8;
 
 export class Traffic implements ActivityObserver {
@@ -45,7 +45,9 @@ export class Traffic implements ActivityObserver {
   /** The number of ops from the previous sample to the next, and how many of them remain. */
   #gap = 1;
   #untilSample = 1;
-  /** Ops of this second: all up to the last sample, and the estimated writes among them. */
+  /**
+   * Ops in the current second up to the latest sample, and an estimate of the writes among them.
+   */
   #ops = 0;
   #writes = 0;
   #samples = 0;
@@ -69,7 +71,7 @@ export class Traffic implements ActivityObserver {
     }
   }
 
-  /** Ends a second, and adapts the sampling interval to its traffic. */
+  /** Call this once per second. Returns that second's traffic, and adapts the sampling interval. */
   tick(): TrafficSecond {
     const ops = this.#ops + this.#gap - this.#untilSample;
     const writes = this.#ops === 0 ? 0 : Math.round((ops * this.#writes) / this.#ops);
@@ -111,7 +113,7 @@ export class Traffic implements ActivityObserver {
     const weight = this.#gap;
     this.#ops += weight;
     if (writes) this.#writes += weight;
-    // A burst must not be sampled at the rate of the quiet second before it.
+    // Far more samples than planned means a burst after a quiet second: sample less often.
     if (++this.#samples % (2 * SAMPLES_PER_SECOND) === 0) this.#interval *= 16;
     this.#drawGap();
     return weight;

@@ -26,7 +26,7 @@ export function textReply(text: Bytes): Reply {
   return { kind: 'verbatim', text: `txt:${text}` };
 }
 
-/** A switch that has no effect here. */
+/** An ON|OFF subcommand of CLIENT that is accepted for compatibility and has no effect. */
 const ignoredSwitch: Subcommand = {
   arity: 3,
   run: (_client, args) => {

@@ -1,4 +1,4 @@
-/** The table of connection commands. */
+/** The table of connection commands, which the connected node runs itself, without the leader. */
 import type { ConnectionCommand } from '../client.js';
 import { clientCommand, slowLogCommand } from './clients.js';
 import { type ConfigParameter, configCommand } from './config.js';

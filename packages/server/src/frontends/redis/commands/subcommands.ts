@@ -7,12 +7,12 @@ import type { Connection } from '../connection.js';
 export type PortCommand = ConnectionCommand<Connection>;
 
 export interface Subcommand {
-  /** The length of `args`, including both names. -n means at least n. */
+  /** The length of `args`, including the command and subcommand names. -n means at least n. */
   readonly arity: number;
   run(client: Connection, args: CommandArgs): Reply | typeof LATER;
 }
 
-/** Returns the parts of a command that follow from its subcommands. HELP lists them. */
+/** Builds a command that dispatches to `subcommands`, and adds a HELP that lists them. */
 export function withSubcommands(
   name: string,
   subcommands: Readonly<Record<string, Subcommand>>,

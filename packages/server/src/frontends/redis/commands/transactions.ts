@@ -84,7 +84,8 @@ function watch(client: Connection, args: CommandArgs): typeof LATER {
     const tokens = decodeReply(reply);
     const isFull = watches.bytes + reply.length > port.requestBytesMax;
     if (!isArrayReply(tokens) || isFull) {
-      // A client may have pipelined its transaction, which must not run unguarded.
+      // WATCH failed, but the client may already have pipelined MULTI and EXEC. Make that EXEC
+      // fail, so that the transaction does not run with its keys unwatched.
       watches.isBroken = true;
       const error = encodeError(tooLarge('set of watched keys', port.requestBytesMax));
       client.replyEncoded(isArrayReply(tokens) ? error : reply);
@@ -115,7 +116,10 @@ function exec(client: Connection): Reply | typeof LATER {
   return LATER;
 }
 
-/** Applies the transaction's SELECT, and adds the replies of its connection commands. */
+/**
+ * Completes the leader's reply to EXEC: applies any SELECT in the transaction to the connection,
+ * then runs the queued commands that this node handles itself and inserts their replies.
+ */
 function completed(
   client: Connection,
   unit: PendingUnit,

@@ -65,9 +65,12 @@ interface BlockingOptions {
   readonly blockedMax?: number;
 }
 
-/** Half the calls that a node may forward to a peer, since each poll holds one of those. */
+/**
+ * Maximum blocked commands per node. Each one's long poll is a call forwarded to the leader, so
+ * this is half the limit on calls forwarded to one peer.
+ */
 const BLOCKED_MAX = 2048;
-/** The limit on the arguments of a command that waits. */
+/** Maximum total size of the arguments of a blocked command. */
 const ARGUMENT_BYTES_MAX = 64 * 1024;
 const WAIT_MS = 4000;
 /** The deadline of a poll: the longest wait plus the round trip. */
@@ -133,10 +136,13 @@ class Call implements BlockedCall {
   readonly #shared: Shared;
   readonly #request: BlockingRequest;
   #args: CommandArgs;
-  /** Undefined until the first attempt has found nothing. */
+  /** What to wait for. Undefined until the command has run once and found no data. */
   #wait: CommandWait | undefined;
   #timeoutReply: Bytes = '';
-  /** Set once the wait is over. It is sent unless an attempt in flight finds something. */
+  /**
+   * Set on a timeout or an unblock. Its reply is sent unless a run of the command that is still in
+   * flight returns data.
+   */
   #ending: { readonly reply: Bytes | undefined } | undefined;
   #isExecuting = false;
   #isOver = false;
@@ -264,7 +270,7 @@ class Call implements BlockedCall {
     } else if (LASTING.has(code)) {
       this.#fail(message);
     } else if (++this.#failures % FAILURES_PER_ATTEMPT === 0 || code === Code.PERMISSION_DENIED) {
-      // The attempt returns the proper error, such as NOPERM, or CROSSSLOT after a split.
+      // Running the command again yields the proper error: NOPERM, or CROSSSLOT after a split.
       this.#attempt();
     } else {
       this.#restartPoll(RETRY_MS);
@@ -276,7 +282,8 @@ class Call implements BlockedCall {
     const { scheduler, newId } = this.#shared;
     this.#pollNumber++;
     this.#retry?.cancel();
-    // The leader wakes a reader once per change, but always checks the keys of a new waiter.
+    // The leader wakes a non-consuming waiter (XREAD) only once per change, and that wake-up may be
+    // lost. A new waiter id makes the leader check the keys again.
     if (this.#wait?.consumes === false) this.#wait = { ...this.#wait, id: newId() };
     this.#retry = scheduler.after(delayMs, () => this.#poll());
   }
@@ -316,7 +323,8 @@ class Call implements BlockedCall {
     this.#retry?.cancel();
     if (this.#shared.waiting.delete(this)) this.#shared.quotas.give(this.#request.origin, 1);
     if (this.#group !== undefined) {
-      // Leaving the queue lets the leader wake the next waiter without a grace period.
+      // An empty key list removes this waiter from the leader's queue. The leader can then wake the
+      // next waiter at once, without waiting for this one to poll again.
       this.#send(this.#group, { ...this.#wait!, keys: [] }, () => undefined);
     }
     if (reply !== undefined) this.#request.done(reply);

@@ -26,7 +26,7 @@ export interface ExecuteInput {
 }
 
 interface Executed {
-  /** Decoded from RESP3. Only its items can be errors. */
+  /** Decoded from RESP3. It is never an error reply itself, but may contain nested ones. */
   readonly reply: Reply;
   readonly isWrite: boolean;
 }

@@ -34,7 +34,7 @@ export interface CommandTarget {
   run(op: Op): Promise<SettledOp>;
 }
 
-/** One per node or frontend. */
+/** Splits commands across shards and merges the replies. A node or frontend needs one instance. */
 export class FanOut {
   readonly #calls: Pick<Calls, 'hello'>;
   readonly #routingKeys = new RoutingKeys();
@@ -45,7 +45,10 @@ export class FanOut {
     this.#calls = calls;
   }
 
-  /** Whether the unit must go through `run` instead of travelling in a pipeline's request. */
+  /**
+   * Whether the command or transaction may involve several shards. If so it must go through `run`,
+   * and cannot share a request with other pipelined commands.
+   */
   isNeeded({ commands, isTransaction }: CommandUnit): boolean {
     if (isTransaction) return this.#isSharded() && commands.some(isGlobal);
     const args = commands[0]!;
@@ -54,12 +57,12 @@ export class FanOut {
     return command?.fansOut === true && this.#isSharded() && keysOf(command, args).length > 1;
   }
 
-  /** Whether the unit runs in parts, on several shards. */
+  /** Whether the command or transaction spans several shards. */
   isSplit(unit: CommandUnit): boolean {
     return this.#isSharded() && this.isNeeded(unit);
   }
 
-  /** Runs any unit. Rejects with a CasheError, or with what `target.run` throws. */
+  /** Runs any command or transaction. Rejects with a CasheError, or what `target.run` throws. */
   async run(unit: CommandUnit, target: CommandTarget): Promise<Reply> {
     const shards: Shards = {
       shardOf: (slot) => this.#slotMap()[slot]!,
@@ -72,7 +75,7 @@ export class FanOut {
       return (isGlobal(args) ? runOnAllShards : runPerShard)(args, isWrite, shards);
     }
     const reply = await shards.run(unit, slotOfBinary(firstKeyOf(unit) ?? ''));
-    // This node may not know of a split yet.
+    // CROSSSLOT can mean that the shard was split without this node knowing yet: retry per shard.
     const isSplit = isCrossSlot(reply) && !unit.isTransaction && commandNamed(args[0]!)?.fansOut;
     return isSplit ? runPerShard(args, isWrite, shards) : reply;
   }

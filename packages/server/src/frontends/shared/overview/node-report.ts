@@ -14,7 +14,7 @@ export interface ReportSources {
   readableBy(origin: Origin): (key: Bytes) => boolean;
 }
 
-/** The length of each list of keys and requests. */
+/** Maximum length of the lists of hot keys, largest keys and slow requests. */
 export const LISTED_MAX = 20;
 
 export function nodeReport(

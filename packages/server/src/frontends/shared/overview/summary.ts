@@ -98,7 +98,7 @@ function nodeOf(member: MemberView, reports: Reports, shards: ShardOverview[]): 
   };
 }
 
-/** Groups that are unavailable for the same reason share a sentence. */
+/** Returns one sentence per cause of an outage, naming the Raft groups that it affects. */
 function outages(shards: readonly ShardOverview[], reports: Reports): string[] {
   const groupsByCause = new Map<string, number[]>();
   for (const { group, leader, replicas, slots } of shards) {
@@ -126,7 +126,10 @@ function nodeProblems(nodeId: string, report: NodeReport | undefined): string[] 
   return [`Node ${nodeId} is not ready: ${report.problems.join('; ')}.`];
 }
 
-/** Points are matched by their age, so that a node with a wrong clock still lines up. */
+/**
+ * Merges the nodes' histories. Points are aligned by age, not by timestamp, so that a node with a
+ * wrong clock still lines up.
+ */
 function historyOf(reports: readonly NodeReport[]): ActivityPoint[] {
   const length = Math.max(0, ...reports.map(({ history }) => history.length));
   return Array.from({ length }, (_, at) => {
@@ -150,7 +153,8 @@ function historyOf(reports: readonly NodeReport[]): ActivityPoint[] {
 function samplesOf(reports: readonly NodeReport[]): Samples | undefined {
   const all = reports.flatMap(({ samples }) => samples ?? []);
   if (all.length === 0) return undefined;
-  // Several nodes serve one key with stale reads, and after a leader change.
+  // Sum each key's rates across nodes. Several nodes can report the same key, because followers
+  // serve stale reads and leaders change.
   const hot = new Map<string, HotKey>();
   for (const { key, readsPerMinute, writesPerMinute } of all.flatMap(({ hotKeys }) => hotKeys)) {
     const id = `${key?.database} ${key?.escaped} ${key?.name}`;
