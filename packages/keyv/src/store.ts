@@ -22,13 +22,14 @@ const failClosed = { failOpen: false } as const;
 const readText = { ...failClosed, as: 'string' } as const;
 
 /**
- * A Keyv storage adapter. It implements the interface of Keyv 5, which Keyv 6 wraps in its bridge
- * adapter. The bridge recognizes a full adapter by its methods being declared `async`.
+ * A Keyv storage adapter. It implements the interface of Keyv 5, which Keyv 6 wraps in a
+ * compatibility layer. The methods must be declared `async`, because that layer checks for it to
+ * recognize a complete adapter.
  */
 export class KeyvCashe extends EventEmitter {
-  /** Set by Keyv, so each Keyv instance needs a store of its own. */
+  /** Keyv overwrites this with its own namespace, so two Keyv instances cannot share a store. */
   namespace: string | undefined = undefined;
-  /** The dialect is etcd because Keyv 5 offers `iterator()` only for the dialects that it knows. */
+  /** Claims to be etcd, because Keyv 5 offers `iterator()` only for the stores that it knows. */
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
   readonly #connection: Exclude<Connection, URL>;
   readonly #keyPrefix: string;
@@ -67,7 +68,7 @@ export class KeyvCashe extends EventEmitter {
     try {
       return (await (await this.#connect()).get(stored, readText)) as Value | undefined;
     } catch (error) {
-      // Emit the error here, because Keyv 5 silently drops failed reads, unlike other failures.
+      // Keyv 5 emits `error` for failed writes but not for failed reads, so emit it here.
       if (!this.#isKeyv6) this.emit('error', error);
       throw error;
     }

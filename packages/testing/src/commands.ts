@@ -12,16 +12,19 @@ import {
 import { type EvaluatedRequest, Evaluator, type WatchedKeys } from '@cashe/commands';
 import { encodeOutcomes, type RecencyHints, type StateMachine } from '@cashe/store';
 
-/** Room in an entry for everything but the commands' replies and effects. */
+/** Bytes of a log entry that are reserved for everything but the commands' replies and writes. */
 const FRAMING_BYTES = 64 * 1024;
 
 export class TestCommands {
   readonly #store: StateMachine;
   readonly #hints: RecencyHints;
   readonly #bytesMax: number;
-  /** Unix time at cluster time 0, so that advancing the test's clock advances both. */
+  /**
+   * The Unix time at which the cluster's clock read 0. Commands derive the Unix time from it, so
+   * advancing the test's clock advances their time too.
+   */
   readonly #wallOffsetMs = Date.now();
-  /** The stamp of each key that has not changed since a client watched it. */
+  /** For Redis WATCH: a unique token per watched key, which is removed when the key changes. */
   readonly #stamps = new Map<Bytes, Bytes>();
   #stampCount = 0;
 
@@ -40,13 +43,16 @@ export class TestCommands {
     return bytesOfBinary(encodeCommandResult(evaluated));
   }
 
-  /** Returns the outcomes of a batch of `execute` ops, which the next entry must carry. */
+  /**
+   * Evaluates a batch of `execute` ops (Redis write commands). Returns their encoded replies and
+   * writes, which the caller must apply as the next log entry.
+   */
   round(
     envelope: BatchEnvelope,
     ops: readonly (DecodedOp | undefined)[],
     clusterTimeMs: number,
   ): Uint8Array {
-    // The store responds to a retried or rejected batch by itself.
+    // Do not evaluate a duplicate or rejected batch. The store produces its response on apply.
     if (!this.#store.admitRound().admits(envelope)) return encodeOutcomes([]);
     const evaluator = this.#evaluator(clusterTimeMs);
     let bytesLeft = this.#bytesMax;

@@ -1,6 +1,6 @@
 /**
- * @cashe/bench: the cluster launcher, trace replay and exact-LRU model, shared with chaos and
- * tests.
+ * @cashe/bench: the cluster launcher, trace replay and exact-LRU model, shared with tools/chaos and
+ * the tests.
  */
 
 export { CallerProcess } from './caller/caller-process.js';

@@ -157,7 +157,7 @@ export class AdminClient implements AdminInvoker {
           const failure = failureOf(error, context);
           if (failure.outcome !== 'notCommitted' || !isTransient(error)) throw failure;
           context.isWriteInFlight = false;
-          // Report the most informative error: a timeout never replaces an earlier error.
+          // A timeout says little about the cause, so it never replaces an earlier attempt's error.
           if (reported === undefined || error.status !== 'DEADLINE_EXCEEDED') reported = error;
         }
       }
@@ -210,7 +210,8 @@ export class AdminClient implements AdminInvoker {
     context.throwIfCancelled();
     const existing = this.#channels.get(address);
     if (existing?.isUsable) return existing;
-    // The old connection may have received GOAWAY, so let its calls in flight finish.
+    // The old connection may only be draining after an HTTP/2 GOAWAY, so let its calls in flight
+    // finish.
     existing?.closeWhenIdle();
     const endpoint = endpointOf(address);
     if (endpoint === undefined) throw new RpcError(address, 'UNAVAILABLE', 'invalid address');

@@ -8,7 +8,7 @@ import type { CallOptions } from '../options/options.js';
 export interface AdminCallOptions extends CallOptions {
   /** Sends the call to this node only, as `host:port`. */
   readonly endpoint?: string | undefined;
-  /** False: try each node once, instead of retrying until the timeout. */
+  /** If false, each node is tried only once. By default the call retries until its timeout. */
   readonly retry?: boolean | undefined;
 }
 
@@ -32,7 +32,7 @@ export interface FieldSchema {
   /** The type name, if the kind is `message`. */
   readonly message?: string;
   readonly isRepeated?: boolean;
-  /** An absent value is undefined, not the zero value. */
+  /** If true, an absent field decodes to undefined instead of to protobuf's zero value. */
   readonly isOptional?: boolean;
   /** If the field is in a oneof, the name of the property that holds it as `{ $case, value }`. */
   readonly oneof?: string;
@@ -44,6 +44,9 @@ export interface MethodSchema {
   readonly path: string;
   readonly request: string;
   readonly response: string;
-  /** A `watch` sends the whole state in each message, so it can resume on another node. */
+  /**
+   * Decides how a failed call is retried. A `watch` is a stream that sends the whole state in each
+   * message, so it can resume on another node.
+   */
   readonly effect: 'read' | 'write' | 'watch';
 }

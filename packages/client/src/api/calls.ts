@@ -95,7 +95,8 @@ export class Calls {
 
   /**
    * Wraps the callbacks to notify this client's local caches of the writes in `ops` just before the
-   * promise settles. They were already notified once, at submission.
+   * promise settles. The caches were notified at submission too, but a read may have cached an old
+   * value since then.
    */
   #reporting<T>(ops: readonly Op[], { resolve, reject }: Settle<T>): Settle<T> {
     const { ownWrites } = this.#settings;

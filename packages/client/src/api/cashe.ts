@@ -164,7 +164,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
 
   /**
    * The Redis commands: hashes, lists, sets, sorted sets, streams, transactions and Lua scripts.
-   * Database 0 holds the keys of all other methods.
+   * The client's other methods, such as `get` and `set`, use the keys of Redis database 0.
    */
   get commands(): Commands<F> {
     this.#commands ??= this.#createCommands();
@@ -404,7 +404,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: SetOptions<A> = noOptions,
     batches?: unknown,
   ): Promise<SetResult<ValueOf<A>>[]> {
-    // In `batches.map(cashe.setMany, cashe)`, the number is an index and not a misplaced TTL.
+    // `batches.map(cashe.setMany, cashe)` passes an index and the array as extra arguments. Ignore
+    // them, instead of rejecting the index as a misplaced TTL.
     if (typeof options === 'number' && Array.isArray(batches)) return this.setMany(entries);
     const makeOps = (checked: SetOptions): Op[] => setOps(entries, checked);
     const conversion = this.#conversions(options).set as Conversion<SetResult<ValueOf<A>>>;

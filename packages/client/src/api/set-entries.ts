@@ -69,8 +69,8 @@ export function checkedTags(tags: readonly string[]): readonly string[] {
 export function setOp({ key, value }: SetEntry, { ttlMs, keepTtl }: Expiry): Op {
   const bytes = bytesOf(key, value);
   if (ttlMs === null) return opFor.set(key, bytes, 0, keepTtl, true);
-  // In an op, a TTL of 0 means "not specified". An explicit 0 is invalid, so it becomes -1, which
-  // the core rejects.
+  // In an op, a TTL of 0 means "not specified". A caller's `ttlMs: 0` is invalid, so pass -1, which
+  // fails validation when the op is submitted.
   return opFor.set(key, bytes, ttlMs === 0 ? -1 : ttlMs, keepTtl);
 }
 

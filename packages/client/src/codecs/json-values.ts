@@ -61,8 +61,8 @@ function objectLossOf(value: object): Loss | undefined {
   if ('then' in value && typeof value.then === 'function') return ['a Promise', 'await it first'];
   const type = typeNameOf(value);
   if (richTypes.includes(type)) return [`a ${type}`, RICH_HINT];
-  // An unknown type name alone proves no loss, because a class may set Symbol.toStringTag and still
-  // keep its data in enumerable properties.
+  // An unfamiliar type name does not prove that JSON would lose data: a class may set
+  // Symbol.toStringTag and still keep its data in enumerable properties.
   const isOpaque = (!plainTypes.includes(type) || Symbol.iterator in value) && isEmpty(value);
   if (!isOpaque && type !== 'Error' && !ArrayBuffer.isView(value)) return undefined;
   return [`an object of type ${type}`, 'convert it to plain data'];

@@ -1,17 +1,18 @@
 /**
- * Guards the order of one client's calls. The core keeps the order of ops, but a command can need a
- * second op: the leader left it undone, or it spans shards. A write must not send that op once a
- * later call on one of its slots has run or may still run.
+ * Keeps one client's Redis commands in call order. Ops are sent in submission order, but a command
+ * may need to submit another op later: the leader skipped the command and it must be resent, or it
+ * spans shards. A write must not send that late op once a later call on one of its hash slots has
+ * run or may still run.
  *
- * A leader that runs out of time leaves the whole rest of a batch undone. Those commands do not
- * block each other, and are sent again in their order.
+ * A leader that runs out of time skips all remaining commands of a batch. Those commands do not
+ * block each other, and are resent in their original order.
  */
 import { type Op, opRule, SLOT_COUNT, slotOfKey } from '@cashe/codec';
 import type { OwnWrites } from '../recipes/own-writes.js';
 
 export interface Ticket {
   readonly position: number;
-  /** Undefined for all slots. */
+  /** The hash slots that the call touches, or undefined if it touches all of them. */
   readonly slots: readonly number[] | undefined;
   readonly isWrite: boolean;
   opsInFlight: number;
@@ -19,7 +20,7 @@ export interface Ticket {
 
 export class CallOrder {
   readonly #ownWrites: OwnWrites;
-  /** By slot, the position of the last call that may have run. */
+  /** For each hash slot, the call-order position of the latest call that may have run on it. */
   readonly #ran = new Float64Array(SLOT_COUNT);
   readonly #open = new Set<Ticket>();
   #position = 0;
@@ -29,9 +30,10 @@ export class CallOrder {
     this.#ownWrites = ownWrites;
   }
 
-  /** Pair each call with `ended`. */
+  /** Registers a new command. Pass the returned ticket to `ended` when the command finishes. */
   started(slots: Ticket['slots'], isWrite: boolean): Ticket {
-    // The other methods pay for this only while a command is in flight.
+    // Track the ops of the key-value methods (`get`, `set`, ...) only while a write command is in
+    // flight, so that they have no overhead otherwise.
     if (isWrite && this.#openWrites++ === 0) this.#ownWrites.onAnyOp = this.#onOp;
     const ticket = { position: ++this.#position, slots, isWrite, opsInFlight: 0 };
     this.#open.add(ticket);
@@ -43,7 +45,10 @@ export class CallOrder {
     if (ticket.isWrite && --this.#openWrites === 0) this.#ownWrites.onAnyOp = undefined;
   }
 
-  /** Returns false if the op must not be sent. Otherwise call `settled` when it has a result. */
+  /**
+   * Returns false if sending the ticket's next op could reorder a write after a later call. After
+   * true, call `settled` when the op has a result.
+   */
   maySend(ticket: Ticket): boolean {
     if (ticket.isWrite && ticket.position < this.#position && this.#isOvertaken(ticket))
       return false;

@@ -26,7 +26,10 @@ const infos: ReadonlyMap<string, CommandInfo> = new Map(
   }),
 );
 
-/** A command of a newer server is sent as a write, to the shard of its first argument. */
+/**
+ * Assumed for a command that this SDK does not know, such as one added by a newer server: it is a
+ * write, and its first argument is its key.
+ */
 const unknown: CommandInfo = {
   isWrite: true,
   fansOut: false,
@@ -56,7 +59,7 @@ function countedKeys(args: CommandArgs, countAt: number): Bytes[] {
   return count > 0 ? args.slice(countAt + 1, countAt + 1 + count) : [];
 }
 
-/** The first half of the arguments after STREAMS. */
+/** Returns the keys of XREAD or XREADGROUP: the first half of the arguments after STREAMS. */
 function streamKeys(args: CommandArgs): Bytes[] {
   const start = args.findIndex((arg) => arg.toLowerCase() === 'streams') + 1;
   return start === 0 ? [] : args.slice(start, start + ((args.length - start) >> 1));

@@ -138,7 +138,10 @@ class CommandClient {
     return this.#valueOf(await this.#run(unit, settings), unit, settings);
   }
 
-  /** Polls while a blocking command finds nothing, since a waiting op would stall the session. */
+  /**
+   * Runs a command or transaction. A blocking command such as BLPOP is emulated by polling, because
+   * an op that waited on the server would hold up the session's later writes.
+   */
   async #run(unit: CommandUnit, settings: Settings): Promise<Reply> {
     const waitMs = unit.isTransaction ? 0 : waitMsOf(unit.commands[0]!);
     if (waitMs === 0) return this.#runner.run(unit, settings);
@@ -164,7 +167,10 @@ class CommandClient {
   }
 }
 
-/** Returns 0 if the command does not block. An invalid timeout gets an error reply at once. */
+/**
+ * Returns how long the command may block in ms, or 0 if it never blocks. The timeout argument is
+ * not validated here: the server rejects an invalid one on the first attempt.
+ */
 function waitMsOf(args: CommandArgs): number {
   const { timeoutAt } = infoOf(args);
   return timeoutAt === 0 ? 0 : Number(args.at(timeoutAt)) * 1000 || Number.POSITIVE_INFINITY;

@@ -32,14 +32,17 @@ export function argumentOf(value: unknown, position: number): Bytes {
   if (value instanceof Uint8Array) return binaryOf(value);
   if (typeof value === 'bigint') return String(value);
   if (typeof value === 'number' && !Number.isNaN(value)) {
-    // Beyond 2^53, String pads the shortest distinguishing digits with zeros.
+    // Beyond 2^53, `String(value)` replaces the last digits with zeros. BigInt prints them exactly.
     const isWide = Number.isInteger(value) && Math.abs(value) >= 2 ** 53 && Math.abs(value) < 1e21;
     return String(isWide ? BigInt(value) : value).replace('Infinity', 'inf');
   }
   throw invalid(`argument ${position} must be a string, a number, a bigint or a Uint8Array`);
 }
 
-/** `outcome` goes into the errors, since a write takes effect even if its reply is unusable. */
+/**
+ * Converts a reply to a JavaScript value. Any CasheError that it creates carries `outcome`, because
+ * a write has taken effect even if its reply cannot be converted.
+ */
 export function valueOfReply(reply: Reply, as: ValueFormat, outcome: CasheOutcome): Value {
   if (typeof reply === 'string') {
     if (as === 'bytes') return new Uint8Array(Buffer.from(reply, 'latin1'));

@@ -1,5 +1,6 @@
 // @cashe/client/commands is internal: it may change in any release. The server's frontends and the
-// CLI share this code with the SDK, which loads it in `connect` to keep its import fast.
+// CLI share this code with the SDK. The SDK loads it only in `connect`, so that importing
+// @cashe/client stays fast.
 export { createCommands } from './commands.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';

@@ -1,4 +1,4 @@
-/** Converts error replies to the error codes and outcomes of the other APIs. */
+/** Converts Redis error replies to the error codes and write outcomes of CasheError. */
 import { type Bytes, type CommandUnit, textOfBinary } from '@cashe/codec';
 import { CasheError, type CasheErrorCode, type CasheOutcome, type Failure } from '../core/error.js';
 
@@ -6,7 +6,7 @@ const codes: ReadonlyMap<string, CasheErrorCode> = new Map([
   ['NOPERM', 'PERMISSION_DENIED'],
   ['OOM', 'RESOURCE_EXHAUSTED'],
 ]);
-/** After these errors, even a script has changed nothing. */
+/** Errors that guarantee that nothing was written, even by a script that had started to run. */
 const rolledBack = /^(NOSCRIPT|CROSSSLOT|OOM|EXECABORT) /;
 
 /** Splits an error reply into its code, which is ERR if it has none, and its whole text. */
@@ -16,8 +16,9 @@ export function partsOfError(reply: Bytes): { readonly code: string; readonly me
 }
 
 /**
- * Describes the error reply of a whole unit. A failed command has changed nothing, except that a
- * script keeps its earlier writes, and so do the other shards of a write that `wasSplit`.
+ * Converts the error reply of a command or transaction to a Failure. The outcome is `notCommitted`,
+ * except in two cases where it is `unknown`: a script keeps the writes that it made before the
+ * error, and a write that ran on several shards (`wasSplit`) may have succeeded on some.
  */
 export function failureOfReply(reply: Bytes, unit: CommandUnit, wasSplit: boolean): Failure {
   const isScript = !unit.isTransaction && /^eval(sha)?$/i.test(unit.commands[0]?.[0] ?? '');

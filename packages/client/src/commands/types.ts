@@ -15,7 +15,7 @@ export type CommandReply<V = string> =
   | { [field: string]: CommandReply<V> };
 
 export interface CommandOptions<A extends ValueFormat = ValueFormat> extends CallOptions {
-  /** From 0 to 15. The default is 0, which holds the keys of all other methods. */
+  /** The Redis database, from 0 to 15. Default: 0, which `cashe.get`, `cashe.set` etc. use. */
   readonly database?: number | undefined;
   /** The type of the strings in the reply. Default: the `values` given to `connect`. */
   readonly as?: A | undefined;
@@ -35,8 +35,8 @@ export type Script<F extends ValueFormat = 'string'> = <A extends ValueFormat = 
 ) => Promise<CommandReply<ValueOf<A>>>;
 
 /**
- * The Redis commands. Each runs exactly once. An error reply rejects with a CasheError whose
- * `replyCode` is the Redis error code, such as `WRONGTYPE`.
+ * The Redis commands. A call is never executed twice, even if the client has to resend it. An error
+ * reply rejects with a CasheError whose `replyCode` is the Redis error code, such as `WRONGTYPE`.
  */
 export interface Commands<F extends ValueFormat = 'string'>
   extends CommandMethods<ValueOf<F>, CommandReply<ValueOf<F>>> {

@@ -34,15 +34,18 @@ export interface UnitOptions {
   readonly database?: number | undefined;
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** The script that the unit runs by its digest. */
+  /** The Lua script that the command runs by its SHA-1 digest (EVALSHA). */
   readonly script?: { readonly digest: Bytes; readonly source: Bytes } | undefined;
 }
 
-/** A source up to this size travels with every call, which costs less than a second round trip. */
+/**
+ * A script's source is sent with every call if it is at most this large. That costs less than the
+ * extra round trip when the leader does not have the script.
+ */
 const INLINE_SCRIPT_BYTES_MAX = 1024;
-/** Limit on the pairs of shard and script that are remembered as loaded. */
+/** Maximum entries in the client's record of which scripts each shard has loaded. */
 const LOADED_SCRIPTS_MAX = 4096;
-/** The first byte of a CommandResult that has a reply. */
+/** The protobuf tag that starts an encoded CommandResult if it has a reply, so the command ran. */
 const REPLY_TAG = 0x0a;
 
 export class UnitRunner {
@@ -67,7 +70,7 @@ export class UnitRunner {
     return this.#ranges.length > 1;
   }
 
-  /** Submits the first op synchronously, so that the core sees all calls in their order. */
+  /** Submits the first op synchronously, so that ops are queued in the order of the calls. */
   async run(unit: CommandUnit, options: UnitOptions): Promise<Reply> {
     const { time, timeoutMs, ownWrites, startSpan } = this.#ports;
     const { signal, script, database = 0 } = options;
@@ -124,11 +127,14 @@ export class UnitRunner {
     if (isGlobal) return runOnAllShards(args, isWrite, shards);
     if (fansOut && this.isSharded) return runPerShard(args, isWrite, shards);
     const reply = await shards.run(unit, slot);
-    // The client may not know of a split yet.
+    // CROSSSLOT means that the cluster has been split into shards that the client does not know
+    // yet.
     return fansOut && isCrossSlot(reply) ? runPerShard(args, isWrite, shards) : reply;
   }
 
-  /** Sends the source along until the shard's leader has run the script. */
+  /**
+   * Runs a script. A large source is included only until the shard's leader is known to have it.
+   */
   async #withScript(
     { digest, source }: NonNullable<UnitOptions['script']>,
     slot: number,
@@ -171,7 +177,7 @@ export class UnitRunner {
         onRead: (_index, { value }) => received(value),
         onFailed: (_index, { code, message, outcome }) => {
           this.#order.settled(ticket, outcome !== 'notCommitted');
-          // The key of the core's error is only the routing key.
+          // Drop the original error's `key`, which is a made-up key that only routes the op.
           reject(new CasheError(code, message, { outcome }));
         },
       };
@@ -182,7 +188,8 @@ export class UnitRunner {
 }
 
 /**
- * Returns ops that affect the same keys as a write command, to invalidate near caches and loads.
+ * Describes a write command as stand-in ops on the same keys. They are never sent, and only serve
+ * to invalidate this client's near caches and running `getOrSet` loads.
  */
 function writesOf(keys: readonly Bytes[], isGlobal: boolean): Op[] {
   if (isGlobal) return [opFor.clear('')];

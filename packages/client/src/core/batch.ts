@@ -72,10 +72,10 @@ export class ReadBatchCalls {
   readonly consistency: Consistency;
   readonly deadlineMs: number;
   earliestMs: number;
-  /** Session and sequence number of the last write submitted before these reads. */
+  /** Session and sequence number of the last write before these reads, which they must see. */
   readonly session: number;
   readonly sequence: number;
-  /** The write session on which the latest send made the server wait, or 0 if none. */
+  /** The session whose writes the latest send told the server to wait for, or 0 if none. */
   sentAfterSession = 0;
   needsSend = true;
   transmission = 0;
@@ -171,7 +171,8 @@ export class Batcher {
         queue.shift();
         continue;
       }
-      // The leader evaluates commands in rounds, so they never share a batch with plain writes.
+      // Redis commands and plain writes never share a batch, because the leader evaluates commands
+      // before it proposes them, and proposes plain writes as they are.
       if (call.isWrite && calls.length > 0 && call.isEvaluated !== calls[0]!.isEvaluated) break;
       weight += opWeight(call.op);
       if (calls.length > 0 && weight > limits.batchOpsMax) break;

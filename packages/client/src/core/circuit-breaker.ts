@@ -4,8 +4,8 @@ import type { Clock, LinkFailure } from './ports.js';
 /** While the breaker is open, the pause between a timed-out call and the next probe. */
 const PAUSE_MS = 500;
 /**
- * Caps the waiting time added by each periodic `look`. A longer gap means that this process was
- * paused, not that the server was slow.
+ * The most that one periodic check (`look`) adds to the time without a response. A longer gap
+ * between checks means that this process was paused, not that the server was slow.
  */
 const LOOK_MS_MAX = 100;
 

@@ -26,7 +26,7 @@ interface Named extends ScanPage {
   readonly revision: number;
 }
 
-/** Approximate number of keys that one step of a clear removes, over all groups. */
+/** Approximate number of keys, over all groups, that a clear lists and deletes at a time. */
 const portionKeys = 4096;
 const groupKeysMin = 64;
 
@@ -37,9 +37,10 @@ export function askGroups(call: OpCall, ledger: CallLedger, groups: Groups): voi
 }
 
 /**
- * One step of clearing a prefix: every group lists a page of its keys, and each key is deleted
- * unless it has been written since the clear started. Revisions are per group, so a key whose slot
- * has migrated is compared with the starting revision of the group that owned it at the start.
+ * Clears one page of the keys with a prefix: every group lists some of its keys, and each key is
+ * deleted unless it has been written since the clear started. Revisions are per group, so a key
+ * whose slot has migrated is compared with the starting revision of the group that owned it at the
+ * start.
  */
 class ClearCall implements Caller {
   readonly deadlineMs: number;
@@ -48,7 +49,7 @@ class ClearCall implements Caller {
   readonly #call: OpCall;
   readonly #ledger: CallLedger;
   readonly #groups: Groups;
-  /** The state carried over from the previous step; empty in the first step. */
+  /** The cursor and starting revisions from the clear's previous page; empty for the first page. */
   readonly #range: ClearRange;
   /** Each group's page of keys; undefined until the group responds. */
   readonly #pages = new Map<number, Named | undefined>();
@@ -75,8 +76,9 @@ class ClearCall implements Caller {
     const { before, limit: stated, start } = this.#range;
     const groups = this.#groups.routes()?.withKeys ?? [0];
     const limit = stated || Math.max(groupKeysMin, Math.floor(portionKeys / groups.length));
-    // After the first step, disable the server's revision filter. The client filters instead,
-    // because it knows which group owned each slot when the clear started.
+    // After the first page, ask the server to list keys of any revision. The client itself skips
+    // keys that are newer than the clear, because only it knows which group owned each slot when
+    // the clear started.
     const spared = before.length === 0 ? [] : [Number.MAX_SAFE_INTEGER];
     const value = encodeClearRange({ start, before: spared, slots: [], limit });
     this.#pages.clear();
@@ -99,7 +101,8 @@ class ClearCall implements Caller {
       return;
     }
     const { before, slots } = this.#range.before.length > 0 ? this.#range : begun(pages, owners);
-    // Resume at the lowest cursor. Groups that got further have nothing left to remove in between.
+    // The next page starts at the lowest cursor of any group. Keys that other groups listed beyond
+    // that cursor are deleted now, so covering that range again is harmless.
     const [start] = pages.flatMap(({ cursor }) => cursor ?? []).sort(compareBytes);
     this.#next = start && encodeClearRange({ start, before, slots, limit: this.#range.limit });
     const had = slots.length === 0 ? routes.founded : unpackSlots(slots);

@@ -1,21 +1,22 @@
 /**
- * Coalesces the calls of a busy client on a sharded cluster. Shards respond at different times, and
- * the calls that follow each response spread over all shards. Batches would therefore shrink to one
- * or two ops, each still costing a message, a log entry and an fsync. So new calls wait briefly for
- * the outstanding responses, and longer if they would only queue on busy nodes anyway.
+ * Briefly delays the calls of a busy client on a sharded cluster, to keep batches large. Shards
+ * respond at different times, and the few calls that the application makes after each response
+ * spread over all shards. Batches would therefore shrink to one or two ops, each still costing a
+ * message, a log entry and an fsync. So new calls wait for the outstanding responses, and wait
+ * longer if they would only queue on busy nodes anyway.
  */
 import type { CallLedger } from './call-ledger.js';
 import type { Ports, TimerHandle } from './ports.js';
 
 /** With fewer unsettled calls than this, CPU is not the bottleneck and calls are never delayed. */
 const BUSY_OPS_MIN = 32;
-/** A batch of this size gains nothing by growing. */
+/** Calls are not delayed once this many bytes per group are queued: larger batches gain nothing. */
 const ENOUGH_BYTES = 32 * 1024;
 /** Calls are delayed by at most this multiple of `gatherMs`. */
 const STRETCH_MAX = 10;
 /**
- * The delay is extended only if the earliest deadline is more than this many times the average
- * queueing time away.
+ * Calls are delayed beyond `gatherMs` only if the time to their earliest deadline exceeds this
+ * multiple of the average server-side queueing time.
  */
 const TIME_TO_SPARE = 10;
 /** Weight of the newest sample in the moving average of the queueing time. */
@@ -28,8 +29,8 @@ export class Coalescer {
   #timer: TimerHandle | undefined;
   #isOver = false;
   /**
-   * Number of ops still in flight when the delay last expired. Later flushes do not wait for that
-   * many ops, so a slow shard delays new calls only once.
+   * The number of ops that were still in flight when the batching delay last expired. New calls are
+   * delayed only while more ops than this are in flight, so a slow shard delays them only once.
    */
   #lateOps = 0;
   #queuedMs = 0;

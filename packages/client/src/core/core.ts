@@ -86,7 +86,9 @@ class ClientCore implements Core {
   #woken: GroupLane[] = [];
   /** Per-group queues that cannot send until their connection has capacity again. */
   #blocked: GroupLane[] = [];
-  /** The default limits apply until a node sends its own. */
+  /**
+   * The server's size limits. These defaults apply until a node's handshake reports the real ones.
+   */
   #limits: Limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), sessionWindow: 1 };
   #batchBytesMax = 0;
   #lastPosition = 0;
@@ -340,7 +342,7 @@ class ClientCore implements Core {
     this.#maybeFinishClose();
   }
 
-  /** Requeues calls whose slot has migrated, as soon as that preserves their order. */
+  /** Requeues calls whose slot has migrated, once no earlier call can still be redirected. */
   #releaseMoved(nowMs: number): void {
     const pauseMs = this.#lanes.release(nowMs);
     if (pauseMs !== undefined) this.#ports.scheduler.schedule(pauseMs, () => this.#scheduleFlush());

@@ -8,9 +8,9 @@ import { WriteLane } from './write-lane.js';
 /** The client's queues for one group: writes, linearizable reads and stale reads. */
 export class GroupLane {
   readonly group: number;
-  /** True while the lane is scheduled for the next flush. */
+  /** True while this group's queued calls are scheduled to be sent in the next flush. */
   isWoken = false;
-  /** True while the lane is waiting for capacity on its connection. */
+  /** True while this group's queued calls are waiting for capacity on their connection. */
   isBlocked = false;
   readonly #writes: WriteLane;
   readonly #reads: ReadLane;

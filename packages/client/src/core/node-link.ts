@@ -71,7 +71,7 @@ export class NodeLink {
   readonly address: string;
   /** True for a configured endpoint, which is never dropped, unlike a discovered one. */
   readonly isSeed: boolean;
-  /** The node's unique id, once known. It reveals when two addresses lead to the same node. */
+  /** The node's unique id, once known. Two addresses with the same id lead to the same node. */
   nodeUid = '';
   /** Why the last attempt failed. */
   failure: LinkFailure | undefined;
@@ -83,8 +83,8 @@ export class NodeLink {
   readonly #queueTimes = new QueueTimes();
   #inFlightBytes = 0;
   /**
-   * After a large response, further responses wait here until the next event loop iteration.
-   * Undefined at other times.
+   * After a response that settled many calls, further responses wait here until the next event loop
+   * iteration. Undefined at other times.
    */
   #held: Arrived[] | undefined;
   #state: State = { kind: 'idle' };
@@ -112,8 +112,8 @@ export class NodeLink {
   }
 
   /**
-   * Whether the node rejects this client's credentials. It takes two rejections, because a follower
-   * learns of a new token up to one heartbeat after the leader.
+   * Whether the node rejects this client's credentials. It takes two rejections in a row, because
+   * one can be spurious: a follower learns of a new token up to one heartbeat after the leader.
    */
   get isRejected(): boolean {
     return this.#rejections >= rejectionsMin;
@@ -153,14 +153,17 @@ export class NodeLink {
     this.#loseAll();
   }
 
-  /** Whether the server's window and the stream's buffer allow another message of this size. */
+  /**
+   * Whether the server's flow-control window and the stream's buffer allow another message of this
+   * size.
+   */
   hasRoom(bytes: number): boolean {
     if (this.#state.kind !== 'ready' || !this.#state.link.writable) return false;
     const { batchesMax, bytesMax } = this.#state.hello;
     return this.#inFlight.size < batchesMax && this.#inFlightBytes + bytes <= bytesMax;
   }
 
-  /** Bytes of ops that still fit in the server's window. */
+  /** Bytes of ops that still fit in the server's flow-control window. */
   get roomBytes(): number {
     return this.#state.kind === 'ready' ? this.#state.hello.bytesMax - this.#inFlightBytes : 0;
   }
@@ -290,7 +293,7 @@ export class NodeLink {
     this.#context.ports.scheduler.defer(() => this.#enter(attempt, () => this.#release()));
   }
 
-  /** Processes the deferred responses. After a large one, the rest are deferred again. */
+  /** Processes the deferred responses. If one settles many calls, the rest are deferred again. */
   #release(): void {
     const attempt = this.#attempt;
     const held = this.#held ?? [];
@@ -362,8 +365,8 @@ class QueueTimes {
   #lastMs = 0;
 
   /**
-   * Returns the batch's estimated queueing time, or undefined if its latency is not comparable: a
-   * fan-out op, or a read that waited for writes.
+   * Returns the batch's estimated queueing time. Returns undefined for a batch that is slow for
+   * other reasons: part of an op that goes to all groups, or a read that waited for writes.
    */
   queuedMs(
     batch: NumberedBatch | ReadBatchCalls,

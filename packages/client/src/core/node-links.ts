@@ -158,7 +158,7 @@ export class NodeLinks {
     node.connect();
   }
 
-  /** Accepts a node only if it is in the pinned cluster and is not connected already. */
+  /** Accepts a node only if it belongs to the expected cluster and is not connected already. */
   #onHello(node: NodeLink, hello: ServerHello): LinkFailure | 'standBy' | undefined {
     if (this.#clusterId !== '' && hello.clusterId !== this.#clusterId) {
       const message =
@@ -166,7 +166,7 @@ export class NodeLinks {
         `this client to ${this.#clusterId}`;
       return { code: 'CLUSTER_MISMATCH', message };
     }
-    // This is the group count at bootstrap, which splits do not change.
+    // Nodes report the group count at bootstrap, which splits do not change, so all must agree.
     if (this.#groupCount !== 0 && hello.groupCount !== this.#groupCount) {
       const message = `${node.address} has ${hello.groupCount} groups, not ${this.#groupCount}`;
       return { code: 'CLUSTER_MISMATCH', message };
@@ -230,8 +230,8 @@ export class NodeLinks {
     this.#ready = this.#ready.filter((other) => other !== node);
     if (this.#topologySource === node) this.#watchTopology(this.#ready[0]);
     node.stop();
-    // Reconnect idle seed addresses that led to the removed node: they may lead to another node
-    // now.
+    // Reconnect to configured endpoints that were left unused as duplicate addresses of the removed
+    // node. They may lead to another node now.
     this.#wakeStandBys(node.nodeUid);
   }
 }

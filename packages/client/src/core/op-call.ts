@@ -26,9 +26,9 @@ export interface Caller {
   /** Undefined if the call is not traced. */
   readonly trace?: CallTrace | undefined;
   /**
-   * `found` is false, and the revision 0, for a delete of an absent key. If `isApplied` is false,
-   * the op's condition failed and the revision is that of the current value. The last argument is
-   * the op's result payload, whose bytes are only valid during this call.
+   * Reports the result of a write. `found` is false, and the revision 0, for a delete of an absent
+   * key. If `isApplied` is false, the op's condition failed and the revision is that of the current
+   * value. `told` is the op's result payload, whose bytes are only valid during this call.
    */
   onWritten(
     index: number,
@@ -57,7 +57,7 @@ export class OpCall {
   readonly isWrite: boolean;
   /** Whether the op fans out to every group. For each per-group op, `index` is the group. */
   readonly isForAll: boolean;
-  /** Whether the op carries commands. */
+  /** Whether the op carries Redis commands, which the leader evaluates. */
   readonly isEvaluated: boolean;
   isSettled = false;
   /** True until the op is put into a batch. Until then it certainly has no effect. */

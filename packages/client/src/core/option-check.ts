@@ -118,7 +118,7 @@ function inPlaceOfObject<O>(value: unknown, table: OptionTable, key?: string): O
   // Falsy values come from expressions such as `ttl && { ttlMs: ttl }`.
   const isOmitted = value === false || value === 0 || value === '';
   // `keys.map(cashe.get, cashe)` passes an index, and a Set's `forEach` passes the key again.
-  // Methods that take a TTL still reject these, because a number was probably meant as the TTL.
+  // Ignore such arguments, unless the method takes a TTL: a number was then probably meant as one.
   const isFromLoop = typeof value === 'number' || (key !== undefined && value === key);
   const takesMore = 'ttlMs' in table.rules || !('timeoutMs' in table.rules);
   if (isOmitted || (isFromLoop && !takesMore)) return {} as O;
@@ -140,7 +140,7 @@ function requireHarmless(name: string, options: object, table: OptionTable, key?
   });
   const meant = foreign?.[1] ?? misspelledOption(name, names);
   const problem = `${table.name} has no option ${quoted(name)}`;
-  // If the correctly named option is also set, the similar name is not a typo.
+  // Report a likely typo, unless the caller has also set the option that the name resembles.
   if (meant !== undefined && Reflect.get(options, meant) === undefined) {
     const unit = meant === 'ttlMs' ? ', which is in milliseconds' : '';
     throw invalid(`${problem}; did you mean ${meant}${unit}?`, key);

@@ -25,9 +25,9 @@ export interface CoreOptions {
   readonly gatherMs: number;
   /** Interval between checks for expired deadlines and unresponsive connections. */
   readonly sweepMs: number;
-  /** A connection is avoided after this long without a message while a request is in flight. */
+  /** Requests go to other nodes once a connection with requests in flight is silent this long. */
   readonly silenceMs: number;
-  /** A connection is reopened after this long without a message while a request is in flight. */
+  /** A connection with requests in flight is closed and reopened once it is silent this long. */
   readonly silenceMaxMs: number;
   /** Time limit for connecting to a node and completing the handshake. */
   readonly connectTimeoutMs: number;

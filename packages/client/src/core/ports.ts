@@ -39,7 +39,7 @@ export interface Topology extends Omit<ClusterTopology, 'slots'> {
   readonly clusterId: string;
   /** The reporting node's applied index in group 0. A higher index is a newer topology. */
   readonly appliedIndex: number;
-  /** The slot map, packed as in ServerHello. */
+  /** The slot map as flat pairs of numbers: a slot range's exclusive end, then its group. */
   readonly slots: readonly number[];
 }
 

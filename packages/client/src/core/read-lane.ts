@@ -165,8 +165,8 @@ export class ReadLane implements TransmissionOwner {
   }
 
   /**
-   * Delivers a batch's results. Ops that got RETRY or BUSY, because the response would have been
-   * too large, are queued again.
+   * Delivers a batch's results. The server returns RETRY or BUSY for ops whose results did not fit
+   * in the response, and those ops are queued again.
    */
   #settle(batch: ReadBatchCalls, { results, ageMs }: ReadAnswer): void {
     this.#outstanding.delete(batch);

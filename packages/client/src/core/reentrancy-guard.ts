@@ -1,6 +1,6 @@
 /**
- * Runs one step at a time. A step started from inside another is queued until that one ends, so
- * links and callers may call back synchronously.
+ * Runs one callback at a time. A callback started from inside another is queued until that one
+ * ends, so connections and application code may safely call back into the client synchronously.
  */
 export class ReentrancyGuard {
   #isBusy = false;
@@ -8,8 +8,8 @@ export class ReentrancyGuard {
 
   run(step: () => void): void {
     if (this.#isBusy) {
-      // This queue is bounded: each received message adds one step, and the requests in flight are
-      // limited.
+      // This queue is bounded: each received message adds one callback, and the requests in flight
+      // are limited.
       this.#waiting.push(step);
       return;
     }

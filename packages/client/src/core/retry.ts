@@ -39,8 +39,9 @@ export function decideWrite(code: Code, outcome: Outcome): WriteDecision {
     case Code.TOO_MANY:
     case Code.NOT_LEADER:
       return { fate: 'refused', next: 'resendLater' };
-    // The state machine returns these codes without executing the batch. A batch that callers still
-    // wait for gets STALE only if another client has used the same session.
+    // The state machine returns these codes without executing the batch. STALE (the sequence number
+    // was already acknowledged) can hit a batch that callers still wait for only if another client
+    // has used the same session.
     case Code.SESSION_UNKNOWN:
     case Code.SESSION_CONFLICT:
     case Code.STALE:
@@ -120,7 +121,7 @@ export function errorCodeOf(code: Code): CasheErrorCode {
       return 'PERMISSION_DENIED';
     case Code.CLUSTER_MISMATCH:
       return 'CLUSTER_MISMATCH';
-    // Only a transaction fails like this. Other ops report a failed condition as a result.
+    // Only transactions get CONDITION_FAILED as an error. Other ops resolve with `applied: false`.
     case Code.CONDITION_FAILED:
       return 'CONDITION_FAILED';
     default:

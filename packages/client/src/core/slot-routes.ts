@@ -10,7 +10,7 @@ import {
 } from '@cashe/codec';
 import type { SlotRange } from './status.js';
 
-/** Converts a slot map packed as in ServerHello to ranges. */
+/** Converts a packed slot map (flat pairs of a range's exclusive end and its group) to ranges. */
 export function slotRanges(packed: readonly number[]): SlotRange[] {
   const ranges: SlotRange[] = [];
   for (let at = 0; at < packed.length; at += 2) {
@@ -65,9 +65,9 @@ export class SlotRoutes {
   }
 
   /**
-   * Takes the slot map that each group returned (empty before any split). If every slot is claimed
-   * by exactly one group, returns the combined map, packed. Otherwise returns undefined, after
-   * learning the new owners of unclaimed slots.
+   * Checks that the responses to a call on all groups cover every slot exactly once. `told` has the
+   * slot map that each group returned (empty before any split). If they do, returns the combined
+   * map, packed. Otherwise records the new owners of unclaimed slots and returns undefined.
    */
   ownersIn(told: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined {
     const isAsFounded = [...told.values()].every((slots) => slots.length === 0);

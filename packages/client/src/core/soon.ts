@@ -7,10 +7,10 @@ interface Moments {
 }
 
 /**
- * Builds a scheduler's `soon`, which runs the first task of each event loop iteration right after
- * the current callback, and defers later ones so that batches can form. Deferring the first task
- * too would add about 10 % to a lone call's latency, because Node flushes HTTP/2 sockets before it
- * runs deferred work.
+ * Builds a scheduler's `soon` function. The first task of each event loop iteration runs right
+ * after the current callback, and later tasks are deferred so that batches can form. Deferring the
+ * first task too would add about 10 % to a lone call's latency: Node flushes HTTP/2 sockets before
+ * it runs deferred work, so the request would miss that flush.
  */
 export function soonOf({ afterCallback, defer }: Moments): (run: () => void) => void {
   let isFirst = true;

@@ -50,7 +50,7 @@ export interface ReplicaStatus {
 export interface SlotRange {
   readonly group: number;
   readonly first: number;
-  /** Exclusive. */
+  /** One past the last slot of the range. */
   readonly end: number;
 }
 
@@ -60,7 +60,10 @@ export interface ClusterTopology {
   readonly leaders: readonly LeaderStatus[];
   /** Sorted by group, then by node. */
   readonly replicas: readonly ReplicaStatus[];
-  /** Covers all 1,024 slots in order, and changes when a split ends. Older nodes leave it empty. */
+  /**
+   * Covers all 1,024 slots in order, and changes when a split ends. Empty if the node runs an older
+   * release.
+   */
   readonly slots: readonly SlotRange[];
 }
 

@@ -1,12 +1,15 @@
 import type { Clock, Scheduler, TimerHandle } from './ports.js';
 
-/** A sweep that is this many intervals late indicates that the process was paused. */
+/** A deadline check that runs this many intervals late indicates that the process was paused. */
 const LATE_INTERVALS = 5;
-/** Event loop iterations that a paused process gets to read its sockets before the sweep. */
+/**
+ * Event loop iterations that a paused process gets to read its sockets before deadlines are
+ * checked.
+ */
 const READING_TURNS = 2;
 /**
- * While no deadline is near, sweeps are up to this many intervals apart. A client with one request
- * at a time would otherwise spend a noticeable part of its CPU time on them.
+ * While no deadline is near, deadline checks are up to this many intervals apart. A client with one
+ * request at a time would otherwise spend a noticeable part of its CPU time on them.
  */
 const SPARSE_INTERVALS = 8;
 
@@ -38,7 +41,7 @@ export class Sweeper {
     this.#sweep = sweep;
   }
 
-  /** Call this when no call is open. */
+  /** Forgets the earliest deadline. Use it only while the client has no unsettled calls. */
   forgetDeadlines(): void {
     this.#deadlineMs = Infinity;
   }

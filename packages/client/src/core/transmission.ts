@@ -22,7 +22,7 @@ export interface Transmission {
   readonly owner: TransmissionOwner;
   /** Undefined for a request that opens or closes a session. */
   readonly batch: NumberedBatch | ReadBatchCalls | undefined;
-  /** The size that counts against the server's window. */
+  /** The size that counts against the server's flow-control window. */
   readonly bytes: number;
   readonly sentMs: number;
 }

@@ -13,7 +13,10 @@ import { WriteSession } from './write-session.js';
 
 /** The flow-control cost of a message without ops, such as OpenSession. */
 const bareMessageBytes = 0;
-/** An idle session is closed if the server caches more than this many bytes of results for it. */
+/**
+ * The server caches a session's write results for deduplication. An idle session is closed to free
+ * them if they exceed this many bytes.
+ */
 const payloadBytesKept = 16 * 1024;
 
 /**
@@ -63,8 +66,8 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /**
-   * Returns the submission-order position below which reads may be sent. Every write before that
-   * position already has a sequence number, which a read can tell the server to wait for.
+   * Returns the submission-order position below which reads may be sent. A read names the sequence
+   * number of the last write that it must see, so it waits until all earlier writes have one.
    */
   numberedBefore(): number {
     if (this.#carried.length > 0 || this.#session?.isEvicted === true) return 0;
@@ -150,8 +153,8 @@ export class WriteLane implements TransmissionOwner {
     batch.pending += 1;
     batch.transmission = id;
     batch.sentTerm = this.#context.termOf(this.#group);
-    // An abandoned batch has no waiting callers, so it uses the deadline of the session's newest
-    // batch.
+    // A batch whose callers have given up is resent only so that later batches can execute. It
+    // therefore uses the deadline of the session's newest batch.
     const deadlineMs =
       batch.state === 'live' ? batch.deadlineMs : session.outstanding.at(-1)?.deadlineMs;
     const message: WriteBatch = {

@@ -48,7 +48,10 @@ export class WriteSession {
     if (count > 0) this.outstanding.splice(0, count);
   }
 
-  /** The highest sequence number up to `bound` that a read must wait for, or 0. */
+  /**
+   * Returns the highest sequence number up to `bound` whose batch still has waiting callers, or 0
+   * if there is none.
+   */
   lastLiveSequence(bound: number): number {
     for (let at = this.outstanding.length - 1; at >= 0; at--) {
       const batch = this.outstanding[at];

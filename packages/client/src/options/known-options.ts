@@ -151,7 +151,8 @@ const entry: OptionRules<SetEntry> = {
   key: payload,
   value: payload,
   ...expiry,
-  // Only the type is checked here, so that an out-of-range TTL fails just its own entry later.
+  // Only the type is checked here. The range is checked per op, so that an invalid TTL fails only
+  // its own entry and not the whole `setMany`.
   ttlMs: strictRule(ttl.expected, (value) => value === null || typeof value === 'number'),
   ...condition,
   returnPrevious: flag,

@@ -171,9 +171,9 @@ export class Elections {
 
   /**
    * Waits to acquire the election's lock. Returns undefined if the campaign is cancelled first. If
-   * the shard's lock quota is full, a new candidate throws, so that the caller finds out. A
-   * candidate that has already led or waited retries, so that a brief spike does not end its
-   * campaign.
+   * the shard has reached its limit on locks, a new candidate throws, so that the caller finds out.
+   * A candidate that has already led or waited retries instead, so that a brief spike in the number
+   * of locks does not end its campaign.
    */
   async #acquire(
     { key, candidate, ttlMs, stop }: Candidacy,

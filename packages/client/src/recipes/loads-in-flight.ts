@@ -10,8 +10,8 @@ import type { WriteScope } from './own-writes.js';
  */
 export const JOINED_MS_MAX = 60_000;
 /**
- * Maximum concurrent loads per key that may store their result. Beyond it the oldest is marked as
- * outdated.
+ * Maximum concurrent loads per key that may store their result. With more, the oldest load's result
+ * is not stored.
  */
 const LOADS_PER_KEY_MAX = 16;
 
@@ -56,8 +56,9 @@ export class Flight {
   accepts({ revision, tags = [] }: LoadRequest, nowMs: number): boolean {
     if (nowMs >= this.joinedUntilMs) return false;
     if (!this.sawOtherTag) return true;
-    // A tag was invalidated during this load. It may be one of the new caller's tags, or a tag of
-    // the entry being refreshed, so share the load only if the revision matches and no tag is new.
+    // This client invalidated some other tag during the load. The tag may be one of the new
+    // caller's, or may have removed the entry being refreshed. So the new caller shares the load
+    // only if it read the same revision and all of its tags are among the load's.
     const own = this.request;
     return revision === own.revision && tags.every((tag) => own.tags?.includes(tag));
   }

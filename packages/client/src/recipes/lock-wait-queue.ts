@@ -1,7 +1,8 @@
 /**
  * Wait queues for contended locks. The callers of one client that wait for the same lock form a
- * queue, and only the first of them tries to acquire it. That waiter sleeps until a watch reports
- * that the lock's key was removed. While no watch is established, it polls with backoff.
+ * queue. The first waiter retries when a watch reports that the lock's key was removed, or polls
+ * with backoff while there is no working watch. In case a wake-up is lost, every waiter also polls
+ * slowly: the first every 10 s, and those behind it every 60 s.
  */
 import type { Watching } from '../options/options.js';
 import { RetryDelays, sleep, type Time } from '../platform/time.js';
@@ -39,8 +40,8 @@ export class LockWaitQueues {
   }
 
   /**
-   * Creates a waiter for a lock. It joins a queue and opens a watch only if its first retry fails
-   * too.
+   * Creates a waiter for a lock that was found held. The waiter retries once after a short delay,
+   * and joins the lock's wait queue only if that fails too.
    */
   createWaiter(key: string, signal: AbortSignal | undefined): LockWaiter {
     return new LockWaiter(this.time, signal, () => this.#queueFor(key));

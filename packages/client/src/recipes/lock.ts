@@ -2,8 +2,9 @@
  * Distributed locks built on conditional writes. The client that creates the key holds the lock,
  * and renews its TTL by rewriting it. The revision of the first write is the fencing token.
  *
- * The holder measures the TTL from before it sent a write, and the cluster from when the leader
- * timestamped that write. So a holder that is cut off gives up the lock before the key expires.
+ * The holder counts the TTL from just before it sends a write. The cluster counts it from a later
+ * moment, when the leader timestamps that write. So a holder that is cut off gives up the lock
+ * before the key expires.
  */
 import { randomUUID } from 'node:crypto';
 import { type LockFlagged, lockFlag } from '@cashe/codec';
@@ -64,8 +65,8 @@ const RENEWAL_FRACTION = 1 / 3;
 /** The delay before a failed renewal is retried, as a fraction of the TTL. */
 const RETRY_FRACTION = 1 / 30;
 /**
- * If the lock was already seen held, a final attempt that times out in less than this is reported
- * as "still held" instead of as a cluster timeout.
+ * An attempt just before the deadline can time out on a healthy cluster. If it had less than this
+ * much time, and an earlier attempt found the lock held, the error says that the lock is held.
  */
 const CONCLUSIVE_ATTEMPT_MS = 1_000;
 
@@ -154,13 +155,13 @@ async function withFallback(
   }
 }
 
-/** Whether a write with the lock flag was rejected because of the shard's lock quota. */
+/** Whether a lock's write was rejected because the shard has reached its limit on locks. */
 export function isLockQuotaError(error: unknown): error is CasheError {
   if (!(error instanceof CasheError)) return false;
   return error.code === 'RESOURCE_EXHAUSTED' && error.message.includes('lock quota');
 }
 
-/** Whether a write was rejected because a member runs a release that predates the lock flag. */
+/** Whether a write was rejected because a node runs a release that cannot mark keys as locks. */
 function isLockFlagUnsupported(error: unknown): boolean {
   if (!(error instanceof CasheError)) return false;
   return error.code === 'INVALID_ARGUMENT' && error.message.includes('does not know');
@@ -258,8 +259,8 @@ class HeldLock implements Lock {
       const options = { ttlMs, timeoutMs, tags, ifRevision: this.#revision };
       const { applied, revision } = await withFallback(
         (isFlagged) => this.#client.set(this.key, owner, { ...options, [lockFlag]: isFlagged }),
-        // A renewal hits the lock quota only if the key was written without the lock flag, before
-        // an upgrade.
+        // A renewal can exceed the shard's limit on locks only if the key does not count as a lock
+        // yet, because it was written before the cluster supported the lock flag.
         (error) => isLockFlagUnsupported(error) || isLockQuotaError(error),
       );
       if (applied) {
@@ -275,7 +276,7 @@ class HeldLock implements Lock {
       if (entry?.value === owner) this.#revision = entry.revision;
       else this.#end('the lock is gone');
     } catch (error) {
-      // After any other error the holder retries until the lock's TTL runs out.
+      // Unless the client was closed, the holder retries until the lock's TTL runs out.
       if (error instanceof CasheError && error.code === 'CLOSED')
         this.#end('the client was closed');
     }

@@ -1,7 +1,7 @@
 /**
- * Reports a client's own writes to its loads in flight and its near caches, so that neither serves
- * or stores a value from before such a write. A write is reported whatever its outcome: one that
- * fails may still take effect, and dropping a cached value is always safe.
+ * Reports a client's own writes to its running `getOrSet` loads and its near caches, so that
+ * neither serves or stores a value from before such a write. A write is reported whatever its
+ * outcome: one that fails may still take effect, and dropping a cached value is always safe.
  */
 import { type Op, opRule } from '@cashe/codec';
 
@@ -34,7 +34,10 @@ export class OwnWrites {
     if (scope !== undefined) this.#report(scope, op.key);
   }
 
-  /** Reports a command's writes, which `ops` describe. `onAnyOp` does not see them. */
+  /**
+   * Reports a Redis command's writes, given as stand-in ops on the same keys. Unlike `started`, it
+   * does not call `onAnyOp`.
+   */
   startedCommand(ops: readonly Op[]): void {
     for (const op of ops) this.#report(scopeOf(op) ?? 'key', op.key);
   }
@@ -49,8 +52,9 @@ export class OwnWrites {
   }
 
   /**
-   * Reports the writes to the near caches again when a multi-step request, such as `setMany` or
-   * `clear`, settles. A read can overtake a later step and cache an old value after `started`.
+   * Reports the writes to the near caches a second time, when a request of several ops, such as
+   * `setMany` or `clear`, settles. A read may have run before one of the later ops and cached an
+   * old value since the first report.
    */
   settled(ops: readonly Op[]): void {
     for (const cache of this.#caches) {

@@ -44,8 +44,8 @@ const LOCK_PREFIX = 'loading:';
 const LOCK_HELD = 'another process holds the lock and is still loading the value';
 
 /**
- * Returns the key of the load lock. It hashes to the same shard as the cached key, so that a tag
- * invalidation applies to both at the same point in the log.
+ * Returns the key of the lock that a process holds while it loads `key`. Both keys hash to the same
+ * shard, so a tag invalidation removes the lock and the cached value atomically.
  */
 function lockOf(key: string): string {
   return LOCK_PREFIX + (hashTag(key) === key ? `{${key}}` : key);
@@ -244,8 +244,8 @@ export class ReadThrough {
   ): Promise<Uint8Array | undefined> {
     flight.hasStarted = true;
     const loaded = await load(key);
-    // No early lock release is needed now: later writes of this client are ordered after the set
-    // below.
+    // The loader is done, so a write by this client no longer needs to release the lock early: any
+    // such write is ordered after the `set` below, and overwrites it.
     flight.onOutdated = undefined;
     if (loaded === undefined) return undefined;
     const value = bytesOf(key, loaded);
@@ -334,8 +334,8 @@ interface StorePlan extends Pick<GetOrSetOptions, 'ttlMs' | 'lock' | 'tags'> {
 }
 
 /**
- * Returns a rejection handler that, when failing open, turns an unavailable cluster into a marker
- * value.
+ * Returns a rejection handler. With `failsOpen` it returns 'unavailable' if the cluster is
+ * unavailable. It rethrows every other error.
  */
 function catchUnavailable(failsOpen: boolean): (error: unknown) => 'unavailable' {
   return (error) => {

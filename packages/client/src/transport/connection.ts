@@ -38,8 +38,8 @@ export class Connection {
     this.session = connectHttp2(tls === undefined ? 'http://node' : 'https://node', {
       createConnection: () => socket,
       settings: { enablePush: false, initialWindowSize: windowBytes },
-      // Disables the limit (in MB) at which Node.js resets streams. The server's flow-control grant
-      // already bounds the data in flight.
+      // Disables the limit (in MB) at which Node.js resets streams. The server's limit on
+      // outstanding requests already bounds the data in flight.
       maxSessionMemory: Number.MAX_SAFE_INTEGER,
     });
     this.session.once('connect', () => {

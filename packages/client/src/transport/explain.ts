@@ -41,8 +41,8 @@ function withTls(text: string): string | undefined {
 }
 
 /**
- * A TLS server other than Cashe replies to plaintext with bytes that cause an HTTP/2 protocol
- * error.
+ * Explains an error on a plaintext connection. An HTTP/2 protocol error may mean that the server
+ * expects TLS. (A Cashe node says so explicitly, but other TLS servers do not.)
  */
 function withoutTls(text: string): string | undefined {
   if (text !== 'Protocol error') return undefined;

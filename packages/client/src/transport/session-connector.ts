@@ -135,8 +135,8 @@ class GrpcLink implements Link {
 
   send(request: SessionRequest): void {
     if (this.#isClosed) return;
-    // The server's flow-control grant bounds the buffered bytes. Waiting for drain only smooths
-    // bursts.
+    // The server's limit on outstanding bytes already bounds this buffer. Waiting for the stream to
+    // drain only smooths bursts.
     this.#isWritable = this.#session.send(encodeSessionRequest(request));
   }
 

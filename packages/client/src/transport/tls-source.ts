@@ -57,8 +57,8 @@ export class TlsSource {
       this.#frame = await this.#read();
       this.#loadedStamp = stamp;
     } catch (error) {
-      // During a rotation, only one of the certificate and the key may have been replaced so far.
-      // The next connection tries again.
+      // Keep the previous settings: during a rotation, the certificate may have been replaced but
+      // not yet its key, or the reverse. The next connection tries again.
       if (this.#frame === undefined) throw error;
     }
     return this.#frame;

@@ -51,7 +51,10 @@ const lasting: ReadonlySet<CasheErrorCode> = new Set([
   'PERMISSION_DENIED',
   'CLUSTER_MISMATCH',
 ]);
-/** Errors that end the watch if they occur twice in a row. One node may just be behind or full. */
+/**
+ * Errors that end the watch only if they occur twice in a row. A single node may just not know a
+ * new token yet, or have reached its limit on watches.
+ */
 const repeated: ReadonlySet<CasheErrorCode> = new Set(['UNAUTHENTICATED', 'RESOURCE_EXHAUSTED']);
 
 /** A buffered event, and the watch's position after it. */
@@ -221,7 +224,7 @@ class KeyWatch<V> implements Watching<V> {
       if (gap?.group === group) {
         this.#waiting.push({ told: { kind: 'gap', reason: gap.reason }, position });
       }
-      // With no events buffered for the group, its consumed position advances too.
+      // If no events of the group await the application, the resume position can advance too.
       const isTaken = !this.#waiting.some((one) => one.position.group === group);
       if (isTaken && changes.length === 0) this.#taken.set(group, position);
     }

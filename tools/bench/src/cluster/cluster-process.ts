@@ -22,7 +22,7 @@ export interface ClusterProcessOptions {
   readonly config?: object;
   /** Path to another build's `cashe` command, such as `old/packages/cli/bin/cashe.mjs`. */
   readonly command?: string | undefined;
-  /** That build's choice of V8 flags and malloc settings. */
+  /** Chooses the V8 flags and malloc settings. With `command`, pass that build's function. */
   readonly runtime?: typeof runtimeForNode | undefined;
   /** Node.js arguments for the node with this index, such as `--cpu-prof`. */
   readonly execArgs?: (index: number) => readonly string[];

@@ -1,6 +1,6 @@
 /**
- * Request-response calls to a child process over IPC: sends `{ id, ... }`, receives `{ id, value
- * }`.
+ * Request-response calls to a child process over IPC. It sends `{ id, ... }` and receives
+ * `{ id, value }`.
  */
 import type { ChildProcess } from 'node:child_process';
 

@@ -16,7 +16,7 @@ import { type CompareCase, caseNameOf, type Measured, reportOf } from './report.
 import { hasWaitAof, RivalServer, redisVersion } from './rival-server.js';
 import { type Rival, type Subject, subjectsOf, subjectTitles } from './subjects.js';
 
-/** A subject with its servers and its load generator. */
+/** One measured client (`subject`), with the servers that it calls and its load generator. */
 interface System {
   readonly subject: Subject;
   readonly servers: ClusterProcess | RivalServer;
@@ -50,7 +50,10 @@ export async function runComparison(options: CompareOptions): Promise<void> {
   }
 }
 
-/** Groups the cases by their number of clients, so that no idle clients burden a measurement. */
+/**
+ * Groups the cases by their number of clients, so that each group connects only as many clients as
+ * it uses. Idle connections would distort the measurement.
+ */
 function workloadsOf({ ops, callers, clients }: CompareOptions): CompareCase[][] {
   const one = ops.flatMap((op) => callers.map((count) => ({ op, clients: 1, callers: count })));
   const many = clients.map((count) => ops.map((op) => ({ op, clients: count, callers: count })));
@@ -72,7 +75,7 @@ function availableRivals({ rivals }: CompareOptions, say: Say): readonly Rival[]
   return rivals.filter((rival) => rival !== 'redis-replicated');
 }
 
-/** Starts the subjects' servers and load generators, runs `work`, and always stops them. */
+/** Starts the servers and load generators to compare, runs `work`, and always stops them. */
 async function withSystems(
   subjects: readonly Subject[],
   { dataDir: parentDir, baseline }: CompareOptions,
@@ -125,7 +128,8 @@ async function measure(
   for (const system of systems) {
     if (!cases.some((one) => takesPart(system.subject, one))) continue;
     await connect(system, clients, baseline);
-    // Only gets need the keys to exist, and the replicated Redis would fill them one at a time.
+    // Skip the replicated Redis: it runs only sets, which need no existing keys, and filling it
+    // would wait for WAITAOF key by key.
     if (system.subject !== 'redis-replicated') await system.load.fill(valueBytes);
   }
   const trials = cases.flatMap((one) =>

@@ -17,13 +17,13 @@ export const subjectTitles: Readonly<Record<Subject, string>> = {
   etcd: 'etcd, unary gRPC',
 };
 
-/** The Cashe client that each other subject is compared with. */
+/** Returns the Cashe client to compare with a Redis, etcd or baseline client. */
 export function counterpartOf(subject: Subject): Subject | undefined {
   if (subject === 'sdk' || subject === 'grpc') return undefined;
   return subject === 'etcd' ? 'grpc' : 'sdk';
 }
 
-/** The subjects of a comparison, ordered so that the two sides of a ratio run close together. */
+/** The clients to measure, ordered so that those compared with each other run close in time. */
 export function subjectsOf(chosen: readonly Rival[], hasBaseline: boolean): readonly Subject[] {
   const subjects: Subject[] = hasBaseline ? ['baseline', 'sdk'] : ['sdk'];
   return subjects.concat(chosen.flatMap((rival) => (rival === 'etcd' ? ['grpc', rival] : [rival])));

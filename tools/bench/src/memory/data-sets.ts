@@ -8,7 +8,7 @@ import { addElements, forEachIndex, twelveDigits, value64 } from '../port/fill.j
 
 interface Target {
   readonly redisEndpoint: string;
-  /** Undefined for Redis. */
+  /** Cashe's gRPC addresses, or undefined if the target is a Redis server. */
   readonly sdkEndpoints: readonly string[] | undefined;
   /** Receives the connections that must stay open until the measurement is done. */
   readonly sockets: Socket[];

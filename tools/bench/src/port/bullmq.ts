@@ -22,7 +22,7 @@ export interface BullMq {
   readonly Worker: new (name: string, handler: () => Promise<void>, options: object) => Worker;
 }
 
-/** The system tests' project, which keeps third-party libraries out of the root's install. */
+/** The npm project in which the system tests install third-party libraries such as BullMQ. */
 export const librariesDir: string = fileURLToPath(
   new URL('../../../../test/system/redis-libraries', import.meta.url),
 );

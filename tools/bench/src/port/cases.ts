@@ -17,9 +17,11 @@ export interface BenchmarkLoadCase extends BenchmarkLoad {
 
 export interface PortCase {
   readonly name: string;
-  /** The cases of a group are measured in the same rounds. */
+  /** Cases with the same group name run interleaved, so that their rates are comparable. */
   readonly group: string;
-  /** The case of the same group whose rate this one's is divided by. */
+  /**
+   * The name of a reference case in the same group. The report shows the ratio of the two rates.
+   */
   readonly versus?: string;
   readonly load:
     | BenchmarkLoadCase
@@ -31,7 +33,7 @@ const random = '__rand_int__';
 const keyCount = 10_000;
 /** A 64-byte value that differs between requests, so that no write is a no-op. */
 const randomValue = random + value64.slice(random.length);
-/** So large that nearly every SADD adds a member. */
+/** A range for `__rand_int__` so large that nearly every SADD adds a new member. */
 const unboundedRange = 2_000_000_000;
 
 /** A fixed-window rate limiter. */
@@ -68,8 +70,9 @@ function stringCases(suffix: string, shape: Partial<BenchmarkLoad>): PortCase[] 
 }
 
 /**
- * HSET and ZADD overwrite random elements. SADD and LPUSH add new ones, so the small collection is
- * reset to a thousand elements before each run, and grows during it.
+ * Builds two cases for a command: on a collection of a thousand elements, and of a million. HSET
+ * and ZADD overwrite random elements. SADD and LPUSH add new ones (`grows`), so their small
+ * collection is reset to a thousand elements before each run.
  */
 function collectionCases(
   command: string,
@@ -100,7 +103,7 @@ const limiter = benchmark(['EVALSHA', limiterSha, '1', `limit:${random}`, '60000
   fill: (redis) => redis.script('LOAD', limiterScript),
 });
 
-/** The large collections come last, so that no other group runs with them in memory. */
+/** The large collections come last, so that no other group of cases runs with them in memory. */
 const portCases: readonly PortCase[] = [
   ...stringCases('50', {}),
   ...stringCases('500', { connections: 500 }),

@@ -1,4 +1,6 @@
-/** Adapts a load that runs for a number of ops to runs of about a given duration. */
+/**
+ * Makes a load that only accepts an op count, such as redis-benchmark, run for about a given time.
+ */
 import type { Work } from '../rounds/trial.js';
 
 export class CountedRuns {
@@ -12,8 +14,9 @@ export class CountedRuns {
   }
 
   /**
-   * Sizes the run by the rate of the previous one. The first call is the warm-up, which has no
-   * rate yet and repeats growing runs until the time is over.
+   * Runs for about `seconds`, choosing the op count from the previous run's throughput. The first
+   * call is the warm-up. It has no throughput to go by, so it repeats ever longer runs until the
+   * time is used up.
    */
   async run(seconds: number): Promise<Work> {
     if (this.#rate > 0) return this.#once(seconds);

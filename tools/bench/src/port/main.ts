@@ -43,7 +43,7 @@ For the memory of an idle connection, see: npm run bench -- memory --cases conne
 ${roundUsage}`;
 
 const ioredisCallers = 100;
-/** A shorter run would mostly measure the opening of connections. */
+/** With fewer requests per connection, a run would mostly measure the opening of connections. */
 const requestsPerConnectionMin = 10;
 const jobsMin = 100;
 

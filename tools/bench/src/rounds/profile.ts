@@ -1,4 +1,4 @@
-/** Takes CPU profiles of the client and the leader during one run of a trial. */
+/** Takes CPU profiles of the client and the leader during one benchmark run. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import type { Profiler } from 'node:inspector';
 import { join } from 'node:path';

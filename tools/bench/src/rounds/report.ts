@@ -17,7 +17,9 @@ export function ratioText(ours: Series | undefined, theirs: Series | undefined):
 
 export interface RatioColumn {
   readonly title: string;
-  /** `find` looks up a system's series, by default in the row's own case. */
+  /**
+   * Returns the cell's text. `find` looks up a system's results, by default for this row's case.
+   */
   cell(find: (system: string, caseName?: string) => Series | undefined, caseName: string): string;
 }
 

@@ -1,11 +1,14 @@
-/** Measures trials in alternation, so that a drift in the machine's speed affects all alike. */
+/**
+ * Runs the benchmark cases in rounds, each case once per system and round, so that a drift in the
+ * machine's speed affects all of them alike.
+ */
 import type { RoundOptions } from './options.js';
 import { type Sample, sampleOf, type Trial } from './trial.js';
 
 export interface Series {
   readonly caseName: string;
   readonly system: string;
-  /** One per round. */
+  /** One measurement per round. */
   readonly samples: readonly Sample[];
 }
 

@@ -1,4 +1,4 @@
-/** A trial is one case on one system. This file measures a single run of it. */
+/** Measures a single run of a trial, which is one benchmark case on one system, such as Redis. */
 import type { ClusterProcess } from '../cluster/cluster-process.js';
 import type { LoadProcess } from '../load/load-process.js';
 
@@ -36,7 +36,7 @@ export interface Sample {
   /** CPU time per op. */
   readonly clientMicros: number | undefined;
   readonly leaderMicros: number | undefined;
-  /** The mean of the followers. */
+  /** CPU time per op, averaged over the followers. */
   readonly followerMicros: number | undefined;
 }
 

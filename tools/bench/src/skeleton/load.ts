@@ -1,6 +1,7 @@
 /**
- * Load generator for the skeleton (see main.ts), run as `load.js LEADER...`. It sends as few
- * messages as possible: all calls from one event loop iteration go in a single message per leader.
+ * Load generator for the skeleton (a baseline that does only Cashe's networking and fsyncs), run as
+ * `load.js LEADER...`. It sends as few messages as possible: all calls from one event loop
+ * iteration go in a single message per leader.
  */
 import { runLoad } from '../load/load.js';
 // The resource usage probe is imported here rather than preloaded with --import. If preloaded, it

@@ -15,7 +15,7 @@ import { SkeletonProcess } from './skeleton-process.js';
 
 type Stop = () => Promise<void>;
 
-/** A system under test: a Cashe cluster or a skeleton. */
+/** A system under test: a Cashe cluster, or the skeleton (only networking and fsyncs). */
 interface Side {
   readonly name: string;
   run(run: SkeletonRun): Promise<LoadResult>;

@@ -1,6 +1,7 @@
 /**
- * A skeleton node: `node.js PORT FILE PEER...`. It acts as leader for any client request,
- * responding to a write once a majority has synced it and to a read once one peer has replied.
+ * A node of the skeleton, the baseline that does only Cashe's networking and fsyncs. Run it as
+ * `node.js PORT FILE PEER...`. It acts as leader for any client request, responding to a write once
+ * a majority has synced it and to a read once one peer has replied.
  */
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { bodyBytesOf, frameOf, openStream, readFrame, streamMethod } from './frames.js';

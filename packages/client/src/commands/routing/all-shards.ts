@@ -6,7 +6,10 @@ import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/co
 import { scanShards } from './shard-scan.js';
 import { askShard, itemsOf, partlyApplied, type Shards, slotsKeepMoving } from './shards.js';
 
-/** Limit on the passes of a read that keeps meeting slots which another shard has reported. */
+/**
+ * Maximum passes over all shards. A command starts a new pass if a slot migrates during one,
+ * because a read could otherwise count the slot's keys twice.
+ */
 const PASSES_MAX = 32;
 
 export async function runOnAllShards(
@@ -24,9 +27,9 @@ export async function runOnAllShards(
 }
 
 /**
- * Returns each shard's reply, or only the first error. A read returns undefined if a slot has moved
- * to a shard that is visited later, because its keys would count twice. A write may safely cover a
- * slot twice.
+ * Runs the command on every shard. Returns all replies, or only the first error reply. Returns
+ * undefined if the pass must be repeated, as when a read sees a migrated slot on two shards and
+ * would count its keys twice. A write may safely cover a slot twice.
  */
 async function visitShards(
   args: CommandArgs,

@@ -24,7 +24,10 @@ export interface UnitRequest {
   readonly sourceOf?: ((digest: Bytes) => Bytes | undefined) | undefined;
 }
 
-/** Limit on the attempts for a unit that the leader keeps leaving undone. */
+/**
+ * Maximum sends of one command or transaction. A leader that runs out of time or space for a batch
+ * skips the remaining commands, which must then be resent.
+ */
 const ATTEMPTS_MAX = 64;
 
 /** `submit` runs an op and resolves to its encoded CommandResult. */
@@ -41,7 +44,7 @@ export async function sendUnit(
     if (replies[0] !== undefined) return decodeReply(replies[0]);
     if (missingScripts.length === 0) continue;
     scripts = missingScripts.flatMap((digest) => sourceOf?.(digest) ?? []);
-    // A script that is still unknown now gets NOSCRIPT.
+    // Supply sources only once. If the leader still lacks a script, it then replies NOSCRIPT.
     suppliesScripts = false;
   }
   const message = 'the leader is too busy to run the command; try again later';

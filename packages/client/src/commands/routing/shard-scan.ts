@@ -1,24 +1,28 @@
 /**
- * SCAN across shards. It visits runs of adjacent slots in ascending order. The cursor holds the
- * run's first slot, a fingerprint of the run's owner and length, and the owner's own cursor. If a
- * split changes the fingerprint, the run starts over, so keys may repeat but none is missed.
+ * SCAN across shards. It visits runs (ranges of adjacent hash slots with the same owning shard) in
+ * ascending order. The cursor packs three numbers: the run's first slot, a fingerprint of the run's
+ * owner and length, and the owner's own SCAN cursor. If a shard split changes the fingerprint, the
+ * run starts over, so keys may repeat but none is missed.
  *
- * Cursors stay below 2^53, because some clients keep them in a double. In an unsharded cluster a
- * cursor is the shard's own.
+ * Cursors stay below 2^53, because some clients keep them in a double. In an unsharded cluster the
+ * packed cursor equals the shard's own cursor.
  */
 import { type CommandArgs, type Reply, SLOT_COUNT, unitOf } from '@cashe/codec';
 import { askShard, itemsOf, type Shards, type SlotRun } from './shards.js';
 
 /** A shard's cursor is at most 2^32. */
 const SHARD_CURSORS = 2 ** 32 + 1;
-/** A prime above SLOT_COUNT, so a change of only the owner or only the length always shows. */
+/**
+ * The number of fingerprint values. It is a prime above SLOT_COUNT, so that the fingerprint always
+ * changes if only a slot range's owner, or only its length, changes.
+ */
 const FINGERPRINTS = 2039;
 const CURSORS = SLOT_COUNT * FINGERPRINTS * SHARD_CURSORS;
 
 export async function scanShards(args: CommandArgs, shards: Shards): Promise<Reply> {
   const [name = '', text = '', ...options] = args;
   const cursor = /^\d+$/.test(text) ? Number(text) : CURSORS;
-  // No scan returns such a cursor. Pass it to a shard, which validates it as Redis does.
+  // The cursor is malformed or out of range. Pass it to a shard, which validates it as Redis does.
   if (cursor >= CURSORS) return shards.run(unitOf(args), 0);
   const own = cursor % SHARD_CURSORS;
   const place = (cursor - own) / SHARD_CURSORS;
@@ -39,7 +43,10 @@ function fingerprintOf(shard: number, { start, end }: SlotRun): number {
   return (shard * 731 + SLOT_COUNT - (end - start)) % FINGERPRINTS;
 }
 
-/** At the start of a run the fingerprint is unused. It is 1 then, so that the cursor is not 0. */
+/**
+ * Packs a cursor. At the start of a slot range the fingerprint is not checked, and callers pass 1
+ * so that the result is never 0, which would end the scan.
+ */
 function cursorOf(slot: number, fingerprint: number, own: number): string {
   return String((slot * FINGERPRINTS + fingerprint) * SHARD_CURSORS + own);
 }

@@ -1,4 +1,4 @@
-/** What the commands that span shards need from their caller, and from each shard. */
+/** The access to individual shards that a multi-shard command, such as MGET or KEYS, needs. */
 import {
   type CommandArgs,
   type CommandUnit,
@@ -12,7 +12,7 @@ import { CasheError } from '../../core/error.js';
 export interface Shards {
   /** The shard that is believed to own the slot. An outdated result only costs round trips. */
   shardOf(slot: number): number;
-  /** Runs the unit on the shard that owns the slot. Rejects with a CasheError. */
+  /** Runs the command or transaction on the shard that owns the slot. Rejects with a CasheError. */
   run(unit: CommandUnit, slot: number): Promise<Reply>;
 }
 
@@ -26,7 +26,7 @@ interface ShardReply {
   readonly reply: Reply;
   /** The shard that ran the command. */
   readonly shard: number;
-  /** The slots that it owned at that moment. Empty if the reply is an error. */
+  /** The slot ranges that the shard owned when it ran the command. Empty for an error reply. */
   readonly runs: readonly SlotRun[];
 }
 
@@ -64,7 +64,10 @@ export function isCrossSlot(reply: Reply): boolean {
   return errorTextOf(reply)?.startsWith('CROSSSLOT') === true;
 }
 
-/** Converts the failure of one part of a write of which another part may have taken effect. */
+/**
+ * Converts the error of one shard in a multi-shard write to UNKNOWN_OUTCOME, because the write may
+ * have taken effect on other shards.
+ */
 export function partlyApplied(error: unknown): unknown {
   if (isUnknownOutcome(error)) return error;
   const reason = error instanceof Error ? error.message : String(error);

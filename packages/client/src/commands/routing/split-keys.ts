@@ -23,8 +23,9 @@ interface Part {
 }
 
 /**
- * The command is atomic on each shard, but not across them. If one part gets an error reply, that
- * is the reply, and the other parts have still run.
+ * Sends each shard the command with the keys that it owns. The command is atomic on each shard, but
+ * not across shards. If one shard returns an error reply, that error is returned, although the
+ * other shards have run their parts.
  */
 export async function runPerShard(
   args: CommandArgs,
@@ -33,7 +34,7 @@ export async function runPerShard(
 ): Promise<Reply> {
   const name = args[0]!;
   const step = name.toLowerCase() === 'mset' ? 2 : 1;
-  // The shard reports the wrong number of arguments.
+  // The argument count is invalid. Let a shard produce the usual error reply.
   if (args.length < 2 || (args.length - 1) % step !== 0) {
     return shards.run(unitOf(args.slice(0, 2)), slotOfBinary(args[1] ?? ''));
   }
@@ -71,8 +72,9 @@ export async function runPerShard(
 }
 
 /**
- * Splits the keys of a part that an outdated slot map put together. Shards own ranges of slots, so
- * bisecting the range finds their borders quickly. Returns undefined for a single slot.
+ * Splits keys into two halves by slot, after a CROSSSLOT reply showed that the slot map was
+ * outdated and they belong to different shards. Shards own ranges of slots, so bisection finds the
+ * boundaries quickly. Returns undefined if all keys have the same slot.
  */
 function halvesOf(items: readonly Item[]): readonly (readonly Item[])[] | undefined {
   const slots = [...new Set(items.map(({ slot }) => slot))].sort((a, b) => a - b);
