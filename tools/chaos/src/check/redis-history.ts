@@ -1,6 +1,7 @@
 /**
- * Records and checks the counters and queues of the Redis workload. Counts and elements are unique,
- * so they reveal the order of the calls, and linearizability needs no search.
+ * Records and checks the counters and queues of the Redis workload. Every increment returns a
+ * different value and every pushed element is unique. The results therefore reveal the order of the
+ * calls, and linearizability can be checked without a search.
  */
 import type { HistoryOutcome } from '@cashe/simulator';
 

@@ -75,7 +75,7 @@ async function measure(
       await caller.measure({ ...calls, seconds: 1 });
       const near: Run[] = [];
       const far: Run[] = [];
-      // Alternate the two settings, so that background load affects both equally.
+      // Alternate runs with and without the delay, so that background load affects both equally.
       for (let round = 0; round < options.rounds; round += 1) {
         network.delay(0);
         near.push(rated(await caller.measure(calls)));

@@ -35,9 +35,7 @@ interface FaultOptions {
   readonly cluster: ChaosCluster;
   readonly availability: Availability;
   readonly schedule: readonly Step[];
-  /**
-   * No step starts after this time, except that the first round of all fault kinds always finishes.
-   */
+  /** No new fault starts after this time, unless some fault kind has not had its first run yet. */
   readonly totalMs: number;
   readonly run: FaultRun;
   /** Called with true when a step's faults begin and with false when they are healed. */

@@ -54,8 +54,8 @@ export interface ScheduleOptions {
   readonly seed: number;
   readonly nodes: number;
   /**
-   * Minimum length of the schedule. Rounds are added until they fill this time, each with every
-   * fault kind in random order.
+   * Minimum length of the schedule. It grows by whole rounds until it fills this time. A round runs
+   * every fault kind once, in random order.
    */
   readonly totalMs: number;
   readonly lastsMsMin: number;
@@ -65,7 +65,7 @@ export interface ScheduleOptions {
 
 const delayMsMin = 10;
 const delayMsMax = 150;
-/** Probability of a second, simultaneous fault in steps after the first round. */
+/** Probability that a fault gets a second, simultaneous one, once every kind has run alone. */
 const doubleShare = 0.3;
 
 /**

@@ -23,7 +23,7 @@ export function isDefectLine(line: string): boolean {
 
 /**
  * Whether this exit was caused by the nghttp2 bug. `earlier` is how often the bug has crashed this
- * node before, since its log also covers those runs.
+ * node before. Those crashes are still in the node's log and must not be counted again.
  */
 export function isRuntimeDefect(
   { signal }: NodeExit,

@@ -43,8 +43,8 @@ function errorOfStatus({ code, message, casheCode }: GrpcStatus): string | undef
 const typedStatuses: readonly string[] = ['501', '503', '505'];
 
 /**
- * Describes why the response to raw bytes is unacceptable, or returns undefined. Only HTTP/1
- * responses are inspected.
+ * Describes why the response to raw bytes is unacceptable, or returns undefined. An internal error
+ * in a REST or Redis response is unacceptable, and so is an unexpected HTTP/1 5xx status.
  */
 export function errorOfBytes(end: BytesEnd): string | undefined {
   if (end.isInternal) return `a response was INTERNAL: ${end.answer}`;

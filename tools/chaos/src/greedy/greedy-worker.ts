@@ -9,8 +9,8 @@ import type { GreedyStats } from './greedy-stats.js';
 import { SessionStream } from './session-stream.js';
 
 /**
- * How many streams and calls the client tries to keep open. Both exceed a node's total limits
- * (docs/limits-and-errors.md).
+ * How many streams and calls the client tries to keep open. Both numbers exceed what a node allows
+ * for all its clients together (docs/limits-and-errors.md).
  */
 const streamsMax = 4_500;
 const callsMax = 10_400;

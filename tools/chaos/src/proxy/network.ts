@@ -27,7 +27,7 @@ export class Network {
   readonly #wires: Map<string, Wire> = new Map();
   readonly #down: Set<number> = new Set();
 
-  /** `ports` must contain `portCount(nodes.length)` free ports, and one per Redis port. */
+  /** `ports` must contain `portCount(nodes.length)` free ports, plus one per Redis port. */
   constructor(nodes: readonly NodePorts[], ports: readonly number[]) {
     const left = [...ports];
     this.#paths = nodes.flatMap((target, to) => {

@@ -100,7 +100,7 @@ function outcomes(counts: Counts['reads']): string {
   return `${counts.ok} succeeded, ${counts.notCommitted} failed, ${counts.unknown} unknown`;
 }
 
-/** Steps with two faults are grouped in their own row, not under either fault. */
+/** One row per fault kind. Simultaneous pairs of faults are grouped in a row of their own. */
 function faultTable({ steps, longestMs }: FaultResult): string[] {
   const names = [...new Set(steps.map(({ name }) => (name.includes('+') ? 'two at once' : name)))];
   const rows = names.sort().map((name) => {

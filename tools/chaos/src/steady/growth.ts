@@ -21,8 +21,9 @@ const trendMin = 4;
 const laterShare = 0.5;
 
 /**
- * Reports growth if the last third exceeds the first by more than `allowed`, growth continued after
- * the middle third, and the last two thirds show a significant upward trend.
+ * Reports growth if three conditions hold: the last third of the values exceeds the first third by
+ * more than `allowed`, it also clearly exceeds the middle third, and the last two thirds show a
+ * significant upward trend.
  */
 export function growthOf(values: readonly number[], allowed: number): Growth {
   const third = Math.floor(values.length / 3);

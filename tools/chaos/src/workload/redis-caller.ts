@@ -75,7 +75,10 @@ export class RedisCaller {
     else this.#recorder.settle(id, isRead ? 'notCommitted' : outcome);
   }
 
-  /** A twin has a second key that changes in the same transactions and scripts. */
+  /**
+   * Reads or increments a counter. A counter named `twin...` has a copy under a second key. Both
+   * keys are used in the same transaction or script, so their values must be equal.
+   */
   async #onCounter(call: RedisCall, form: Form): Promise<HistoryOutcome> {
     const { kind, key } = call;
     const keys = key.startsWith('twin') ? [key, `${key}-copy`] : [key];

@@ -16,8 +16,8 @@ const redisTimeoutMs = 3_000;
 /** Think time between calls. The checkers need interesting interleavings, not high throughput. */
 const thinkMsMax = 30;
 /**
- * Each node also gets a read at this interval, without waiting for responses. A paused leader that
- * was deposed then finds new reads waiting when it resumes.
+ * Each node also gets a read at this interval, even if earlier reads are still pending. A leader
+ * that was paused and deposed then finds new reads waiting when it resumes.
  */
 const probeEveryMs = 25;
 const probesInFlightMax = 32;

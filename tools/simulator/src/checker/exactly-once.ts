@@ -128,7 +128,7 @@ function versionBounds(
 
 interface Mark {
   readonly at: number;
-  /** The largest value among this entry and all earlier ones in the sorted list. */
+  /** The largest `value` that `marksOf` got for this mark or an earlier one in the sorted list. */
   readonly highest: number;
 }
 

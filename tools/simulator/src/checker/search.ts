@@ -24,9 +24,12 @@ const unexplained = -2;
 interface Step {
   /** Index into `#required` of the op or expiry that this step linearizes. */
   readonly index: number;
-  /** Which of the candidate `helpers` lists was chosen. Backtracking tries the next one. */
+  /**
+   * Which sequence of optional ops was chosen to run before this step, as an index into the result
+   * of `#alternatives`. Backtracking tries the next one.
+   */
   readonly variant: number;
-  /** Indexes of the optional moves that take effect, in order, just before this step. */
+  /** Indexes into `#optional` of the ops and expiries that take effect just before this step. */
   readonly helpers: readonly number[];
   readonly before: number;
   readonly after: number;
@@ -68,7 +71,7 @@ class Search {
   /** Ops and expiries that must appear in the linearization. Like `#optional`, sorted by start. */
   readonly #required: readonly Move[];
   readonly #optional: readonly Move[];
-  /** Indexes of the required moves sorted by end. `#endRank` is the inverse permutation. */
+  /** Indexes into `#required`, sorted by end position. `#endRank` is the inverse permutation. */
   readonly #byEnd: readonly number[];
   readonly #endRank: readonly number[];
   readonly #done: Uint8Array;
@@ -78,9 +81,9 @@ class Search {
   readonly #configsMax: number;
   readonly #path: Step[] = [];
   #state: number = absent;
-  /** Invariant: every required move before this index is done. */
+  /** Invariant: every op or expiry in `#required` before this index is already linearized. */
   #firstOpen = 0;
-  /** Invariant: in `#byEnd`, every required move before this index is done. */
+  /** Invariant: every op or expiry in `#byEnd` before this index is already linearized. */
   #firstOpenByEnd = 0;
 
   constructor(spans: readonly Span[], configsMax: number) {
@@ -121,7 +124,10 @@ class Search {
     return 'linearizable';
   }
 
-  /** The earliest end of a pending required move. The next move must start before this position. */
+  /**
+   * The earliest end position among the required ops and expiries that are not linearized yet.
+   * Whatever is linearized next must start before this position.
+   */
   #limit(): number {
     const first = this.#byEnd[this.#firstOpenByEnd];
     return first === undefined
@@ -191,8 +197,8 @@ class Search {
   }
 
   /**
-   * Lists the sequences of unused optional moves that would make `move` legal if run just before
-   * it.
+   * Lists the sequences of unused optional ops and expiries that would make `move` legal if they
+   * took effect just before it. An op is optional if it may never have taken effect.
    */
   #alternatives(move: Move, limit: number): (readonly number[])[] {
     if (move.sees === undefined) return [];
@@ -272,7 +278,7 @@ class Search {
     return this.#seen.add(this.#configuration()).size > size;
   }
 
-  /** The memoization key: the moves taken so far and the register's state. */
+  /** The memoization key: the ops and expiries linearized so far, and the register's state. */
   #configuration(): string {
     const limit = this.#limit();
     const done = bitsOf(this.#required, this.#done, this.#firstOpen, limit);
@@ -288,8 +294,8 @@ function afterOf(move: Move, state: number): number {
 }
 
 /**
- * Packs the flags into a string. Stops at the first move that starts after `limit`, since it and
- * all later ones cannot have been taken.
+ * Packs `flags`, which mark the linearized ops and expiries, into a string. Stops at the first one
+ * that starts after `limit`, since it and all later ones cannot be linearized yet.
  */
 function bitsOf(moves: readonly Move[], flags: Uint8Array, from: number, limit: number): string {
   let text = '';

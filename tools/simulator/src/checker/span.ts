@@ -16,7 +16,10 @@ export interface Span {
 
 interface Edge {
   readonly ms: number;
-  /** Tie-break within a millisecond: expiry starts sort first (0) and expiry ends last (2). */
+  /**
+   * Orders events within one millisecond: the earliest time at which a value may expire (0), then
+   * calls and returns (1), then the latest time at which a value may expire (2).
+   */
   readonly rank: 0 | 1 | 2;
   readonly order: number;
 }

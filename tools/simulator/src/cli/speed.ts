@@ -6,7 +6,7 @@ import { addStats, noStats } from '../run/run-stats.js';
 const SEEDS: readonly number[] = [1, 2, 3, 4, 5];
 /** An unmeasured first run, so that the JIT has compiled the code before the measurement. */
 const WARM_UP: RunPlan = { ...planOf(1), steady: true };
-/** Exceeds the number of faults in any run, so skipping faults 1 to this number skips them all. */
+/** More faults than any run has. Skipping faults 1 to `FAULTS_MAX` gives a run without faults. */
 const FAULTS_MAX = 10_000;
 
 export async function measureSpeed(run: Runner, say: (line: string) => void): Promise<boolean> {

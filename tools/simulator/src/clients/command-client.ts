@@ -1,7 +1,8 @@
 /**
- * A client that runs pipelines of commands and transactions, with and without WATCH. Like a Redis
- * connection it has one request in flight, and sends again what the leader left undone. It shares
- * its SDK core with a client of plain ops, so sessions carry both kinds of batch.
+ * A client that runs pipelines of Redis commands and transactions, with and without WATCH. Like a
+ * Redis connection, it has one request in flight. If the leader executes only the start of a
+ * pipeline, the client resends the rest. It shares its SDK core with a key-value client, so that
+ * the same sessions carry both Redis commands and plain ops.
  */
 import type { Caller, Core } from '@cashe/client/core';
 import {
@@ -27,9 +28,12 @@ import { CommandGenerator } from './command-generator.js';
 
 const DATABASES: readonly number[] = [0, 0, 3];
 const PIPELINE_UNITS_MAX = 3;
-/** A command costs more to simulate than an op, so these clients are never faster than this. */
+/** Lower bound on the mean think time. Redis commands cost more CPU to simulate than plain ops. */
 const THINK_MS_MIN = 10;
-/** Half of the requests wait this much longer, so that they are retried with a new leader. */
+/**
+ * Added to the deadline of half of the requests, so that they can outlast an election and be
+ * retried on the new leader.
+ */
 const PATIENT_MS = 1_500;
 const READS = /^(GET|EXISTS|LRANGE|LLEN|HMGET|HLEN|ZRANGE|ZRANK)$/;
 

@@ -1,6 +1,7 @@
 /**
- * Generates commands on the keys of one family: a counter, a string, two queues, a hash and a
- * sorted set. Collections grow and shrink across the size at which they become trees.
+ * Generates Redis commands on six keys that share a hash tag: a counter, a string, two queues, a
+ * hash and a sorted set. The collections grow and shrink across the size at which the store
+ * switches from a packed encoding to a tree.
  */
 import type { CommandArgs } from '@cashe/codec';
 import type { SeededRandom } from '../environment/random.js';

@@ -1,6 +1,6 @@
 /**
- * A client that increments a counter shared with other clients. Checks that each returned value was
- * produced in the log by that increment, between its call and its return.
+ * A client that increments a counter shared with other clients. It checks each result against the
+ * log: the increment must have produced the returned value between its call and its return.
  */
 import type { Caller, CasheError } from '@cashe/client/core';
 import { type Count, type IncrementInput, type OpPayload, opFor } from '@cashe/codec';
@@ -91,7 +91,7 @@ export class Counter {
       const fromIndex = from.get(ledger) ?? 0;
       const states = ledger.timeline.states(KEY, fromIndex, ledger.index);
       if (isApplied) {
-        // Skip the first state, which predates the call.
+        // Skip the key's first state in the list, which it already had before the call.
         return states.slice(1).some((state) => {
           return state?.value === String(count) && state.revision === revision;
         });

@@ -151,7 +151,7 @@ export class Operator {
 
   /**
    * Uncordons a node, so that it can take over replicas from a leaving node. The cluster status
-   * gives the same advice.
+   * advises real operators to do the same.
    */
   #uncordon(leader: SimulatedNode, records: readonly NodeRecord[]): void {
     const nodeId = records.find(({ cordoned }) => cordoned)?.nodeId;
@@ -173,8 +173,8 @@ export class Operator {
   }
 
   /**
-   * Adds one extra node. A node that lost its disk cannot be removed while all other members are
-   * leaving.
+   * Adds one extra node to unblock a removal. A member that lost its disk cannot be removed while
+   * all other members are leaving, because no member would remain.
    */
   #addSpare(leader: SimulatedNode): void {
     if (this.#hasSpare) return;
@@ -232,9 +232,11 @@ function cordonedError(
 }
 
 /**
- * Whether replicas are balanced. A replica is misplaced if an uncordoned node could take it and has
- * a load that is lower by more than 9/8 of the replica's weight. A node's load is the sum of its
- * replicas' weights. Each weighs 1, or its number of hash slots once a shard has split.
+ * Whether replicas are balanced across the uncordoned nodes. Every replica weighs 1 until the
+ * cluster's first split. From then on, every replica weighs the number of its shard's hash slots. A
+ * node's load is the total weight of its replicas. The cluster is unbalanced if node A has a
+ * replica of a group that node B lacks, and A's load exceeds B's by more than 9/8 of that replica's
+ * weight.
  */
 function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boolean {
   if (replica === undefined) return true;

@@ -111,8 +111,8 @@ export class Recorder {
 }
 
 /**
- * The history checkers model only values, so ops on TTLs are recorded as existence checks.
- * `checkCall` verifies the rest of their results.
+ * The history checkers model only values, so an op that reads or changes a TTL is recorded as a
+ * `has`. `checkCall` verifies the rest of its result.
  */
 function historyKind(kind: CallKind): HistoryKind {
   return kind === 'touch' || kind === 'getAndTouch' || kind === 'ttl' ? 'has' : kind;

@@ -18,7 +18,7 @@ export class RogueBatch {
   readonly waitMs: number;
   readonly #recorder: Recorder;
   readonly #records: readonly CallRecord[];
-  /** Number of transmissions not known to be rejected. */
+  /** How many times the batch was sent, minus the responses that said "not committed". */
   #open = 0;
   #isSettled = false;
   #isRejected = false;

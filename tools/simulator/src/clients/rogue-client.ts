@@ -31,7 +31,9 @@ export class RogueClient implements RunClient {
   #group = 0;
   #lastSequence = 0;
   #transmission = 0;
-  /** Transmission number of the pending OpenSession request, or 0 if there is none. */
+  /**
+   * The id that matches the pending OpenSession request to its response, or 0 if none is pending.
+   */
   #opening = 0;
   #isStopped = false;
 

@@ -176,12 +176,14 @@ class SessionLink implements Link {
 }
 
 /**
- * Checks that a linearizable read is served from a revision at least as high as any replica had
+ * Checks that a linearizable read is served at or above the highest revision that any replica had
  * applied when the read was sent. This catches stale reads even if the value is unchanged.
  */
 class FreshCheck {
   readonly #world: World;
-  /** Maps a read's transmission number to the shard's revision when it was sent. */
+  /**
+   * The shard's revision at the time each pending read was sent, by request id (`transmission`).
+   */
   readonly #pending: Map<number, number> = new Map();
 
   constructor(world: World) {

@@ -50,7 +50,7 @@ export class Watcher {
   isPast(revisions: ReadonlyMap<number, number>): boolean {
     return this.#world.groups.withKeys.every(({ group }) => {
       const [check, revision] = [this.#checks.get(group), revisions.get(group)];
-      // Skip shards that a split created after the watch or the `revisions` were set up.
+      // Skip a shard that a split created after the watch began or after `revisions` was captured.
       if (check === undefined || revision === undefined) return true;
       return (check.position?.revision ?? 0) > revision;
     });

@@ -27,8 +27,8 @@ export class Workload {
   readonly #random: SeededRandom;
   readonly #client: WorkloadClient;
   /**
-   * A separate random generator for op variants that were added later, so that their draws do not
-   * shift the main random sequence of existing seeds.
+   * A separate random generator for choosing op variants, such as `returnPrevious`. Drawing them
+   * from the main generator would change the run that each existing seed produces.
    */
   readonly #choices: SeededRandom = new SeededRandom(1);
   /** The last revision that these callers saw for each key. */

@@ -16,7 +16,7 @@ export class DiskFaults {
   readonly random: SeededRandom;
   /** While true, every `extend` operation fails with ENOSPC. */
   isFull = false;
-  /** Called when an armed operation fails with EIO. Not called for ENOSPC. */
+  /** Called when an operation fails with an injected EIO. Not called for ENOSPC. */
   onReport: ((report: DiskReport) => void) | undefined;
   #armed: DiskOperation | undefined;
   #skips = 0;

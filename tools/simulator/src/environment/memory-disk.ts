@@ -44,7 +44,7 @@ export class Folder {
   }
 }
 
-/** A file system call. The last five do not modify the disk. */
+/** A file system call. Those from `open` to `close` do not modify the disk. */
 export type DiskStep =
   | 'mkdir'
   | 'create'

@@ -25,8 +25,8 @@ export class NodeLoop {
   #isPaused = false;
   #isBusy = false;
   /**
-   * Incremented when the process ends, so that its pending end-of-work timer is ignored after a
-   * restart.
+   * Incremented when the process ends. A timer that marks the end of a slow callback compares it,
+   * so that the timer has no effect on a restarted process.
    */
   #process = 0;
   /** Virtual time consumed by the running callback. */

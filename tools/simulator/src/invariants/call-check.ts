@@ -90,9 +90,10 @@ export function checkNotCommitted(records: readonly CallRecord[], groups: Groups
 }
 
 /**
- * Checks that an access policy justifies a permission error. For a linearizable read, the policy
- * must have been active during the call. Any earlier policy suffices for a stale read, because the
- * replica may lag, and for a write, because it may repeat an earlier rejection in its session.
+ * Checks that some access policy denies a call that got a permission error. For a linearizable
+ * read, that policy must have been active during the call. For a stale read it may be older,
+ * because the replica may lag. For a write it may be older too, because the session may repeat an
+ * earlier rejection.
  */
 function checkDenied(record: CallRecord, ledger: Ledger): void {
   const { client, key, kind, isStale, fromIndex } = record;
@@ -113,7 +114,8 @@ function checkExecuted(record: CallRecord, executed: Executed | undefined, ledge
 }
 
 /**
- * A linearizable read must match a state from during the call. A stale read may match any state.
+ * A linearizable read must match a state that the key had during the call. A stale read may match
+ * any state that the key ever had.
  */
 function checkStates(
   record: CallRecord,

@@ -14,7 +14,7 @@ import { SimulationFailure } from '../run/failure.js';
 import { DurableStateCheck } from './durable-state-check.js';
 import { leaderFault } from './leader-check.js';
 
-/** Only every this many checks scans each replica's whole in-memory log, because that is slow. */
+/** Each replica's whole in-memory log is scanned only once per this many checks, as it is slow. */
 const CHECKS_PER_SCAN = 32;
 
 interface StateAt {

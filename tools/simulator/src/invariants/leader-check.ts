@@ -13,8 +13,8 @@ export function leaderFault(before: RaftStatus, after: RaftStatus): string | und
     const problem = changeFault(before, after);
     if (problem !== undefined) return problem;
   }
-  // The leader must lack a quorum in both observations, with a tick in between. After a membership
-  // change, it notices the loss only on its next tick.
+  // Report only a leader that lacks a quorum in both observations, with a tick in between. If a
+  // membership change costs a leader its quorum, it notices that only on its next tick.
   if (isAlone(before) && isAlone(after) && ticksOf(after) > ticksOf(before)) {
     return `still leads term ${after.currentTerm} without a responsive quorum`;
   }

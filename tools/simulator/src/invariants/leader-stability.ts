@@ -66,7 +66,7 @@ export async function checkLeaderStability(
       if (replica?.leads === true && replica.term === term) continue;
       // The replica has moved to another node.
       if (replica === undefined || replica.raft.status().removed) continue;
-      // The absent node is expected to lose the groups it leads.
+      // The node that this check paused or partitioned is expected to lose its leaderships.
       if (absent === leader) continue;
       // A leader transfer is legitimate: an earlier admin request or leader rebalancing caused it.
       if (watched.canon.transferTerm > term) continue;

@@ -17,8 +17,8 @@ const POLL_MS = 50;
  */
 const TRANSFER_CHECKS_MAX = 30;
 /**
- * Extra checks allowed for each tick by which the leader has extended its election timeout. This
- * allows for a clock at half speed.
+ * A leader transfer lasts longer when the leader has extended its adaptive election timeout. Each
+ * 10 ms tick of extension allows this many more 50 ms checks, enough for a clock at half speed.
  */
 const CHECKS_PER_TICK = 0.4;
 /** A new voter or leader must apply all previously committed entries within this many checks. */

@@ -38,7 +38,7 @@ export class StaleCheck {
   onRequest(request: SessionRequest): void {
     if (request.kind !== 'read' || request.consistency !== Consistency.STALE) return;
     const decoded = decodeOps(request.ops, { kind: 'read', limits });
-    // A node without an up-to-date replica forwards the read to the leader.
+    // A node forwards the read to the leader unless its own replica has caught up since it started.
     const isHere = this.#node?.replicaOf(request.group)?.ageMs() !== undefined;
     if (decoded.kind !== 'ops' || !isHere) return;
     this.#pending.set(request.transmission, { group: request.group, ops: decoded.ops });

@@ -1,4 +1,4 @@
-/** Mutants of the command layer: rounds, queries and WATCH. */
+/** Mutants (deliberate bugs) in how the leader runs Redis writes, Redis reads and WATCH. */
 import type { Mutant } from './mutant.js';
 
 export const commandMutants: readonly Mutant[] = [

@@ -1,4 +1,7 @@
-/** Mutants of code that the simulator does not run. Only their named tests can kill them. */
+/**
+ * Mutants (deliberate bugs) in code that the simulator does not run. Each can be detected only by
+ * the test that it names.
+ */
 import type { Mutant } from './mutant.js';
 
 export const edgeMutants: readonly Mutant[] = [

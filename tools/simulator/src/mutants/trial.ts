@@ -62,8 +62,8 @@ export class Trials {
   }
 
   /**
-   * Verifies that the mutants' tests pass on the unmodified code. Otherwise a failure proves
-   * nothing.
+   * Verifies that the mutants' tests pass on the unmodified code. Otherwise their failure on a
+   * mutant would prove nothing.
    */
   async checkTests(mutants: readonly Mutant[]): Promise<void> {
     const tests = mutants.map(({ test }) => findTest(this.#tests, test));

@@ -143,7 +143,7 @@ export class LeaderTransferNemesis {
     this.#transfer(moment, node);
   }
 
-  /** Joins two nodes and injects the fault as soon as one of them becomes a voter in the group. */
+  /** Adds two nodes, and injects the fault as soon as one of them becomes a voter in the group. */
   #growAnd(kind: LeaderTransferFault, { group, leader, random }: Moment): void {
     if (this.#joiners >= JOINERS_MAX) return;
     const joiners = [this.#world.addNode(), this.#world.addNode()];

@@ -220,8 +220,8 @@ export class MembershipNemesis {
   }
 
   /**
-   * Removes another member before the disk loss is detected. The cluster must not complete the
-   * removal while its quorum still needs that member.
+   * Removes a second member before the cluster detects that `lost` has lost its disk. The cluster
+   * must not complete the removal while its quorum still needs that second member.
    */
   #letAnotherLeave(lost: SimulatedNode): void {
     const others = this.#world.nodes.filter((other) => other.isUp && other !== lost);
@@ -234,8 +234,8 @@ export class MembershipNemesis {
   }
 
   /**
-   * Whether no other initial member still belongs to the cluster with its data. If so, initial
-   * members that start with an empty disk would bootstrap a second cluster.
+   * Whether no other initial member still belongs to the cluster with its data. In that case
+   * nothing would stop initial members with empty disks from bootstrapping a second cluster.
    */
   #isLastInitialMember({ nodeId }: SimulatedNode, leader: SimulatedNode): boolean {
     const { founders, nodes } = this.#world;
@@ -312,7 +312,8 @@ interface JointChange {
 
 /**
  * Calls `strike` when a leader next sends a joint configuration entry, while that message is in
- * flight. This tests that one of the two majorities is not enough (Raft thesis, section 4.3).
+ * flight. This tests that a majority of only the old or only the new voters cannot decide anything
+ * (Raft thesis, section 4.3).
  */
 function onJointChange(world: World, strike: (change: JointChange) => void): void {
   const outgoingOf = (node: SimulatedNode, group: number): readonly number[] => {

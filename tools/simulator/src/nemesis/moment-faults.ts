@@ -156,8 +156,8 @@ function lateReadAcks(context: FaultContext): boolean {
     const others = world.nodes.filter((node) => node !== leader);
     leaveWith(context, leader, others);
     leader.pause();
-    // Once the acknowledgements are buffered on the clogged links, drop all later messages, which
-    // would reveal the new term.
+    // By now the acknowledgements are buffered on the stalled links to the leader. Drop all later
+    // messages to it, because they would reveal the new term.
     after(ROUND_MS, () => {
       for (const { nodeId } of others) world.network.cut(nodeId, leader.nodeId);
     });

@@ -6,8 +6,8 @@ import type { PeerMessage } from '@cashe/host';
 import type { SimulatedNode } from '../node/simulated-node.js';
 
 /**
- * Limit on armed traps. Traps whose message never occurs pile up, so the oldest is dropped at the
- * limit.
+ * Limit on the traps (faults that wait for a specific message) that are set at once. Traps whose
+ * message never occurs pile up, so the oldest is dropped at the limit.
  */
 const TRAPS_MAX = 16;
 

@@ -194,7 +194,8 @@ export class SimTransport implements Transport {
 
   /**
    * Adjusts a `goneNotice`, which tells a replica that it was removed. If the sender has rejoined
-   * under a new replica id, the notice gets the old id, because the receiver knows only that one.
+   * under a new replica id, the notice names its old id as the sender, because the receiver knows
+   * only the old id.
    */
   #withRequestedId(message: PeerMessage, target: SimulatedNode): PeerMessage {
     if (message.kind !== 'goneNotice') return message;

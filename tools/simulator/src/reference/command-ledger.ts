@@ -1,7 +1,8 @@
 /**
- * Checks evaluated commands against `RedisModel`, replayed in log order. The log carries replies
- * and effects but not requests, so each request starts with an ECHO of its unique id. One instance
- * serves all shards, and so a key must keep its value when its slot migrates.
+ * Checks Redis commands by replaying them on `RedisModel` in log order. The log carries replies and
+ * effects but not requests, so each request starts with an ECHO of its unique id, by which it is
+ * recognized. All shards share one instance, which also checks that a key keeps its value when its
+ * slot migrates.
  */
 import {
   type Bytes,
@@ -22,38 +23,41 @@ import type { Effect } from './reference-cache.js';
 import { PACKED_BYTES_MAX } from './reference-elements.js';
 import type { EvaluatedOp } from './reference-store.js';
 
-/** Prefix of the keys that command clients use. */
+/** Prefix of the keys that the simulated clients use for Redis commands. */
 export const COMMAND_PREFIX = '{of-commands-';
 
 export function isCommandKey(stored: Bytes): boolean {
   return keyOfStored(stored).startsWith(COMMAND_PREFIX);
 }
 
-/** The keys with one hash tag in one database. A request stays within one family. */
+/** A family is all keys with one hash tag in one database. A request uses only one family. */
 export interface Family {
   readonly database: number;
   readonly tag: string;
 }
 
-/** A key that a client has watched and read in one query. */
+/** A key on which a client ran WATCH and then a read, both in one request. */
 export interface WatchedRead {
   readonly key: Bytes;
   readonly read: CommandUnit;
   readonly reply: Bytes;
-  /** The result of `changesOf` when the reply arrived. */
+  /** How many times the key had changed when the reply arrived. */
   readonly changes: number;
 }
 
 interface CommandCall {
   readonly family: Family;
-  /** Without the ECHO. */
+  /** The request's commands and transactions, without the leading ECHO that carries its id. */
   readonly units: readonly CommandUnit[];
   readonly watched: WatchedRead | undefined;
 }
 
 type State = ReadonlyMap<string, ModelValue>;
 
-/** The errors with which a unit may be rejected as a whole, given the run's limits and policies. */
+/**
+ * The errors with which a whole command or transaction may be rejected, given the run's memory
+ * limits and access policies.
+ */
 const REJECTED = /^-(OOM|NOPERM|EXECABORT .*NOPERM)/;
 const ABORTED: Bytes = encodeReply(NULL_ARRAY, 2);
 
@@ -63,10 +67,10 @@ export class CommandLedger {
   readonly #calls: Map<string, CommandCall> = new Map();
   /** The logged result of each call, or undefined if it was reported as not committed. */
   readonly #results: Map<string, Uint8Array | undefined> = new Map();
-  /** Every state that each family has had. */
+  /** The history of each family (the keys that share a hash tag and database), oldest first. */
   readonly #states: Map<string, State[]> = new Map();
   readonly #changes: Map<Bytes, number> = new Map();
-  /** The group that last executed a request of each family. */
+  /** The shard that last executed a request on each family of keys. Used to count migrations. */
   readonly #groups: Map<State[], number> = new Map();
 
   called(id: string, call: CommandCall): void {
@@ -86,7 +90,7 @@ export class CommandLedger {
     this.#results.set(id, undefined);
   }
 
-  /** The position of the family's current state in its history. */
+  /** The index of the current state of these keys in the list of all states that they have had. */
   positionOf(family: Family): number {
     return this.#statesOf(family).length - 1;
   }
@@ -96,8 +100,8 @@ export class CommandLedger {
   }
 
   /**
-   * Checks that a read matches a state from position `from` on, and returns the first such
-   * position.
+   * Checks that a read's reply matches a state that the keys had at or after index `from` of their
+   * history. Returns the index of the first matching state.
    */
   read(family: Family, unit: CommandUnit, reply: Bytes, from: number): number {
     if (REJECTED.test(reply)) return from;
@@ -108,7 +112,10 @@ export class CommandLedger {
     return fail(`${textOf(unit)} returned ${brief(reply)}, expected one of ${brief(...replies)}`);
   }
 
-  /** Called for every change of a command key. Only removals without a command change the model. */
+  /**
+   * Called for every change to a key that Redis commands use. Only expiry and eviction update the
+   * model here, because `evaluated` replays the changes that commands make.
+   */
   changed({ key: stored, kind, record }: Effect): void {
     if (kind === 'restart') return;
     this.#changes.set(stored, (this.#changes.get(stored) ?? 0) + 1);
@@ -119,7 +126,10 @@ export class CommandLedger {
     states.push(new Map([...(states.at(-1) ?? [])].filter(([other]) => other !== key)));
   }
 
-  /** Replays one op of a committed round, and compares replies, keys and expiries. */
+  /**
+   * Replays one committed request of Redis commands on the model, and compares the replies, keys
+   * and expiry times with those that the log produces.
+   */
   evaluated(group: number, op: EvaluatedOp): void {
     const [echo, ...replies] = decodeCommandResult(op.result).replies;
     if (echo === undefined) {
@@ -137,7 +147,8 @@ export class CommandLedger {
     const before = states.at(-1) ?? new Map();
     const recordOf = (key: Bytes) => op.recordOf(storedKeyOf(call.family.database, key));
     const model = new RedisModel(before, op.nowMs, op.defaultTtlMs);
-    // Restarts and migrations shift expiries, so they are read from the reference cache.
+    // Restarts and slot migrations shift expiry times, which the Redis model does not track. Copy
+    // the current ones from the reference cache.
     for (const key of before.keys()) {
       const { expireAtMs } = recordOf(key) ?? fail(`${key} is lost in group ${group}`);
       if (expireAtMs > op.nowMs) model.expiries.set(key, expireAtMs);
@@ -195,7 +206,7 @@ function textOf({ commands }: CommandUnit): string {
   return brief(commands.map((args) => args.join(' ')).join('; '));
 }
 
-/** Omits the padding of long elements. */
+/** Shortens texts for an error message: collapses the `_` padding and truncates the rest. */
 function brief(...texts: readonly Bytes[]): string {
   return texts.map((text) => JSON.stringify(text.replace(/_+/g, '_').slice(0, 400))).join(', ');
 }

@@ -90,8 +90,8 @@ export class Ledger {
   /** Values whose set was reported as not committed, and which must therefore never be written. */
   readonly #never: Set<string> = new Set();
   /**
-   * For each set, keyed by its value: `#leaderIndex` at the time of the call. The set must be
-   * allowed by an access policy from that index or later.
+   * Maps each set's unique value to the highest index that a leader had applied when the set was
+   * called. The set must be allowed by an access policy in force at that index or later.
    */
   readonly #calls: Map<string, number> = new Map();
   /** The highest index a leader is known to have applied. Later leaders apply it before serving. */

@@ -1,10 +1,11 @@
 /**
- * What the commands of the simulated clients mean, on plain arrays and maps. It shares no code with
- * the evaluator and knows nothing about effects or encodings. Each key has only one type.
+ * A model of the Redis commands that the simulated clients use, on plain arrays and maps. It shares
+ * no code with the production implementation and ignores log and storage formats. It assumes that a
+ * key is never used with two types.
  */
 import { type CommandArgs, errorReply, NULL_ARRAY, OK_REPLY, type Reply } from '@cashe/codec';
 
-/** A string, a list, or the fields of a hash or the scores of a sorted set. Never changed. */
+/** An immutable value: a string, a list, or a map of hash fields or sorted set scores. */
 export type ModelValue = string | readonly string[] | ReadonlyMap<string, string>;
 
 export class RedisModel {
@@ -93,7 +94,7 @@ export class RedisModel {
         this.#store(first, [...list.slice(-1), ...listAt(first)]);
         this.#store(key, list.slice(0, -1));
         return list.at(-1) ?? null;
-      // The clients' ranges always end at -1.
+      // The simulated clients always pass -1 as the stop index, so LTRIM and LRANGE ignore it.
       case 'LTRIM':
         this.#store(key, list.slice(Number(first)));
         return OK_REPLY;

@@ -42,7 +42,7 @@ export interface ReferenceRecord {
   readonly lockHolder?: number | undefined;
 }
 
-/** What an effect writes. */
+/** The fields of a record that a Redis command's logged write provides. */
 type Content = Pick<ReferenceRecord, 'value' | 'elements' | 'tags' | 'ttlMs' | 'expireAtMs'>;
 
 interface Size {
@@ -259,7 +259,10 @@ export class ReferenceCache {
     return true;
   }
 
-  /** Like `recordOf`, during a round, when keys that have expired are not removed yet. */
+  /**
+   * Like `recordOf`, but treats an expired key as missing. Expired keys are still stored while the
+   * writes of Redis commands are applied.
+   */
   liveRecordOf(key: string): ReferenceRecord | undefined {
     const record = this.recordOf(key);
     return record?.expireAtMs && record.expireAtMs <= this.nowMs ? undefined : record;
@@ -273,7 +276,7 @@ export class ReferenceCache {
     this.#isAtomic = false;
   }
 
-  /** Writes a key for an effect. Keys and values are binary strings. */
+  /** Applies a Redis command's logged write to a key. Keys and values are binary strings. */
   put(key: string, content: Content): void {
     const old = this.liveRecordOf(key);
     if (old === undefined && this.#records.has(key)) this.#letGo(key);
@@ -302,7 +305,10 @@ export class ReferenceCache {
     this.#onEffect({ kind, key, revision: this.revision, record, before });
   }
 
-  /** Makes room after a round's effects, first by removing expired keys in order of expiry. */
+  /**
+   * Brings the cache back within its limits after a log entry of Redis commands. Removes expired
+   * keys first, in order of expiry, and then evicts.
+   */
   evictAfterRound(): void {
     if (this.settings.eviction !== 'lru') return;
     const due = this.#due().sort((one, other) => {

@@ -1,4 +1,7 @@
-/** Applies the logged effects of evaluated commands to the reference cache. */
+/**
+ * Applies effects to the reference cache. Effects are the writes that the leader logs after it has
+ * run a Redis command.
+ */
 import { type Bytes, binaryOf, type DecodedEffect, EffectKind, opFor } from '@cashe/codec';
 import { SimulationFailure } from '../run/failure.js';
 import type { ReferenceCache, ReferenceRecord } from './reference-cache.js';
@@ -23,7 +26,10 @@ export function applyEffects(cache: ReferenceCache, decoded: readonly DecodedEff
   });
 }
 
-/** Also consumes the edits of the same collection that follow, since watchers see them as one. */
+/**
+ * Applies one logged write. If it edits a collection, the directly following edits of that
+ * collection are taken from `later` and applied too, since watchers see them as one change.
+ */
 function apply(cache: ReferenceCache, effect: PlainEffect, later: PlainEffect[]): void {
   const { kind, key, argument, value, first } = effect;
   const ttl = { ttlMs: first, expireAtMs: first === 0 ? 0 : cache.nowMs + first };

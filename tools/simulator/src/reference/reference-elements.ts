@@ -4,7 +4,7 @@ import { type Bytes, binaryOf } from '@cashe/codec';
 /** Pairs of an element and its value, in bytewise order of the elements. */
 export type Elements = readonly (readonly [Bytes, Bytes])[];
 
-/** A larger collection is stored as a tree, which costs more memory. */
+/** A collection above this size is stored as a tree, which costs more memory than a packed one. */
 export const PACKED_BYTES_MAX = 2048;
 const TREE_BYTES = 384;
 
@@ -17,7 +17,7 @@ export function withoutRanks(elements: Elements, start: number, end: number): El
   return elements.filter((_, rank) => rank < start || rank >= end);
 }
 
-/** The memory that the elements are charged. */
+/** The bytes that the elements count toward the memory limit. */
 export function bytesOfElements(elements: Elements): number {
   const lengthBytes = ({ length }: Bytes): number => Math.ceil(length.toString(2).length / 7);
   const bytes = elements.flat().reduce((sum, text) => sum + lengthBytes(text) + text.length, 0);

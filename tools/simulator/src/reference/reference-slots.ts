@@ -59,7 +59,10 @@ export class ReferenceSlots {
   #giving: Move | undefined;
   #hasStrays = false;
   hasInitialSlots = true;
-  /** Number of slots for which the group has a memory budget. */
+  /**
+   * Number of hash slots that determine the group's share of the cache limits. It includes the
+   * slots that the group is importing.
+   */
   room: number;
 
   constructor(group: number, groupCount: number, between: SlotsBetween) {
@@ -93,7 +96,9 @@ export class ReferenceSlots {
     return true;
   }
 
-  /** Ends the import in progress, whose copies are incomplete. */
+  /**
+   * Abandons the slot import in progress, because some of the keys copied so far are incomplete.
+   */
   dropImport(): void {
     this.#taking = undefined;
     this.#hasStrays = true;
@@ -168,8 +173,9 @@ export class ReferenceSlots {
   }
 
   /**
-   * The keys that the source had when it released the slots but that this group lacks now. Empty
-   * unless the command completes the migration on the target or cancels it on the source.
+   * The keys that the source shard had when it released the migrating slots, but that this group
+   * lacks now. Empty unless this step completes the migration on the target or cancels it on the
+   * source.
    */
   lost({ attempt, step }: MoveSlots, records: Records): readonly string[] {
     const [taking, giving] = [this.#taking, this.#giving];

@@ -52,8 +52,8 @@ type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
 export interface ReferenceResult {
   readonly answers: readonly BatchResponse[];
   /**
-   * Result code of the entry's command. Undefined if it has none or the model ignores it, as it
-   * does membership commands.
+   * Result code of the entry's control command, such as a settings change. Undefined if the entry
+   * has none, or if the model ignores it, as it does membership changes.
    */
   readonly command: Code | undefined;
   readonly counts: ReferenceCounts;
@@ -72,11 +72,11 @@ export interface ReferenceCounts {
   readonly clusterTimeMs: number;
 }
 
-/** An op of a committed round, before its effects are applied. */
+/** A committed request of Redis commands that the leader ran, before its writes are applied. */
 export interface EvaluatedOp {
   /** An encoded CommandResult. */
   readonly result: Uint8Array;
-  /** The number of its commands and transactions that have effects. */
+  /** How many of the request's commands and transactions wrote something. */
   readonly changeCount: number;
   readonly nowMs: number;
   readonly defaultTtlMs: number;
@@ -91,7 +91,7 @@ interface ReferenceListener {
   onExecuted(envelope: BatchEnvelope, tag: string): void;
   /** Called when a transaction takes effect. `result` is an encoded TransactionResult. */
   onTransaction(revision: number, result: Uint8Array): void;
-  /** Called for each evaluated op of a round. It must apply the op's effects. */
+  /** Called for each committed request of Redis commands. It must call `op.applyEffects`. */
   onEvaluated(op: EvaluatedOp): void;
 }
 
@@ -161,7 +161,10 @@ export class ReferenceStore {
     return { entries, bytes, evictions, expiries, sessions, revision, clusterTimeMs: nowMs };
   }
 
-  /** Applies a round, whose batches the leader has admitted and evaluated. */
+  /**
+   * Applies a round: a log entry with the results and writes of Redis commands that the leader has
+   * already run.
+   */
   #round(index: number, payload: EntryPayload): BatchResponse[] {
     const { envelopes, evaluatedAfter } = payload.header;
     const busy = { code: Code.BUSY, firstRevision: 0, exceptions: [] };
@@ -274,7 +277,9 @@ export class ReferenceStore {
       const leftMs = Math.max(1, expireAtMs - nowMs);
       if (!this.slots.takes(keyOf(key))) continue;
       const copy = key.isEdit ? cache.records.get(keyOf(key))?.elements : [];
-      // The copy that this chunk edits is gone. Only a cache that evicts may lose the key.
+      // This chunk edits a collection that an earlier chunk copied, but the copy is gone. With LRU
+      // eviction the key counts as evicted. Without eviction no key may be lost, so the import
+      // fails.
       if (copy === undefined && this.#settings.eviction === 'lru') continue;
       if (copy === undefined) {
         this.slots.dropImport();
@@ -365,7 +370,10 @@ function previousOf({ revision, value }: ReferenceRecord): Previous {
   return { value: new TextEncoder().encode(value), revision };
 }
 
-/** An extended key is not UTF-8, so it is kept as a binary string. */
+/**
+ * Decodes a key. An extended key (one that is empty, binary or outside database 0) is stored with a
+ * prefix that is not valid UTF-8, so it is decoded as a binary string.
+ */
 function keyOf(key: KeyPlace): string {
   const { bytes, keyEnd, keyStart } = key;
   return bytes[keyStart] === EXTENDED_KEY_MARK ? binaryOf(bytes, keyStart, keyEnd) : keyText(key);

@@ -48,7 +48,7 @@ export class TtlCheck {
   clockErrorMs: () => number = () => 0;
   /**
    * Total forward jumps of all wall clocks. They can make the cluster overestimate its downtime and
-   * expire keys early, but never locks.
+   * expire ordinary keys early. Locks must not expire early even then.
    */
   wallErrorMs: () => number = () => 0;
 
@@ -57,8 +57,8 @@ export class TtlCheck {
   }
 
   /**
-   * Records when a touch was called. This happens only when it returns, because the revision in its
-   * response is what identifies the TTL that it started.
+   * Records the call time of a touch as the earliest start of the key's new TTL. Call it when the
+   * touch returns, because only the revision in the response identifies that TTL.
    */
   touched({ key, revision, invokedMs }: Touched): void {
     const lease = this.#ttls.get(key);

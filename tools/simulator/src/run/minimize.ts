@@ -73,7 +73,8 @@ class Minimiser {
       const size = Math.ceil(left.length / parts);
       const isSmaller = await this.#dropOneOf(chunks(left, size));
       if (!isSmaller && size === 1) return;
-      // After a success, keep the chunk size by using one chunk fewer.
+      // Delta debugging: if the run still failed without a chunk of faults, one chunk fewer keeps
+      // the chunk size the same. Otherwise halve the chunk size.
       parts = isSmaller ? Math.max(2, parts - 1) : parts * 2;
     }
   }

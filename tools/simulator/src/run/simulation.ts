@@ -50,7 +50,7 @@ const BOOTSTRAP_REQUEST_MS = 5_000;
 const RESPONSES_WITHIN_MS = 15_000;
 const CONVERGENCE_WITHIN_MS = 20_000;
 /**
- * A convergence time limit starts over whenever lagging followers have caught up by this many
+ * The time limit for convergence restarts whenever the followers' total lag has shrunk by this many
  * entries.
  */
 const CAUGHT_UP_ENTRIES_MIN = 500;

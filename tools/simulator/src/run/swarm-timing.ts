@@ -64,8 +64,8 @@ const NODES_MAX = 15;
  */
 const JOINED_SLOWER = 10;
 /**
- * The apply backlog that a node may have and still count as caught up, at a speed of 1 ms per KiB.
- * It is about 300 ms of small entries.
+ * The apply backlog, in bytes, that a node may have and still count as caught up, if it applies 1
+ * KiB per ms. That is about 300 ms of work with small entries. It is scaled to the slowest node.
  */
 const LAG_BYTES = 180_000;
 

@@ -88,11 +88,11 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly watcherCount: number;
   /** Number of clients that run transactions. */
   readonly transactorCount: number;
-  /** Number of clients that run evaluated commands. */
+  /** Number of clients that run Redis commands. */
   readonly commandClients: number;
-  /** Number of hash tags over which their keys are spread. */
+  /** Number of hash tags over which the keys of Redis commands are spread. */
   readonly commandTags: number;
-  /** Size of the elements that they put into collections. */
+  /** Size of the elements that Redis commands put into collections. */
   readonly elementBytes: number;
 }
 
@@ -161,10 +161,11 @@ export function swarmOf(random: SeededRandom): Swarm {
   });
 }
 
-/** Adds command clients to a share of the runs, and to most of those with splits. */
+/** Adds clients that run Redis commands to 60% of the runs with splits and 30% of the others. */
 function withCommands(random: SeededRandom, swarm: Swarm): Swarm {
   if (!random.chance(swarm.splitGapMs > 0 ? 0.6 : 0.3)) return swarm;
-  // Rounds and migrated collections make larger entries than small values do.
+  // Enlarge the WAL blocks: Redis commands and migrating collections produce larger log entries
+  // than sets of small values do.
   const factor = Math.ceil(COMMAND_BLOCK_BYTES_MIN / swarm.blockBytesMax);
   return {
     ...swarm,
@@ -199,8 +200,8 @@ function withManyGroups(random: SeededRandom, swarm: Swarm): Swarm {
 }
 
 /**
- * In half of the runs with membership faults, adds the `cordon` fault often enough to make up about
- * a quarter of them.
+ * In half of the runs with membership faults, adds `cordon` to the list of faults so many times
+ * that about a quarter of the membership faults are cordons.
  */
 function cordonsOf(
   random: SeededRandom,
