@@ -2,7 +2,8 @@ import { misspelledOption } from '@cashe/codec';
 import { ConfigError } from './config/errors.js';
 
 /**
- * Maps option names from the command line or other servers, in lower case, to embedding options.
+ * Maps option names that users may know from the command line or from other servers (in lower case)
+ * to the embedding API's names for them.
  */
 const otherNames: ReadonlyMap<string, string> = new Map([
   ['listenaddr', 'listen'],

@@ -22,7 +22,8 @@ export const realScheduler: Scheduler & SessionScheduler = {
 };
 
 /**
- * Creates the scheduler for one node's Raft loop. Its `soon` keeps state, so nodes cannot share it.
+ * Creates the scheduler for one node's Raft loop. Nodes cannot share a scheduler, because its
+ * `soon` method keeps state between calls.
  */
 export function turnScheduler(): Scheduler {
   return { ...realScheduler, soon: soonOf({ afterCallback, defer: realScheduler.defer }) };

@@ -119,7 +119,7 @@ function checkedToken(token: string | undefined): string | undefined {
 }
 
 function readToken(file: string): string {
-  // The argument may be the token itself, given by mistake, so a token-like name is not printed.
+  // The user may have passed the token instead of a file name, so hide a name that looks like one.
   const source = /^[\w+=-]{20,}$/.test(file) ? '--token-file' : `--token-file ${file}`;
   return reading(source, () => readTextFile(file, tokenFileBytesMax)).trim();
 }

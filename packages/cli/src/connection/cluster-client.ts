@@ -31,11 +31,11 @@ export interface ClusterApi {
    * `nodeId`.
    */
   status(nodeId?: string): Promise<StatusResponse>;
-  /** Its strings are not escaped, so that keys stay exact. */
+  /** Unlike `status`, leaves control characters in the response unescaped, so keys stay exact. */
   getOverview(request: GetOverviewRequest): Promise<GetOverviewResponse>;
   /** Linearizable, so it succeeds only if the meta group has a leader. */
   listMembers(): Promise<ListMembersResponse>;
-  /** With `replace`, one new data directory may join under the same node id. */
+  /** With `replace`, a node with a new data directory may join once under the removed id. */
   removeMember(nodeId: string, replace: boolean): Promise<void>;
   readmitMember(nodeId: string): Promise<void>;
   cordonMember(nodeId: string): Promise<void>;

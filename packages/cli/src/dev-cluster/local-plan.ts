@@ -40,7 +40,7 @@ export const nodesMax = 9;
 /** Keeps the last peer port at or below 65535. */
 export const basePortMax: number = 65535 - raftPortOffset - (nodesMax - 1);
 
-/** The lists have one port for each node that serves Redis or REST clients. */
+/** `redisPorts` and `restPorts` hold one port per node, or are empty if that protocol is off. */
 export function localPlan(
   options: LocalOptions,
   redisPorts: readonly number[] = [],

@@ -32,7 +32,8 @@ export async function restPorts(
 }
 
 /**
- * Chooses one port for each node. Only the cluster on the default ports tries the usual port, so
+ * Chooses one port per node: consecutive ports from `chosenPort` or `usualPort` (such as 6379 for
+ * Redis), or else any free ports. Only a cluster with the default base port tries `usualPort`, so
  * that clusters that start together do not race for it.
  */
 async function choosePorts(

@@ -1,7 +1,7 @@
 /** `cashe completion`: shell completion scripts, generated from the command definitions. */
 import { Argument, type Command } from 'commander';
 
-/** The completions that are available after one command path. */
+/** The completions that are available after a command or subcommand, such as `cashe access`. */
 interface Level {
   /** For example `cashe access token`. */
   readonly path: string;

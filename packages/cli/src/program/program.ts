@@ -89,7 +89,7 @@ async function addAllCommands(
   return all;
 }
 
-/** For this error, Commander writes the command's help instead of an error message. */
+/** If a subcommand is missing, Commander writes the command's help instead of an error message. */
 function isMissingSubcommand(error: unknown): boolean {
   return error instanceof CommanderError && error.code === 'commander.help' && error.exitCode !== 0;
 }
@@ -100,7 +100,7 @@ function reportError(error: unknown, program: Command, argv: readonly string[], 
     const text = error.message
       .replace(/^error: /, '')
       .replace(/^(unknown option '[^'=]+)=[^']*'/, "$1'")
-      // What follows a short option may be a password, as in `-pSECRET`.
+      // Omit the text after an unknown short option. It may be a password, as in `-pSECRET`.
       .replace(/^(unknown option '-[^-']).*'/s, "$1'")
       .replaceAll('\n', ' ');
     io.printError(`cashe: ${text}${flagHint(text, program, argv)} (see cashe --help)`);

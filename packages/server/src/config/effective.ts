@@ -32,7 +32,10 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
   });
 }
 
-/** Options that an initial member inherits from its `cluster.genesis` entry unless they are set. */
+/**
+ * Options that default to the node's own addresses in `cluster.genesis`, the list of the cluster's
+ * initial members.
+ */
 const inheritedKeys: ReadonlyMap<OptionKey, keyof GenesisEntry> = new Map([
   ['listen.client', 'client'],
   ['listen.raft', 'raft'],

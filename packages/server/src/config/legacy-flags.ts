@@ -15,7 +15,7 @@ const systems = ['raft-cache', 'minicache', 'minicacher'] as const;
 type System = (typeof systems)[number];
 
 interface LegacyFlag {
-  /** The legacy system whose defaults this flag turns on. */
+  /** The replaced server that this flag comes from. Using the flag turns on its defaults. */
   readonly system?: System;
   /** A Go-style boolean flag: given alone it means true, and it accepts `=true` or `=false`. */
   readonly isSwitch?: true;
@@ -52,8 +52,8 @@ export const legacyFlags: ReadonlyMap<string, LegacyFlag> = new Map<string, Lega
   ['--rest_port', { system: 'minicache', key: 'http.rest', read: anyHost }],
   ['--enable_https', { system: 'minicache', isSwitch: true }],
   ['--enable_client_auth', { system: 'minicache', isSwitch: true }],
-  // minicache has this flag, but the name is too common to imply minicache's port and TLS defaults,
-  // so it has no `system`.
+  // This minicache flag has no `system`: the name is so common that using it should not turn on
+  // minicache's port and TLS defaults.
   ['--verbose', { isSwitch: true }],
 ]);
 

@@ -83,8 +83,9 @@ function* logErrors(options: Stated): Generator<Broken> {
 const pageBytes = 4096;
 
 /**
- * The in-memory log tail must hold the proposal queue plus the largest entry. Otherwise proposals
- * could block while the log is idle. Returns an error message, or undefined.
+ * Checks that the limit on log entries kept in memory has room for a full proposal queue plus the
+ * largest entry. Otherwise proposals could block while the log is idle. Returns an error message,
+ * or undefined.
  */
 export function tailError(
   sizes: { readonly tailBytesMax: number; readonly proposalBytesMax: number },

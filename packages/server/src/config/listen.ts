@@ -66,7 +66,9 @@ export function exposure(listen: HostPort, open: boolean): string | undefined {
 }
 
 interface AdvertiseInput {
-  /** The address from --advertise-addr or from this node's `cluster.genesis` entry. */
+  /**
+   * The address from --advertise-addr, or else from the initial member list (`cluster.genesis`).
+   */
   readonly stated: string | undefined;
   readonly listen: HostPort;
   readonly boundPort: number;

@@ -24,7 +24,7 @@ const BUDGET_BYTES_MIN = 8 * MIB;
 const DEFAULT_PART = 4;
 /** Each kind of client buffer may use an eighth of the node's memory. */
 const CLIENT_PART = 8;
-/** The lowest cap on client buffers, so that a stream can always carry the largest batch. */
+/** Client buffers get at least this much, so that a stream can always carry the largest batch. */
 const CLIENT_BYTES_MIN = 16 * MIB;
 
 export interface NodeMemory {
@@ -48,7 +48,7 @@ export function memoryBudgetIn(memoryBytes: number, tailBytesMax: number): numbe
 }
 
 /**
- * The most that each limit on buffered client requests and responses may default to, on a node with
+ * Caps the defaults of the limits on buffered client requests and responses, for a node that has
  * `memoryBytes` of memory.
  */
 export function clientBytesIn(memoryBytes: number): number {

@@ -38,7 +38,7 @@ export function hasTls(options: Stated): boolean {
   return tlsFiles.every((key) => options[key] !== undefined);
 }
 
-/** This node's entry in `cluster.genesis`, if it is an initial member. */
+/** This node's item in the list of initial members (`cluster.genesis`), if it is listed. */
 export function ownEntry(options: Stated): GenesisEntry | undefined {
   const id = withFallback(options, 'node.id');
   return options['cluster.genesis']?.find((one) => one.id === id);
@@ -124,7 +124,7 @@ function* addressErrors(options: Stated): Generator<Problem> {
   }
 }
 
-/** The address for `key` in this node's `cluster.genesis` entry. */
+/** This node's address for `key`, as given in the list of initial members (`cluster.genesis`). */
 function entryAddress(options: Stated, key: keyof typeof entryFields): HostPort | undefined {
   const entry = ownEntry(options)?.[entryFields[key]];
   const parsed = entry === undefined ? undefined : parseAddress(entry, 'advertise');
@@ -132,9 +132,9 @@ function entryAddress(options: Stated, key: keyof typeof entryFields): HostPort 
 }
 
 /**
- * The configured listen address, or else the address in this node's `cluster.genesis` entry. That
- * entry holds an advertised address, which need not be local, so only its port is used unless the
- * host is loopback.
+ * The configured listen address, or else this node's address in the list of initial members
+ * (`cluster.genesis`). That list holds advertised addresses, which need not be local, so only the
+ * port is used unless the host is loopback.
  */
 export function listenAddress(
   options: Stated,

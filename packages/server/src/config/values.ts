@@ -44,7 +44,7 @@ export function oneOf<const T extends string>(words: readonly T[]): z.ZodType<T>
   return z.enum(words, must(`one of ${words.join(', ')}`));
 }
 
-/** An integer in a range, or one of `words`, which map to integers. */
+/** Accepts an integer from `min` to `max`, or a keyword that `words` maps to an integer. */
 export function integer(
   min: number,
   max: number,
@@ -63,7 +63,7 @@ export function integer(
   return z.union([z.number(), decimal], error).pipe(inRange);
 }
 
-/** The letters of Redis's `notify-keyspace-events`, `none`, or the bit set that they stand for. */
+/** Accepts the flag letters of Redis's `notify-keyspace-events`, `none`, or a numeric bit mask. */
 export function keyspaceEvents(max: number): z.ZodType<number> {
   const error = must('none, or letters from AKEg$lshzxetdmn, such as KEA or Ex');
   const letters = z

@@ -22,7 +22,7 @@ interface RecentHandshake {
 export class Handshakes {
   readonly #inFlight: Quotas;
   readonly #rate: Quotas;
-  /** Length of the sliding window; handshakesBurstMax per window gives the configured rate. */
+  /** The rate limit's sliding window, in which at most handshakesBurstMax handshakes may start. */
   readonly #windowMs: number;
   /** Handshakes in the window, oldest first; bounded by handshakesBurstMax. */
   #recent: RecentHandshake[] = [];

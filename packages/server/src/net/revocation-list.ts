@@ -5,7 +5,7 @@
  */
 import { verify, type X509Certificate } from 'node:crypto';
 
-/** A revocation list is invalid. The message is meant to follow the file name. */
+/** A revocation list is invalid. The caller puts the file name before the message. */
 export class RevocationListError extends Error {
   override readonly name = 'RevocationListError';
 }

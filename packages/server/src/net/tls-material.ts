@@ -140,9 +140,9 @@ export class TlsMaterial {
   }
 
   /**
-   * Keeps the old files after a failed load. A certificate and its key are not replaced atomically,
-   * so the error is reported only if the next poll finds the same files. Loading is retried on
-   * every poll, because a certificate that is not valid yet may become valid.
+   * Keeps using the old certificate after a failed reload. The error is reported only if the next
+   * poll finds the same files, because a certificate and its key are not replaced atomically.
+   * Loading is retried on every poll, because a certificate that is not valid yet may become valid.
    */
   #keep(seen: string, problem: string): void {
     if (this.#failedFingerprint !== seen) {

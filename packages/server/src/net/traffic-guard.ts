@@ -34,7 +34,7 @@ const mib = 1024 * 1024;
 
 export const defaultTrafficLimits: TrafficLimits = {
   streamsMax: 20_000,
-  // More than a Session stream's input and output limits combined.
+  // Exceeds the combined input and output buffer limits of one stream of the `Session` RPC.
   connectionBytesMax: 256 * mib,
   totalBytesMax: 1024 * mib,
   messageMsMax: 60_000,
@@ -62,9 +62,10 @@ interface TrafficOptions {
  */
 const sweepMs = 250;
 /**
- * Maximum streams reset in one event-loop iteration for timeouts, or to close a connection. Each
- * reset takes about 150 µs, and one client may have 17,000 streams time out together; resetting all
- * at once would block the event loop long enough to lose Raft leadership.
+ * The most streams that are reset in one event-loop iteration, whether they timed out or their
+ * connection is being closed. Each reset takes about 150 µs, and one client may have 17,000 streams
+ * time out together. Resetting all at once would block the event loop long enough to lose Raft
+ * leadership.
  */
 export const ENDED_PER_STEP_MAX = 128;
 
@@ -72,7 +73,7 @@ interface Connection {
   readonly session: Http2Session;
   readonly origin: Origin;
   readonly streams: Map<ServerHttp2Stream, Watched>;
-  /** Bytes charged for the connection's unary requests and incomplete streamed messages. */
+  /** Bytes of unary requests and incomplete streamed messages that count against the quota. */
   heldBytes: number;
   rejections: number;
 }
@@ -82,8 +83,8 @@ interface Watched {
   readonly stream: ServerHttp2Stream;
   readonly connection: Connection;
   /**
-   * Tracks message boundaries in a streaming request. undefined for a single-message request, which
-   * is charged until the call ends.
+   * Tracks message boundaries in a streaming request. Undefined for a single-message request, whose
+   * bytes count against the client's quota until the call ends.
    */
   readonly progress: MessageProgress | undefined;
   heldBytes: number;
@@ -209,7 +210,8 @@ export class TrafficGuard {
   }
 
   /**
-   * Sets the stream's charged bytes. Returns false, changing nothing, if over the client's quota.
+   * Sets how many bytes the stream counts against its client's quota. Returns false, and changes
+   * nothing, if that would exceed the quota.
    */
   #hold(watched: Watched, bytes: number): boolean {
     const { connection } = watched;
@@ -341,7 +343,9 @@ function bytesOfConnection(connection: Connection): number {
   return bytes;
 }
 
-/** A stream's buffered bytes: its charged request bytes plus Node's read and write buffers. */
+/**
+ * A stream's buffered bytes: the request bytes in its quota, plus Node's read and write buffers.
+ */
 function bytesOfStream({ stream, heldBytes }: Watched): number {
   return heldBytes + stream.readableLength + stream.writableLength;
 }

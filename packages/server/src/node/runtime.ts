@@ -440,16 +440,16 @@ export class NodeRuntime implements RunningNode {
   }
 
   /**
-   * Handles a notice that this node used to be a member of a cluster that has been recovered. If
-   * the node is now in a different cluster, it stops if that cluster is new, and otherwise logs an
-   * error.
+   * Handles a notice that `cashe recover` has restarted a cluster to which this node used to
+   * belong. If this node has since entered a different cluster, that may be a mistake: the node
+   * stops if that cluster is new, and otherwise logs an error.
    */
   #onRecovery(notice: RecoveryNotice, clusterId: string): void {
     if (notice.clusterId === clusterId || this.#hasReportedRecovery) return;
     this.#hasReportedRecovery = true;
     const { groups, uptimeMs } = this.#status();
     const text = secondClusterText(notice, clusterId);
-    // The membership age relies on the wall clock, which can be set back, so use at least the
+    // The time since joining comes from the wall clock, which can be set back, so use at least the
     // uptime.
     const ageMs = Math.max(uptimeMs, membershipAgeMs(this.#options.dataDir));
     if (isNewCluster(groups, ageMs)) this.#fail(new AdmissionError(text));
@@ -575,7 +575,8 @@ export class NodeRuntime implements RunningNode {
     this.#http?.stopAccepting();
     const leftMs = (): number => Math.max(0, deadlineMs - realClock.nowMs());
     await this.#attempt('calls drained', async () => {
-      // Redis connections go first, because draining gRPC closes the proxy sessions.
+      // Drain Redis connections first. Their commands run in sessions that the node keeps on behalf
+      // of clients, and draining gRPC closes those sessions.
       if (this.#redis !== undefined) await this.#redis.server.drain(leftMs());
       await this.#grpc.drain(leftMs());
     });
@@ -598,7 +599,7 @@ export class NodeRuntime implements RunningNode {
 
   /**
    * Stops the Raft loop and waits for the last WAL write. If the node was removed from the cluster,
-   * also writes its tombstone.
+   * also records that in its data directory.
    */
   async #stopHost(reason: ExitReason): Promise<void> {
     const cluster = this.#cluster;

@@ -1,7 +1,8 @@
 /**
  * The bootstrap RPC (`Found`), with which the initial members discover each other before the
- * cluster exists. The genesis record is sent and stored exactly as the first initial member encoded
- * it, so all nodes hold identical bytes even if they run different releases.
+ * cluster exists. The genesis record, which holds the cluster's initial state, is sent and stored
+ * exactly as the first initial member encoded it, so all nodes hold identical bytes even if they
+ * run different releases.
  *
  * The messages are hand-written for that reason: generated code would decode and re-encode the
  * nested record, dropping any fields that this release does not know.

@@ -14,8 +14,8 @@ import type { PeerLink } from './peer-link.js';
 export const DUPLICATE_NODE = 'DUPLICATE_NODE';
 
 /**
- * How long a probe result is cached. This exceeds the longest reconnect delay, so the second
- * process still finds the result when it retries.
+ * How long a probe's result is cached. This exceeds the longest reconnect delay, so the result is
+ * still there when the duplicate process connects again.
  */
 const ALIVE_MS = 5_000;
 

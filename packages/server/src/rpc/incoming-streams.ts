@@ -27,8 +27,8 @@ interface IncomingEvents {
 }
 
 /**
- * The maximum number of sending replicas tracked per stream. It leaves room for a peer's replicas
- * in every group, with both their old and new ids if the peer rejoins.
+ * The most replicas that are remembered as senders on one stream. This is enough for a peer that
+ * has a replica in every group, under both its old and its new replica id if it rejoins.
  */
 const REPLICAS_PER_STREAM_MAX = 4096;
 

@@ -54,7 +54,8 @@ type LinkState =
   | (Attempt & {
       readonly name: 'connecting';
       /**
-       * True if this attempt is a planned renewal, and the peer has already closed the old stream.
+       * True if this attempt replaces a connection that neared its maximum age, and the peer has
+       * already closed the old stream.
        */
       readonly isRenewal: boolean;
     })
@@ -201,7 +202,8 @@ export class PeerLink {
         this.#connect(target);
         return;
       }
-      // A refusal from another IP of the same host does not prove that the process is dead.
+      // A host name may have several IPs. Only a refusal from the last connected one proves that
+      // the peer's process is dead.
       if (result === 'refused' && target.ip === this.#openIp) {
         this.#openIp = undefined;
         this.#events.onRefused(this);
@@ -285,7 +287,7 @@ export class PeerLink {
     }
   }
 
-  /** Schedules a renewal with up to 25% jitter, so that connections do not all renew together. */
+  /** Schedules the connection's replacement, with up to 25% jitter so that not all coincide. */
   #renewAfter(ms: number): TimerHandle {
     const { random, scheduler } = this.#options;
     return scheduler.after(ms * (1 + 0.25 * random()), () => {
@@ -310,8 +312,9 @@ export class PeerLink {
     }
     if ((state.name !== 'open' && state.name !== 'connecting') || state.stream !== stream) return;
     if (state.name === 'open' && state.next !== undefined) {
-      // A renewal is in progress. The peer ends the old stream when it sees the new one, and that
-      // can arrive before its hello on the new stream. Keep waiting for that hello.
+      // A replacement connection is being opened. The peer ends the old stream when it sees the new
+      // one, and that end can arrive before its hello on the new stream. Keep waiting for the
+      // hello.
       this.#leaveOld(state);
       this.#state = { name: 'connecting', isRenewal: true, ...state.next };
       return;
@@ -384,7 +387,8 @@ function endStream(stream: OutgoingStream, client: Client): void {
 export const PEER_AGE_FACTOR_MIN = 0.8;
 
 /**
- * Frames below this size are never copied. They hold no entry data that would keep them in memory.
+ * Frames below this size are never copied. They are too small to carry entry data, so the log keeps
+ * no reference to their buffer.
  */
 const ENTRY_FRAME_BYTES_MIN = 64;
 

@@ -10,8 +10,8 @@ import { peerPortTls } from './peer-tls.js';
 import { type RawRaftServer, rawRaftService } from './service.js';
 
 /**
- * The accepting side allows peer connections this multiple of the maximum age, so that the dialing
- * side replaces them first.
+ * The accepting node closes a peer connection only at this multiple of the maximum connection age,
+ * so that the dialing node has time to replace it first.
  */
 const PEER_AGE_FACTOR = 1.5;
 

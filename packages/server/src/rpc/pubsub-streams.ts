@@ -1,6 +1,6 @@
 /**
- * Both sides of the `Publish` RPC. Each stream has a connection of its own, so that messages cannot
- * delay heartbeats.
+ * Both sides of the `Publish` RPC. Each stream has a connection of its own, so that pub/sub
+ * messages cannot delay heartbeats.
  */
 import { CodecError } from '@cashe/codec';
 import type { PeerHello } from '@cashe/proto';
@@ -192,8 +192,9 @@ export class PubSubStreams implements PubSubNetwork {
   }
 
   /**
-   * Only members may publish and see subscriptions, because the publishing node checks its clients'
-   * permissions. The error is retryable: this node may not know of the other's admission yet.
+   * Only members may publish and see subscriptions, because this node trusts the sending node to
+   * check its clients' permissions. The error is retryable: this node may not have learned yet that
+   * the sender has joined.
    */
   #checkMember({ nodeId, nodeUid }: PeerHello): Refusal | undefined {
     if (this.#registry.nodeByUid(nodeUid)?.peer.nodeId === nodeId) return undefined;

@@ -60,7 +60,7 @@ export class PeerRelay {
       sink.end({ code: status.UNAVAILABLE, details: `cannot relay to ${nodeId}: ${reason}` });
     };
     const link = [...this.#registry.nodes()].find(({ peer }) => peer.nodeId === nodeId)?.link;
-    // A report is as short as a status call, and shares its limits.
+    // Every relayed call except a backup is short, and shares the limits of status calls.
     const isStatus = call.$case !== 'backup';
     if (link?.target === undefined || link.client === undefined) {
       unavailable('not connected to it');

@@ -22,7 +22,7 @@ const MAGIC = 0x4b4c4243;
 const CRC_OFFSET = 4;
 const CRC_FROM = 8;
 const FLAG_CHECKPOINT = 1;
-/** Padding is copied from this array because V8 fills shared memory one byte at a time. */
+/** Padding is copied from this array, because V8's `fill` is slow on shared memory. */
 const ZEROS = new Uint8Array(PAGE_BYTES);
 
 export interface BlockHeader {

@@ -1,6 +1,6 @@
 /**
- * The small files that identify a data directory: the node's random uid, and the genesis, identity
- * and tombstone records that are written when the node bootstraps, joins or is removed.
+ * The small files that identify a data directory: the node's random uid, `genesis` (the cluster's
+ * initial state), `identity` (this node's membership) and the tombstone (written on removal).
  */
 import type { DataDirectory, DirectoryRecord, StorageDone } from '@cashe/host';
 import { completed, type Directory, type ReadableDirectory, result } from './disk.js';

@@ -1,7 +1,8 @@
 /**
- * Maps one group's log indexes to positions in WAL segments. There is one item for each WAL record
- * of entries, in index order. An item covers the entries from its first index up to just before the
- * next item's first index, which hides entries that a later record overwrote.
+ * Maps one group's log indexes to positions in WAL segments. The index has one item for each WAL
+ * record that holds log entries, in log order. An item covers the entries from its first index up
+ * to just before the next item's first index. Entries that a later record overwrote are therefore
+ * never found.
  *
  * Items are stored in parallel typed arrays, 24 bytes each. The WAL size limit bounds their number,
  * because each item refers to a block of at least one page.

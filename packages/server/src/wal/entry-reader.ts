@@ -23,7 +23,8 @@ interface Request {
   readonly segment: Segment;
   /**
    * The offset of the group's last durable block in this segment when the read began. A concurrent
-   * append may add later blocks to the index, but the slice may not contain them.
+   * append may add later blocks to the index, but the bytes that this read loads may not include
+   * them.
    */
   readonly lastOffset: number;
   readonly fromIndex: LogIndex;

@@ -67,7 +67,7 @@ class FileSnapshotReader implements SnapshotReader {
     this.#busy = true;
     const left = this.#framesEnd - this.#offset;
     const bytes = Math.min(left, FRAME_HEAD_BYTES + SNAPSHOT_CHUNK_BYTES_MAX);
-    // At the end of the file this is an empty read, which keeps the callback asynchronous.
+    // At the end of the file, still read zero bytes, so that `done` is never called synchronously.
     this.#readFrame(new Uint8Array(bytes), done);
   }
 

@@ -10,9 +10,9 @@ import { readRecordFile, writeRecordFile } from './record-file.js';
 import { openSnapshotStore } from './snapshot-store.js';
 
 /**
- * The file in the WAL directory that holds the owning node's uid. It detects a WAL copied from
- * another cluster, which replica ids cannot do because they repeat between clusters. Older releases
- * ignore the file because its name starts with a dot.
+ * The file in the WAL directory that holds the owning node's uid, to detect a WAL copied from
+ * another cluster. The WAL's replica ids cannot show that, because different clusters use the same
+ * ids. Older releases ignore the file because its name starts with a dot.
  */
 const OWNER_FILE = '.owner';
 

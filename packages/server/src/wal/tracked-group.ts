@@ -75,7 +75,8 @@ export class TrackedGroup {
       group: this.group,
       replicaId: this.#replicaId,
       tombstonedReplicaId: this.#tombstonedReplicaId,
-      // Clamp the commit index: older releases could log it one block before its entries.
+      // Cap the commit index at the last entry. Older releases could write a commit index one WAL
+      // block before the entries that it covers.
       hardState: { currentTerm, votedFor, commitIndex: Math.min(commitIndex, this.#lastIndex) },
       snapshot: this.#snapshot,
       firstIndex: items > 0 ? this.entries.firstIndex(0) : this.#lastIndex + 1,

@@ -5,7 +5,10 @@
 import { crc32 } from 'node:zlib';
 
 export const BACKUP_FIRST_LINE = 'cashe backup 1\n';
-/** A file that may have parts has this line, so that earlier releases do not restore half of it. */
+/**
+ * The first line of a file with `BackupPart` messages, which hold collections, for example. Earlier
+ * releases reject this line. They would otherwise skip those keys and restore only the rest.
+ */
 export const BACKUP_FIRST_LINE_WITH_PARTS = 'cashe backup 2\n';
 export const BACKUP_HEAD_BYTES = 8;
 

@@ -1,7 +1,7 @@
 /** What pub/sub needs from the transport between nodes. */
 import type { Bytes } from '@cashe/codec';
 
-/** Indexed by the kind's number on the wire. */
+/** The kinds of subscription. A kind's position in this list is its number on the wire. */
 export const subscriptionKinds = ['channel', 'pattern', 'shard'] as const;
 export type SubscriptionKind = (typeof subscriptionKinds)[number];
 
@@ -19,13 +19,13 @@ export interface SubscriptionCount {
   readonly count: number;
 }
 
-/** From the node that opened the stream. See `PublishRequest` in raft.proto. */
+/** Published messages, sent by the node that opened the stream (`PublishRequest` in raft.proto). */
 export interface MessageFrame {
   readonly messages: readonly ChannelMessage[];
   readonly acknowledgedVersion: number;
 }
 
-/** To the node that opened the stream. See `PublishResponse` in raft.proto. */
+/** A node's subscriptions, sent to the stream's opener (`PublishResponse` in raft.proto). */
 export interface SubscriptionFrame {
   readonly subscriptions: readonly SubscriptionCount[];
   readonly version: number;
@@ -34,7 +34,7 @@ export interface SubscriptionFrame {
 export interface FrameSender<Frame> {
   /** Calls `written` once the frame has left this process. */
   send(frame: Frame, written: () => void): void;
-  /** Does not call the receiver's `onClosed`. */
+  /** Closes the stream, without calling `onClosed` of this node's `FrameReceiver`. */
   close(): void;
 }
 
@@ -51,11 +51,11 @@ export interface MessageSender extends FrameSender<MessageFrame> {
 }
 
 export interface SubscriptionReceiver extends FrameReceiver<SubscriptionFrame> {
-  /** The stream should be replaced, before the peer's limit on a TLS connection's age cuts it. */
+  /** Called when the stream should be replaced: its TLS connection nears the maximum age. */
   onAged(): void;
 }
 
-/** Peers are named by their node uid. No method calls back before it has returned. */
+/** Peers are named by their node uid. Callbacks are never invoked synchronously. */
 export interface PubSubNetwork {
   /** The other members to which this node has a Raft connection. */
   connectedPeers(): readonly string[];

@@ -10,8 +10,8 @@ import {
 } from '../../connection/call-options.js';
 
 /**
- * `restrict` confirms an edit of an open (allow-all) policy. After that edit, principals without a
- * role lose all access.
+ * `restrict` is the user's confirmation for editing a policy that still allows everything. Once
+ * such a policy is edited, principals without a role lose all access.
  */
 export interface EditOptions extends CallOptions {
   readonly restrict: boolean;

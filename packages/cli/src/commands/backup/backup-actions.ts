@@ -89,8 +89,8 @@ interface Saving {
   readonly writer: BackupWriter;
   readonly progress: Progress;
   /**
-   * Checked against each shard's response, because behind a port mapping a leader's advertised
-   * address may lead to another cluster.
+   * The id of the cluster being backed up. Each shard's response must match it, because behind a
+   * port mapping a leader's advertised address may lead to another cluster.
    */
   readonly clusterId: string;
 }

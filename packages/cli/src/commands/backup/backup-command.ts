@@ -12,7 +12,7 @@ interface RestoreFlags {
   readonly keepTtl: boolean;
 }
 
-/** The default timeout applies to each response, not to the whole command. */
+/** The default of `--timeout`. It limits the wait for each response, not the whole command. */
 const silenceMs = 60_000;
 export function addBackupCommands(
   program: Command,

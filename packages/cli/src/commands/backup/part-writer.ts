@@ -1,4 +1,7 @@
-/** Restores the keys that a backup holds in parts: collections, binary keys and other databases. */
+/**
+ * Restores the keys that a backup stores as a series of `BackupPart` messages: collections, keys
+ * with binary or empty names, and keys in databases other than 0.
+ */
 import { type Bytes, binaryOf } from '@cashe/codec';
 import type { BackupPart } from '@cashe/proto';
 import { type Page, Skip } from '../import/key-reader.js';
@@ -23,7 +26,7 @@ export class PartWriter {
   readonly #streamState: readonly Bytes[];
   #outcome: Promise<KeyOutcome> = Promise.resolve('written');
 
-  /** The key's TTL is shortened by `ageMs`. */
+  /** `ageMs`, the age of the backup, is subtracted from the key's TTL. */
   constructor(kv: KvApi, first: BackupPart, ageMs: number) {
     const { database, key, streamState, ttlMs, type } = first;
     const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;

@@ -16,9 +16,9 @@ const batchesInFlightMax = 8;
 /** Rejected entries beyond this many are counted but not listed. */
 const listedMax = 10;
 
-/** Has either entries or parts. */
+/** Holds either whole string keys (`entries`) or chunks of other keys (`parts`), never both. */
 interface Batch extends BackupEntries {
-  /** Position of the first key that the batch completes among all keys of the file. */
+  /** The number of keys in the file that end before this batch. A key may span several batches. */
   readonly first: number;
   /** When the entries were saved, in ms since 1970. */
   readonly savedAtMs: number;
@@ -54,7 +54,7 @@ class Restore {
   readonly #progress: Progress;
   readonly #keepsTtl: boolean;
   readonly #startedAtMs: number = Date.now();
-  /** By position in the file: 1 if the cluster accepted the entry. */
+  /** One flag per key, in file order: 1 if the cluster accepted the key. */
   readonly #isWritten: Uint8Array;
   #expired = 0;
   #rejected = 0;
@@ -82,7 +82,8 @@ class Restore {
     if (parts.length > 0) return this.#writeParts(parts, first, ageMs);
     const alive = [...entries.entries()].filter(([, entry]) => !hasExpired(entry, ageMs));
     this.#expired += entries.length - alive.length;
-    // Each lock needs its own conditional write; the other entries share one call.
+    // Each entry that is a distributed lock needs its own set-if-absent call. The other entries
+    // share one call.
     const calls = [
       alive.filter(([, { lock }]) => !lock),
       ...alive.filter(([, { lock }]) => lock).map((one) => [one]),
@@ -110,7 +111,10 @@ class Restore {
     }
   }
 
-  /** Hands all parts to their writers at once, because the next batch may continue a key. */
+  /**
+   * Queues every part on its key's writer before awaiting any write. The next batch runs
+   * concurrently and may hold later parts of the same key, which must be queued after these.
+   */
   async #writeParts(parts: readonly BackupPart[], first: number, ageMs: number): Promise<void> {
     let next = first;
     const writes = parts.map(async (part) => {
@@ -316,7 +320,8 @@ async function restoreEntries(
     const options = { ...call, ttlMs, tags, ifAbsent: true };
     const flagged = { ...options, [lockFlag]: true };
     const { applied } = await cashe.set(key, value, flagged).catch((error: unknown) => {
-      // On an older release, or beyond the lock quota, the key is restored as an ordinary entry.
+      // If the server is too old to know the lock flag, or its quota of locks is used up, restore
+      // the lock as an ordinary entry.
       const code = error instanceof CasheError ? error.code : undefined;
       if (code !== 'INVALID_ARGUMENT' && code !== 'RESOURCE_EXHAUSTED') throw error;
       return cashe.set(key, value, options);

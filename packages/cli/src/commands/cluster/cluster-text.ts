@@ -37,7 +37,7 @@ const statusHead = [
 const nodesHead = ['NODE', 'CLIENTS', 'STATE', 'GROUPS', 'LEADS', 'ENTRIES', 'BYTES'];
 
 interface Shown {
-  /** Text about rebalancing progress or outages; may be empty. */
+  /** Text about rebalancing progress or unavailable shards; may be empty. */
   readonly moves: string;
   /** In a sharded cluster, prints one line per replica instead of one per node. */
   readonly showsReplicas: boolean;

@@ -65,14 +65,14 @@ export function findOutages(responses: readonly StatusResponse[], layout: Layout
       const answer = responses.find((one) => one.nodeId === nodeId);
       return answer?.groups.find((one) => one.group === group)?.role;
     };
-    // If the leader does not respond to this command, trust the layout: the leader may still be
-    // reachable by the other nodes.
+    // If the leader's node did not respond to the CLI, believe the `leader` flag in the layout: the
+    // other nodes may still be able to reach it.
     const hasLeader = places.some(({ leader, nodeId }) => {
       const responds = responses.some((one) => one.nodeId === nodeId);
       return responds ? roleAt(nodeId) === Role.LEADER : leader;
     });
     if (hasLeader) return [];
-    // Replica roles are unknown until a leader reports them. In that case, treat all as voters.
+    // Replica roles are unknown until a leader reports them. Until then, count all as voters.
     const known = places.filter(({ role }) => role === MemberRole.VOTER);
     const voters = (known.length > 0 ? known : places).map(({ nodeId }) => nodeId);
     const missing = voters.filter((nodeId) => roleAt(nodeId) === undefined);

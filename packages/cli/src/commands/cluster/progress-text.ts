@@ -18,7 +18,9 @@ interface Bar {
 }
 
 const BAR_WIDTH = 20;
-/** Limits the bars for replicas that are catching up, so that they do not hide the other output. */
+/**
+ * The most progress bars shown for replicas that are catching up. More would crowd out the rest.
+ */
 const ARRIVALS_MAX = 16;
 
 /** A summary line that says whether the cluster is balanced, followed by progress bars. */
@@ -41,8 +43,9 @@ export function isArriving(replica: ReplicaPlace, all: readonly ReplicaPlace[]):
   const { group, leaving, role } = replica;
   if (leaving || role === MemberRole.VOTER) return false;
   if (role === MemberRole.UNSPECIFIED) return true;
-  // A learner is not always catching up. Group 0 keeps its extra nodes as permanent learners, and a
-  // shard with an even replica count keeps one, so that the number of voters is odd.
+  // Some learners are permanent, and are not catching up. The meta group (group 0) keeps its extra
+  // nodes as learners. A shard with an even number of replicas keeps one learner, so that its
+  // number of voters is odd.
   const staying = all.filter((other) => other.group === group && !other.leaving);
   return group !== 0 && staying.length % 2 === 1;
 }

@@ -140,9 +140,9 @@ export async function collectStatus(
 }
 
 /**
- * Queries the member both directly and through the `entry` node, and uses the first valid response.
- * Behind a port mapping, the member's advertised address may be unreachable or lead to another
- * node.
+ * Queries the member both directly and through `entry`, the node that supplied the member list, and
+ * uses the first valid response. Behind a port mapping, the member's advertised address may be
+ * unreachable or lead to another node.
  */
 async function memberStatus(
   nodeId: string,
@@ -174,7 +174,7 @@ async function outagesOf(
   const allServe =
     responses.length === reports.length && replicas.every(({ group }) => led.has(group));
   if (allServe) return [];
-  // Without the layout, the table of nodes is still worth showing.
+  // If the replica placement cannot be fetched, the table of nodes is still worth showing.
   const layout = await localLayout(open, options).catch(() => undefined);
   return layout === undefined ? [] : findOutages(responses, layout);
 }

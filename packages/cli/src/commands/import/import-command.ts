@@ -10,7 +10,7 @@ export interface ImportFlags {
   readonly redisCa?: string;
 }
 
-/** The default timeout applies to each response, not to the whole command. */
+/** The default of `--timeout`. It limits the wait for each response, not the whole command. */
 const silenceMs = 60_000;
 
 export function addImportCommand(

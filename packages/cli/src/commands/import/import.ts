@@ -151,7 +151,7 @@ class Import {
   }
 }
 
-/** Rethrows an error that concerns more than one key. */
+/** Returns why one key is skipped. Rethrows other errors, such as a lost connection. */
 function reasonOf(error: unknown): string {
   if (error instanceof Skip) return error.message;
   if (error instanceof RedisError) return `Redis replied ${error.message}`;

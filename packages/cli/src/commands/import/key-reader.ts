@@ -1,17 +1,20 @@
-/** Reads a key from Redis in pages, as the commands that write it again. */
+/** Reads a key from Redis in chunks ("pages"), and turns each into commands that recreate it. */
 import { type Bytes, isArrayReply, type Reply, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import { RedisError, type RedisSource } from './redis-source.js';
 
 export interface SourceKey {
   readonly key: Bytes;
   readonly type: string;
-  /** On the monotonic clock. Undefined if the key does not expire. */
+  /** When the key expires, on the `performance.now()` clock. Undefined if it has no TTL. */
   readonly expiresAtMs: number | undefined;
   /** An estimate of the key's size. */
   readonly bytes: number;
 }
 
-/** Writes `name key ...items`; with `isCommandPerItem`, one such command for each item. */
+/**
+ * A chunk of a key's content, as the command that writes it: `name key ...items`. With
+ * `isCommandPerItem`, each item is sent as a command of its own.
+ */
 export interface Page {
   readonly name: string;
   readonly items: readonly (readonly Bytes[])[];
@@ -137,7 +140,7 @@ async function* streamPages(
     yield { name: 'XADD', items, isCommandPerItem: true };
     const id = items.at(-1)?.[0];
     if (id === undefined || id === lastId || items.length < count) break;
-    // Exclusive ranges need Redis 6.2.
+    // Continue at the next possible id, because XRANGE has exclusive ranges only since Redis 6.2.
     const [ms = 0n, sequence = 0n] = id.split('-').map(BigInt);
     start = sequence + 1n < ID_PART_LIMIT ? `${ms}-${sequence + 1n}` : `${ms + 1n}-0`;
   }

@@ -1,4 +1,4 @@
-/** Writes the pages of one key to the cluster. */
+/** Writes one key to the cluster, one chunk (`Page`) at a time. */
 import { CasheError } from '@cashe/client';
 import { partsOfError } from '@cashe/client/commands';
 import { type Bytes, type CommandArgs, errorTextOf, type Reply } from '@cashe/codec';
@@ -8,7 +8,10 @@ import { listOf, type Page, Skip, type SourceKey, TOO_LARGE } from './key-reader
 /** Limit on the attempts for a write that the cluster is too busy to take. */
 const ATTEMPTS_MAX = 8;
 
-/** Each write is a transaction that also sets the TTL, and the first one replaces the old key. */
+/**
+ * Writes each chunk of a key in a transaction that also sets the TTL. The first transaction deletes
+ * any existing key of that name.
+ */
 export class KeyWriter {
   readonly #kv: KvApi;
   readonly #database: number;
@@ -29,7 +32,10 @@ export class KeyWriter {
     return (this.#source.expiresAtMs ?? Number.POSITIVE_INFINITY) <= performance.now();
   }
 
-  /** Halves a page that the cluster rejects as a whole. Throws a Skip if that does not help. */
+  /**
+   * Writes a page. If the cluster rejects the transaction, for example as too large, writes the two
+   * halves of the page separately. Throws a Skip if even a single item is rejected.
+   */
   async write(page: Page): Promise<void> {
     const { items } = page;
     if (items.length === 0) return;
@@ -53,7 +59,7 @@ export class KeyWriter {
     return [
       [this.#hasWritten ? 'EXISTS' : 'DEL', key],
       ...groups.map((args) => [name, key, ...args]),
-      // PERSIST removes the cluster's default TTL.
+      // A key without a TTL needs PERSIST, or it would get the cluster's default TTL.
       expiresAtMs === undefined ? ['PERSIST', key] : ['PEXPIRE', key, String(leftMs)],
     ];
   }

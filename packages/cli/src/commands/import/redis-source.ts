@@ -15,7 +15,10 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import type { RedisUrl } from './redis-url.js';
 
 const REPLY_BYTES_MAX = 128 * 1024 * 1024;
-/** An incomplete reply is parsed again from its start, so a long one is retried less often. */
+/**
+ * Each attempt to parse an incomplete reply starts from its first byte. Once this many bytes are
+ * buffered, attempts are made on a timer instead of after every received chunk.
+ */
 const LONG_REPLY_BYTES = 256 * 1024;
 const LONG_REPLY_PAUSE_MS = 20;
 
@@ -48,7 +51,7 @@ export class RedisSource {
     } catch (error) {
       source.close();
       if (!(error instanceof RedisError)) throw error;
-      // Only the code is shown, because an error can quote the command's arguments.
+      // After AUTH, show only the error code, because the message could quote the password.
       const reason = isAnonymous ? error.message : `${partsOfError(error.message).code} after AUTH`;
       throw new CommandError(exitCodes.refused, `${source.#name} rejected the login: ${reason}`);
     }

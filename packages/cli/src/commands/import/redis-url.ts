@@ -1,4 +1,4 @@
-/** Parses the URL of the source. No error quotes it, because it may hold a password. */
+/** Parses the URL of the Redis to import from. Errors never quote it: it may hold a password. */
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 export interface RedisUrl {
@@ -15,7 +15,8 @@ export interface RedisUrl {
 export function parseRedisUrl(text: string, defaultPassword = ''): RedisUrl {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !/^rediss?:$/.test(url.protocol) || url.hostname === '') throw invalid();
-  // An unescaped /, ? or # in a password ends the host early, which would then be part of a secret.
+  // An unescaped /, ? or # in a password makes the parser take part of the credentials for the
+  // host. Reject such a URL, because error messages print the host.
   if (!/^(\/\d{0,9})?$/.test(url.pathname) || /[?#]/.test(text)) throw invalid();
   return {
     host: url.hostname.replace(/^\[|\]$/g, ''),

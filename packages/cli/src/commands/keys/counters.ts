@@ -40,7 +40,7 @@ export function countsFromJson(_name: string, value: unknown): unknown {
   const input = new Map(names.map((name) => [name, Reflect.get(value, name) as unknown]));
   if (![...input.values()].some((count) => typeof count === 'string')) return value;
   const counts = [...input].flatMap(([name, given]) => {
-    // This number has already lost precision. Do not convert it, so that the SDK rejects it.
+    // A JSON number beyond 2^53 has already lost precision. Leave it for the SDK to reject.
     if (typeof given === 'number' && !Number.isSafeInteger(given)) return [];
     const count = countOfText(String(given));
     return count === undefined ? [] : [[name, BigInt(count)] as const];

@@ -1,19 +1,26 @@
-/** Formats keys and values for one line of output, as text or as JSON. */
+/** Formats keys and values for the output of the key commands, as text or as JSON. */
 import { isUtf8 } from 'node:buffer';
 import type { Entry } from '@cashe/client';
 import { isPrintable, printable } from '@cashe/codec';
 
-/** Quotes a key that contains white space, quotes or control characters. */
+/** Quotes a key, as a JSON string, if it has white space, a double quote or a control character. */
 export function keyText(key: string): string {
   return /[\s"]/.test(key) || !isPrintable(key) ? JSON.stringify(key) : key;
 }
 
-/** A key on its own line. Quoted only if it has control characters, or looks like a quoted key. */
+/**
+ * Formats a key as one line. The key is quoted, as a JSON string, only if it has a control
+ * character or could be mistaken for a quoted key with escapes.
+ */
 export function keyLine(key: string): string {
   return `${isPrintable(key) && !/^".*\\.*"$/.test(key) ? key : JSON.stringify(key)}\n`;
 }
 
-/** A value for a terminal, with control characters and the bytes of binary data escaped. */
+/**
+ * Formats a value for a terminal. In UTF-8 text, line feeds and tabs are kept, CRLF becomes LF, and
+ * other control characters become `\uXXXX`. In binary data, every byte that is not printable ASCII
+ * becomes `\xNN`.
+ */
 export function terminalText(value: Uint8Array): string {
   const bytes = Buffer.from(value);
   if (isUtf8(bytes)) return printable(bytes.toString().replaceAll('\r\n', '\n'), '\n\t');
@@ -30,7 +37,7 @@ export function base64Of({ buffer, byteLength, byteOffset }: Uint8Array): string
   return Buffer.from(buffer, byteOffset, byteLength).toString('base64');
 }
 
-/** Uses the field names of the REST API. */
+/** Formats an entry as one line of JSON, with the field names of the REST API. */
 export function entryJson(
   key: string,
   entry: Entry<Uint8Array> & { readonly type?: string },

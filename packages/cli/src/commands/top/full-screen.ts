@@ -2,7 +2,10 @@
 import { writeSync } from 'node:fs';
 import type { Io } from '../../io/io.js';
 
-/** Switch to the alternate screen, hide the cursor and turn off wrapping; and the reverse. */
+/**
+ * ENTER switches to the alternate screen, hides the cursor and turns off line wrapping. LEAVE
+ * undoes all three.
+ */
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 const HOME = '\x1b[H';

@@ -12,7 +12,10 @@ const BARS = '▁▂▃▄▅▆▇█';
 /** The width of a measurement's name and value, which its sparkline follows. */
 const MEASUREMENT_COLUMNS = 34;
 
-/** Returns lines that fit the size and have no control characters. A string is an error. */
+/**
+ * Returns lines that fit the size and have no control characters. If `overview` is a string, it is
+ * shown as an error message.
+ */
 export function topLines(overview: GetOverviewResponse | string, size: Size): string[] {
   const lines = typeof overview === 'string' ? [`! ${overview}`] : overviewLines(overview, size);
   return lines.slice(0, size.rows).map((line) => {
@@ -87,7 +90,7 @@ function measurements({ history, bytesMax }: GetOverviewResponse, width: number)
   ];
 }
 
-/** NaN leaves a gap. */
+/** Draws one bar per value, scaled to the highest. A NaN value is drawn as a space. */
 function sparkline(values: readonly number[]): string {
   const highest = Math.max(...values.map((value) => value || 0)) || 1;
   return values.map((value) => BARS[Math.round((value / highest) * 7)] ?? ' ').join('');

@@ -10,7 +10,7 @@ import type { TopOptions } from './top-command.js';
 import { topLines } from './top-text.js';
 
 const POLL_MS = 1_000;
-/** Longer than a node waits for an unresponsive member. */
+/** The request timeout. It exceeds the time that the queried node waits for another member. */
 const RESPONSE_MS = 3_000;
 const SPARKLINE_SECONDS = 60;
 const PRINTED_SIZE = { columns: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
@@ -57,7 +57,7 @@ function linesOf(seen: Seen, size: Parameters<typeof topLines>[1]): readonly str
   return topLines('error' in seen ? `no node responds: ${seen.error}` : seen, size);
 }
 
-/** Also escapes the characters that JSON allows but that a terminal would interpret. */
+/** Formats one line of JSON, and escapes characters that JSON allows but a terminal interprets. */
 function jsonOf(seen: Seen): string {
   const escaped = JSON.stringify(seen).replace(
     /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu,

@@ -4,7 +4,7 @@ import { type SettingOptions, settingOption } from '../setting-option.js';
 
 export type CacheValues = SettingOptions<'cache'> & { readonly 'cache.max_value_bytes': number };
 
-/** The `cache.max_bytes` option without a constant default, because it depends on node memory. */
+/** Drops the constant default of `cache.max_bytes`: the real default depends on node memory. */
 const { fallback: _, ...maxBytes } = settingOption('bytesMax');
 
 export const cacheOptions: OptionSpecs<CacheValues> = {

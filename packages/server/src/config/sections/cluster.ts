@@ -5,7 +5,7 @@ import type { Founder } from '../options.js';
 import { type SettingOptions, settingOption } from '../setting-option.js';
 import { addresses, integer, listOf, nodeId, peerRoutes, record, toggle } from '../values.js';
 
-/** An entry of `cluster.genesis`. */
+/** One initial member of the cluster, as listed in the `cluster.genesis` option. */
 export interface GenesisEntry extends Founder {
   /** The node's REST address as HOST:PORT. Only the node itself uses it. */
   readonly rest?: string | undefined;

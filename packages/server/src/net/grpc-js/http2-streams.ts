@@ -24,13 +24,13 @@ const PACKET_RATIO_MAX = 4;
 
 /**
  * Wraps the server's existing 'stream' listeners so that they see only live streams. Node emits
- * 'stream' slightly late, so a client that opens and resets a call in one packet has already ended
- * it. grpc-js would respond anyway, and Node would throw an uncaught exception.
+ * 'stream' slightly late, so a stream that a client opens and resets in one packet is already
+ * closed by then. grpc-js would respond anyway, and Node would throw an uncaught exception.
  *
  * Calls to `untimedPaths` (streaming responses) have their deadline removed, and the client
- * enforces it instead. If grpc-js ends such a call in mid-response, the next write breaks the
- * stream and the client is never notified. The same happens when grpc-js rejects a request message
- * in mid-response, so a broken stream is reset here; clients see RESOURCE_EXHAUSTED.
+ * enforces it instead. If grpc-js ended such a call in mid-response, the next write would break the
+ * stream and the client would never be notified. The same happens when grpc-js rejects a request
+ * message in mid-response, so a broken stream is reset here; clients see RESOURCE_EXHAUSTED.
  *
  * The listeners are skipped if `take` returns false (it has rejected the stream) or `serve` returns
  * true (it responds itself).
@@ -68,7 +68,7 @@ export function serveLiveStreams(
 const IDENTITY = 'identity';
 const SHOWN_MAX = 32;
 
-/** Advertises `identity` only. grpc-js advertises gzip, inviting clients to compress requests. */
+/** Tells clients that compression is not accepted. By default grpc-js advertises gzip. */
 function advertiseEncodings(stream: ServerHttp2Stream): void {
   const { respond } = stream;
   stream.respond = (head, options) =>
@@ -77,8 +77,8 @@ function advertiseEncodings(stream: ServerHttp2Stream): void {
 
 /**
  * Rejects a compressed request as the gRPC compression spec prescribes, listing the accepted
- * encodings. A compressed message would be charged to the quota at its small size and then expand
- * in memory, before the client is authenticated.
+ * encodings. A compressed message would count against the client's memory quota at its small size
+ * and then expand in memory, before the client is authenticated.
  */
 function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
   stream.on('error', () => undefined); // Client-caused; the stream is ending anyway.

@@ -61,8 +61,8 @@ export async function addByAddress(
   const denied = calls.checkNodeAdmin(origin, 'addMember');
   if (denied !== undefined) return rejected(denied.code, denied.message);
   const { nodeId, raftAddress } = added;
-  // Send the cache settings for nodes of the previous release, which refuse to join if their own
-  // settings differ.
+  // Send the cache settings too: a node of the previous release compares them with its own, and
+  // refuses to join if they differ.
   const cache = settings && cacheSettings(settings);
   const request = { nodeId, genesisRecord, cache };
   const timeoutMs = Math.min(CALL_TIMEOUT_MS, remainingMs);

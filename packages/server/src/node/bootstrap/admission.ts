@@ -40,7 +40,7 @@ export interface Pausing {
   readonly random: () => number;
 }
 
-/** The node's identity and hooks, as needed for bootstrapping or joining a cluster. */
+/** The node's identity and callbacks, as needed for bootstrapping or joining a cluster. */
 export interface AdmissionContext extends Pausing {
   readonly nodeId: string;
   readonly nodeUid: string;

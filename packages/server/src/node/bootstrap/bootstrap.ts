@@ -1,8 +1,9 @@
 /**
  * Cluster bootstrap. The initial members listed in the configuration poll each other. Once all are
- * running with empty data directories, the first in the list creates the genesis record and
- * distributes it. A node whose uid is in the record adopts it, no matter how late. Any other node
- * joins as a new member. See docs/internals.md#membership.
+ * running with empty data directories, the first in the list creates and distributes the genesis
+ * record (the cluster's id, initial members and settings). A node whose uid (the random id of its
+ * data directory) is in the record adopts it, no matter how late it arrives. Any other node joins
+ * as a new member. See docs/internals.md#membership.
  */
 import { createHash } from 'node:crypto';
 import { memoryBudgetError, type Room } from '@cashe/host';
@@ -58,7 +59,7 @@ export function foundersHash(founders: readonly Founder[], terms: GenesisTerms):
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** The fields of an initial member that come from its response, not from the configuration. */
+/** The fields that an initial member reports when polled. The others come from the config. */
 type ReportedFields = Pick<BootstrapResponse, 'nodeUid' | 'zone'>;
 
 /** The result of polling one initial member: its response or an error message. */
@@ -125,9 +126,9 @@ export class Bootstrap implements BootstrapHandler {
   }
 
   /**
-   * Takes note of a recovery notice or genesis record in an incoming request. Starts the next
-   * polling round early if the record includes this node, or if the sender did not respond in the
-   * last round.
+   * Remembers what an incoming request carries: the genesis record, or a notice that `cashe
+   * recover` has restarted this node's old cluster. Polls the other members again early if the
+   * record includes this node, or if the sender did not respond to the last poll.
    */
   #learn({ genesis, nodeUid, recovery }: FoundRequest): void {
     if (this.#genesis !== undefined || this.#offered !== undefined) return;

@@ -30,7 +30,7 @@ interface MemberConnection extends MemberClient {
 
 type Addresses = Pick<NodeRecord, 'nodeUid' | 'clientAddress' | 'raftAddress'>;
 
-/** A node's cluster, its addresses, and the newest addresses that it knows of the others. */
+/** What a contacted node reports: its cluster id, its own addresses and those of other members. */
 export interface Contact {
   /** Empty if the node belongs to no cluster yet. */
   readonly clusterId: string;

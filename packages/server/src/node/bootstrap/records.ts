@@ -56,7 +56,7 @@ export interface GenesisTerms {
   readonly access: AccessPolicy;
   /** The number of groups, including the meta group. */
   readonly groupCount: number;
-  /** The default for an unset `bytesMax`. It depends on local memory, so members may differ. */
+  /** The default for `bytesMax`. It depends on local memory, so members need not agree on it. */
   readonly defaultBytesMax?: number;
 }
 

@@ -46,9 +46,9 @@ export class Rediscovery {
   }
 
   /**
-   * Polls the seeds while a peer is unreachable, until the node stops. It also polls until a seed
-   * has confirmed the cluster id, unless `isVerified` says that this node has only just entered the
-   * cluster.
+   * Runs until the node stops. Polls the seed nodes while a peer is unreachable, and also until a
+   * seed has confirmed this node's cluster id. `isVerified` skips that confirmation, for a node
+   * that has only just bootstrapped or joined.
    */
   async run(isVerified: boolean): Promise<void> {
     const { seeds, pausing } = this.#ports;
@@ -83,8 +83,8 @@ export class Rediscovery {
       const isSeed = contact.self.nodeUid === nodeUid;
       const found = isSeed ? contact.self : contact.members.find((one) => one.nodeUid === nodeUid);
       if (found === undefined || found.raftAddress === dialled) continue;
-      // Ignore a secondhand address that only repeats the membership record. The peer itself may
-      // have announced a newer address since.
+      // If the seed only repeats the peer's address from the replicated member list, ignore it. The
+      // address being dialed may be a newer one that the peer itself announced.
       const record = this.#ports.records().find((one) => one.nodeUid === nodeUid);
       if (!isSeed && found.raftAddress === record?.raftAddress) continue;
       const { clientAddress, raftAddress } = found;

@@ -319,8 +319,9 @@ function rejectionOf(
 }
 
 /**
- * Like `rejectionOf`, for a recovery of only some shards. Also rejects a shard that the cluster has
- * moved off this node, because the node would delete that replica at its next start.
+ * Returns why a recovery of only some shards cannot run, if it cannot. Besides the checks of
+ * `rejectionOf`, it rejects a shard that the cluster has moved off this node, because the node
+ * would delete that replica at its next start.
  */
 function partRejectionOf(
   nodeId: string,

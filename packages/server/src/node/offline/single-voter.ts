@@ -90,8 +90,8 @@ interface Start {
   readonly replicaId: ReplicaId;
   /**
    * The highest replica id that counts as used. Replica ids are log indexes of the meta group. If
-   * that group is recovered too, this is its new first index, which also covers ids that only the
-   * lost nodes knew. Otherwise it is the highest id that this node knows.
+   * the meta group is recovered too, this is its first log index after the recovery, which exceeds
+   * even ids that only the lost nodes knew. Otherwise it is the highest id that this node knows.
    */
   readonly replicaIdMax: ReplicaId;
 }
@@ -161,7 +161,7 @@ async function newHistory(
         reject(writeError);
         return;
       }
-      // Verify the snapshot first: once it is current, the log before it is no longer usable.
+      // Verify the new snapshot before the WAL switches to it, which makes the old log unusable.
       verifySnapshot(snapshots, name, (error) => {
         if (error === undefined) resolve(name);
         else reject(error);
@@ -188,8 +188,9 @@ function slotsOf(
 
 /**
  * Creates an empty replacement for a lost group, with the meta group's access policy and settings.
- * Its index, revision and term are the highest among the other groups plus HISTORY_STEP or
- * TERM_STEP, because the lost group may have been through one more recovery than they have.
+ * Its index, revision and term start one recovery's jump (HISTORY_STEP or TERM_STEP) above the
+ * highest of any surviving group, because the lost group may have been through one more recovery
+ * than the others.
  */
 export function emptyGroup(
   { genesis, groups }: Pick<Survivor, 'genesis' | 'groups'>,

@@ -1,4 +1,7 @@
-/** Creates a node's pub/sub. Every node has one, because any node can become a leader. */
+/**
+ * Creates a node's pub/sub service. Even a node without a Redis port needs it, because any node can
+ * become a shard's leader, and leaders publish the keyspace events.
+ */
 import type { AccessPorts, Calls, Logger } from '@cashe/host';
 import { ChannelAccess } from '../../pubsub/channel-access.js';
 import { defaultPubSubLimits } from '../../pubsub/limits.js';

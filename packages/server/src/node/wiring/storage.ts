@@ -179,8 +179,8 @@ export class Storage {
     const missing = Array.from({ length: groupCount }, (_, group) => group).filter(
       (group) => !known.has(group),
     );
-    // If this node is rejoining, a crash may have left replicas from its earlier membership without
-    // tombstones. Write those tombstones now.
+    // If this node is rejoining, a crash may have kept its earlier replicas from being marked as
+    // removed. Write their tombstones now.
     const open = openReplicas(wal).filter(({ replicaId }) => replicaId !== identity.replicaId);
     const tombstones = open.map(tombstoneOf);
     const records = missing.map((group) => ({
