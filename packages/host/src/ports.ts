@@ -56,7 +56,7 @@ export interface Logger {
   debug(message: string, fields?: Readonly<Record<string, unknown>>): void;
 }
 
-/** A digest of a group's state at a log index, as two unsigned 32-bit halves. */
+/** A hash of a group's state at a log index, as two unsigned 32-bit halves. */
 export interface Digest {
   readonly index: LogIndex;
   readonly high: number;
@@ -78,8 +78,8 @@ export interface DigestVerdict {
   readonly term: number;
   readonly digest: Digest;
   /**
-   * Whether a majority of voters agrees on `digest`. If false, no digest has a majority and all
-   * replicas stop.
+   * True if a majority of voters has `digest`, so that replicas with another one must stop. False
+   * if no digest has a majority, so that all replicas must stop.
    */
   readonly agreed: boolean;
 }
@@ -386,7 +386,10 @@ export type AdminResponse = { readonly kind: 'admin' } & (
       readonly result: 'added';
       readonly clusterId: string;
       readonly replicaId: ReplicaId;
-      /** Encoded cashe.raft.v1.GenesisRecord. */
+      /**
+       * The state that the cluster was bootstrapped with, as an encoded
+       * cashe.raft.v1.GenesisRecord.
+       */
       readonly genesisRecord: Uint8Array;
       readonly members: readonly MemberView[];
     }

@@ -12,7 +12,10 @@ import type { RaftConfig, Term } from './types.js';
 
 /** A silence of up to this many heartbeat intervals is normal jitter (timers, fsync, GC). */
 const PUNCTUAL_HEARTBEATS = 1.5;
-/** Accumulated lateness, in heartbeats, that adds no delay. A process start causes this much. */
+/**
+ * Peers' accumulated lateness, in heartbeat intervals, up to which timeouts are not extended. A
+ * process start alone causes this much.
+ */
 const TOLERATED_HEARTBEATS = 3;
 /** Ticks added to the timeouts for each tick of lateness beyond the tolerated amount. */
 const WEIGHT = 4;

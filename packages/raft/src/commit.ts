@@ -37,7 +37,8 @@ function settleConfiguration(state: RaftState): void {
     appendConfiguration(state, leaveJoint(configuration));
     maybeCommit(state);
   } else if (!isVoter(configuration, state.config.replicaId)) {
-    // Thesis section 4.2.2: a removed leader keeps leading, without a vote, until C-new commits.
+    // Thesis section 4.2.2: a removed leader keeps leading, without a vote, until the configuration
+    // that removes it commits. That has now happened.
     nominateSuccessor(state);
     becomeFollower(state, state.currentTerm, 0);
   }

@@ -8,9 +8,10 @@ interface ConfigurationAt {
 }
 
 /**
- * Tracks the configuration in effect at every in-memory log index: the one at the base, plus one
- * per later configuration entry. This lets truncation revert a configuration and lets a snapshot
- * record the right one. Its size is bounded by the entries in memory.
+ * Tracks the configuration in effect at every in-memory log index: the one before the first
+ * in-memory entry, plus one per later configuration entry. This lets truncation revert a
+ * configuration and lets a snapshot record the right one. Its size is bounded by the entries in
+ * memory.
  */
 export class ConfigurationHistory {
   readonly #codec: ConfigurationCodec;
@@ -28,7 +29,7 @@ export class ConfigurationHistory {
     return latest;
   }
 
-  /** The last configuration at or below `index`, which must not be below the base. */
+  /** The configuration in effect at `index`, which must not precede the in-memory log. */
   at(index: LogIndex): ConfigurationAt {
     for (let i = this.#items.length - 1; i >= 0; i -= 1) {
       const item = this.#items[i];

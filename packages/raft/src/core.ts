@@ -65,7 +65,10 @@ export interface RaftCore {
    * before it, is no longer on disk. The host must complete every fetch exactly once, however late.
    */
   fetched(number: number, stored: StoredEntries | undefined): void;
-  /** The metadata for a snapshot taken at `index`, which must be applied and not below the base. */
+  /**
+   * The metadata for a snapshot at `index`, which must be applied and whose term must still be in
+   * memory.
+   */
   snapshotMeta(index: LogIndex): SnapshotMeta;
   /** The transfer of a snapshot to `to` ended; on failure the follower is probed again. */
   reportSnapshot(to: ReplicaId, succeeded: boolean): void;

@@ -108,7 +108,10 @@ function campaignSoon(state: RaftState): void {
   state.electionTimeout = Math.min(state.electionTimeout, state.electionElapsed + soon);
 }
 
-/** Whether two replicas could both win a pre-vote without the former leader, and split the vote. */
+/**
+ * Whether the group has enough voters that, without the former leader, two replicas could both win
+ * a pre-vote and then split the vote.
+ */
 function hasRivals({ log }: RaftState): boolean {
   return log.configuration.voters.length > 3;
 }
@@ -153,7 +156,8 @@ export function quorumSilentTicks({ config, log, progress }: RaftState): number 
  */
 export function handlePreVote(state: RaftState, message: RequestVoteRequest): void {
   checkVoteRequest(state, message);
-  // A leader never sends pre-votes. If ours did, it has stepped down or restarted, so forget it.
+  // A leader never sends pre-votes. So if the sender is this replica's leader, it has stepped down
+  // or restarted: forget it.
   if (message.term > state.currentTerm) forgetLeader(state, message.from);
   const granted =
     (message.term > state.currentTerm || mayVoteInTerm(state, message)) &&
@@ -268,8 +272,8 @@ function lead(state: RaftState): void {
 function preCampaign(state: RaftState): void {
   becomePreCandidate(state);
   requestVotes(state, true, false);
-  // The previous round was undecided, perhaps because its voters and this replica have all been
-  // removed. Ask the learners, which may have been promoted since.
+  // The previous pre-vote was undecided, perhaps because this replica and the voters it knows have
+  // all been removed. Ask the learners whether that is so: they may have been promoted since.
   if (state.preVoteRound > 1) askWhetherGone(state, state.log.configuration.learners);
   decideElection(state);
 }

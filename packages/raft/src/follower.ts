@@ -70,7 +70,8 @@ export function handleHeartbeat(state: RaftState, message: HeartbeatRequest): vo
   const verifiedIndex = isPrefix ? log.lastIndex : Math.max(state.verifiedIndex, log.commitIndex);
   checkHeartbeat(state, message, verifiedIndex);
   // Commit only entries known to match the leader's. `leaderCommit` never exceeds what this replica
-  // acknowledged, but if its storage was rolled back it may now have different entries there.
+  // acknowledged, but if its data directory was restored from an older copy, it may now have
+  // different entries there.
   if (message.leaderCommit <= verifiedIndex) log.commitTo(message.leaderCommit);
   send(state, {
     kind: 'heartbeatResponse',

@@ -39,7 +39,10 @@ function longestGrantTicks({ tickMs, lateTicksMax }: RaftConfig): number {
   return Math.ceil(GRANT_MS_MAX / tickMs) + lateTicksMax;
 }
 
-/** Grants a lease for this round and returns its duration in ms, or 0 for no grant. */
+/**
+ * Grants a lease in response to the heartbeat numbered `readRound`. Returns its duration in ms, or
+ * 0 for no grant.
+ */
 export function grantLease(state: RaftState, readRound: number): number {
   const { config, leasesSince } = state;
   const ticks = Math.min(config.stickinessTicks, longestGrantTicks(config));
@@ -76,7 +79,7 @@ export function stampRound({ lease, reads, config }: RaftState, nowMs: number): 
   const { rounds } = lease;
   if (reads.round === lease.stampedRound) return;
   const last = rounds.at(-1);
-  // Rounds within one tick of each other share the send time of the first.
+  // Heartbeat rounds sent within one tick of each other share the send time of the first.
   if (last === undefined || nowMs - last.sentMs >= config.tickMs) {
     rounds.push({ first: lease.stampedRound + 1, sentMs: nowMs });
     if (rounds.length > longestGrantTicks(config)) rounds.shift();

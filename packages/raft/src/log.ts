@@ -139,7 +139,10 @@ export class Log {
     return this.#history.someFrom(this.#commitIndex, (item) => isVoter(item, id));
   }
 
-  /** The term of the entry at `index`; undefined below the base and above the last entry. */
+  /**
+   * The term at `index`. Undefined before `baseIndex` (the last index dropped from memory) and
+   * after the last entry.
+   */
   termAt(index: LogIndex): Term | undefined {
     if (index === this.#baseIndex) return this.#baseTerm;
     if (index < this.#baseIndex) return undefined;
@@ -187,8 +190,9 @@ export class Log {
   }
 
   /**
-   * The highest index at or below `index` whose term is at most `term`: terms never decrease along
-   * a log, so nothing above it can match. One below the base when nothing in memory qualifies.
+   * Finds where a follower's log may still match: the highest index at or below `index` whose term
+   * is at most `term`. Terms never decrease along a log, so nothing above it can match. Returns
+   * `baseIndex - 1` if nothing in memory qualifies.
    */
   highestAtMost(index: LogIndex, term: Term): LogIndex {
     let low = this.#baseIndex - 1;
@@ -248,7 +252,7 @@ export class Log {
     return this.slice(this.#appliedIndex + 1, this.#handedIndex, Number.MAX_SAFE_INTEGER);
   }
 
-  /** Whether handCommitted would return something. */
+  /** Whether there are committed entries to give to the host, and `applyingBytesMax` allows it. */
   hasCommitted(applyingBytesMax: number): boolean {
     if (this.#applyingIndex === this.#commitIndex) return false;
     return this.#applyingBytes === 0 || this.#applyingBytes < applyingBytesMax;

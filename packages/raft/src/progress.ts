@@ -8,7 +8,7 @@ const LEARNER_MESSAGES = 4;
 interface Repair {
   /** The end of the leader's log when the repair began. */
   readonly targetIndex: LogIndex;
-  /** The first round of heartbeats sent after the repair began. */
+  /** The number of the first heartbeat broadcast sent after the repair began. */
   readonly round: number;
   /** Whether the follower itself has responded to heartbeat `round` or a later one. */
   hasResponded: boolean;
@@ -32,8 +32,9 @@ export class Progress {
   /** Ticks for which this leader has tracked the member, excluding time in the `snapshot` state. */
   ticks = 0;
   /**
-   * Catch-up is measured in rounds (thesis section 4.2.1). These hold the current round's target
-   * index and age, and the duration of the previous round.
+   * A learner catches up in rounds, each to where the leader's log ended when the round began
+   * (thesis section 4.2.1). These fields are the current round's target index and age, and the
+   * duration of the previous round.
    */
   #markIndex: LogIndex;
   #markTicks = 0;
@@ -72,7 +73,7 @@ export class Progress {
   /** The last entry read from disk for this follower. Its term is the next append's prevLogTerm. */
   storedIndex: LogIndex = 0;
   storedTerm: Term = 0;
-  /** Highest read round this member confirmed in this term. */
+  /** The highest heartbeat number (`readRound`) that this member has acknowledged in this term. */
   readRound = 0;
   /** When this member's lease grant expires, on the leader's clock. */
   leaseExpiresMs: number = Number.NEGATIVE_INFINITY;
@@ -106,7 +107,10 @@ export class Progress {
     this.inflights = new Inflights(config.inflightAppendsMax, config.inflightBytesMax);
   }
 
-  /** Stops pipelining and probes from `nextIndex`; `paused` waits for a heartbeat response. */
+  /**
+   * Stops pipelining and probes from `nextIndex`. If `paused`, the probe waits for a heartbeat
+   * response.
+   */
   becomeProbe(nextIndex: LogIndex, paused: boolean): void {
     this.state = 'probe';
     this.nextIndex = Math.max(nextIndex, this.matchIndex + 1);
@@ -134,7 +138,8 @@ export class Progress {
   }
 
   /**
-   * Records that `entries` were sent. A probe pauses until the response, and a pipeline advances.
+   * Records that `entries` were sent. In the `probe` state nothing more is sent until the response.
+   * Otherwise `nextIndex` advances past them.
    */
   sent(entries: readonly Entry[]): void {
     if (this.state === 'probe') {
@@ -185,8 +190,8 @@ export class Progress {
   }
 
   /**
-   * Starts a new catch-up round, targeting `lastIndex`, if the follower has finished the current
-   * one.
+   * If the follower has reached its catch-up target, records how long that took and makes
+   * `lastIndex` the next target.
    */
   noteLag(lastIndex: LogIndex): void {
     if (this.matchIndex < this.#markIndex) return;
@@ -196,8 +201,8 @@ export class Progress {
   }
 
   /**
-   * Whether the follower lags the leader by at most `ticks`, judged by its last catch-up round
-   * (thesis section 4.2.1).
+   * Whether the follower lags the leader by at most `ticks`, judged by how long it last took to
+   * reach what had been the end of the leader's log (thesis section 4.2.1).
    */
   isWithin(ticks: number, lastIndex: LogIndex): boolean {
     if (this.matchIndex >= lastIndex) return true;

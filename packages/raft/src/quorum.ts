@@ -16,7 +16,10 @@ export function majorityReached(
   return values[Math.floor(values.length / 2)] ?? 0;
 }
 
-/** As majorityReached, over both halves of a joint configuration (thesis section 4.3). */
+/**
+ * The highest value that a quorum has reached. A joint configuration needs a majority of both its
+ * old and its new voters (thesis section 4.3).
+ */
 export function quorumReached(
   configuration: Configuration,
   reached: (id: ReplicaId) => number,

@@ -152,8 +152,9 @@ function sendHeartbeat(
 }
 
 /**
- * The follower is alive, so repeat a lost probe or verify a stalled pipeline. This happens at most
- * once per heartbeat interval, however many read rounds there are.
+ * Called on a heartbeat response, which shows that the follower is alive. Repeats a lost probe or,
+ * if acknowledgements are overdue, sends an empty append to detect lost messages. This happens at
+ * most once per heartbeat interval, however many extra heartbeats reads cause.
  */
 function resumeReplication(state: RaftState, from: ReplicaId): void {
   const progress = state.progress.get(from);

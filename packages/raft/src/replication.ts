@@ -159,8 +159,8 @@ function sendPipelined(state: RaftState, progress: Progress, slices: SliceCache)
     sendAppendEntries(state, progress, prevLogTerm, []);
     return;
   }
-  // The entries it may have missed are no longer in memory. Restart from matchIndex, reading from
-  // disk.
+  // The entries that the follower may have missed are no longer in memory. Restart from matchIndex,
+  // reading from disk.
   progress.becomeProbe(progress.matchIndex + 1, false);
   fetchStored(state, progress);
 }

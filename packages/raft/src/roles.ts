@@ -8,8 +8,8 @@ import type { ReplicaId, Term } from './types.js';
 /**
  * Becomes a follower of `leaderId` (0 if unknown) in `term`. Only a former leader or candidate
  * resets its election timer. A term bump alone must not postpone a follower's campaign (Raft paper,
- * section 5.2). After a lost pre-vote, that round's timer keeps running, so the retry comes within
- * a heartbeat.
+ * section 5.2). A replica that lost a pre-vote keeps the short timer of that pre-vote, so it
+ * retries within a heartbeat interval.
  */
 export function becomeFollower(state: RaftState, term: Term, leaderId: ReplicaId): void {
   assert(term >= state.currentTerm, 'a term never decreases');

@@ -46,8 +46,8 @@ export function isUnanimous(state: RaftState, agrees: (id: ReplicaId) => boolean
 // ---- the rolled-back replica ----
 
 /**
- * Handles a peer's report that this replica once stored the log up to `index`. A shorter log proves
- * a rollback.
+ * Handles a peer's report that this replica once stored the log up to `index`. If its log is now
+ * shorter, its storage was rolled back, for example restored from an older copy.
  */
 export function checkHeldIndex(state: RaftState, index: LogIndex): void {
   state.ownHeldIndex = index;
@@ -66,7 +66,10 @@ function markRolledBack(state: RaftState): void {
   state.lostIndex = Math.max(state.lostIndex, state.ownHeldIndex);
 }
 
-/** Looks for evidence of a rollback in a heartbeat, and for the end of its repair. */
+/**
+ * Checks whether a heartbeat shows that this replica has lost entries that it acknowledged, or that
+ * it has recovered them and may vote again.
+ */
 export function checkHeartbeat(
   state: RaftState,
   message: HeartbeatRequest,
@@ -76,8 +79,8 @@ export function checkHeartbeat(
   const heldIndex = heldIndexOf(state, state.config.replicaId);
   checkHeldIndex(state, Math.max(heldIndex, message.leaderCommit));
   if (state.lostIndex === 0) return;
-  // Leaders on older releases send no caughtUpIndex. Use their commit index instead, once it is
-  // beyond the lost entries.
+  // A leader on an older release does not say which index a replica that lost entries must reach
+  // (`caughtUpIndex`). Use its commit index instead, once that is beyond the lost entries.
   const fallback = message.leaderCommit > state.lostIndex ? message.leaderCommit : 0;
   const caughtUpIndex = message.caughtUpIndex ?? fallback;
   const durableIndex = Math.min(verifiedIndex, state.log.persistedIndex);
@@ -148,8 +151,9 @@ export function trackRepair(state: RaftState, message: HeartbeatResponse): boole
 }
 
 /**
- * Marks each follower repair as confirmed once a heartbeat round since it began shows that this
- * replica still leads. Returns whether any repair is in progress.
+ * For each follower that is recovering lost entries, checks whether responses to a heartbeat sent
+ * since the recovery began show that this replica still leads. Returns whether any follower is
+ * recovering.
  */
 export function confirmRepairs(state: RaftState): boolean {
   const { log, config, progress, reads } = state;

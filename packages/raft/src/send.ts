@@ -30,8 +30,8 @@ function sendsBeforePersist(state: RaftState, message: Message): boolean {
     case 'requestVoteResponse':
     case 'installSnapshotResponse':
       return false;
-    // Only a success can raise matchIndex. Rejections and heartbeat responses need only a durable
-    // term.
+    // A successful append response can raise matchIndex, so it must wait for the entries to be
+    // durable. Rejections and heartbeat responses need only a durable term.
     case 'appendEntriesResponse':
       return !message.success && state.durableTerm >= message.term;
     case 'heartbeatResponse':

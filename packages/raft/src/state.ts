@@ -21,7 +21,10 @@ import type {
 /** A read waiting for its confirmation. */
 interface PendingRead {
   readonly context: number;
-  /** commitIndex when the read was accepted, or when the own-term no-op committed if later. */
+  /**
+   * The read index: commitIndex when the read was accepted. If the leader had not committed an
+   * entry of its term by then, commitIndex when it first did.
+   */
   readonly index: LogIndex;
   /**
    * The first heartbeat round sent after the read arrived. A quorum's response to it or a later one
@@ -32,21 +35,30 @@ interface PendingRead {
 
 /** The leader's pending linearizable reads. Empty on other replicas. */
 interface Reads {
-  /** Contexts that wait for the first commit of the leader's own term. */
+  /** The ids (`context`) of reads that wait for the first commit of the leader's own term. */
   waiting: number[];
-  /** Reads accepted since the last round was sent. They join the next round. */
+  /** Reads accepted since the last heartbeat broadcast. The next broadcast confirms them. */
   unsent: PendingRead[];
-  /** Sent and unconfirmed. Invariant: ascending by round. */
+  /**
+   * Reads whose heartbeat was sent but has no quorum of responses yet. Invariant: ascending by
+   * `round`.
+   */
   sent: PendingRead[];
-  /** The last round sent. Invariant: never decreases within a term, never used twice. */
+  /**
+   * The number of the last heartbeat broadcast. Invariant: within a term it never decreases, and no
+   * number is used twice.
+   */
   round: number;
 }
 
 /** The leader's lease bookkeeping (lease.ts). Empty on other replicas. */
 interface Lease {
-  /** Recent groups of heartbeat rounds: each group's first round number and earliest send time. */
+  /**
+   * When recent heartbeat broadcasts were sent. Those within one tick share an item, which has the
+   * first one's number and send time.
+   */
   readonly rounds: { readonly first: number; readonly sentMs: number }[];
-  /** The last round in `rounds`. */
+  /** The number of the last heartbeat broadcast whose send time is recorded in `rounds`. */
   stampedRound: number;
   /** TimeoutNow was sent, which voids the lease. Invariant: stays true for the rest of the term. */
   isGivenUp: boolean;
@@ -175,7 +187,7 @@ export interface RaftState {
   termStartIndex: LogIndex;
   /** The number of the last disk fetch issued. Invariant: never decreases. */
   fetchNumber: number;
-  /** Something may have become sendable to followers; cleared by ready(). */
+  /** Whether there may be something new to send to followers. Cleared by `ready()`. */
   replicationDue: boolean;
   /** The target of the leader transfer in progress, or 0. */
   transferTarget: ReplicaId;

@@ -64,8 +64,8 @@ function applyTermRules(state: RaftState, message: Exclude<Message, GoneNotice>)
       denyVote(state, message);
       return false;
     }
-    // A leader sends TimeoutNow only to a follower that has responded in its term, so this is
-    // invalid.
+    // A leader sends TimeoutNow only to a follower that has responded in its term, so one with a
+    // newer term than this replica's is invalid.
     if (message.kind === 'timeoutNowRequest') return false;
     becomeFollower(state, message.term, 0);
     return true;

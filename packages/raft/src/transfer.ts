@@ -87,7 +87,8 @@ function sendTimeoutNow(state: RaftState, to: ReplicaId): void {
   state.lease.isGivenUp = true;
   const { replicaId: from } = state.config;
   const term = state.currentTerm;
-  // Leave the other half of the remaining time for the campaign itself.
+  // The message expires after half of the transfer's remaining time, which leaves the other half
+  // for the target's campaign.
   const validTicks = Math.floor(ticksLeft(state) / 2);
   send(state, { kind: 'timeoutNowRequest', from, to, term, validTicks, clusterTime: 0 });
 }

@@ -136,14 +136,20 @@ export interface AppendEntriesResponse extends MessageBase {
   readonly rolledBack?: boolean | undefined;
 }
 
-/** Carries the commit index and read round but no entries, so it never waits behind bulk data. */
+/**
+ * A heartbeat. It is separate from AppendEntries and has no entries, so it never waits behind bulk
+ * data.
+ */
 export interface HeartbeatRequest extends MessageBase {
   readonly kind: 'heartbeatRequest';
   /** The index the receiver may commit. Never above the index it has acknowledged. */
   readonly leaderCommit: LogIndex;
   /** The leader's actual commit index. The receiver uses it only to measure its own staleness. */
   readonly commitIndex: LogIndex;
-  /** The read round of this heartbeat, or 0 for none. Rounds strictly increase within a term. */
+  /**
+   * The number of this heartbeat broadcast, which the response echoes to confirm reads and grant
+   * leases. 0 if no confirmation is needed. Numbers increase within a term.
+   */
   readonly readRound: number;
   /**
    * The highest committed index that each voter has stored, for detecting lost entries. Sent only
@@ -162,14 +168,14 @@ export interface HeartbeatRequest extends MessageBase {
 export interface HeartbeatResponse extends MessageBase {
   readonly kind: 'heartbeatResponse';
   readonly readRound: number;
-  /** As in AppendEntriesResponse. */
+  /** The sender's applied index (0 while it restores a snapshot). Older releases omit it. */
   readonly appliedIndex: LogIndex | undefined;
   /**
    * Lease grant: for this long the sender will not vote, except in a leader transfer. 0 means no
    * grant.
    */
   readonly promisedMs: number;
-  /** As in AppendEntriesResponse. */
+  /** The sender has lost entries that it acknowledged, and has not caught up yet. */
   readonly rolledBack?: boolean | undefined;
 }
 
@@ -190,7 +196,10 @@ export interface InstallSnapshotRequest extends MessageBase {
 
 export interface InstallSnapshotResponse extends MessageBase {
   readonly kind: 'installSnapshotResponse';
-  /** Everything up to here is durable at the sender (its commit index if the snapshot was old). */
+  /**
+   * The sender has durably stored everything up to this index. It is the snapshot's last index, or
+   * the sender's commit index if that was already higher.
+   */
   readonly matchIndex: LogIndex;
 }
 
@@ -403,7 +412,10 @@ export interface Ready {
   readonly messagesAfterPersist: readonly Message[];
   readonly committedEntries: readonly Entry[];
   readonly readStates: readonly ReadState[];
-  /** Contexts of reads that will never be confirmed (term or role change): retryable. */
+  /**
+   * The `context` ids of reads that will never be confirmed, because leadership was lost. They may
+   * be retried.
+   */
   readonly readsAborted: readonly number[];
   readonly softState: SoftState | undefined;
   /** Requests to read the log from disk. The host completes each with `fetched`. */
@@ -474,8 +486,8 @@ export interface RaftStatus {
    */
   readonly lostIndex: LogIndex;
   /**
-   * Replicas known to have lost entries: this one if it has, and otherwise such voters that
-   * supported its last campaign.
+   * Replicas known to have lost acknowledged entries. If this replica has, only itself. Otherwise
+   * the voters that reported such a loss when they supported its last campaign.
    */
   readonly rolledBackVoters: readonly ReplicaId[];
   /** Positive if a leader's log contradicts the entry that is committed here at this index. */

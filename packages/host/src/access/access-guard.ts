@@ -113,7 +113,10 @@ export class AccessGuard {
     return checked === write ? write : { ...write, ...checked };
   }
 
-  /** Returns the checks for the keys of commands, or undefined if none are needed. */
+  /**
+   * Returns the permission checks that the evaluator runs on the keys of Redis commands. Undefined
+   * if the policy lets everyone use every key and such use is not audited.
+   */
   authorizer(origin: Origin): Authorizer | undefined {
     const audit = this.#audit;
     const permissions = this.#dataRightsOf(origin.principal);
@@ -285,7 +288,10 @@ function firstKeyOf(op: DecodedOp): string {
   return (conditions[0] ?? ops[0] ?? elseOps[0] ?? op).key;
 }
 
-/** Grants are text, so a key that is not UTF-8 is matched by the ASCII text that it starts with. */
+/**
+ * Converts a key for matching against permission prefixes, which are text. A key that is not valid
+ * UTF-8 is cut off at its first non-ASCII byte.
+ */
 function grantedText(key: Bytes): string {
   return textOfBinary(key) ?? key.slice(0, key.search(/[\x80-\xff]/));
 }
@@ -323,8 +329,9 @@ function missingFor(
   const { key, returnPrevious } = op;
   const { isEvaluated, isRange, isRemoval } = opRule(op.kind);
   if (isEvaluated) {
-    // The evaluator checks the keys of each command, but DBSIZE and scripts need no key. An
-    // execute is covered by its session, which needs write permission.
+    // The evaluator checks the keys of each Redis command. DBSIZE and scripts may name no key, so a
+    // read-only command also needs permission on some prefix. A write needs no such check, because
+    // opening its session already required write permission.
     const mayUseKeys = permissions.allowsSome('read') || permissions.allowsSome('write');
     return permission === 'write' || mayUseKeys ? undefined : 'read or write on some prefix';
   }

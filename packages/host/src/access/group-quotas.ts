@@ -26,7 +26,10 @@ export class GroupQuotas {
     this.sessionCalls = new Quotas('sessionCalls', () => config.sessionCallsMax);
   }
 
-  /** The session quotas of the current state machine. Restoring a snapshot replaces both. */
+  /**
+   * The quotas on the state machine's session table. They are rebuilt when a snapshot replaces the
+   * state machine.
+   */
   get sessions(): SessionQuotas {
     const { store } = this.#replica;
     if (this.#sessions !== undefined && store === this.#store) return this.#sessions;
@@ -40,7 +43,8 @@ export class GroupQuotas {
   }
 
   /**
-   * Charges a write batch. Returns a function that releases the charge, or undefined if over quota.
+   * Counts a write batch against its client's quotas. Returns a function that releases that usage,
+   * or undefined if the client is over quota.
    */
   takeWrite(origin: Origin, bytes: number): (() => void) | undefined {
     if (!this.writeBatches.take(origin, 1)) return undefined;

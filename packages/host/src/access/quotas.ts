@@ -46,10 +46,10 @@ export class Quotas {
   }
 
   /**
-   * Charges `amount`, or returns false and charges nothing if that would exceed the quota. A client
-   * that holds nothing may exceed its quota, and even the limit, with one request. Otherwise a
-   * large request could never pass a small limit. `beside` is extra usage to count against the
-   * client.
+   * Adds `amount` to the client's usage, or returns false if that would exceed its quota. While any
+   * capacity is free, a client with no usage may exceed its quota, and even the limit, with one
+   * request. Otherwise a large request could never pass a small limit. `beside` is extra usage that
+   * counts against the client in this check only.
    */
   take(origin: Origin, amount: number, beside = 0): boolean {
     const name = callerName(origin);
@@ -76,7 +76,7 @@ export class Quotas {
     return this.#callers.get(callerName(origin))?.amount ?? 0;
   }
 
-  /** Releases an earlier charge. */
+  /** Subtracts usage that `take` or `add` recorded earlier. */
   give(origin: Origin, amount: number): void {
     const name = callerName(origin);
     const caller = this.#callers.get(name);

@@ -33,7 +33,8 @@ const PREVIOUS_BYTES = 112;
 const EVICTED_MAX = 64;
 
 /**
- * Placeholder address of a session not used since this node became leader. No connection has it.
+ * Stands in for the client address of a session that has not been used since this node became
+ * leader. The replicated session table stores no addresses.
  */
 const UNKNOWN = 'unknown:0';
 
@@ -59,7 +60,10 @@ interface ResponseCost {
   readonly returnsPrevious: boolean;
 }
 
-/** Proposes a command. Calls `done` once it has been applied or has failed. */
+/**
+ * Proposes the log entry that closes an idle session. Calls `done` once it is applied or has
+ * failed.
+ */
 type Evict = (command: EntryCommand, done: () => void) => void;
 
 export class SessionQuotas implements SessionWatcher {
@@ -139,7 +143,8 @@ export class SessionQuotas implements SessionWatcher {
     }
     const position = this.#store.session(session);
     if (position !== undefined && sequence <= position.appliedSequence) return () => undefined;
-    // Count the freed bytes only once, however many batches acknowledge the same responses.
+    // A batch acknowledges earlier responses, which frees their cached bytes. Count those bytes
+    // only once, however many batches acknowledge the same responses.
     const settled = this.#store.settledBytes(session, firstOutstanding);
     if (held === undefined || held.settling + bytes > settled) {
       const refusal = this.#rejection(this.#bytes);
@@ -191,8 +196,10 @@ export class SessionQuotas implements SessionWatcher {
 }
 
 /**
- * Charges the quota. Anonymous sessions whose address is not yet known count against every
- * anonymous client.
+ * Adds `amount` to the client's usage, or returns false if it is over quota. Anonymous clients are
+ * told apart by address, but the replicated session table stores none, so a new leader learns a
+ * session's address only when the session is next used. Until then, an anonymous session counts
+ * against every anonymous client.
  */
 function take(quotas: Quotas, origin: Origin, amount: number): boolean {
   const isAnonymous = origin.principal === ANONYMOUS;
@@ -202,12 +209,13 @@ function take(quotas: Quotas, origin: Origin, amount: number): boolean {
 const leftBehind: Origin = originAt(ANONYMOUS, UNKNOWN);
 
 /**
- * The most bytes that a valid op can add to the response. An increment can fail on a non-numeric
- * value.
+ * The most bytes that a valid op can add to the batch's cached response. An increment counts as a
+ * rejected op, because it fails if the value is not a number.
  */
 function exceptionBytesMax({ kind, ifAbsent, ifPresent, ifRevision, returnPrevious }: Op): number {
   const { isCount, isEvaluated, needsKey } = opRule(kind);
-  // The leader limits large replies when it evaluates the commands.
+  // The size of a Redis command's reply is not known yet. The leader checks it against the session
+  // table's free space when it evaluates the command.
   if (isEvaluated) return REJECTED_OP_BYTES;
   if (returnPrevious) return PREVIOUS_BYTES;
   if (isCount) return REJECTED_OP_BYTES;

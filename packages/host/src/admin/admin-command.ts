@@ -6,8 +6,8 @@ import type { CommandResult } from '../requests/writes.js';
 import { rejection } from './rejection.js';
 
 /**
- * Proposes a command for an admin call on the meta group's leader. Calls `next` once it is applied,
- * or `done` with the error.
+ * Proposes the log entry for an admin call on the meta group's leader. Calls `next` once the entry
+ * is applied successfully, and otherwise `done` with the error.
  */
 export function runCommand(
   replica: Pick<Replica, 'command' | 'store'>,

@@ -264,8 +264,8 @@ export class Admin {
         done(rejection(code, message));
         return;
       }
-      // Replan first: a node may have joined since the last tick, and the cluster must not look
-      // balanced.
+      // Recompute the placement plan first. Otherwise, if a node joined since the last tick, the
+      // response would wrongly show the cluster as balanced.
       this.#placement.evaluate();
       const members = memberViews(this.#meta);
       const { later, slots: map, split } = this.#meta.store.groups();

@@ -53,7 +53,7 @@ interface DesiredStateParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly tlsOn: boolean;
-  /** How long a shard's update may wait to be proposed. */
+  /** How long the entry that updates a shard's policy or settings may wait to be proposed. */
   readonly membershipMs: number;
   readonly settingsError?: SettingsRule | undefined;
   readonly ownMemoryBudget: Room;
@@ -182,7 +182,7 @@ export class DesiredState {
 
   /**
    * Warns if the cache limits exceed this node's memory. That can happen if they were set before
-   * the node's memory was reduced, or before it reported its budget.
+   * the node's memory was reduced, or before the node told the leader how much it has.
    */
   #checkFit(): void {
     const { store } = this.#meta;

@@ -1,4 +1,7 @@
-/** What the node provides to the command layer. Without a part, its commands are unavailable. */
+/**
+ * The node's Lua engine and pub/sub service, for Redis commands. If either is absent, the commands
+ * that need it are unavailable.
+ */
 import type { Bytes } from '@cashe/codec';
 import type { Publication, ScriptEngine } from '@cashe/commands';
 import type { KeyEvent } from '@cashe/store';
@@ -8,17 +11,24 @@ export interface CommandPorts {
   readonly pubsub?: PubSubPort | undefined;
 }
 
-/** Only a group's leader calls it, and only for committed changes, so replay repeats nothing. */
+/**
+ * Publishes messages and keyspace events. Only a group's leader publishes, and only committed
+ * changes, so replaying the log after a restart sends nothing twice.
+ */
 export interface PubSubPort {
-  /** Whether keyspace notifications are enabled. It is read once per round and once per tick. */
+  /**
+   * Whether keyspace notifications are enabled. Read once per tick, and whenever the replica starts
+   * evaluating a set of commands.
+   */
   readonly wantsEvents: boolean;
   /** Counts the subscriptions in the cluster that a message to the channel would reach. */
   subscribers(channel: Bytes, isSharded: boolean): number;
-  /** Receives the messages and keyspace events of a round. */
+  /** Receives the messages and keyspace events of the Redis commands in one applied log entry. */
   publish(publications: readonly Publication[]): void;
   /**
-   * While `wantsEvents`, receives each change that no command made: ops, expiry and eviction. `key`
-   * is a stored key.
+   * Called, while `wantsEvents` is true, for each key change that no Redis command made: key-value
+   * API ops, expiry and eviction. `key` is in the store's encoding, which includes the database
+   * number.
    */
   keyChanged(kind: KeyEvent, key: Bytes): void;
 }

@@ -1,8 +1,14 @@
-/** Shares the store's key-change hook, which is installed only while something listens. */
+/**
+ * Fans out the store's single key-change callback to several listeners. The callback is installed
+ * only while there is a listener.
+ */
 import { type Bytes, binaryOf } from '@cashe/codec';
 import type { KeyEvent, KeyListener, StateMachine } from '@cashe/store';
 
-/** Called while an entry is being applied, so it must not use the store. `key` is a stored key. */
+/**
+ * Called in the middle of applying an entry, so it must not use the store. `key` is in the store's
+ * encoding, which includes the database number.
+ */
 export type KeyChangeListener = (kind: KeyEvent, key: Bytes, isEffect: boolean) => void;
 
 export class KeyChanges {
@@ -13,7 +19,7 @@ export class KeyChanges {
     this.#store = store;
   }
 
-  /** Adds or removes a listener. Does nothing if it is already in that state. */
+  /** Adds the listener if `isWanted`, and otherwise removes it. Idempotent. */
   listen(listener: KeyChangeListener, isWanted: boolean): void {
     if (this.#listeners.includes(listener) === isWanted) return;
     const others = this.#listeners.filter((other) => other !== listener);

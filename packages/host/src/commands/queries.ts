@@ -1,4 +1,7 @@
-/** Serves the `query` ops of one read batch: commands that only read, and so log nothing. */
+/**
+ * Serves the `query` ops of one read batch. They carry read-only Redis commands, which need no log
+ * entry.
+ */
 import {
   bytesOfBinary,
   Code,
@@ -23,7 +26,10 @@ export interface QueryView {
   readonly hints: RecencyHints | undefined;
 }
 
-/** The bytes of a request that one step decodes, if it consists of tiny commands. */
+/**
+ * Converts request bytes into work steps (about 0.2 µs each), for the cost of decoding. The rate is
+ * that of a request made of many tiny commands.
+ */
 const DECODED_BYTES_PER_STEP = 8;
 const noValue: Uint8Array = new Uint8Array(0);
 
@@ -47,7 +53,7 @@ export class Queries {
     return this.#evaluator.steps + this.#decodedBytes / DECODED_BYTES_PER_STEP;
   }
 
-  /** Whether a result depends on an expiry that is not in the log yet. */
+  /** Whether a command read a key whose TTL has passed but whose expiry is not in the log yet. */
   get metUnloggedExpiry(): boolean {
     return this.#evaluator.metUnloggedExpiry;
   }

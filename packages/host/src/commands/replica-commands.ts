@@ -1,4 +1,7 @@
-/** The command layer of one replica: the state that outlasts a round, and its evaluators. */
+/**
+ * One replica's support for Redis commands: creates their evaluators, and keeps the state that
+ * spans log entries, such as WATCHed keys and blocked clients.
+ */
 import {
   CodecError,
   type CommandRequest,
@@ -25,8 +28,9 @@ const WALL_DRIFT_MS_MAX = 100;
 /** The bytes of an entry or a response that are reserved for headers and framing. */
 const FRAMING_BYTES = 64 * 1024;
 /**
- * Stale queries run as they arrive, outside the main loop and its budgets. After this much work
- * they are rejected until the next tick, so that a burst of them cannot hold up heartbeats.
+ * Work limit per tick for Redis commands served as stale reads, in steps of about 0.2 µs. They run
+ * on arrival, outside the main loop's budgets, so a burst could otherwise delay heartbeats. Beyond
+ * the limit they are rejected until the next tick.
  */
 const STALE_STEPS_PER_TICK = 100_000;
 
@@ -39,7 +43,7 @@ interface CommandsOwner extends ReplicaView {
 export class ReplicaCommands {
   readonly keyChanges: KeyChanges;
   readonly waiters: Waiters;
-  /** The work that stale queries may still do before the next tick. */
+  /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
   staleStepsLeft: number = STALE_STEPS_PER_TICK;
   readonly #replica: CommandsOwner;
   readonly #context: ReplicaContext;
@@ -105,7 +109,10 @@ export class ReplicaCommands {
     return new Evaluator(environment);
   }
 
-  /** Reports the units of a request that were evaluated, for statistics. */
+  /**
+   * Reports, for statistics, that the request's first `unitCount` commands or MULTI transactions
+   * were evaluated.
+   */
   evaluated(request: CommandRequest, unitCount: number): void {
     this.#context.activity?.evaluated(request, unitCount);
   }
@@ -118,7 +125,10 @@ export class ReplicaCommands {
     return owner === group ? undefined : owner;
   }
 
-  /** Called when a round of this leader has been applied. */
+  /**
+   * Publishes the messages and keyspace events of commands, once the leader has applied their
+   * entry.
+   */
   publish(publications: readonly Publication[]): void {
     this.#context.commands.pubsub?.publish(publications);
   }

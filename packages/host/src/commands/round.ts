@@ -40,11 +40,17 @@ interface Leader {
   readonly config: HostConfig;
 }
 
-/** A round takes no further batch beyond these limits. Those batches wait for the next round. */
+/**
+ * Limits on the commands that are evaluated for one log entry: work (in steps of about 0.2 µs),
+ * time and bytes. Further batches wait for the next entry.
+ */
 const ROUND_STEPS_MAX = 50_000;
 const ROUND_MS_MAX = 20;
 const ROUND_BYTES_MAX = 1024 * 1024;
-/** Upper bounds on the entry's header without hints, and on the cache's overhead per op. */
+/**
+ * Upper bounds on the size of the entry's header without LRU recency hints, and on the per-op
+ * overhead of a response cached for deduplication.
+ */
 const HEADER_BYTES = 128;
 const CACHED_OP_BYTES = 64;
 
@@ -63,7 +69,10 @@ export class Round {
   #bytes = HEADER_BYTES;
   #ops = 0;
 
-  /** The leader must have applied its whole log, and must propose the round next. */
+  /**
+   * The leader must have applied its whole log, so that the commands see every earlier write. It
+   * must propose the entry from `build` before any other.
+   */
   constructor(leader: Leader, clusterTimeMs: number, hints: RecencyHints) {
     this.#leader = leader;
     this.#clusterTimeMs = clusterTimeMs;
@@ -72,7 +81,9 @@ export class Round {
     this.#admission = leader.store.admitRound();
   }
 
-  /** Evaluates the batch. Returns false if the round is full. */
+  /**
+   * Evaluates the batch and adds it to the entry being built. Returns false if the entry is full.
+   */
   add(write: QueuedWrite): boolean {
     if (this.#writes.length > 0 && !this.#hasRoomFor(write)) return false;
     const { batch, crc, origin, ops } = write;
@@ -86,7 +97,8 @@ export class Round {
       verdicts: [],
     };
     this.#bytes += envelopeBytesMax(origin.principal, 0);
-    // A retried or rejected batch is logged without outcomes, so that `apply` decides its response.
+    // A batch that the session table will not execute, such as a duplicate, is logged without being
+    // evaluated. The state machine produces its response when it applies the entry.
     const outcomes = this.#admission.admits(envelope) ? this.#evaluate(write, envelope) : [];
     const encoded = encodeOutcomes(outcomes);
     this.#writes.push(write);
@@ -97,7 +109,7 @@ export class Round {
     return true;
   }
 
-  /** Returns the round's entry, or undefined if it has no batch. */
+  /** Returns the log entry for the evaluated batches, or undefined if none was added. */
   build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined {
     if (this.#writes.length === 0) return undefined;
     const { commands, limits, store } = this.#leader;
@@ -129,7 +141,8 @@ export class Round {
     const { commands, config, limits } = this.#leader;
     if (this.#evaluator.steps > ROUND_STEPS_MAX || this.#bytes > ROUND_BYTES_MAX) return false;
     if (this.#ops + ops.length > config.entryOpsMax) return false;
-    // Effects are usually smaller than their request, so with this much room the whole batch fits.
+    // The logged writes of commands are usually smaller than their request, so with this much free
+    // space in the entry the whole batch fits.
     const needed = 2 * batch.ops.length + ROUND_BYTES_MAX;
     if (this.#bytes + needed > limits.entryBytesMax) return false;
     return commands.nowMs() - this.#startedMs <= ROUND_MS_MAX;

@@ -19,7 +19,7 @@ import {
 } from '@cashe/codec';
 import { Quotas } from '../access/quotas.js';
 
-/** A read batch that holds a wait. */
+/** The long poll of a blocked client (BLPOP, XREAD and the like), which arrives as a read batch. */
 interface Poll {
   readonly batch: ReadBatch;
   readonly origin: Origin;
@@ -31,13 +31,13 @@ interface Poll {
 interface WaiterPorts {
   nowMs(): number;
   leads(): boolean;
-  /** Whether this group serves the key, which is given without its database. */
+  /** Whether this group owns the key's slot. `key` does not include the database number. */
   owns(key: Bytes): boolean;
   mayRead(origin: Origin, key: Bytes): boolean;
   lookup(storedKey: Bytes): StoredValue | undefined;
   /** Starts or stops the calls of `keyChanged`. */
   listen(isWanted: boolean): void;
-  /** The limit on the keys of all waiters. */
+  /** Limit on the total number of keys that blocked clients wait for. */
   readonly keysMax: number;
 }
 
@@ -46,7 +46,9 @@ interface KeyQueue {
   /** Waiters that take elements, in arrival order. */
   readonly consumers: Set<Waiter>;
   readonly readers: Set<Waiter>;
-  /** The number of elements set aside for consumers that have been woken. */
+  /**
+   * How many of the key's elements are reserved for clients that were woken but have yet to pop.
+   */
   reserved: number;
 }
 
@@ -60,19 +62,22 @@ interface Waiter {
   poll: Poll | undefined;
   /** When the poll ends or, between polls, when the waiter is forgotten. */
   untilMs: number;
-  /** A consumer's reservation. */
+  /** The queue of the key in which an element is reserved for this client, if any. */
   reservedIn: KeyQueue | undefined;
   reservedUntilMs: number;
-  /** A consumer let its reservation lapse, so it is skipped until it polls again. */
+  /** Set if the client was woken but did not pop in time. It is skipped until it polls again. */
   isAbsent: boolean;
   /** For a waiter that only reads (XREAD): a key may have changed since its last wake-up. */
   isStale: boolean;
 }
 
 const WAIT_MS_MAX = 30_000;
-/** How long a woken consumer holds up the next one if it neither leaves nor polls again. */
+/**
+ * How long an element stays reserved for a woken client that neither stops waiting nor polls again.
+ * After that it is offered to the next client.
+ */
 export const GRACE_MS = 500;
-/** How long a waiter keeps its place between polls. */
+/** How long a blocked client keeps its place in the queue between two long polls. */
 export const PLACE_KEPT_MS = 10_000;
 const CHECK_MS = 100;
 const NOT_LEADER = 'this node does not lead the group';
@@ -92,7 +97,7 @@ export class Waiters {
     this.#quotas = new Quotas('waitedKeys', () => ports.keysMax);
   }
 
-  /** Handles a read batch that contains a wait. */
+  /** Handles a blocked client's long poll. */
   read(read: Poll): void {
     const wait = waitOf(read);
     if (typeof wait === 'string') {
@@ -101,7 +106,7 @@ export class Waiters {
     }
     const name = `${read.origin.principal} ${wait.id}`;
     const known = this.#waiters.get(name);
-    // The waiter has given up on its previous poll, if that is still open.
+    // A new poll replaces the client's previous one, so end that one if it is still open.
     if (known !== undefined) this.#respond(known, false);
     const rejection = this.#rejectionOf(read.origin, wait);
     if (rejection !== undefined || wait.keys.length === 0) {
@@ -119,12 +124,16 @@ export class Waiters {
     waiter.poll = read;
     waiter.untilMs = Math.min(this.#ports.nowMs() + waitMs, read.deadlineMs);
     waiter.isAbsent = false;
-    // Looking at the keys now covers whatever was written since the waiter's last attempt.
+    // Check the keys now, because they may have been written since the client last tried its
+    // command.
     if (waiter.consumes) this.#release(waiter);
     else if (waiter.isStale) this.#wakeReader(waiter);
   }
 
-  /** Called while an entry is being applied, so the store is not read until `applied`. */
+  /**
+   * Notes a changed key. This is called in the middle of applying an entry, so waiters are woken
+   * later, in `applied`.
+   */
   keyChanged(storedKey: Bytes): void {
     const queue = this.#queues.get(storedKey);
     if (queue !== undefined) this.#changed.add(queue);
@@ -190,7 +199,8 @@ export class Waiters {
       reservedIn: undefined,
       reservedUntilMs: 0,
       isAbsent: false,
-      // The leader does not know which entries a new reader has seen, so it wakes it once.
+      // The leader does not know which stream entries a new XREAD client has seen. So if the stream
+      // exists, it wakes the client once to let it check.
       isStale:
         !consumes && queues.some(({ storedKey }) => this.#ports.lookup(storedKey)?.type === type),
     };
@@ -220,7 +230,10 @@ export class Waiters {
     if (waiter.reservedIn !== undefined) this.#release(waiter);
   }
 
-  /** Drops the consumer's reservation, and offers the elements of its keys in arrival order. */
+  /**
+   * Frees the element reserved for this client, then wakes the clients that wait for its keys, in
+   * arrival order.
+   */
   #release(waiter: Waiter): void {
     if (waiter.reservedIn !== undefined) waiter.reservedIn.reserved--;
     waiter.reservedIn = undefined;
@@ -237,7 +250,8 @@ export class Waiters {
       if (queue.reserved >= count) return;
       if (waiter.type !== value.type || waiter.isAbsent || waiter.reservedIn !== undefined)
         continue;
-      // A consumer that is between two polls gets the reservation too, and so keeps its turn.
+      // An element is reserved even for a client that is between two polls, so that it keeps its
+      // place in the queue.
       queue.reserved++;
       waiter.reservedIn = queue;
       waiter.reservedUntilMs = this.#ports.nowMs() + GRACE_MS;
@@ -266,7 +280,7 @@ export class Waiters {
   }
 }
 
-/** Returns the batch's wait, or an error message. */
+/** Decodes the blocked client's request from the batch, or returns an error message. */
 function waitOf({ ops }: Poll): CommandWait | string {
   const [op] = ops;
   if (op === undefined || ops.length > 1) return 'a wait must be the only op in its batch';

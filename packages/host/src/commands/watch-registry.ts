@@ -21,7 +21,10 @@ interface RegistryOwner {
 export class WatchRegistry implements WatchedKeys {
   readonly #owner: RegistryOwner;
   readonly #changes: KeyChanges;
-  /** The stamp of each key's registration, in the order of the last WATCH. */
+  /**
+   * A unique token per watched key, least recently watched first. EXEC presents the token to prove
+   * that the key has not changed since WATCH.
+   */
   readonly #stamps = new Map<Bytes, Bytes>();
   #count = 0;
   #isUsed = false;
@@ -38,7 +41,7 @@ export class WatchRegistry implements WatchedKeys {
     const stamps = this.#stamps;
     const stamp = stamps.get(key) ?? `${group}.${term}.${++this.#count}`;
     stamps.delete(key);
-    // The key is a slice of its request, which the map must not retain.
+    // Copy the key: it is a substring that would keep its whole request in memory.
     stamps.set([...key].join(''), stamp);
     if (stamps.size > WATCHED_KEYS_MAX) stamps.delete(stamps.keys().next().value!);
     this.#isUsed = true;

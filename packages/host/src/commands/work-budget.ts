@@ -6,13 +6,15 @@ import type { Evaluator, RequestBudget } from '@cashe/commands';
 import type { ReplicaCommands } from './replica-commands.js';
 
 /**
- * The rest of a batch is left undone beyond this work, in steps of about 0.2 µs. Counting steps
- * keeps a busy machine from cutting batches short.
+ * Work limit of one batch, in steps of about 0.2 µs. Commands beyond it are not run. Counting work
+ * instead of time keeps a busy machine from cutting batches short.
  */
 const BATCH_STEPS_MAX = 150_000;
-/** The backstop for work that takes far longer than its steps suggest. */
+/**
+ * Time limit of one batch, in case its commands take far longer than their counted work suggests.
+ */
 const BATCH_MS_MAX = 100;
-/** The clock is read once per this many steps. */
+/** The clock is read only once per this many work steps (about 0.2 µs each). */
 const STEPS_PER_CLOCK_READ = 1000;
 
 export class BatchBudget implements RequestBudget {

@@ -25,7 +25,7 @@ interface Pending {
   readonly done: RecordsDone | undefined;
 }
 
-/** Called when the records are durable, or with `counts` false if their replica stopped first. */
+/** Called with true once the records are durable, or with false if their replica stopped first. */
 type RecordsDone = (counts: boolean) => void;
 
 export class GroupCommit {

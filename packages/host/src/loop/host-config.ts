@@ -48,7 +48,9 @@ export interface HostConfig extends CoreConfig {
    * the log stays recent.
    */
   readonly clockEntryMs: number;
-  /** Entries between two state digests, which replicas compare to detect divergence. */
+  /**
+   * Log entries between two state digests (hashes), which replicas compare to detect divergence.
+   */
   readonly digestEntries: number;
   /** Log growth that triggers a snapshot. The previous snapshot's size is used if it is larger. */
   readonly snapshotTriggerBytes: number;

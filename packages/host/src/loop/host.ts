@@ -83,8 +83,8 @@ export class Host {
   #quietTurns = 0;
   #stalled = false;
   /**
-   * Whether the disk is too slow or too full for this node to campaign. Unlike `#stalled`, it is
-   * not set by reaching the WAL size limit.
+   * Whether the disk is too slow or too full for this node to campaign. Reaching the configured WAL
+   * size limit does not count here, although it sets `#stalled`.
    */
   #cannotLead = false;
   #stopped = false;

@@ -7,7 +7,10 @@
 import type { Message } from '@cashe/raft';
 import type { PeerMessage } from '../ports.js';
 
-/** Window length. Messages are compared with those of the current and the previous window. */
+/**
+ * Length of a time window. A message's delay is measured against the fastest message of the current
+ * and the previous window.
+ */
 const SPAN_MS = 100;
 const NEVER = Number.NEGATIVE_INFINITY;
 

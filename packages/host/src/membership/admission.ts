@@ -45,8 +45,8 @@ export class Admission {
       return;
     }
     const existing = this.#node((node) => node.nodeUid === call.nodeUid);
-    // Record the zone only if every member's release supports zones. The node reports it again
-    // later.
+    // Record the zone only if every member's release supports zones. Otherwise the joining node
+    // reports its zone again later.
     const isKnown = knowZones([...this.#meta.store.nodes(), call]);
     const zone = isKnown ? call.zone : (existing?.zone ?? '');
     if (existing !== undefined && sameRecord(existing, { ...call, zone })) {
@@ -109,7 +109,8 @@ export class Admission {
     const command = { kind: 'barNode', nodeId, barred } as const;
     const old = outdatedMember(this.#meta.store.nodes(), command);
     if (old !== undefined) {
-      // Skip the ban, because removing a node must also work during a rolling upgrade.
+      // A member's release is too old to apply a ban. Remove the node without one, because removal
+      // must also work during a rolling upgrade.
       const reason = `${old.nodeId} runs an older release`;
       this.#parts.log.warn('removed node id could not be banned', { nodeId, reason });
       next();

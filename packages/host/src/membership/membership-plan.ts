@@ -60,9 +60,9 @@ export function nodeToDrop<Node extends Pick<PlannedNode, 'replicaId'>>(
 }
 
 /**
- * Adds new replicas in id order, because a non-member below the highest id ever added counts as
- * removed. A node that is already leaving is added too, so that its removal is recorded like any
- * other.
+ * Adds the next new replica as a learner, lowest id first, because a non-member below the highest
+ * id ever added counts as removed. A node that is already leaving is added too, so that its removal
+ * is recorded like any other.
  */
 function planAdmission({ nodes, configuration }: MembershipInput): MembershipAction | undefined {
   const fresh = nodes.map((node) => node.replicaId).filter((id) => id > configuration.replicaIdMax);

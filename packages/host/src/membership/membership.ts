@@ -12,10 +12,10 @@ interface MembershipTerms {
 }
 
 /**
- * The next step for the group that `replica` leads, or undefined if there is none right now. A
- * leader waits until it has applied the entries of earlier terms, because until then its view is
- * stale. Voters are demoted only if the replication factor differs from its bootstrap value, so all
- * initial members vote by default.
+ * The next membership change or leader transfer for the group that `replica` leads, or undefined if
+ * there is none right now. A leader waits until it has applied the entries of earlier terms,
+ * because until then its state is stale. Surplus voters are demoted only if the replication factor
+ * has changed since bootstrap, so by default all initial members vote.
  */
 export function nextMembershipStep(
   replica: ReplicaView,
@@ -42,7 +42,7 @@ export function nextMembershipStep(
   });
 }
 
-/** Carries out a step that only concerns the group's configuration or leadership. */
+/** Starts a planned leader transfer or Raft configuration change. */
 export function takeMembershipStep(
   replica: ReplicaView,
   action: MembershipAction,

@@ -204,8 +204,8 @@ export class Cluster {
   }
 
   /**
-   * Set while a local replica has lost log entries or has diverged. The text is worded to follow
-   * "this node waits for".
+   * Describes the problem while a local replica has lost log entries or has diverged. The text
+   * completes the status message "this node waits for …".
    */
   get historyError(): string | undefined {
     return this.#history.waitingFor;
@@ -236,8 +236,8 @@ export class Cluster {
   }
 
   /**
-   * Also counts shards known only from their leaders' reports, in case this node has not applied a
-   * split yet.
+   * The number of groups, including shards known only from their leaders' reports, in case this
+   * node has not applied a split yet.
    */
   get #knownGroupCount(): number {
     return Math.max(this.#groupCount, this.#groupHeartbeats.groupCount);
@@ -381,8 +381,8 @@ export class Cluster {
     const meta = this.#meta();
     const { store } = meta;
     const nodes = store.nodes();
-    // Until the log arrives a joining node has only the genesis state, so keep the members learned
-    // at admission.
+    // Until the log arrives, a joining node's store lists only the cluster's initial members. So
+    // keep using the member list from the response to its join request.
     const knowsItself = nodes.some((node) => node.replicaId === this.#identity.replicaId);
     if (knowsItself) {
       this.#isNew = false;
@@ -506,7 +506,7 @@ function metaOf(host: Host): Replica {
 
 /**
  * The groups that may own `key` (any key, if undefined), including during a split. Also includes
- * groups below `reportedCount` that the local slot table does not know yet.
+ * shards that leaders have reported (`reportedCount`) but that are not in the local slot table yet.
  */
 function groupsWith(
   { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,

@@ -180,7 +180,8 @@ export class LocalReplicas {
   }
 
   /**
-   * The group's config. Shards created by splits divide the node's buffer limits among themselves.
+   * The limits for the group's replica. Shards created by splits divide the node's buffer limits
+   * among themselves.
    */
   #configOf(group: number): HostConfig {
     const { config } = this.#ports;

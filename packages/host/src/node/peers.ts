@@ -1,7 +1,7 @@
 /**
- * The address book: the other nodes, their addresses and their replicas. It draws on the genesis
- * record, the AddMember response, the meta group's records and peers' hellos. This is only a
- * routing hint. Safety depends on the replica ids in every message.
+ * The address book: the other nodes, their addresses and their replicas. It draws on the initial
+ * member list, the AddMember response, the meta group's records and the hello that a peer sends on
+ * connecting. This is only a routing hint. Safety depends on the replica ids in every message.
  */
 import type { ReplicaId } from '@cashe/raft';
 import { NODES_MAX, type NodeRecord, type PlacedReplica } from '@cashe/store';
@@ -10,14 +10,14 @@ import type { PeerIdentity, PeerIntroduction, ReplicaAddress } from '../ports.js
 import type { ClusterIdentity } from './cluster-ports.js';
 
 /**
- * Limit on stored memory budgets. The oldest is evicted, and members resend theirs on each
- * connection.
+ * Limit on how many peers' memory budgets are stored. The oldest is evicted, and members resend
+ * theirs on each connection.
  */
 const MEMORY_BUDGETS_MAX = 2 * NODES_MAX;
 
 export class Peers {
   readonly #selfUid: string;
-  /** The shard replicas, as last applied. */
+  /** Which node has which shard replica, according to the applied meta group state. */
   #placement: readonly PlacedReplica[];
   /** The known nodes by nodeUid, each with its latest known addresses. */
   readonly #byUid: Map<string, NodeRecord> = new Map();

@@ -29,8 +29,8 @@ export interface Leadership {
 }
 
 /**
- * A group's leader according to the local replica, unless there is none or a report names a newer
- * leader.
+ * Returns a group's leader as the local replica knows it. Uses the shard leader's latest report
+ * instead if the local replica is absent, knows no leader or is in an older term.
  */
 export function leadershipOf(
   group: number,

@@ -8,7 +8,10 @@ import { evensOut } from './placement-view.js';
 
 interface LedGroup {
   readonly group: number;
-  /** The shard's weight. Undefined if all shards weigh the same. */
+  /**
+   * The shard's slot count, which is its weight in balancing. Undefined if all shards weigh the
+   * same.
+   */
   readonly slots?: number | undefined;
   /** The leader's node, or undefined if unknown. */
   readonly nodeUid: string | undefined;
@@ -27,7 +30,8 @@ interface LeaderMove {
  */
 const BACKOFF_CHECKS = 30;
 /**
- * The shorter backoff used when this node is cordoned, because it should give up leadership soon.
+ * How many rebalance checks a failed transfer target is skipped for if this node is cordoned. It is
+ * short, because a cordoned node should give up leadership soon.
  */
 const CORDONED_BACKOFF_CHECKS = 5;
 

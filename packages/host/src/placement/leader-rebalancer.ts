@@ -59,7 +59,7 @@ export class LeaderRebalancer {
     const { peers, replicaOf } = this.#parts;
     const replica = replicaOf(group);
     if (replica?.isSettled !== true) return [];
-    // A new leader would restart any snapshot transfer in progress.
+    // Keep leadership while a snapshot is being sent, because a new leader would start it over.
     const isSending = replica.raft.status().progress.some(({ state }) => state === 'snapshot');
     if (isSending && !isCordoned) return [];
     const voters = replica.raft.ablePeers().filter(({ learner }) => !learner);

@@ -68,7 +68,8 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
 
 /**
  * Whether the shard fits on the node. Allows one extra slot per shard, since evenly split shards
- * can differ by a slot. The per-shard cache limits are lowered after the move to make up for it.
+ * can differ by a slot. The per-shard cache limits are lowered after the move to make up for that
+ * slot.
  */
 function hasCapacity(input: PlacementInput, group: number, nodeUid: string): boolean {
   const { groupsPerNode, replicas, slots } = input;

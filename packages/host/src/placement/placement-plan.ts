@@ -32,14 +32,14 @@ export interface Plan {
   readonly waitsFor: readonly string[];
 }
 
-/** Limits the lookahead, and so the planning time. Later moves wait for earlier ones. */
+/** Limit on the future moves that the planner simulates, which bounds the planning time. */
 const MOVES_AHEAD_MAX = 1_000;
 /** Limit on the reasons in `waitsFor`, which are shown to operators. */
 const WAITS_MAX = 8;
 
 /**
- * Why a move is blocked: a described reason, an earlier move (`before`), or per-shard limits that
- * must be lowered first (`room`).
+ * Why a move is blocked: a reason to show to operators (`by`), an earlier move that must finish
+ * first (`before`), or per-shard cache limits that must be lowered first (`room`).
  */
 type Held = { readonly by: string } | 'before' | 'room' | undefined;
 
@@ -99,8 +99,8 @@ function planMove(view: PlacementView): Plan {
 
 function holdUp(view: PlacementView, future: PlannedPlacement, move: Move): Held {
   const { isChanging, load, observed, replicas } = view.groups[move.group]!;
-  // All replicas can be leaving after single-node recovery. They stay until a new one has been
-  // added.
+  // After single-node recovery, all of a shard's replicas can be marked as leaving. They stay until
+  // a new one has been added, so that addition must not wait for them to go.
   const isAbandoned = replicas.every(({ leaving }) => leaving);
   const needNotWait = observed !== undefined && (isAbandoned || view.isLost(move.from));
   if (isChanging && !needNotWait) return { by: describeChange(view, move.group) };

@@ -8,7 +8,10 @@ interface ReplicaProgress {
   readonly replicasWanted: number;
 }
 
-/** Limits the computation time. Beyond it, a replica that has yet to move may count as in place. */
+/**
+ * Limit on the future moves that are simulated. A replica whose move lies beyond it is counted as
+ * already in place.
+ */
 const MOVES_AHEAD_MAX = 1_000;
 
 /** Whether the node is due to get replicas but has not caught up yet. */
@@ -21,9 +24,9 @@ export function isJoining(
 }
 
 /**
- * Counts replicas against the final planned placement, including nodes that have just joined. The
- * count therefore only grows while the cluster is otherwise unchanged, even though moves start one
- * by one.
+ * Counts the replicas that are already on the node where the final plan wants them. The plan
+ * includes nodes that have just joined, so the count only grows while the cluster is otherwise
+ * unchanged.
  */
 export function replicaProgress(input: PlacementInput): ReplicaProgress {
   const hosts = input.hosts.map((host) => {

@@ -16,7 +16,7 @@ interface PlannedHost {
   readonly nodeUid: string;
   readonly leaving: boolean;
   readonly cordoned: boolean;
-  /** Empty if not set. Such a node counts as a zone of its own. */
+  /** The node's failure zone. If empty, the node counts as a zone of its own. */
   readonly zone: string;
   /**
    * Whether the node is responsive and caught up in the meta group, and so may receive replicas.
@@ -71,8 +71,8 @@ interface GroupView {
   /** How much of a node's `groupsPerNode` capacity a replica uses. */
   readonly weight: number;
   /**
-   * The load that a replica adds to its node: its weight, but at least 1 while its slots have yet
-   * to arrive.
+   * The load that a replica adds to its node, for balancing. It equals `weight`, except that a new
+   * shard without slots counts as 1.
    */
   readonly load: number;
   /** Whether the shard has yet to reach its recorded placement, or has no recent report. */
@@ -80,8 +80,9 @@ interface GroupView {
 }
 
 /**
- * A move must lower the higher of the two nodes' loads by more than this fraction of the replica's
- * load. Equal shards can differ by one slot, which should not trigger a move.
+ * A replica is moved only if that lowers the load of the fuller of the two nodes by more than this
+ * fraction of the replica's own load. Evenly split shards can differ by one slot, which should not
+ * trigger a move.
  */
 const WORTH_MOVING = 1 / 8;
 
@@ -168,7 +169,7 @@ export class PlacementView {
     const others = replicas.filter((replica) => replica.host !== host && !replica.leaving);
     const isAble = (replica: HostedReplica): boolean => this.hosts[replica.host]!.isAble;
     const voting = others.filter(({ replicaId }) => voters.includes(replicaId));
-    // A learner takes over from the last voter.
+    // No other voter remains, but a responsive learner can be promoted in its place.
     if (voting.length === 0) return others.some(isAble);
     return voting.filter(isAble).length > voting.length / 2;
   }

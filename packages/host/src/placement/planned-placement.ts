@@ -18,19 +18,19 @@ import { evensOut, type PlacementView } from './placement-view.js';
 export const NOWHERE = -1;
 
 /**
- * A move's benefit is rounded to this many grades, so that a difference of one slot decides
- * nothing.
+ * When choosing which shard to move, each candidate's score is rounded to this many levels, so that
+ * a size difference of one slot does not affect the choice.
  */
 const GRADES = 16;
 /**
- * A replica up to this factor larger than its node's excess load still counts as fitting that
- * excess.
+ * A replica counts as a good fit for moving off an overloaded node if its load is at most this
+ * factor times the node's excess load.
  */
 const DUE_MAX = 9 / 8;
 
 /**
- * Fields are indexes into the view. A move from NOWHERE adds a replica, and a move to NOWHERE
- * removes one.
+ * A planned replica move. The fields index the shards and nodes of `PlacementView`. A move from
+ * NOWHERE adds a replica, and a move to NOWHERE removes one.
  */
 export interface Move {
   readonly group: number;
@@ -285,8 +285,8 @@ export class PlannedPlacement {
   }
 
   /**
-   * Picks the shard to move. Prefers an idle shard, then the best size fit, then one that `from`
-   * does not lead.
+   * Picks the shard to move between two nodes. Prefers a shard with no other move pending, then the
+   * one whose size best matches the excess load of `from`, then one that `from` does not lead.
    */
   #best(from: number, to: number): number | undefined {
     const { groups, hosts } = this.#view;
@@ -359,9 +359,9 @@ export class PlannedPlacement {
 }
 
 /**
- * Scores a replica by how close its load is to the node's excess, `due`. A larger replica scores
- * below every smaller one, because moving it would leave the node underloaded and cause further
- * moves.
+ * Scores a replica by how close its load is to the node's excess load, `due`. A replica that is
+ * larger than the excess scores lowest, because moving it would leave the node underloaded and
+ * cause further moves.
  */
 function helpOf(load: number, due: number): number {
   return load <= due * DUE_MAX ? 1 + Math.min(1, load / due) : due / load;

@@ -1,8 +1,8 @@
 /**
  * Slot migration: moves a split group's slots to the new shards, a range at a time. It runs on the
  * node that leads both groups, so it reads one group's state and writes the other's log locally.
- * The next step follows from the two logs. Only the progress of a copy is local, so a new leader
- * aborts a copy that another leader began.
+ * The next step is derived from the two groups' replicated state. Only the progress of a copy is
+ * local, so a new leader aborts a copy that another leader began.
  *
  * The source keeps serving while keys are copied. Then it gives up the slots, the remaining changes
  * are copied, and the target opens the slots. They are unavailable only between those two steps.
@@ -42,8 +42,8 @@ interface Walk {
   readonly store: StateMachine;
   readonly terms: readonly [number, number];
   /**
-   * The migration attempt, or 0 for a cleanup scan that deletes keys of slots the group does not
-   * own.
+   * Identifies the migration attempt, by the index of the target's entry that began it. 0 for a
+   * cleanup scan, which deletes keys of slots that the group does not own.
    */
   readonly attempt: number;
   readonly first: number;
@@ -84,7 +84,9 @@ export class SlotMigration {
     return this.#walk === undefined ? this.#begin(job) : this.#proceed(this.#walk, job);
   }
 
-  /** The next unfinished part of the current split, if this node leads both groups. */
+  /**
+   * The next slot range of the current split to migrate, if this node leads its source and target.
+   */
   #job(): Job | undefined {
     const { replicaOf } = this.#parts;
     const split = replicaOf(0)?.store.groups().split;
@@ -101,7 +103,8 @@ export class SlotMigration {
     const { hasStrays: hasOthers, map: theirs, taking } = target.store.slots.state;
     if (taking !== undefined) return this.#take(target, 'drop', taking);
     if (giving !== undefined) {
-      // The attempt's outcome is known only once the target has applied the entry that began it.
+      // Only the target's state shows whether the last migration attempt succeeded, so wait until
+      // the target has applied the entry that began it.
       if (target.store.appliedIndex < giving.attempt) return false;
       const isOpen = theirs[giving.first] === target.group;
       return this.#take(source, isOpen ? 'gone' : 'keep', giving);
@@ -211,8 +214,9 @@ export class SlotMigration {
   ): boolean {
     const { attempt, end, first, group } = move;
     const walk = this.#walk;
-    // The target continues above both groups' revisions. So a key's revision never decreases, and a
-    // watch gap reported at this point lies after every watcher's position.
+    // When the target starts serving the slots, its revision jumps above both groups' revisions. So
+    // a key's revision never decreases, and a watch gap reported at this point lies after every
+    // watcher's position.
     const latest = Math.max(walk?.store.stats().revision ?? 0, replica.store.stats().revision);
     const [portions, revision] = step === 'open' ? [walk?.portions ?? 0, latest + 1] : [0, 0];
     const slots = { group, first, end, attempt, portions, revision };

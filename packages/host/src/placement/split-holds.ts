@@ -11,7 +11,10 @@ import type { Replica } from '../replica/replica.js';
 
 type Meta = Pick<Replica, 'store' | 'isSettled' | 'command'>;
 
-/** Interval between reports, and the time that one report may take. */
+/**
+ * Interval between a node's reports of reasons to block automatic splits, and the deadline of each
+ * report.
+ */
 export const HOLD_REPORT_MS = 1_000;
 
 /**
@@ -49,8 +52,8 @@ export class HoldRecorder {
   readonly #meta: Meta;
   readonly #log: Logger;
   /**
-   * Bit set of the reported reasons to block splits. They take effect before they are committed,
-   * because they cannot be logged until a rolling upgrade has finished.
+   * Bit set of the reported reasons to block splits. They take effect at once, without waiting for
+   * their log entry, because that entry cannot be written until a rolling upgrade has finished.
    */
   #reported = 0;
   #isRecording = false;

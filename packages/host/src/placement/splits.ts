@@ -99,8 +99,8 @@ export class Splits {
     const { split } = this.#meta.store.groups();
     const isComing = (split?.group ?? this.#nextGroup()) === 0;
     const { clock, wasBootstrappedOpen } = this.#parts;
-    // Do not delay joining nodes if access has been restricted since bootstrap. They would expose
-    // the cluster under the original open policy while they wait.
+    // Do not delay the snapshot for joining nodes if access has been restricted since bootstrap.
+    // Until it arrives they know only the initial access policy, which allows everything.
     const wasClosed = wasBootstrappedOpen && !isOpenPolicy(this.#meta.store.access());
     this.#joiningNodes.step(isComing && !wasClosed, clock.nowMs());
     if (!this.#meta.isSettled) return;
@@ -130,7 +130,8 @@ export class Splits {
       if (response.result === 'refused') {
         log.info('automatic split rejected', { group, reason: response.message });
       } else if (known === this.#hosts) {
-        // The nodes have not changed, so the next split need not wait again.
+        // The set of nodes is unchanged, so the next split may start without another `splitAfterMs`
+        // delay.
         this.#sinceMs = nowMs - splitAfterMs;
       }
     });
@@ -225,7 +226,10 @@ export class Splits {
     return most % 2 === 0 ? most - 1 : most;
   }
 
-  /** The responsive nodes that are not leaving and have caught up or are waiting for the split. */
+  /**
+   * The responsive nodes that are not leaving, and that have either caught up or are joining with
+   * their snapshot delayed until after the split.
+   */
   #ableNodes(): readonly NodeRecord[] {
     const { raft, replicaId, store } = this.#meta;
     const settled = raft.ablePeers().filter((peer) => peer.state === 'replicate');

@@ -100,10 +100,11 @@ export async function bootReplica(log: GroupLog, parts: BootParts): Promise<Boot
 }
 
 /**
- * The wall time from which downtime is measured, normally that of the last entry. Returns 0
- * (unknown) if the log ends in a snapshot from the leader: it is newer than that entry, so
- * measuring from the entry would expire keys early. A snapshot that `cashe recover` wrote for a
- * sole voter is no newer, so the entry's time still applies.
+ * The wall time from which the cluster's downtime is measured for TTLs, normally when the last
+ * entry was written. Returns 0 (unknown) if the log ends in a snapshot from the leader: the
+ * snapshot is newer than that entry, so measuring from the entry would expire keys early. A
+ * snapshot that `cashe recover` wrote for a sole voter has no newer state, so the entry's time
+ * still applies.
  */
 function stampWallMs({ lastEntryWallTimeMs, lastIndex, replicaId, snapshot }: GroupLog): number {
   if (!snapshot?.replacesLog || lastIndex > snapshot.meta.lastIncludedIndex) {
@@ -134,8 +135,8 @@ function recall(store: StateMachine, history: ChangeHistory): void {
 }
 
 /**
- * Collects the in-memory log during replay, keeping at most `tailBytesMax` of applied entries, and
- * tracks its base.
+ * Collects the in-memory log during replay, keeping at most `tailBytesMax` of applied entries.
+ * `base` is the index, term and configuration just before the first entry kept.
  */
 class BootTail {
   readonly #parts: BootParts;

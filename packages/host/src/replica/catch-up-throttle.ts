@@ -12,13 +12,13 @@ import type { ReplicaContext } from './replica-context.js';
 type Context = Pick<ReplicaContext, 'clock' | 'config'>;
 
 /**
- * Sleep time per unit of work. Applying gets an eighth of the time, and receiving and logging cost
- * about as much again.
+ * A throttled learner sleeps this many times as long as it worked. Applying entries then takes an
+ * eighth of the time, and receiving and logging them about as much again.
  */
 export const SLEEP_PER_WORK = 7;
 /**
- * Throttled steps are short, because a request to another group spans several loop iterations and
- * is delayed by one such step in each.
+ * Time and byte limits on a throttled learner's work per main loop iteration. They are small,
+ * because a request to another group spans several iterations and is delayed by that work in each.
  */
 const THROTTLED_STEP_MS = 1;
 const THROTTLED_STEP_BYTES = 32 * 1024;
@@ -89,7 +89,7 @@ export class CatchUp {
   }
 }
 
-/** How many inbox messages fit in one throttled step. */
+/** How many inbox messages a throttled learner may process in one main loop iteration. */
 function throttledCount(inbox: readonly PeerMessage[]): number {
   let bytes = 0;
   const last = inbox.findIndex((message) => {

@@ -25,7 +25,10 @@ export interface LastStamp {
   readonly timeMs: number;
   /** The term of the last entry that has a timestamp. */
   readonly term: number;
-  /** Wall time since that entry was written. Used only if no replica has an estimate. */
+  /**
+   * Wall time since that entry was written. Used only if neither the new leader nor a replica that
+   * voted has a valid estimate of cluster time.
+   */
   readonly wallGapMs: number;
   /**
    * Whether TTLs keep running while the cluster is down. If so, `wallGapMs` is not capped at one
@@ -63,16 +66,18 @@ export class ClusterClock {
   }
 
   /**
-   * The time to put in outgoing messages. 0 while another leader's time could still replace this
-   * leader's.
+   * The cluster time to put in outgoing messages. A new leader sends 0 (no time) until an entry of
+   * its term has committed, and any restart of TTLs is applied, because until then the next leader
+   * could start from a different time.
    */
   published(nowMs: number): number {
     return this.#beforeLeading !== undefined || this.#provisional ? 0 : this.stamp(nowMs);
   }
 
   /**
-   * The time against which stale reads check expiry. It is 0, so that nothing counts as expired,
-   * while TTLs are about to be reset to their full length.
+   * The cluster time against which stale reads check expiry. It is 0, so that nothing counts as
+   * expired, while a new leader that found no valid cluster time is about to reset TTLs to their
+   * full length.
    */
   hiddenUntil(nowMs: number): number {
     return this.#provisional ? 0 : this.stamp(nowMs);
@@ -132,21 +137,25 @@ export class ClusterClock {
   }
 
   /**
-   * Called once an entry of this term is committed. Every later leader then knows that this term's
-   * time is the valid one.
+   * Called once an entry of this leader's term is committed. From then on, every later leader
+   * ignores time estimates from earlier terms.
    */
   settle(): void {
     this.#beforeLeading = undefined;
   }
 
   /**
-   * Called once the entry that restarts TTLs is applied. From then on this time is authoritative.
+   * Called once the leader has applied the entry that resets TTLs to their full length. Only from
+   * then on may its cluster time be sent to peers.
    */
   confirm(): void {
     this.#provisional = false;
   }
 
-  /** Called on losing leadership. Discards a time that never became authoritative. */
+  /**
+   * Called on losing leadership. Discards this leader's cluster time if it was never final enough
+   * to be sent to peers.
+   */
   stepDown(): void {
     if (this.#beforeLeading !== undefined) this.#estimate = this.#beforeLeading.estimate;
     else if (this.#provisional) this.#estimate = undefined;

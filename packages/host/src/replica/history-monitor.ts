@@ -18,8 +18,8 @@ interface Finding {
   /** Logged when the finding no longer applies. */
   readonly resolved?: string;
   /**
-   * Status text, worded to follow "this node waits for". Absent if the affected node reports the
-   * problem itself.
+   * Completes the status message "this node waits for …". Absent if the problem is on another node,
+   * which reports it in its own status.
    */
   readonly waitingFor?: string;
 }

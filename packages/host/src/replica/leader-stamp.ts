@@ -19,7 +19,10 @@ export class LeaderStamp {
   readonly #log: LogStamp;
   /** The index of the entry that restarts TTLs, or 0 if it has not been proposed yet. */
   #restartIndex: LogIndex = 0;
-  /** The index of the last clock-only entry. The next one waits until it is applied. */
+  /**
+   * The index of the last entry proposed only to advance cluster time. No other is proposed until
+   * it is applied.
+   */
   #clockIndex: LogIndex = 0;
   #clockAtMs = 0;
   #isSettled = false;
@@ -108,7 +111,8 @@ export class LeaderStamp {
     if (this.#clockIndex > store.appliedIndex) return false;
     const nowMs = this.#context.clock.nowMs();
     if (readWaits || store.nextExpiryMs() <= clusterClock.stamp(nowMs)) return true;
-    // Downtime is measured from when the last entry was written, so that entry must carry a time.
+    // TTLs count the cluster's downtime from when the last log entry was written. If that entry has
+    // no cluster time (a no-op or a configuration), append one that has.
     const hasTtls = store.nextExpiryMs() !== Number.POSITIVE_INFINITY;
     if (hasTtls && this.#log.endsUnstamped && this.#countsDowntime) return true;
     const old = nowMs - this.#clockAtMs >= this.#context.config.clockEntryMs;
@@ -116,7 +120,10 @@ export class LeaderStamp {
     return (old || restart) && store.needsClock();
   }
 
-  /** Records the index of a clock-only entry, or 0 if it could not be appended. */
+  /**
+   * Records the index of an entry that only advances cluster time, or 0 if it could not be
+   * appended.
+   */
   clockProposed(index: LogIndex): void {
     this.#clockIndex = index;
     this.#clockAtMs = this.#context.clock.nowMs();

@@ -10,7 +10,10 @@ import type { WalStatus } from '../storage-ports.js';
  * continue.
  */
 const TRANSFER_FRACTION_MAX = 0.75;
-/** Fraction of the WAL size limit retained for a lagging follower that is not sent a snapshot. */
+/**
+ * The log is retained for a lagging follower only while the WAL is below this fraction of its size
+ * limit. Followers that are being sent a snapshot use `TRANSFER_FRACTION_MAX`.
+ */
 const BEHIND_FRACTION_MAX = 0.5;
 
 export interface RetainedFor {

@@ -63,7 +63,7 @@ export interface ReplicaContext {
    * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.
    */
   delaysNewReplicas(group: number): boolean;
-  /** The watched ranges of this node's replica of another group. */
+  /** The key ranges being watched on this node's replica of `group`, with their recent changes. */
   watchedIn(group: number): readonly ChangeFeed[];
   /** Schedules an iteration of the host's main loop. */
   wake(): void;

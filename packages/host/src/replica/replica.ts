@@ -252,8 +252,8 @@ export class Replica implements ReplicaView {
     const isAccepted = message.to === this.replicaId && this.raft.listensTo(message.from);
     if (isAccepted) this.#observe(message, nowMs);
     this.#reporter.stepped(message);
-    // Pass on even a message that was not accepted above: the Raft core may reply that its sender
-    // was removed.
+    // Pass the message to the Raft core even if its sender or recipient is unknown, because the
+    // core may reply that the sender was removed from the group.
     const { tickMs } = this.#context.config;
     if (isForCore(message, this.clusterClock.messageDelay, nowMs, tickMs)) this.raft.step(message);
   }
@@ -386,8 +386,9 @@ export class Replica implements ReplicaView {
   }
 
   /**
-   * Whether commands wait for a round. During a rolling upgrade they do not: they go through the
-   * plain path, where the version gate rejects them.
+   * Whether queued Redis commands are waiting to be evaluated. Always false while a member's
+   * release is too old for commands: they are then handled like other writes, and rejected by the
+   * format version check.
    */
   get #awaitsRound(): boolean {
     if (!this.#writes.awaitsRound) return false;
@@ -395,12 +396,14 @@ export class Replica implements ReplicaView {
   }
 
   /**
-   * Commands must see every earlier write, so the leader proposes nothing until it has applied its
-   * whole log. It then evaluates them at the cluster time that their entry will carry.
+   * Evaluates the queued Redis commands and proposes their results as one entry. They must see
+   * every earlier write, so the leader proposes nothing until it has applied its whole log. It then
+   * evaluates them at the cluster time that their entry will carry.
    */
   #proposeRound(stamp: (room: number) => EntryStamp, takePlain: () => BuiltEntry[]): void {
     if (this.clusterClock.isProvisional) {
-      // TTLs are about to restart, so it is not yet known which keys have expired.
+      // TTLs are about to be reset to their full length, because this leader found no valid cluster
+      // time. Until that entry is applied, it is not known which keys have expired.
       this.#maybeClock(true);
       return;
     }
@@ -435,7 +438,8 @@ export class Replica implements ReplicaView {
   /** Proposes an entry that only advances cluster time, if one is due. */
   #maybeClock(readWaits: boolean): void {
     if (!this.leads || this.#held.length > 0 || !this.#leaderStamp.clockDue(readWaits)) return;
-    // A waiting round will carry the time, and a stream of clock entries would starve it.
+    // Redis commands are waiting, and their entry will carry the time. They are evaluated only once
+    // the whole log is applied, so a stream of time-only entries would starve them.
     if (this.#awaitsRound && !this.clusterClock.isProvisional) return;
     this.#leaderStamp.clockProposed(this.#append([clockEntry(this.#leaderStamp.next(0))]));
   }

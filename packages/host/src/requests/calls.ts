@@ -1,6 +1,6 @@
 /**
- * The node's API for the protocol frontends (gRPC and REST). Every method may be called at any
- * time. Each request's callback is called exactly once, by the request's deadline.
+ * The node's API for the protocol frontends (gRPC, REST and Redis). Every method may be called at
+ * any time. Each request's callback is called exactly once, by the request's deadline.
  */
 import type {
   AccessPolicy,

@@ -7,9 +7,15 @@
  * the next tick, so that distant replicas still get pipelined entries.
  */
 
-/** With fewer batches in flight, latency matters more than CPU time, and nothing waits. */
+/**
+ * With fewer batches in flight than this, new ones are proposed at once, because latency then
+ * matters more than CPU time.
+ */
 const BUSY_BATCHES_MIN = 8;
-/** An entry of this size gains little by growing. */
+/**
+ * Once this many bytes are queued they are proposed at once, because a larger entry would save
+ * little.
+ */
 const ENOUGH_BYTES = 32 * 1024;
 
 interface WriteLoad {

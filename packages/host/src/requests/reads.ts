@@ -46,9 +46,10 @@ interface WaitingRead extends QueuedRead {
   sinceMs: number;
   readonly scans: number;
   /**
-   * The cluster time at which a batch with scans was first considered, or 0. The scan runs as of
-   * that time. Otherwise it could wait forever, since in a large range some key has always just
-   * expired. The same holds for commands, once they have met an expired key.
+   * The cluster time at which the batch checks expiry, or 0 to use the current time. It is fixed
+   * when a batch with scans is first considered, or when a Redis command first reads a key whose
+   * expiry is not in the log yet. Otherwise the batch could wait forever for expiries to be logged,
+   * since among many keys one has always just expired.
    */
   scannedAtMs: number;
 }
@@ -83,7 +84,10 @@ interface Served {
    * an entry that advances cluster time.
    */
   readonly due: boolean;
-  /** The step's work budget ran out, and the next step can serve more reads. */
+  /**
+   * Whether this main loop iteration's work budget ran out, so that the next one can serve more
+   * reads.
+   */
   readonly more: boolean;
 }
 
@@ -94,7 +98,7 @@ export class Reads {
   readonly #rounds: Map<number, QueuedRead[]> = new Map();
   #waiting: WaitingRead[] = [];
   #context = 0;
-  /** Every waiting batch, including read barriers, is charged to a client. */
+  /** Per-client quotas on waiting batches. Read barriers count too. */
   readonly #quotas: Quotas;
   readonly #deadlines = new Deadlines();
 
@@ -154,7 +158,7 @@ export class Reads {
     else for (const read of batches) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
-  /** Marks a round's batches as confirmed and returns their count. */
+  /** Marks the batches of ReadIndex request `context` as confirmed, and returns their count. */
   confirmed(context: number, index: LogIndex): number {
     const batches = this.#rounds.get(context) ?? [];
     this.#rounds.delete(context);
@@ -244,7 +248,7 @@ export class Reads {
 const SCANS_PER_BATCH_MAX = 4;
 /** The cost of one scan, in single-key reads of about 0.5 µs each. */
 const OPS_PER_SCAN = 4096;
-/** The steps of the command layer that take as long as one single-key read. */
+/** The cost of one single-key read, in the work steps (about 0.2 µs) that Redis commands count. */
 const STEPS_PER_OP = 3;
 const NOT_LEADER = 'this node does not lead the group';
 const TOO_LATE = 'deadline passed before the read was served';
@@ -344,7 +348,7 @@ export function rejectedRead(batch: ReadBatch, code: Code, message: string): Rea
   };
 }
 
-/** The origin charged for the node's own read barriers. */
+/** The client identity under which the node's own read barriers count against quotas. */
 const THIS_NODE: Origin = { principal: '', address: '' };
 
 export type BarrierDone = (code: Code, message: string) => void;

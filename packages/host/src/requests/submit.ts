@@ -75,9 +75,9 @@ export function submitWrite(
   const deniedCount = replica.access.countDenied(origin, ops);
   const rejectedCount = verdicts.length + deniedCount;
   const isForbidden = deniedCount > 0 && rejectedCount === ops.length;
-  // Reject a fully forbidden batch without a log entry, unless it uses a proxy session (empty
-  // address). Many callers share that session, and a gap in its sequence numbers would stall them
-  // all.
+  // Reject a fully forbidden batch without a log entry. The exception is a session that a node
+  // shares among many clients (empty address): the batch's sequence number must reach the log, or
+  // the gap would stall them all.
   if (isForbidden && origin.address !== '') rejectForbidden(replica, quotas, write);
   else queueWrite(replica, quotas, write, rejectedCount);
 }
@@ -172,7 +172,8 @@ export function submitRead(
     replica.commands.waiters.read(read);
     return;
   }
-  // Watches and blocked commands wait on purpose, so only the other reads are measured.
+  // Measure latency only for the remaining reads, since watches and blocked commands wait on
+  // purpose.
   read.done = replica.observed(ops, done);
   if (batch.consistency === Consistency.STALE) {
     read.done(serveStale(replica, context, read));
@@ -207,7 +208,10 @@ export function submitOpen(
   });
 }
 
-/** Each session command needs its own log entry, so they are subject to a fair-share quota. */
+/**
+ * Queues the opening or closing of a session. Each needs its own log entry, so they are subject to
+ * a fair-share quota.
+ */
 export function submitSessionCommand(
   replica: Replica,
   { sessionCalls }: GroupQuotas,

@@ -29,7 +29,7 @@ import {
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
 
-/** The result of a command, such as opening a session or updating a node record. */
+/** The result of an internal command, such as opening a session or updating a node record. */
 export interface CommandResult {
   readonly code: Code;
   readonly outcome: Outcome;
@@ -50,7 +50,10 @@ export interface QueuedWrite {
   readonly format: number;
   /** The batch's cost in ops, counted against `entryOpsMax`. */
   readonly weight: number;
-  /** The batch holds commands, which the leader evaluates in a round. */
+  /**
+   * Whether the batch holds Redis commands, which the leader evaluates before it logs their
+   * results.
+   */
   readonly isEvaluated: boolean;
   readonly crc: number;
   readonly deadlineMs: number;
@@ -82,11 +85,14 @@ export interface BuiltEntry {
   readonly decoded: DecodedEntry;
   readonly writes: readonly QueuedWrite[];
   readonly command: QueuedCommand | undefined;
-  /** Called if the entry is a round, and `apply` has accepted it. */
+  /**
+   * Called when an entry of evaluated Redis commands is applied, unless the state machine ignored
+   * it because it does not directly follow the state that they were evaluated against.
+   */
   readonly onAccepted?: (() => void) | undefined;
 }
 
-/** The part of a round that the queue uses. */
+/** The part of `Round` that the queue uses. It evaluates Redis commands into one log entry. */
 interface OpenRound {
   add(write: QueuedWrite): boolean;
   build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined;
@@ -103,7 +109,7 @@ export class Writes {
   #queue: QueuedWrite[] = [];
   #head = 0;
   #queueBytes = 0;
-  /** How many of the queued batches hold commands. */
+  /** How many of the queued batches hold Redis commands. */
   #evaluatedCount = 0;
   #commands: QueuedCommand[] = [];
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
@@ -123,7 +129,7 @@ export class Writes {
     return this.#queueBytes;
   }
 
-  /** Whether a queued batch holds commands, and so waits for a round. */
+  /** Whether a queued batch holds Redis commands, which the leader has yet to evaluate. */
   get awaitsRound(): boolean {
     return this.#evaluatedCount > 0;
   }
@@ -154,7 +160,8 @@ export class Writes {
 
   /**
    * Responds to every request whose deadline has passed, even while the log makes no progress.
-   * `held` are entries that are built but not yet appended. Their outcome is unknown too.
+   * `held` are entries that are built but not yet appended. Their requests get an unknown outcome,
+   * like those already in the log.
    */
   expire(nowMs: number, held: readonly BuiltEntry[]): void {
     if (!this.#deadlines.areDue(nowMs)) return;
@@ -208,8 +215,8 @@ export class Writes {
 
   /**
    * Builds entries from the queue: batches are packed into as few as the limits allow, and each
-   * command gets its own. `permit` rejects forbidden ops. It runs this late so that the current
-   * policy decides, not the one from when the batch arrived.
+   * internal command (such as opening a session) gets its own. `permit` rejects forbidden ops. It
+   * runs this late so that the current policy decides, not the one from when the batch arrived.
    */
   take(
     limits: DerivedLimits,
@@ -217,8 +224,8 @@ export class Writes {
     permit: (write: QueuedWrite) => QueuedWrite,
   ): BuiltEntry[] {
     const built: BuiltEntry[] = [];
-    // Commands get at most half of the entries built in one call, so that they cannot starve
-    // batches.
+    // Internal commands, such as opening a session, get at most half of the entries built in one
+    // call, so that they cannot starve write batches.
     while (built.length < this.#config.entriesPerStepMax / 2) {
       const command = this.#commands.shift();
       if (command === undefined) break;
@@ -234,8 +241,8 @@ export class Writes {
   }
 
   /**
-   * Builds a round from the queued batches of commands, and lets `takePlain` build entries from the
-   * other requests, which follow it in the log. A batch never overtakes one of its own session.
+   * Evaluates the queued batches of Redis commands into one entry. `takePlain` then builds entries
+   * from the other requests, which follow it in the log. Each session's batches stay in order.
    */
   takeRound(
     round: OpenRound,
@@ -245,8 +252,9 @@ export class Writes {
     const plain: QueuedWrite[] = [];
     const later: QueuedWrite[] = [];
     /**
-     * `afterRound` holds the sessions with a batch in `plain`, and `blocked` those with one in
-     * `later`.
+     * To keep each session's batches in order: `afterRound` has the sessions with a batch that
+     * follows the commands' entry (`plain`), and `blocked` those with a batch that stays queued
+     * (`later`).
      */
     const afterRound = new Set<number>();
     const blocked = new Set<number>();
@@ -384,7 +392,10 @@ const TOO_LATE = Code.DEADLINE_EXCEEDED;
 const UNSENT = 'deadline passed before proposing';
 const UNAPPLIED = 'deadline passed before the entry was applied';
 
-/** Upper bounds on entry header sizes: the header without hints, one envelope, one rejected op. */
+/**
+ * Upper bounds on the parts of an entry's header: the fixed part without LRU recency hints, the
+ * metadata of one batch, and one rejected op.
+ */
 const HEADER_BYTES = 64;
 const ENVELOPE_BYTES = 192;
 const REJECTED_OP_BYTES = 16;

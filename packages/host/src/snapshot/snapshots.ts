@@ -47,8 +47,7 @@ const RECEIVED_TICKS_MAX = 100;
 
 /**
  * Above this fraction of the WAL size limit, the group that pins the oldest segment takes a
- * snapshot. The other half leaves space for the writes that arrive meanwhile, however large the
- * state is.
+ * snapshot. The rest of the WAL is left for the writes that arrive meanwhile.
  */
 const PINNED_FRACTION_MAX = 0.5;
 
@@ -74,7 +73,10 @@ export class Snapshots implements ReplicaSnapshots {
   #coveredIndex: LogIndex = 0;
   #releasedIndex: LogIndex = 0;
   #taking = false;
-  /** The replica's first snapshot was received throttled and is not verified yet. */
+  /**
+   * Set if this new replica's first snapshot was received with throttling and is not verified yet.
+   * Verification is then throttled too.
+   */
   #receivedThrottled = false;
   /** Whether the unapplied entries are being rewritten to a newer WAL segment (see `#moveTail`). */
   #moving = false;
@@ -172,8 +174,8 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /**
-   * Whether this group's old entries pin a filling WAL. Without a snapshot, an idle group would
-   * eventually block all writes.
+   * Whether the WAL is filling up and this group's old entries keep its oldest segment from being
+   * deleted. Without a snapshot, an idle group would eventually block all writes.
    */
   #holdsUpLog(): boolean {
     const { state, diskBytes, diskBytesMax, pinning } = this.#ports.wal.status();
@@ -183,8 +185,8 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /**
-   * Whether this group pins a filling WAL with uncommitted or unapplied entries, which no snapshot
-   * can cover.
+   * Whether the WAL is filling up and its oldest segment is kept only by entries that this group
+   * has not applied yet, which no snapshot can cover.
    */
   #keepsOldLog(): boolean {
     if (this.#moving || this.#taking || this.#replica.store.appliedIndex > this.#index)
@@ -241,8 +243,8 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /**
-   * Whether snapshot work may be throttled. That is so if only new replicas wait for it, and no
-   * existing member, backup or filling WAL does.
+   * Whether snapshot work may be throttled: only new replicas are waiting for it, no backup is, and
+   * the WAL is not filling up.
    */
   get #mayThrottle(): boolean {
     const { diskBytes, diskBytesMax } = this.#ports.wal.status();
@@ -289,7 +291,8 @@ export class Snapshots implements ReplicaSnapshots {
   #deleteOld(): void {
     const isVerified = this.#coveredIndex >= this.#index;
     if (this.#retaining || (isVerified && !this.#hasUnusedFiles)) return;
-    // Wait, so that a new file that has no marker yet is not deleted as obsolete.
+    // A snapshot that is being written or received is not recorded in the WAL yet. Wait, so that
+    // its file is not deleted as obsolete.
     if (this.#taking || this.#receiving !== undefined || this.#received !== undefined) return;
     if (this.#replica.raft.status().persistedIndex < this.#index) return;
     this.#retaining = true;

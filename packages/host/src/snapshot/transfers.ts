@@ -44,8 +44,9 @@ interface Transfer {
 const FRESH_LOG_FRACTION = 1 / 8;
 
 /**
- * How many `membershipMs` intervals to wait before taking a snapshot for a new replica. A leader
- * that is about to leave has transferred leadership by then, and avoids the wasted work.
+ * How many `membershipMs` intervals to wait before taking a snapshot for a new replica. If this
+ * leader is about to leave the group, it will have transferred leadership by then, and takes no
+ * useless snapshot.
  */
 const INTERVALS_BEFORE_FIRST = 3;
 

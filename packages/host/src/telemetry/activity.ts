@@ -5,7 +5,10 @@ import type { Clock } from '../ports.js';
 export interface ActivityObserver {
   /** A batch was executed, `ms` after it reached this replica. Rejected ops are undefined. */
   served(ops: readonly (DecodedOp | undefined)[], ms: number): void;
-  /** The first `unitCount` units of the request were evaluated. */
+  /**
+   * The request's first `unitCount` Redis commands were evaluated. A MULTI transaction counts as
+   * one.
+   */
   evaluated(request: CommandRequest, unitCount: number): void;
 }
 

@@ -30,8 +30,8 @@ export interface HostCondition {
   /** Whether the node has joined but not yet received the meta group's state. */
   readonly isNew: boolean;
   /**
-   * Set while a local replica has lost log entries or has diverged. The text is worded to follow
-   * "this node waits for".
+   * Describes the problem while a local replica has lost log entries or has diverged. The text
+   * completes the status message "this node waits for …".
    */
   readonly historyError?: string | undefined;
   /** The number of pending rebalancing tasks. Always 0 except on the meta group's leader. */

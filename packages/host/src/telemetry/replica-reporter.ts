@@ -27,8 +27,8 @@ export class ReplicaReporter {
   readonly #observer: HostObserver | undefined;
   readonly #tracer: HostTracer | undefined;
   /**
-   * Sampled batches, keyed by their `done` callback. While it is empty, each event costs one
-   * comparison.
+   * The batches being traced, keyed by their `done` callback. While there are none, tracing costs
+   * one comparison per event.
    */
   readonly #followed = new Map<QueuedWrite['done'], Followed>();
 
@@ -72,7 +72,7 @@ export class ReplicaReporter {
     return queued;
   }
 
-  /** The Raft core confirmed a read round. */
+  /** Called when the Raft core has confirmed a ReadIndex request. */
   confirmed({ context, index, by }: ReadState, queue: Reads): void {
     const batchCount = queue.confirmed(context, index);
     this.#observer?.confirmed(by, batchCount);
@@ -123,7 +123,7 @@ export class ReplicaReporter {
   }
 }
 
-/** Skips clock-only and command entries, which contain no client batches. */
+/** Reports proposed entries to metrics, except those without client batches. */
 function observeProposed(observer: HostObserver, built: readonly BuiltEntry[]): void {
   for (const { writes } of built) {
     if (writes.length === 0) continue;

@@ -24,8 +24,8 @@ export const FIRST_POSITION: ChangePosition = { revision: 1, ordinal: 0 };
 /** The measured memory overhead of a change, mostly for its three typed arrays. */
 const CHANGE_OBJECT_BYTES = 704;
 /**
- * Size limit for keeping the changes of one revision in one response. gRPC clients accept 4 MiB by
- * default.
+ * The changes of one revision are sent in one response unless they exceed this size. gRPC clients
+ * accept 4 MiB by default.
  */
 const TOGETHER_BYTES_MAX: number = 3 * 1024 * 1024;
 

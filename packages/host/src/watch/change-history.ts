@@ -47,8 +47,8 @@ export class ChangeHistory implements ChangeObserver {
   readonly #found: ChangeFeed[] = [];
   #changed = new Set<ChangeFeed>();
   /**
-   * Feeds that missed a key's removal. They are restarted, with a gap, once the current entries are
-   * applied.
+   * Feeds that could not record a key's removal. Once the current entries are applied, their
+   * history is discarded and their watchers get a gap event.
    */
   readonly #incomplete = new Set<ChangeFeed>();
   /**
@@ -87,7 +87,10 @@ export class ChangeHistory implements ChangeObserver {
     this.#recall = this.feedOf(everything, node, head);
   }
 
-  /** Called when startup replay has finished. Starts the catch-all feed's expiry timer. */
+  /**
+   * Called when startup replay has finished. Starts the timer after which changes to unwatched keys
+   * are no longer recorded.
+   */
   recalled(nowMs: number): void {
     this.#hasStarted = true;
     this.#recallsLeft = RECALLED_CHANGES_MAX;
@@ -95,8 +98,8 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   /**
-   * The range's feed. A new one starts at `head` unless a wider feed has its history. Undefined if
-   * over quota.
+   * Returns the range's feed (its recent changes), or undefined if the client is over quota. A new
+   * feed starts at `head`, unless it can copy history from a feed that covers the range.
    */
   feedOf(range: FeedRange, origin: Origin, head: ChangePosition): ChangeFeed | undefined {
     const id = idOf(range);

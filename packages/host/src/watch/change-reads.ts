@@ -48,7 +48,8 @@ const AGE_MS_MAX = 2_000;
 const BEHIND_MS_MAX = 500;
 const WAIT_MS_MAX = 30_000;
 /**
- * Deadline for pushing the commit index to followers. By then regular heartbeats have carried it.
+ * Deadline for the extra heartbeat that tells followers a new commit index. After this long,
+ * regular heartbeats have done so anyway.
  */
 const ANNOUNCE_MS_MAX = 100;
 const GONE = 'the watched replica is no longer running on this node';
@@ -84,7 +85,9 @@ export class ChangeReads {
     this.#follow();
   }
 
-  /** The memory charged for the history and for waiting queries. */
+  /**
+   * The bytes that the change history and the waiting queries count against the watch memory quota.
+   */
   get bytes(): number {
     return this.#history.bytes;
   }
@@ -170,15 +173,16 @@ export class ChangeReads {
   }
 
   /**
-   * Resends the ranges that are watched here to the other replicas. A peer may have just restarted,
-   * and under load it records all changes only briefly.
+   * Resends the ranges that are watched here to the other replicas. A peer that has just restarted
+   * has forgotten them. It records the changes of all keys meanwhile, but under load only briefly.
    */
   remind(): void {
     this.#registrations.tick(this.#history.feeds, this.#context.clock.nowMs(), 0);
   }
 
   /**
-   * Called after a snapshot replaced the state machine. The changes in between are unknown here.
+   * Called after a snapshot replaced the state machine. Discards the change history, because this
+   * replica never saw the changes that the snapshot skipped.
    */
   restart(): void {
     this.#history.restart(this.#recordedFrom());

@@ -32,8 +32,8 @@ interface GroupWatchEvents {
   /** Nothing changed up to `position`. Polling continues automatically. */
   quiet(position: ChangePosition): void;
   /**
-   * A response with changes or a gap. Call `next(true)` to continue after it, or `next(false)` to
-   * read it again.
+   * Called for a response with changes or a gap. Call `next(true)` to continue after it, or
+   * `next(false)` to read it again.
    */
   heard(part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void): void;
   /** The watch has failed and will not be retried. */
@@ -213,7 +213,8 @@ export class GroupWatch {
       this.go();
       return;
     }
-    // A gap on resume is reported as `compacted`, because `overflow` would imply a slow watcher.
+    // Report a gap in the first response of a resumed watch as `compacted`, because `overflow`
+    // would tell the watcher that it reads too slowly.
     const reason = gap && (this.#isLive ? gap.reason : 'compacted');
     const isOther = gap !== undefined && reason !== undefined && reason !== gap.reason;
     const encoded = isOther ? encodeWatchPart({ ...part, gap: { ...gap, reason } }) : bytes;

@@ -21,8 +21,8 @@ import { BARRIER } from '../requests/reads.js';
 import { type ChangeFeed, type FeedRange, isBefore } from './change-feed.js';
 
 /**
- * Interval between registrations of a range. Shorter than the time an idle replica records all
- * changes after a restart.
+ * How often a watched range is registered again with the other replicas. A restarted replica
+ * records all changes for longer than this (unless it is busy), so it learns the range in time.
  */
 const KEEP_MS = 5_000;
 /** A range that has been neither read nor registered for this long counts as unwatched. */

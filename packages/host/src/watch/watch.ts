@@ -124,8 +124,8 @@ export class Watch {
   }
 
   /**
-   * Starts watching the group, and each group it was split from that has owned its keys since the
-   * watch began.
+   * Starts watching the group. Also watches the groups that it was split from, back to the oldest
+   * one in which the watch has a position, because they may hold earlier changes to its keys.
    */
   #addWithSources(group: number): void {
     const path = [group, ...this.#ports.lineageOf(group).sources];
