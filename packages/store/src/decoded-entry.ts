@@ -21,7 +21,10 @@ export function decodeForApply(data: Uint8Array): DecodedEntry {
   return { payload, ops };
 }
 
-/** Decodes the batches of a round. Throws a CodecError if they are malformed. */
+/**
+ * Decodes a log entry that holds the results and effects of Redis commands (a round). Throws a
+ * CodecError if its batches are malformed.
+ */
 export function decodeRound(payload: EntryPayload): DecodedEntry {
   const { envelopes } = payload.header;
   const outcomes = payload.batches.map((batch, at) => {

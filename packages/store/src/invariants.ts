@@ -137,7 +137,10 @@ function checkLocks(engine: Engine, live: readonly number[]): void {
   equal('bytes of locks', capacity.lockUsage.dataBytes, dataBytes);
 }
 
-/** Each tag lists exactly the records that have it, in LRU order, and is charged accordingly. */
+/**
+ * Checks that each tag lists exactly the records that have it, in LRU order, and that the memory
+ * counted for tags matches.
+ */
 function checkTags({ capacity, tags }: Engine, live: readonly number[]): void {
   const expected = new Map<string, number[]>();
   for (const record of live) {
@@ -269,7 +272,7 @@ function checkSessions(table: SessionTable, settings: Settings | undefined): voi
   holds('sessionsMax is respected', live.length <= sessionsMax);
 }
 
-/** Returns the bytes charged for the session. */
+/** Checks the session, and returns the bytes that it counts against `sessionBytesMax`. */
 function checkSession(table: SessionTable, session: Session, windowMax: number): number {
   const { appliedSequence, batches, firstOutstanding, id } = session;
   holds(`the table has session ${id}`, table.get(id) === session);

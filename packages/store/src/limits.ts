@@ -32,8 +32,8 @@ export const VALUES_MOVED_PER_ENTRY_MAX = 1024;
 /** Keys that one step of building the sorted scan index inserts. */
 export const ORDERED_PER_STEP_MAX = 512;
 /**
- * A step also inserts up to this many keys created since the previous step, so that the scan index
- * catches up with writes.
+ * Each step of building the scan index also inserts up to this many keys that were created since
+ * the previous step, so that the index catches up with writes.
  */
 export const ARRIVED_PER_STEP_MAX = 4096;
 /**

@@ -1,6 +1,6 @@
 /**
- * Applies a round: batches of commands that the leader evaluated against the state right before
- * this entry. See docs/internals.md#commands.
+ * Applies a round: a log entry with the results and writes of Redis commands, which the leader
+ * evaluated against the state right before this entry. See docs/internals.md#commands.
  */
 import { type BatchEnvelope, Code, type DecodedEffect, type OpException } from '@cashe/codec';
 import { applyChanges } from './engine/effects.js';
@@ -15,14 +15,18 @@ interface RoundState {
   readonly sessions: SessionTable;
 }
 
-/** Rejects a round that does not directly follow the state it was evaluated against. */
+/**
+ * Rejects all batches of an entry of evaluated Redis commands. Used if another log entry came
+ * between the state that they were evaluated against and this entry.
+ */
 export function rejectRound(envelopes: readonly BatchEnvelope[]): BatchResponse[] {
   return envelopes.map(() => rejectionOf(Code.BUSY));
 }
 
 /**
- * The leader has admitted the evaluated batches, and later commands have seen their writes, so none
- * of them can be rejected here. They go first, because admitting the others may evict sessions.
+ * Applies an entry of evaluated Redis commands. An evaluated batch cannot be rejected here: the
+ * leader has checked its session, and later commands have seen its writes. Evaluated batches are
+ * handled before the entry's other batches, because admitting those may evict sessions.
  */
 export function applyRound(
   { engine, sessions }: RoundState,
@@ -40,8 +44,8 @@ export function applyRound(
     return response;
   });
   applyChanges(engine, changes);
-  // A batch that was not evaluated is a retry or is rejected. If it has only now become admissible,
-  // the client sends it again.
+  // The leader did not evaluate a batch that was a retry or that its session rejected. If the
+  // session would accept the batch now, respond BUSY, so that the client sends it again.
   return responses.map((response, at) => {
     return response ?? sessions.admit(envelopes[at]!, engine.nowMs) ?? rejectionOf(Code.BUSY);
   });

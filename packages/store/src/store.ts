@@ -120,7 +120,8 @@ export class Store implements StateMachine {
     const { header } = payload;
     const { engine } = this;
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
-    // A round was evaluated against exactly this state, so nothing may expire or be evicted first.
+    // The leader evaluated the entry's Redis commands against exactly this state, so their writes
+    // are applied before anything expires or is evicted.
     const round = decoded.outcomes && this.applyRound(index, payload, decoded.outcomes);
     if (header.restartLeases) engine.restartLeases();
     engine.maintain();

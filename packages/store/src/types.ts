@@ -90,7 +90,7 @@ export interface DecodedEntry {
   readonly payload: EntryPayload;
   /** The ops of each batch; undefined for ops that the leader rejected. */
   readonly ops: readonly (readonly (DecodedOp | undefined)[])[];
-  /** In a round, which has no ops: the outcomes of each batch. */
+  /** Set instead of `ops` if the entry holds evaluated Redis commands: each batch's outcomes. */
   readonly outcomes?: readonly (readonly DecodedOutcome[])[];
 }
 
@@ -117,11 +117,17 @@ export type NumberedBatch = Pick<
   'session' | 'sequence' | 'firstOutstanding' | 'crc' | 'principal'
 >;
 
-/** Decides which batches of a round the leader may evaluate. */
+/** Decides which batches of Redis commands the leader may evaluate for its next log entry. */
 export interface RoundAdmission {
-  /** Whether the batch is new and its session accepts it, after the batches `executed` so far. */
+  /**
+   * Whether the batch is not a retry and its session will accept it, given the batches that have
+   * been passed to `executed`.
+   */
   admits(batch: NumberedBatch): boolean;
-  /** The room for the admitted batch's large replies, which are cached for retries. */
+  /**
+   * Returns how many bytes of large replies the batch may produce. They are limited because the
+   * session caches them for retries.
+   */
   replyBytesLeft(batch: NumberedBatch): number;
   executed(batch: NumberedBatch, responseBytes: number): void;
 }
@@ -219,7 +225,10 @@ export interface StateMachine {
   keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView;
   /** Reports all future changes of keys to the listener. Undefined unsubscribes. */
   listenToKeys(listener: KeyListener | undefined): void;
-  /** Starts admitting the batches of a round. Valid until the next entry is applied. */
+  /**
+   * Starts checking batches of Redis commands against their sessions, for the next log entry. The
+   * result is valid until an entry is applied.
+   */
   admitRound(): RoundAdmission;
   session(id: number): SessionPosition | undefined;
   /**

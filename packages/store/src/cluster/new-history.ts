@@ -25,9 +25,9 @@ export interface ClusterStart {
   /** The replicas of all shards. */
   readonly placement: readonly PlacedReplica[];
   /**
-   * The revisions of the access policy and the settings. Each must exceed its value in every group:
-   * a shard may have applied a change that group 0 has lost, and would ignore a new one with that
-   * revision.
+   * The new revisions of the access policy and the settings. Both must be higher than the revision
+   * that any group has: a shard may have applied a change that group 0 has lost, and would ignore a
+   * new change with the same revision.
    */
   readonly accessRevision: number;
   readonly settingsRevision: number;

@@ -113,8 +113,8 @@ export class NodeTable {
   }
 
   /**
-   * Updates a node's record. Fields that are undefined, empty addresses and a format of 0 keep
-   * their current value. `leaving` cannot be undone.
+   * Updates a node's record. A field keeps its current value if the command leaves it undefined, or
+   * gives an empty address or a format version of 0. `leaving` cannot be undone.
    */
   private update(command: UpdateNode): CommandResponse {
     const known = this.find(command.nodeUid);

@@ -82,7 +82,8 @@ export class PlacementTable {
   }
 
   /**
-   * Only a replica marked as leaving can be dropped, so a stale view never removes a healthy one.
+   * Only a replica marked as leaving can be dropped, so that a command based on outdated
+   * information never removes a healthy replica.
    */
   private drop({ group, replicaId }: DropReplica): CommandResponse {
     const known = this.replicas.find((one) => one.group === group && one.replicaId === replicaId);

@@ -1,15 +1,21 @@
 /**
- * The inner nodes of an element tree. All leaves have the same depth, and no node below the root is
- * empty. Neighbours are merged when they are small, but never rebalanced.
+ * The inner nodes of a collection's B+ tree. All leaves have the same depth, and no node below the
+ * root is empty. Neighbours are merged when they are small, but never rebalanced.
  */
 import type { Bytes } from '@cashe/codec';
 import { LEAF_BYTES_MAX, Leaf, type Owner, Totals } from './leaf.js';
 import { compareElement, elementAt } from './packed.js';
 
 export const CHILDREN_MAX = 32;
-/** Neighbours are merged if they fill at most this part of one node, which prevents thrashing. */
+/**
+ * Two neighbouring nodes are merged only if together they fill at most this fraction of a node, so
+ * that the next insert does not split them again.
+ */
 const MERGED_PART_MAX = 3 / 4;
-/** Separators are on the JavaScript heap, so they are cut off at this length. */
+/**
+ * The keys that separate a branch's children are on the JavaScript heap, so they are truncated to
+ * this length.
+ */
 const SEPARATOR_BYTES_MAX = 64;
 
 export type Node = Leaf | Branch;
@@ -18,8 +24,9 @@ export class Branch extends Totals {
   readonly owner: Owner;
   readonly children: Node[];
   /**
-   * `separators[i]` is greater than the elements of child `i` and at most those of child `i + 1`. A
-   * separator that was cut off says nothing about the elements that start with it.
+   * `separators[i]` is greater than all elements of child `i`, and not greater than any element of
+   * child `i + 1`. A truncated separator cannot tell on which side an element that starts with it
+   * belongs.
    */
   readonly separators: Bytes[];
 
@@ -53,7 +60,7 @@ export class Branch extends Totals {
     return index;
   }
 
-  /** Returns the nodes that replace this one after the element is set: one, unless it is full. */
+  /** Sets the element. Returns the updated branch, or its two halves if it had to split. */
   put(owner: Owner, element: Bytes, value: Bytes): Branch | Branch[] {
     const branch = this.ownedBy(owner);
     const index = branch.route(element);
@@ -96,7 +103,10 @@ export class Branch extends Totals {
     ];
   }
 
-  /** Returns the branch without the ranks from `start` up to `end`, which must leave an element. */
+  /**
+   * Returns the branch without the elements at positions `start` up to `end`. At least one element
+   * must remain.
+   */
   without(owner: Owner, start: number, end: number): Branch {
     const branch = this.ownedBy(owner);
     const { children, separators } = branch;

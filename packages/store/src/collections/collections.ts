@@ -1,6 +1,6 @@
 /**
- * The trees of a group's large collections. A small collection needs nothing here: its packed
- * entries are its record's value.
+ * The B+ trees of a group's large collections. A small collection has no tree: its elements are
+ * stored directly in its record's value.
  */
 import type { Capacity } from '../engine/capacity.js';
 import type { ElementTree } from './element-tree.js';
@@ -8,8 +8,8 @@ import type { ElementTree } from './element-tree.js';
 interface Attached {
   readonly tree: ElementTree;
   /**
-   * The bytes last charged for the tree. They are kept here because the tree is edited in place
-   * before its record is rewritten.
+   * The tree's size when it was last counted against the cache limit. It is saved here because the
+   * tree is edited in place before its record is rewritten.
    */
   readonly bytes: number;
 }
@@ -17,7 +17,10 @@ interface Attached {
 export class Collections {
   private readonly capacity: Capacity;
   private readonly byRecord: Map<number, Attached> = new Map();
-  /** The trees as of the start of the snapshot in progress, by the record's copy-on-write copy. */
+  /**
+   * The trees as they were when the snapshot in progress began. The map's key is the number of the
+   * record copy that is kept for the snapshot.
+   */
   private readonly preImages: Map<number, ElementTree> = new Map();
 
   constructor(capacity: Capacity) {
@@ -28,13 +31,13 @@ export class Collections {
     return this.byRecord.size;
   }
 
-  /** Also works for a snapshot's copy of a record. */
+  /** Returns the record's tree, if it has one. `record` may also be a copy kept for a snapshot. */
   treeOf(record: number): ElementTree | undefined {
     if (this.size === 0 && this.preImages.size === 0) return undefined;
     return this.byRecord.get(record)?.tree ?? this.preImages.get(record);
   }
 
-  /** Returns the bytes charged for the record's tree, or 0 if it has none. */
+  /** Returns the bytes that the record's tree counts against the cache limit; 0 without a tree. */
   bytesOf(record: number): number {
     return this.size === 0 ? 0 : (this.byRecord.get(record)?.bytes ?? 0);
   }

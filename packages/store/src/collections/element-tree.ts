@@ -1,7 +1,7 @@
 /**
- * The ordered map behind every collection: a counted, copy-on-write B+ tree of packed leaves. Its
- * size, charge and digest depend only on its content, so the shape may differ between replicas. See
- * docs/internals.md#collections.
+ * The ordered map behind every collection: a copy-on-write B+ tree whose nodes count their elements
+ * and whose leaves are byte buffers. Its size, accounted memory and digest depend only on its
+ * content, so its shape may differ between replicas. See docs/internals.md#collections.
  */
 import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';
@@ -14,7 +14,10 @@ import { countEntries, elementAt, skipEntries, unpack, valueAt } from './packed.
  * affect digests and eviction, so changing them requires a new log format.
  */
 const PACKED_BYTES_MAX = 2048;
-/** The measured overhead of a tree: a fixed part, and one byte for this many bytes of entries. */
+/**
+ * The measured memory overhead of a tree: TREE_BYTES, plus one byte for every
+ * BYTES_PER_OVERHEAD_BYTE bytes of content.
+ */
 const TREE_BYTES = 384;
 const BYTES_PER_OVERHEAD_BYTE = 7;
 
@@ -32,7 +35,10 @@ export class ElementTree implements OrderedMap {
     return new ElementTree(new Leaf(undefined, new Uint8Array(0)), true);
   }
 
-  /** Returns a short-lived tree over a run of at most a leaf's size, which it never changes. */
+  /**
+   * Returns a short-lived tree over the encoded entries in `run`, which must fit in one leaf. The
+   * tree never changes `run`.
+   */
   static over(run: Uint8Array): ElementTree {
     const leaf = new Leaf(undefined, run);
     leaf.size = countEntries(run);
@@ -53,7 +59,7 @@ export class ElementTree implements OrderedMap {
     return this.root.bytes <= PACKED_BYTES_MAX;
   }
 
-  /** The sum of the hashes of all entries. Only a stored tree keeps it. */
+  /** The sum of the hashes of all entries. Short-lived trees do not maintain it. */
   get digest(): Hashed {
     return this.root;
   }
@@ -88,7 +94,10 @@ export class ElementTree implements OrderedMap {
     return items;
   }
 
-  /** Returns the leaf that has the rank, which must exist, and the rank's index in it. */
+  /**
+   * Returns the leaf that holds the element at position `rank`, which must exist, and the element's
+   * index in that leaf.
+   */
   locate(rank: number): { readonly leaf: Leaf; readonly index: number } {
     let node = this.root;
     let index = rank;
@@ -106,7 +115,7 @@ export class ElementTree implements OrderedMap {
     return this.root.size > size;
   }
 
-  /** Puts the entries of a run. */
+  /** Inserts or replaces all entries of `run`, a sorted sequence of encoded entries. */
   putRun(run: Uint8Array): void {
     const size = countEntries(run);
     const isLeaf = size === 1 || run.length <= LEAF_BYTES_MAX;
@@ -134,16 +143,16 @@ export class ElementTree implements OrderedMap {
   }
 
   /**
-   * Returns a short-lived copy that, with its forks, is valid until this tree changes. Unlike
-   * `fork`, it lets this tree go on changing its nodes in place.
+   * Returns a short-lived copy. The copy and its forks are valid only until this tree changes:
+   * unlike after `fork`, this tree keeps changing its nodes in place.
    */
   borrow(): ElementTree {
     return new ElementTree(this.root, false);
   }
 
   /**
-   * Returns as many entries from the rank on as fit in a leaf, and at least one. The run may be a
-   * view that is valid until the tree changes.
+   * Returns the encoded entries from position `rank` on: as many as fit in a leaf, and at least
+   * one. The bytes may be a view that is valid only until the tree changes.
    */
   runFrom(rank: number): { readonly run: Uint8Array; readonly size: number } {
     const run = allocate(LEAF_BYTES_MAX);
@@ -168,7 +177,7 @@ export class ElementTree implements OrderedMap {
     return { run: run.subarray(0, length), size };
   }
 
-  /** Writes all entries as one run of `root.bytes` bytes. */
+  /** Writes all encoded entries to `into`, in order. They take `root.bytes` bytes. */
   pack(into: Uint8Array, start: number): void {
     for (let rank = 0, at = start; rank < this.size; ) {
       const { bytes, run, size } = this.locate(rank).leaf;
@@ -178,7 +187,7 @@ export class ElementTree implements OrderedMap {
     }
   }
 
-  /** Returns this tree if it can be part of the store (see `Owner`), or else a copy that can. */
+  /** Returns this tree, or a long-lived copy if it is short-lived (see `Owner.isStored`). */
   toStored(): ElementTree {
     if (this.owner.isStored) return this;
     const tree = ElementTree.stored();

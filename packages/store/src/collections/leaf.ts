@@ -1,11 +1,14 @@
-/** The leaves of an element tree: runs of packed entries in memory outside the JavaScript heap. */
+/**
+ * The leaves of a collection's B+ tree. Each holds sorted, encoded entries in one buffer outside
+ * the JavaScript heap.
+ */
 import { allocate, type Bytes } from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
 import { compareElement, digestOfRun, entryBytes, skipEntries, writeEntry } from './packed.js';
 
-/** Only a leaf with a single entry may be larger. */
+/** The size limit of a leaf. Only a leaf with a single entry may be larger. */
 export const LEAF_BYTES_MAX = 4096;
-/** Buffers grow in steps of this size, and shrink when two steps are unused. */
+/** A leaf's buffer is a multiple of this size, and shrinks when twice this much is unused. */
 const GROWTH_BYTES = 256;
 
 /**
@@ -19,7 +22,7 @@ export interface Owner {
   readonly isStored: boolean;
 }
 
-/** The totals of a subtree. The inherited sum is the digest of its entries. */
+/** A subtree's number of entries, their size and, as the inherited `DigestSum`, their digest. */
 export class Totals extends DigestSum {
   size = 0;
   /** The length of the packed entries. */
@@ -66,7 +69,10 @@ export class Leaf extends Totals {
     return leaf;
   }
 
-  /** A binary search. Entries have no index, but skipping one is much cheaper than comparing it. */
+  /**
+   * Finds the element by binary search. Entries vary in length, so reaching the middle one means
+   * skipping those before it, but that is much cheaper than comparing them.
+   */
   seek(element: Bytes): Position {
     const { run } = this;
     let index = 0;
@@ -89,7 +95,7 @@ export class Leaf extends Totals {
     return index === this.size ? this.bytes : skipEntries(this.run, 0, index);
   }
 
-  /** Returns the leaves that replace this one after the element is set: one, unless it is full. */
+  /** Sets the element. Returns the updated leaf, or several leaves if it had to split. */
   put(owner: Owner, element: Bytes, value: Bytes): Leaf | Leaf[] {
     const { index, isFound, offset } = this.seek(element);
     const replaced = isFound ? 1 : 0;

@@ -131,7 +131,7 @@ export function digestOfRun(run: Uint8Array, start: number, end: number): Digest
   return sum;
 }
 
-/** Throws a CodecError unless the bytes are a run as this module writes it. */
+/** Throws a CodecError unless `run` is a sorted sequence of canonically encoded entries. */
 export function checkRun(run: Uint8Array): void {
   let previous: Bytes | undefined;
   for (let at = 0; at < run.length; ) {

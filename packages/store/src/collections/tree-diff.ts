@@ -1,19 +1,20 @@
 /**
- * Finds the edits that turn one frozen tree into another, a bounded part at a time. Subtrees that
- * both share are skipped, so the work is proportional to what has changed between two forks.
+ * Computes the edits that turn one version of a collection's tree into another, with bounded work
+ * per call. Neither version may change meanwhile. Subtrees that both share are skipped, so the
+ * total work is proportional to what has changed.
  */
 import { Branch, type Node } from './branch.js';
 import type { ElementTree } from './element-tree.js';
 import { LEAF_BYTES_MAX } from './leaf.js';
 import { compareElement, elementAt, isSameRange, skipEntries } from './packed.js';
 
-/** The limit on the steps for one edit. A step skips a subtree or compares at most a leaf. */
+/** Limits the work for one edit. A step skips one shared subtree or compares at most one leaf. */
 const STEPS_PER_EDIT_MAX = 64;
 
 interface Edit {
-  /** The start and end of each range of ranks to delete first, one after the other. */
+  /** The ranges of element positions to delete before `run` is inserted: start, end, start, end… */
   readonly deleted: readonly number[];
-  /** The entries to put. */
+  /** The encoded entries to insert or replace. */
   readonly run: Uint8Array;
   /** The number of tree operations that applying the edit takes. */
   readonly changeCount: number;
@@ -27,8 +28,8 @@ export class TreeDiff {
   private readonly before: ElementTree;
   private readonly after: ElementTree;
   /**
-   * Applying the edits so far yields the elements of `after` below `afterRank`, followed by those
-   * of `before` from `beforeRank` on.
+   * Applying the edits so far to `before` yields the first `afterRank` elements of `after`,
+   * followed by the elements of `before` from position `beforeRank` on.
    */
   private beforeRank = 0;
   private afterRank = 0;
@@ -36,7 +37,10 @@ export class TreeDiff {
   private deleted: number[] = [];
   private entries: Uint8Array[] = [];
   private entryBytes = 0;
-  /** The elements that the edit adds. They are not there yet when its deletions are applied. */
+  /**
+   * The number of elements that the edit adds. An edit's deletions are applied first, so their
+   * positions must not count these elements.
+   */
   private addedCount = 0;
 
   constructor(before: ElementTree, after: ElementTree) {
@@ -124,7 +128,7 @@ export class TreeDiff {
   }
 }
 
-/** Returns the nodes whose first element has the rank, largest first. */
+/** Returns the nodes whose first element is at position `rank` of the tree, largest first. */
 function nodesStartingAt(root: Node, rank: number): Node[] {
   const nodes: Node[] = [];
   for (let node = root, index = rank; ; ) {

@@ -89,7 +89,8 @@ export class Hash64 {
 
   /**
    * Starts a hash with a UTF-8 key, giving the same state as `text` does for the string (UTF-16
-   * code units). An extended key is hashed byte by byte. Returns a well-mixed 32-bit hash.
+   * code units). A key with the 0xff prefix (an extended key) is hashed byte by byte. Returns a
+   * well-mixed 32-bit hash.
    */
   key(seed: number, bytes: Uint8Array, start: number, end: number): number {
     let high = seed ^ START_HIGH;

@@ -18,13 +18,14 @@ export class Capacity {
   dataBytes = 0;
   /** Number of entries with a TTL. */
   ttls = 0;
-  /** Bytes charged for invalidation tags and their links to records. */
+  /** Bytes that invalidation tags and their links to records count against `bytesMax`. */
   tagBytes = 0;
-  /** Bytes charged for the elements of large collections. */
+  /** Bytes that the elements of large collections count against `bytesMax`. */
   treeBytes = 0;
   /**
-   * The part of each limit that locks occupy, capped at half. Locks can exceed that after a limit
-   * was lowered or a shard was split. The excess is not counted, so other entries always have room.
+   * The entries and bytes that locks occupy, each capped at half of its cache limit. Locks can use
+   * more after a limit was lowered or a shard was split. That excess is not counted, so other
+   * entries always have room.
    */
   reservedEntries = 0;
   reservedBytes = 0;

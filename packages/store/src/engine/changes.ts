@@ -53,15 +53,19 @@ export class Changes {
   removed(kind: ChangeKind, record: number): void {
     const ordinal = this.next();
     const key = this.engine.pages.peek(record);
-    // The key left a slot that this group does not serve, so no event is emitted and watchers may
-    // need a gap. Deletes are exempt: in such slots they are only the migration's own bookkeeping.
+    // The key is being removed from a slot that this group does not serve, so no event is emitted,
+    // and its watchers may have to be told that they missed a change. Deletes are exempt: in such
+    // slots they are only the migration's own bookkeeping.
     if (kind !== 'delete' && this.engine.isForeign?.(key)) this.lostCopies.removed(key);
     const wanted = this.wants(key);
     if (wanted === 'nothing') return;
     this.emit(kind, key, ordinal, record, wanted === 'withPrevious', noValue);
   }
 
-  /** Changes to extended keys, and to keys in slots that another group owns, are not reported. */
+  /**
+   * Watchers do not see changes to extended keys (those that only Redis commands can name), or to
+   * keys in slots that another group owns.
+   */
   private wants(key: KeySpan): ReturnType<ChangeObserver['wants']> {
     if (key.bytes[key.keyStart] === EXTENDED_KEY_MARK) return 'nothing';
     return this.engine.isForeign?.(key) ? 'nothing' : this.observer.wants(key);

@@ -15,20 +15,23 @@ import { Counter, NONE, type Records } from './records.js';
 
 /** The flushes whose records have not all been reclaimed yet. */
 export interface PendingFlushes {
-  /** By database: the newest stamp at its last flush, or 0. */
+  /**
+   * For each database, the newest LRU sequence number at its last flush, or 0. The database's
+   * records up to that number count as deleted.
+   */
   readonly boundaries: readonly number[];
-  /** The stamp of the last record that the walk has visited. */
+  /** The LRU sequence number of the last record that the search for flushed records visited. */
   readonly walked: number;
 }
 
 export class Databases {
   private readonly records: Records;
   private readonly list: RecencyList;
-  /** The stored records by database. Those of database 0 are not counted, to keep its ops fast. */
+  /** The number of records in each database. Database 0 is not counted, to keep its ops fast. */
   private readonly stored: number[] = new Array<number>(DATABASE_COUNT).fill(0);
   private readonly flushed: number[] = new Array<number>(DATABASE_COUNT).fill(0);
   private readonly boundaries: number[] = new Array<number>(DATABASE_COUNT).fill(0);
-  /** The highest boundary; 0 while no flush is pending. */
+  /** The highest of `boundaries`; 0 once all flushed records have been reclaimed. */
   private boundaryMax = 0;
   private walked = 0;
 
@@ -83,7 +86,10 @@ export class Databases {
     this.boundaryMax = Math.max(...this.boundaries);
   }
 
-  /** Visits one record of a pending flush's walk. Returns it if it is flushed, otherwise NONE. */
+  /**
+   * Advances the search for flushed records by one record of the LRU list. Returns that record if
+   * it is flushed, otherwise NONE.
+   */
   visit(): number {
     const record = this.list.nextFlushed(this.boundaryMax);
     if (record === NONE) {
@@ -102,7 +108,10 @@ export class Databases {
     this.records.arePlain = false;
   }
 
-  /** Called for each restored record, in LRU order, to find where the walk resumes. */
+  /**
+   * Called for each restored record, in LRU order, to find where the search for flushed records
+   * resumes.
+   */
   restored(record: number): void {
     if (this.isFlushing && this.stampOf(record) <= this.walked) this.list.nextFlushed(Infinity);
   }

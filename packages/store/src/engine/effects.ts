@@ -1,4 +1,4 @@
-/** Applies the effects of evaluated commands. */
+/** Applies effects: the primitive writes that the leader logs in place of Redis commands. */
 import { binaryOf, type DecodedEffect, EffectKind, type KeySpan } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { StateMachineError } from '../error.js';
@@ -9,14 +9,18 @@ import type { Item } from './pages.js';
 import { NONE, STRING_TYPE } from './records.js';
 import { type Content, collectionItem, contentOf, itemFor, type Write } from './written.js';
 
-/** An effect adds at most this much besides its bytes in the log, unless it is a COPY or PATCH. */
+/**
+ * The most that an effect adds to the cache's usage beyond its own size in the log. This does not
+ * hold for COPY and PATCH.
+ */
 const EFFECT_OVERHEAD_BYTES: number = 2 * LEGACY_ENTRY_BYTES + TTL_BYTES;
 const noTags: readonly string[] = [];
 const noEntries: Uint8Array = new Uint8Array(0);
 
 /**
- * Applies each change under one revision, and evicts only after the last one. The leader has
- * checked that they fit. Throws a StateMachineError if an effect does not match the state.
+ * Applies `changes`, each of which holds the effects of one command or transaction and gets one
+ * revision. Evicts only after the last change; the leader has checked that they all fit. Throws a
+ * StateMachineError if an effect does not match the state.
  */
 export function applyChanges(engine: Engine, changes: readonly (readonly DecodedEffect[])[]): void {
   if (changes.length === 0) return;
@@ -30,8 +34,8 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
       at = end;
     }
   }
-  // As for ops, the evictions are proportional to the bytes written. Only the copy of a large
-  // collection can need more, and later entries catch up with that.
+  // Limit the evictions in proportion to the bytes written. Only copying a large collection can
+  // need more evictions than that, and later log entries then do the rest.
   engine.endEffects(EVICTIONS_PER_ENTRY_MAX + writtenBytes / LEGACY_ENTRY_BYTES);
 }
 
@@ -39,7 +43,10 @@ function isElementEffect({ kind }: DecodedEffect): boolean {
   return kind === EffectKind.PUT_ELEMENT || kind === EffectKind.DELETE_ELEMENTS;
 }
 
-/** Consecutive effects on one collection form a run, which rewrites the record only once. */
+/**
+ * Returns the index after the consecutive effects from `start` on that edit the same collection.
+ * They are applied together, so that its record is rewritten only once.
+ */
 function endOfRun(effects: readonly DecodedEffect[], start: number): number {
   const first = effects[start]!;
   let end = start + 1;

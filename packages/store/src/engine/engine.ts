@@ -82,7 +82,7 @@ export class Engine {
   /** True during a transaction, whose changes share one revision. */
   private inTransaction = false;
   private inEffects = false;
-  /** Has space for any stored key. */
+  /** A scratch buffer that is large enough for any key. */
   private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
   walk: KeyWatcher | undefined = undefined;
   /** Lets the store change its own replicated state when a database is flushed. */
@@ -150,7 +150,7 @@ export class Engine {
     return this.index.find(this.hashes.of(key), key.bytes, key.keyStart, key.keyEnd);
   }
 
-  /** Like `stored`, for a binary string. */
+  /** Returns the record of a key given as a binary string, even if it has expired, or NONE. */
   storedBinary(key: Bytes): number {
     const { keyBuffer } = this;
     if (key.length > keyBuffer.length) return NONE;
@@ -202,7 +202,7 @@ export class Engine {
     return first === NONE ? Number.POSITIVE_INFINITY : this.expiryOf(first);
   }
 
-  /** Only effects pass `content`, which makes the key a collection. */
+  /** Writes a key. With `content`, which only Redis commands use, the key becomes a collection. */
   set(write: Write, content?: Content): Code {
     const { capacity } = this;
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = write;
@@ -297,7 +297,10 @@ export class Engine {
     this.makeRoom();
   }
 
-  /** Until `endEffects`, writes are never rejected, take no revision and evict nothing. */
+  /**
+   * Starts applying the logged writes of Redis commands. Until `endEffects`, writes are never
+   * rejected, do not increment the revision and evict nothing.
+   */
   beginEffects(): void {
     this.inTransaction = true;
     this.inEffects = true;
@@ -495,7 +498,10 @@ export class Engine {
     this.write(record, write, content, ttlMs, keptExpireAtMs);
   }
 
-  /** A change may write a key several times, but that counts as one version. */
+  /**
+   * A Redis command or transaction may write a key several times, but the key's version increases
+   * only once.
+   */
   private keepVersion(record: number): void {
     const { records } = this;
     if (records.counter(record, Counter.revision) !== this.revision) return;
@@ -513,7 +519,7 @@ export class Engine {
     return this.hasTtl(old) ? this.expiryOf(old) - this.nowMs : 0;
   }
 
-  /** Returns an upper bound on the bytes charged for the key's tags after the write. */
+  /** Returns an upper bound on the memory that the key's tags are counted as after the write. */
   tagBytes(old: number, { tags }: Write): number {
     if (tags === undefined ? old === NONE : tags.length === 0) return 0;
     return this.tags.bytesOf(tags ?? this.tags.namesOf(old));

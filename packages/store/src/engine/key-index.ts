@@ -29,7 +29,10 @@ const MARK_BITS = 7;
 const TAKEN = 0x80;
 const HOME_MASK = 0xffff;
 const HOMES_PER_TABLE: number = HOME_MASK + 1;
-/** A scan's position is a table and a bit-reversed home bucket. Cursors scale it to 32 bits. */
+/**
+ * A scan's position is a table number and a bit-reversed home bucket. A cursor is the position
+ * times this factor, so that cursors span 32 bits.
+ */
 const CURSORS_PER_POSITION: number = 2 ** 32 / (TABLES * HOMES_PER_TABLE);
 /** A scan page visits at most this many buckets in addition to one per requested key. */
 const SCANNED_BUCKETS_MIN = 2048;
@@ -102,8 +105,9 @@ export class KeyIndex {
 
   /**
    * Appends about `count` records from the cursor on to `found`, and returns the next cursor, or 0
-   * at the end. Keys are ordered by their table and then by their home with its bits reversed. That
-   * order does not depend on the size of the tables, yet the keys of one bucket are adjacent in it.
+   * at the end. Keys are ordered by their table, and then by the hash bits that select their
+   * bucket, reversed as in Redis's SCAN. That order does not change when a table grows, and the
+   * keys of one bucket are adjacent in it.
    */
   scan(cursor: number, count: number, found: number[]): number {
     const end = TABLES * HOMES_PER_TABLE;
@@ -231,7 +235,10 @@ function roomOf(number: number, buckets: number): number {
   return (buckets * PLACES * filledPartMax(number)) | 0;
 }
 
-/** Appends the records whose home bucket covers the position, unless they come before it. */
+/**
+ * Appends to `found` the records whose home bucket is the one at the scan position, except those
+ * that come before that position in scan order.
+ */
 function collect({ mask, shelf, start }: Table, position: number, found: number[]): void {
   const first = reversed(position) & mask;
   for (let passed = 0; passed <= mask; passed++) {

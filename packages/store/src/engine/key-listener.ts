@@ -4,7 +4,7 @@ import type { KeySpan } from '@cashe/codec';
 export type KeyEvent = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush';
 
 /**
- * Is called during each change of a key, so it must not read the engine or keep `key`.
- * `isEffect` is true if an effect made the change. A flush is reported once, with no key.
+ * Called during each change of a key, so it must not read the engine or keep `key`. `isEffect` is
+ * true if a Redis command made the change. A flush is reported once, with no key.
  */
 export type KeyListener = (kind: KeyEvent, key: KeySpan, isEffect: boolean) => void;

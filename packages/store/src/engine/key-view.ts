@@ -1,4 +1,4 @@
-/** The command layer's read-only view of an engine. */
+/** The read-only view of an engine's keys against which Redis commands are evaluated. */
 import {
   type Bytes,
   binaryOf,

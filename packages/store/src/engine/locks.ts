@@ -37,7 +37,8 @@ export class Locks {
   private readonly byRecord: Map<number, HeldLock> = new Map();
   private readonly byHolder: Map<number, LockUsage> = new Map();
   /**
-   * Lock holders as of the start of the snapshot in progress, by the record's copy-on-write copy.
+   * The lock holders when the snapshot in progress began. The map's key is the number of the record
+   * copy that is kept for the snapshot.
    */
   private readonly preImages: Map<number, number> = new Map();
 

@@ -41,8 +41,8 @@ const LOOP_COPY_BYTES_MAX = 256;
 /** Moving an item costs one unit of compaction work, plus one per this many bytes. */
 const BYTES_PER_UNIT = 256;
 /**
- * Each unit of freed items allows this many units of compaction work, enough to keep up with
- * fragmentation.
+ * For each unit of work that the freed items represent (see BYTES_PER_UNIT), compaction may do this
+ * many units. That is enough to keep up with fragmentation.
  */
 const UNITS_PER_RELEASED = 4;
 

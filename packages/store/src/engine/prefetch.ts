@@ -10,15 +10,15 @@ import type { KeyIndex } from './key-index.js';
 import type { Pages } from './pages.js';
 import type { Records } from './records.js';
 
-/** Keys per round, chosen so that their data fits in the L2 cache. */
+/** Keys that are prefetched at a time, chosen so that their data fits in the L2 cache. */
 const PREFETCHED_MAX = CACHED_MAX;
 /** Prefetching fewer keys costs more than it saves. */
 const PREFETCHED_MIN = 4;
 /** Prefetching is skipped below this many keys: so small a group stays in the CPU caches anyway. */
 const ENTRIES_MIN = 64;
 /**
- * After a round in which most keys were new, only index buckets are prefetched for this many
- * rounds, since new keys have no records to load.
+ * After a set of prefetched keys turned out to be mostly new, only index buckets are prefetched for
+ * this many further sets, since new keys have no records to load.
  */
 const UNKNOWN_ROUNDS = 7;
 

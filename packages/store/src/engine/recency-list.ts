@@ -55,7 +55,10 @@ export class RecencyList {
   private walkCursor: number = NONE;
   /** The slot migration's cursor. At the end of the list it picks up the next appended record. */
   private copyCursor: number = IDLE;
-  /** The cursor of the walk that reclaims flushed records. It also picks up appended records. */
+  /**
+   * The cursor of the search for the records of flushed databases. At the end of the list it picks
+   * up the next appended record.
+   */
   private flushCursor: number = NONE;
 
   constructor(
@@ -150,8 +153,8 @@ export class RecencyList {
   }
 
   /**
-   * Returns the next live record whose TTL is to be reset, or NONE once the stamps exceed
-   * `stampMax`.
+   * Returns the next live record whose TTL is to be reset, or NONE once the records' LRU sequence
+   * numbers exceed `stampMax`.
    */
   nextWalk(stampMax: number): number {
     const record = this.liveFrom(this.walkCursor);
@@ -164,7 +167,10 @@ export class RecencyList {
     this.flushCursor = this.head;
   }
 
-  /** Returns the flush walk's next live record, or NONE once the stamps exceed `stampMax`. */
+  /**
+   * Returns the next live record to check for a database flush, or NONE once the records' LRU
+   * sequence numbers exceed `stampMax`.
+   */
   nextFlushed(stampMax: number): number {
     const record = this.liveFrom(this.flushCursor);
     const isFound = record !== NONE && this.stampOf(record) <= stampMax;

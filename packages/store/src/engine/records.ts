@@ -16,7 +16,10 @@ const WORD_RANGE = 0x1_0000_0000;
 export const NONE = 0;
 /** The index of 'string' in `valueTypes`. */
 export const STRING_TYPE = 0;
-/** A record's kind. Bits 0-2: its type. Bit 3: whether its key is extended. Bits 4-7: database. */
+/**
+ * The layout of a record's kind byte. Bits 0-2: its type. Bit 3: whether its key has the 0xff
+ * prefix (an extended key). Bits 4-7: its database.
+ */
 const TYPE_MASK = 7;
 const EXTENDED = 8;
 const DATABASE_SHIFT = 4;
@@ -80,13 +83,15 @@ export class Records {
   /** Records in use. */
   count = 0;
   /**
-   * True until any record gets a TTL or a tag, is a collection, has an extended key, or is flushed.
-   * While it is true, the engine skips the handling of all these.
+   * True until any record gets a TTL or a tag, is a collection, has an extended key (see
+   * `storedKeyOf`), or is flushed. While it is true, the engine skips the code for these features.
    */
   arePlain = true;
-  /** False as long as every record has been a string with a plain key. */
+  /**
+   * False as long as no record has been a collection or had an extended key (see `storedKeyOf`).
+   */
   hasKinds = false;
-  /** Records in use that are collections or have an extended key. */
+  /** Records in use that are collections or have an extended key (see `storedKeyOf`). */
   kindCount = 0;
   private readonly words: Int32Array[] = [];
   /** Each record's TTL id. A chunk's array is allocated on first use. */
@@ -276,7 +281,7 @@ export class Records {
     this.setKind(record, (this.kindOf(record) & ~TYPE_MASK) | type);
   }
 
-  /** Marks a new record as having an extended key of the database. */
+  /** Records that a new record's key has the 0xff prefix (an extended key), and its database. */
   setExtended(record: number, database: number): void {
     this.setKind(record, (database << DATABASE_SHIFT) | EXTENDED);
   }

@@ -22,8 +22,8 @@ const PREV = 3;
 const NEXT = 4;
 
 /**
- * Bytes charged per (record, tag) pair: the five words of its link, plus the record's pointer to
- * it.
+ * Bytes counted against the cache limit per (record, tag) pair: the five words of its link, plus
+ * the record's pointer to the link.
  */
 export const LINK_BYTES = 24;
 /** Measured overhead per tag, excluding its name and links. */
@@ -178,7 +178,9 @@ export class Tags {
     if (this.preImages.size > 0) this.preImages.delete(preImage);
   }
 
-  /** Returns the bytes charged for these tags, assuming that no other record shares them. */
+  /**
+   * Returns the bytes that these tags count against the cache limit if no other record has them.
+   */
   bytesOf(names: readonly string[]): number {
     let bytes = 0;
     for (let at = 0; at < names.length; at++) bytes += LINK_BYTES + tagBytes(names[at]!);

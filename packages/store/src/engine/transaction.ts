@@ -98,7 +98,10 @@ function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undef
   return capacityRejection(engine, changes);
 }
 
-/** The bytes charged for a key before and after a write; 0 if the key does not exist. */
+/**
+ * The bytes that a key counts against the cache limit before and after a write; 0 if the key does
+ * not exist.
+ */
 interface Change {
   readonly index: number;
   readonly before: number;

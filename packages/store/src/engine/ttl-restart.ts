@@ -19,7 +19,7 @@ import type { TtlTable } from './ttl-table.js';
 export class TtlRestart {
   atMs = 0;
   walked = 0;
-  /** The newest LRU stamp when the TTL reset began; 0 while no reset is in progress. */
+  /** The newest LRU sequence number when the TTL reset began; 0 while no reset is in progress. */
   boundary = 0;
   private readonly records: Records;
   private readonly ttlTable: TtlTable;

@@ -32,7 +32,7 @@ export interface RestoredRecord extends Item {
   readonly lockHolder: number | undefined;
 }
 
-/** What makes a record a collection. */
+/** The type and elements of a record that is a collection. */
 export interface Content {
   /** An index of `valueTypes`. */
   readonly type: number;
@@ -44,12 +44,12 @@ export function contentOf(type: number, elements: ElementTree): Content {
   return { type, tree: elements.isSmall ? undefined : elements };
 }
 
-/** How scans and watches show a collection of the type. */
+/** Returns what scans and watches report for a collection: its type name and an empty value. */
 export function shownCollection(type: number): { value: Uint8Array; type: CollectionType } {
   return { value: new Uint8Array(0), type: valueTypes[type] as CollectionType };
 }
 
-/** Continues the hash of a record's key and value. */
+/** Adds a collection's type and elements to `hash`, which already covers its key and value. */
 export function hashContent(hash: Hash64, { type, tree }: Content): void {
   hash.threeWords(type, tree?.digest.high ?? 0, tree?.digest.low ?? 0);
 }

@@ -50,7 +50,7 @@ export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
   return STRING_FRAMING_BYTES_MAX + keyEnd - keyStart;
 }
 
-/** Returns the oldest format of an entry that can carry these recency hints. */
+/** Returns the oldest log format in which an entry can list these recently read keys. */
 export function formatOfHints(hints: readonly KeySpan[]): number {
   return hints.some(isExtended) ? COMMANDS_FORMAT : 1;
 }

@@ -1,6 +1,7 @@
 /**
- * Codec of `BatchOutcome`, which stands in for a batch's ops in a round: the leader has evaluated
- * the commands, and logs only their results and effects. See docs/internals.md#commands.
+ * Codec of `BatchOutcome`. For a batch of Redis commands, the log holds this message instead of the
+ * ops: the leader has evaluated the commands, and logs only their results and the writes they made
+ * (effects). See docs/internals.md#commands.
  */
 import {
   type Bytes,
@@ -23,16 +24,16 @@ export interface OpOutcome<Result, Change> {
   readonly group: number;
   /** An encoded `CommandResult`. */
   readonly result: Result;
-  /** The effects of each command or transaction that wrote. */
+  /** For each command or transaction that wrote, its primitive writes (effects). */
   readonly changes: readonly Change[];
 }
 
 export type DecodedOutcome = OpOutcome<Uint8Array, readonly DecodedEffect[]>;
 
-/** An upper bound on what an op adds to a batch's outcome, besides its result and changes. */
+/** An upper bound on the encoded size of an op's outcome, excluding `result` and `changes`. */
 export const OUTCOME_OVERHEAD_BYTES = 12;
 
-/** A batch that was not evaluated has no outcomes. */
+/** Encodes one batch's outcomes. The list is empty if the leader did not evaluate the batch. */
 export function encodeOutcomes(outcomes: readonly OpOutcome<Bytes, Bytes>[]): Uint8Array {
   let message = '';
   for (const { code, group, result, changes } of outcomes) {

@@ -21,7 +21,7 @@ export class KeyOrder {
   private walkEnd = 0;
   /** Records created since the build began. May contain duplicates and deleted records. */
   private noted: ChunkedInts = new ChunkedInts();
-  /** The length of the queue after the previous step. */
+  /** The length of the `noted` queue when `complete` last returned. */
   private left = 0;
 
   constructor(records: Records, pages: Pages) {

@@ -14,7 +14,10 @@ export class RangeWalk {
   private readonly tree: KeyTree;
   /** Keys that have expired by this time are skipped. */
   private readonly atMs: number;
-  /** The exclusive upper bound. Extended keys sort last, and are always beyond it. */
+  /**
+   * The exclusive upper bound. It always excludes the keys with the 0xff prefix, which sort last
+   * and which only Redis commands can name.
+   */
   private readonly end: KeySpan;
   private place: Place;
   /** Keys left to examine under the client's `limit`. */

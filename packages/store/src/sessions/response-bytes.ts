@@ -1,13 +1,16 @@
 import type { BatchResponse } from '../types.js';
 
-/** Bytes charged per session, excluding its owner's name. Fixed, so that all replicas agree. */
+/**
+ * Bytes that a session counts against `sessionBytesMax`, excluding its owner's name. Fixed, so that
+ * all replicas agree.
+ */
 export const SESSION_OVERHEAD_BYTES = 128;
 const RESPONSE_OVERHEAD_BYTES = 48;
 const EXCEPTION_OVERHEAD_BYTES = 16;
 const COUNTED_BYTES = 32;
 const PREVIOUS_OVERHEAD_BYTES = 96;
 
-/** Returns the bytes charged for a cached response. */
+/** Returns the bytes that a cached response counts against `sessionBytesMax`. */
 export function responseBytes(answer: BatchResponse): number {
   let bytes = RESPONSE_OVERHEAD_BYTES;
   for (const exception of answer.exceptions) {

@@ -1,18 +1,20 @@
 /**
- * The session table as the leader sees it while it evaluates a round. `apply` cannot reject an
- * evaluated batch, so the leader runs the table's admission rules itself, including the batches
- * earlier in the round. It does not change the table.
+ * Predicts which batches of Redis commands the session table will accept, while the leader
+ * evaluates them for one log entry (a round). `apply` cannot reject an evaluated batch, so the
+ * leader checks the table's rules in advance, taking the round's earlier batches into account. The
+ * table is not changed.
  */
 import type { NumberedBatch, RoundAdmission, SessionPosition } from '../types.js';
 import type { SessionTable } from './session-table.js';
 
 /**
- * One session's large replies may fill this fraction of the table. A single reply may exceed it.
+ * One session's large cached replies may use this fraction of `sessionBytesMax`. A single reply may
+ * exceed it.
  */
 const SESSION_SHARE = 1 / 8;
 
 interface Pending extends SessionPosition {
-  /** The bytes of the responses that the round adds to the session. */
+  /** The bytes of the responses that the log entry being built adds to the session's cache. */
   readonly addedBytes: number;
 }
 

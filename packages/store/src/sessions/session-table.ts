@@ -395,7 +395,7 @@ function termOf(batch: CachedBatch): Hashed {
   return { high: batch.digestHigh, low: batch.digestLow };
 }
 
-/** Returns the bytes charged for the cached responses with a sequence below `first`. */
+/** Returns the accounted size of the cached responses with a sequence below `first`. */
 function bytesBelow({ firstOutstanding, batches }: Session, first: number): number {
   const below = Math.min(first - firstOutstanding, batches.length);
   let bytes = 0;

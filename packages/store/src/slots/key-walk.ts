@@ -23,13 +23,13 @@ import {
 import type { KeyWalk, KeyWalkOptions, KeyWatcher } from './types.js';
 
 /**
- * A chunk's work is limited in keys. Reading or changing a leaf counts as one key, and so do this
- * many changed elements or skipped subtrees.
+ * The work for one migration chunk is measured in keys. Reading or changing a leaf of a large
+ * collection counts as one key. So do this many changed elements, or this many skipped subtrees.
  */
 const STEPS_PER_KEY = 4;
 const noRanks: readonly number[] = [];
 
-/** The copying of one large collection. */
+/** The progress of sending one large collection to the target group. */
 interface Transfer {
   readonly key: Bytes;
   readonly diff: TreeDiff;

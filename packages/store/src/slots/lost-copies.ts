@@ -52,8 +52,8 @@ export class LostCopies {
   }
 
   /**
-   * Called when the import ends. If it was committed (`isOpen`), reports the tracked keys as missed
-   * changes.
+   * Called when the import ends. If it was committed (`isOpen`), tells the watchers of the tracked
+   * keys that they have missed a change.
    */
   ended(isOpen: boolean): void {
     if (isOpen && this.#hasOverflowed) this.#observer.missed?.(undefined);

@@ -56,15 +56,19 @@ export function moveKeys(
   return commandDone;
 }
 
-/** Ends any import in progress because its copies cannot be trusted. The migration starts over. */
+/**
+ * Aborts any import of slots in progress, for when the keys copied so far can no longer be trusted.
+ * The migration then starts over.
+ */
 export function abortImport({ engine, slots }: Importer): void {
   engine.changes?.lostCopies.ended(false);
   slots.dropImport();
 }
 
 /**
- * Imports a collection or an edit of one. Returns false if an edit's collection is missing and
- * eviction, being off, cannot explain that.
+ * Imports a collection, or an edit of one that was imported earlier. Returns false if the
+ * collection to edit is missing although eviction is off. With eviction on, a missing collection
+ * counts as evicted.
  */
 function takeCollection(engine: Engine, key: MovedKey, sourceMs: number): boolean {
   const record = key.isEdit ? engine.stored(key) : NONE;

@@ -99,7 +99,10 @@ export class SlotTable implements SlotsView {
     return true;
   }
 
-  /** Ends any import as the `drop` step does, so that its chunks and its `open` are rejected. */
+  /**
+   * Aborts any import of slots, as the `drop` step does. The import's further chunks and its commit
+   * (the `open` step) are then rejected.
+   */
   dropImport(): void {
     if (this.#state.taking === undefined) return;
     this.#state = { ...this.#state, taking: undefined, hasStrays: true };

@@ -71,7 +71,10 @@ const scalars: readonly Scalar[] = [
   'groupCount',
 ];
 const SETTINGS_FIELD = 30;
-/** Packed integers: the position of the flush walk, then each database's boundary. */
+/**
+ * The header field for unfinished database flushes. It holds packed integers:
+ * `PendingFlushes.walked`, then `PendingFlushes.boundaries`.
+ */
 const FLUSHES_FIELD = 31;
 const settingFields: ReadonlyMap<number, SettingName> = new Map(
   settingNames

@@ -26,7 +26,7 @@ import { readGroups, readSlots } from './slots-format.js';
 
 /** Records are inserted in batches of this size, so that their cache misses overlap. */
 const RECORD_BATCH_MAX = 64;
-/** A run of elements takes as long to restore as this many other messages. */
+/** One message of collection elements takes as long to restore as this many other messages. */
 const MESSAGES_PER_RUN = 4;
 /** Limit on presizing the index, in case the header's key count is corrupt. */
 const EXPECTED_MAX = 20_000_000;

@@ -26,7 +26,10 @@ export interface SavedEntry {
   readonly lock: boolean;
 }
 
-/** Some or all of a collection, or a string with an extended key. */
+/**
+ * A key that `SavedEntry` cannot represent: some or all elements of a collection, or a string whose
+ * key only Redis commands can name (an extended key).
+ */
 export interface SavedPart {
   readonly storedKey: Bytes;
   readonly type: ValueType;
@@ -44,7 +47,7 @@ const PART_BYTES: number = 128 * 1024;
 interface OpenCollection extends Omit<SavedPart, 'isLast'> {
   content: Bytes[];
   bytes: number;
-  /** The elements that no earlier part has. */
+  /** The number of elements that have not been returned in a part yet. */
   left: number;
 }
 
@@ -128,7 +131,9 @@ export class SavedEntries {
     else this.open = { ...part, bytes: 0, left: record.treeSize };
   }
 
-  /** Skips the elements of a collection that is not live. */
+  /**
+   * Reads more elements of the current collection. Skips them if it has expired or been deleted.
+   */
   private addElements(
     { bytes, start, end }: SnapshotMessage,
     found: (SavedEntry | SavedPart)[],

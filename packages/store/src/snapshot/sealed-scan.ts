@@ -76,7 +76,7 @@ export class SealedScan {
   /** A copy of the current session's cached responses, as the session may change between chunks. */
   private batches: readonly CachedBatch[] = [];
   private batchOffset = 0;
-  /** A frozen copy of the large collection that is being written, and the rank reached in it. */
+  /** A frozen copy of the large collection being written, and how many of its elements are done. */
   private tree: ElementTree | undefined = undefined;
   private rank = 0;
 
