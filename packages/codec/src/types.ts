@@ -142,8 +142,8 @@ export interface EntryHeader {
   readonly digest: StateDigest | undefined;
   readonly command: EntryCommand | undefined;
   /**
-   * Set in a round: the index of the state against which its commands were evaluated. Its batches
-   * then hold outcomes instead of ops.
+   * Set if the entry holds Redis commands that the leader has evaluated: the log index of the state
+   * that they ran against. The batches then hold results and writes instead of ops.
    */
   readonly evaluatedAfter?: number;
 }

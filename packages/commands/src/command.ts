@@ -23,12 +23,17 @@ export interface Command {
   readonly syntax: string;
   /** The length of `args`, including the name. -n means at least n. */
   readonly arity: number;
-  /** A command that can write, or publish, is evaluated in a round. */
+  /**
+   * 'write' if the command can write or publish. The leader then evaluates it as part of a log
+   * entry.
+   */
   readonly access: 'read' | 'write';
   readonly keys: KeySpec;
   /** The type of a successful reply in RESP3, from which the SDK's return type is derived. */
   readonly reply: ReplyType;
-  /** The write reveals nothing of the keys' values, so it needs no read permission. */
+  /**
+   * Returns true if the write reveals nothing of the keys' values, and so needs no read permission.
+   */
   readonly isBlind?: (args: CommandArgs) => boolean;
   /** With several shards, the keys may be in different slots; the command then runs per shard. */
   readonly fansOut?: true;
@@ -114,7 +119,7 @@ export interface CommandContext {
   readonly keyspace: Keyspace;
   /** Needed only by commands whose reply has another shape in RESP3. */
   readonly protocol: Protocol;
-  /** Unix time in ms. It does not advance during a round. */
+  /** Unix time in ms. It is the same for all commands that are evaluated for one log entry. */
   readonly nowMs: number;
   readonly valueBytesMax: number;
   readonly scripts: ScriptEngine | undefined;
@@ -132,7 +137,8 @@ export interface CommandContext {
   random(): number;
   /**
    * Counts work against the budget of the command, transaction or script, and throws a LimitError
-   * when it is used up. A step is about 0.2 µs. Keyspace methods count their own work.
+   * when the budget is used up. A step is about 0.2 µs of CPU time. Keyspace methods count their
+   * own work.
    */
   charge(steps: number): void;
   /** Records a keyspace event, which is published after the commit. */
@@ -208,6 +214,6 @@ export interface Collection extends ReadonlyOrderedMap {
   put(element: Bytes, value: Bytes): boolean;
   /** Returns whether the element existed. */
   delete(element: Bytes): boolean;
-  /** Deletes the ranks from `start` up to but excluding `end`, in O(log n) time. */
+  /** Deletes the elements at positions `start` up to but excluding `end`, in O(log n) time. */
   deleteRange(start: number, end: number): void;
 }

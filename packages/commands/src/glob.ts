@@ -1,7 +1,7 @@
 /** Glob patterns as in KEYS, SCAN and PSUBSCRIBE: `*`, `?`, `[a-z]`, `[^a]` and `\` escapes. */
 import type { Bytes } from '@cashe/codec';
 
-/** Comparisons per call of `charge`. */
+/** The matcher reports its work to the `charge` callback after this many comparisons. */
 const COMPARISONS_PER_CHARGE = 1024;
 const COMPARISONS_PER_STEP = 16;
 

@@ -1,17 +1,17 @@
 /** The budgets of the command layer. */
 
 /**
- * The work of one command, transaction or script, in steps of about 0.2 µs. Evaluation blocks the
- * leader's event loop, so this must stay well below the election timeout.
+ * The work budget of one command, transaction or script, in steps of about 0.2 µs. Evaluation
+ * blocks the leader's event loop, so this must stay well below the election timeout.
  */
 export const STEPS_MAX = 400_000;
-/** The steps that one command costs before it does anything. */
+/** The fixed cost of a command, in steps of the work budget. */
 export const STEPS_PER_COMMAND = 10;
-/** The steps for a lookup of a key or an element. */
+/** The cost of looking up a key or an element, in steps of the work budget. */
 export const STEPS_PER_ACCESS = 4;
-/** The steps for a change of an element, or the deletion of a range. */
+/** The cost of changing an element or deleting a range, in steps of the work budget. */
 export const STEPS_PER_EDIT = 16;
-/** The bytes that one step copies. */
+/** Copying this many bytes costs one step of the work budget. */
 export const BYTES_PER_STEP = 256;
 
 /**

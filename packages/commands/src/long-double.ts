@@ -64,7 +64,10 @@ export function addLongDoubles(a: Bytes, b: Bytes): Bytes {
   return exact < 0n && text !== '0' ? `-${text}` : text;
 }
 
-/** The steps to charge for `addLongDoubles`. An exponent can stand for thousands of digits. */
+/**
+ * Returns the cost of `addLongDoubles`, in steps of the work budget. An operand with an exponent
+ * costs much more, because it can expand to thousands of digits.
+ */
 export function additionSteps(a: Bytes, b: Bytes): number {
   const length = Math.min(a.length + b.length, 2 * TEXT_BYTES_MAX);
   return 50 + length / 2 + (/[ep]/i.test(a) || /[ep]/i.test(b) ? 2000 : 0);

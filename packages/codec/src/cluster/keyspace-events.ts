@@ -2,7 +2,7 @@
 
 /** Letter n is bit n. The order is part of the log format. */
 const LETTERS = 'KEg$lshzxetdmn';
-/** The classes that `A` stands for. */
+/** The event classes for which the letter `A` is shorthand. */
 const ALL_CLASSES = 'g$lshzxetd';
 
 export const KEYSPACE_EVENTS_MAX: number = 2 ** LETTERS.length - 1;

@@ -90,10 +90,16 @@ export function slotOfKey(key: string): number {
   return hashText(hashTag(key)) & SLOT_MASK;
 }
 
-/** The first byte of an extended key. See commands/stored-key.ts. */
+/**
+ * The first byte of an extended key: the stored form of a Redis key that is empty, not UTF-8 or
+ * outside database 0. See commands/stored-key.ts.
+ */
 export const EXTENDED_KEY_MARK = 0xff;
 
-/** Like `slotOfKey`, for a key inside a buffer. The prefix of an extended key is not hashed. */
+/**
+ * Like `slotOfKey`, for a key inside a buffer. If the key is stored with a prefix (0xff and its
+ * database), the prefix is not hashed.
+ */
 export function slotOfKeyAt(bytes: Uint8Array, start: number, keyEnd: number): number {
   const keyStart = bytes[start] === EXTENDED_KEY_MARK ? start + 2 : start;
   let open = keyStart;

@@ -11,12 +11,18 @@ import { bytesField, uintField } from './binary-fields.js';
 import { valueTypes } from './key-view.js';
 import { DATABASE_COUNT } from './stored-key.js';
 
-/** The log format that added evaluated commands, extended keys and collections. */
+/**
+ * The log format that added Redis commands, collections, and keys that are binary or outside
+ * database 0 (extended keys).
+ */
 export const COMMANDS_FORMAT = 16;
 
-/** Keys are stored keys. A TTL counts from the entry's cluster time, and 0 means no expiry. */
+/**
+ * The kinds of primitive writes. The comments name the fields of an effect. Keys are in the form
+ * that `storedKeyOf` returns. A TTL counts from the log entry's cluster time; 0 means no expiry.
+ */
 export const EffectKind = {
-  /** Replaces `key`, its tags and its TTL with the string `value` and the TTL `first`. */
+  /** Sets `key` to the string `value` with a TTL of `first` ms, and removes its tags. */
   PUT: 1,
   /** Replaces the existing `key`'s value with the string `value`, keeping its TTL and tags. */
   UPDATE: 2,
@@ -24,17 +30,17 @@ export const EffectKind = {
   PATCH: 3,
   /** Deletes the existing `key`. */
   DELETE: 4,
-  /** Gives the existing `key` the TTL `first`. */
+  /** Sets the TTL of the existing `key` to `first` ms. */
   EXPIRE: 5,
-  /** Like PUT, with an empty collection of the type `valueTypes[second]`. */
+  /** Replaces `key` with an empty collection of type `valueTypes[second]` and TTL `first`. */
   CREATE: 6,
   /** Sets the element `argument` of the existing collection `key` to `value`. */
   PUT_ELEMENT: 7,
-  /** Deletes the ranks from `first` up to but excluding `second` of the collection `key`. */
+  /** Deletes the elements at positions `first` up to but excluding `second` from `key`. */
   DELETE_ELEMENTS: 8,
-  /** Replaces the key `argument` with a copy of the existing `key`, with its expiry and tags. */
+  /** Copies the existing `key`, with its expiry and tags, to the key named by `argument`. */
   COPY: 9,
-  /** Deletes all keys of the database `first`. */
+  /** Deletes all keys of the database whose number is `first`. */
   FLUSH: 10,
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
@@ -134,7 +140,7 @@ function isValid(effect: DecodedEffect): boolean {
   return kind !== EffectKind.DELETE_ELEMENTS || first <= second;
 }
 
-/** An extended key has two more bytes than the key that it stores. */
+/** Allows two bytes over the key limit, for the prefix that `storedKeyOf` may add. */
 function isKeyLength(bytes: number): boolean {
   return bytes >= 1 && bytes <= KEY_BYTES_MAX + 2;
 }

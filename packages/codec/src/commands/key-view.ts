@@ -6,7 +6,10 @@ export const valueTypes = ['string', 'hash', 'set', 'zset', 'list', 'stream'] as
 export type ValueType = (typeof valueTypes)[number];
 export type CollectionType = Exclude<ValueType, 'string'>;
 
-/** A map of binary strings in bytewise order of its elements. Ranks count from 0. */
+/**
+ * A map of binary strings, sorted bytewise by its keys, which are called elements. An element's
+ * rank is its position in that order, counted from 0.
+ */
 export interface ReadonlyOrderedMap {
   readonly size: number;
   /** Returns the element's value, or undefined if the map does not have the element. */
@@ -22,22 +25,25 @@ export interface ReadonlyOrderedMap {
 
 /** The one structure behind every collection type. */
 export interface OrderedMap extends ReadonlyOrderedMap {
-  /** The memory that the elements are charged. It depends only on the map's content. */
+  /** The bytes that the elements count against the cache limit. Depends only on the content. */
   readonly bytes: number;
   /** Adds the element or replaces its value. Returns true if it was added. */
   put(element: Bytes, value: Bytes): boolean;
-  /** Deletes a range of ranks, as for `range`, in O(log n) time. */
+  /** Deletes the elements at positions `start` up to but excluding `end`, in O(log n) time. */
   deleteRange(start: number, end: number): void;
   /** Returns a copy in O(1) time. Later changes to either map do not affect the other. */
   fork(): OrderedMap;
 }
 
-/** A live key. It and the forks of its elements are valid until the store changes. */
+/**
+ * The value of a live key. This object, and any fork of its `elements`, is valid only until the
+ * store changes.
+ */
 export interface StoredValue {
   readonly type: ValueType;
   /** A string's value, or '' for a collection. It may be decoded on first access. */
   readonly value: Bytes;
-  /** A collection's elements. Change only a fork. They may be decoded on first access. */
+  /** A collection's elements, which may be decoded on first access. Call `fork` to change them. */
   readonly elements: OrderedMap | undefined;
   /** The length of `value`, or `elements.bytes`. */
   readonly dataBytes: number;
@@ -48,22 +54,26 @@ export interface StoredValue {
 }
 
 export interface KeyPage {
-  /** Stored keys, in no particular order. */
+  /** Keys in the form that `storedKeyOf` returns, in no particular order. */
   readonly keys: readonly Bytes[];
   /** The cursor of the next page, or 0 after the last one. */
   readonly cursor: number;
 }
 
-/** The keys of one group at one cluster time. All keys are stored keys (see stored-key.ts). */
+/** The keys of one group at one cluster time. All keys have the form that `storedKeyOf` returns. */
 export interface KeyView {
   /** The cluster time. Keys that have expired by then do not exist. */
   readonly nowMs: number;
   /**
-   * Whether a result so far depended on an expiry that the log has not recorded yet. A read must
-   * not return such a result, because a later leader might find the key alive.
+   * Whether a lookup or scan has skipped a key that has expired by `nowMs`, but not by the time of
+   * the last applied log entry. A read must not return such a result, because a later leader with a
+   * slower clock might find the key alive.
    */
   readonly metUnloggedExpiry: boolean;
-  /** `isUse` refreshes the key's LRU position, through the leader's recency hints. */
+  /**
+   * With `isUse`, the key counts as read: the leader lists it in a later log entry, which refreshes
+   * its LRU position on all replicas.
+   */
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined;
   /**
    * Examines about `count` keys, starting at cursor 0, and returns the database's live keys among
@@ -76,7 +86,7 @@ export interface KeyView {
   emptyMap(): OrderedMap;
   /** The bytes that a key counts against `cache.max_bytes`, given its `StoredValue.dataBytes`. */
   chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number;
-  /** The largest charge of a single key. */
+  /** The most bytes that a single key may count against `cache.max_bytes`. */
   readonly chargeMax: number;
   /** The room that is left under `noeviction`, possibly negative. Infinity if keys are evicted. */
   readonly bytesLeft: number;

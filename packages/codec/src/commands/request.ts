@@ -13,7 +13,7 @@ export type CommandArgs = readonly Bytes[];
 
 /** One command or one transaction. It is atomic and gets one reply. */
 export interface CommandUnit {
-  /** Exactly one, unless the unit is a transaction. */
+  /** Exactly one command, unless this is a transaction. */
   readonly commands: readonly CommandArgs[];
   /** The reply is an array with the reply of each command, as for EXEC. */
   readonly isTransaction: boolean;
@@ -25,30 +25,33 @@ export interface CommandRequest {
   readonly database: number;
   /** The version of RESP in which the replies are encoded. */
   readonly protocol: Protocol;
-  /** Evaluated in order. */
+  /** The commands and transactions, which are evaluated in order. */
   readonly units: readonly CommandUnit[];
   /** Script sources that the leader loads first. */
   readonly scripts: readonly Bytes[];
   /**
-   * The caller can supply script sources. The leader then stops before a unit that needs an
-   * unknown script and lists it in `missingScripts`, instead of replying NOSCRIPT.
+   * Whether the caller can supply script sources. If so, the leader stops before a command or
+   * transaction that needs an unknown script, and lists the script in `missingScripts` instead of
+   * replying NOSCRIPT.
    */
   readonly suppliesScripts: boolean;
 }
 
 export interface CommandResult {
   /**
-   * One RESP-encoded reply for each of the first units. The remaining units were not evaluated, and
-   * the caller sends them again in a new request.
+   * One RESP-encoded reply per evaluated command or transaction, in order. If there are fewer
+   * replies than the request has `units`, the caller sends the rest again in a new request.
    */
   readonly replies: readonly Bytes[];
-  /** SHA-1 digests of the unknown scripts that the first remaining unit needs. */
+  /**
+   * SHA-1 digests of the unknown scripts that the first unevaluated command or transaction needs.
+   */
   readonly missingScripts: readonly Bytes[];
 }
 
 const none: readonly Bytes[] = Object.freeze([]);
 
-/** Builds the unit for a single command. */
+/** Wraps a single command that is not part of a transaction. */
 export function unitOf(args: CommandArgs): CommandUnit {
   return { commands: [args], isTransaction: false, watches: none };
 }
@@ -133,7 +136,7 @@ export function encodeCommandResult({ replies, missingScripts }: CommandResult):
   return message;
 }
 
-/** Copies what it returns. Throws a CodecError if the result is malformed. */
+/** The result shares no memory with `bytes`. Throws a CodecError if they are malformed. */
 export function decodeCommandResult(bytes: Uint8Array): CommandResult {
   const reader = new FieldReader(binaryOf(bytes));
   const replies: Bytes[] = [];
@@ -146,7 +149,10 @@ export function decodeCommandResult(bytes: Uint8Array): CommandResult {
   return { replies, missingScripts };
 }
 
-/** Appends to a list that starts as the shared empty one, which most requests never replace. */
+/**
+ * Appends to a list. Lists start as the shared, frozen `none`, so that most requests allocate no
+ * array; the first item replaces it with a new one.
+ */
 function appended(list: readonly Bytes[], item: Bytes): readonly Bytes[] {
   if (list === none) return [item];
   (list as Bytes[]).push(item);

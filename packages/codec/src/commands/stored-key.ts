@@ -15,7 +15,7 @@ export function storedKeyOf(database: number, key: Bytes): Bytes {
   return String.fromCharCode(EXTENDED_KEY_MARK, database) + key;
 }
 
-/** Whether the bytes are UTF-8 or an extended key. */
+/** Whether the bytes are a valid key in the store: UTF-8, or 0xff, a database and any bytes. */
 export function isStoredKey(bytes: Uint8Array, start: number, end: number): boolean {
   if (start === end || bytes[start] !== EXTENDED_KEY_MARK) return isUtf8(bytes, start, end);
   return end - start >= 2 && bytes[start + 1]! < DATABASE_COUNT;
@@ -35,7 +35,10 @@ export function slotOfBinary(key: Bytes): number {
   return slotOfKeyAt(bytes, 0, bytes.length);
 }
 
-/** Finds the keys by which `execute` and `query` ops are routed. They must be valid op keys. */
+/**
+ * Chooses the key of an `execute` or `query` op, which only routes the op to a slot. A Redis key
+ * cannot always be used, because an op's key must be non-empty UTF-8.
+ */
 export class RoutingKeys {
   readonly #bySlot = new Map<number, string>();
   #candidate = 0;

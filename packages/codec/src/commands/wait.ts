@@ -13,11 +13,14 @@ export interface CommandWait {
   /** Identifies the waiter across its polls, among the waiters of one principal. */
   readonly id: Bytes;
   readonly database: number;
-  /** A wait without keys removes the waiter. */
+  /** The keys to wait for. An empty list cancels the wait. */
   readonly keys: readonly Bytes[];
   /** Only a key of this type wakes the waiter. */
   readonly type: ValueType;
-  /** The waiter takes elements, so each element wakes one waiter. */
+  /**
+   * The blocked command removes what it finds, as BLPOP does, so each new element wakes only one
+   * waiter.
+   */
   readonly consumes: boolean;
   /** How long the leader may hold the poll. */
   readonly waitMs: number;
@@ -80,7 +83,10 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
   return { id, database, keys, type, consumes, waitMs };
 }
 
-/** The leader keeps ids and keys for long, and a slice would keep the whole request with them. */
+/**
+ * Copies a substring. The leader keeps a waiter's id and keys for a long time, and in V8 a
+ * substring would keep the whole request in memory.
+ */
 function copyOf(slice: Bytes): Bytes {
   return binaryOf(bytesOfBinary(slice));
 }

@@ -28,11 +28,14 @@ export interface MovedKey extends KeyPlace {
   readonly expireAtMs: number;
   readonly tags: readonly string[];
   readonly lock: boolean;
-  /** An index of `valueTypes`. A collection's value is a run of packed elements. */
+  /** An index of `valueTypes`. For a collection, the value holds its encoded elements. */
   readonly type: number;
-  /** The elements are put into the collection that the target already has. */
+  /** If true, the target group edits its copy of the collection instead of replacing it. */
   readonly isEdit: boolean;
-  /** The start and end of each range of ranks that an edit first deletes, one after the other. */
+  /**
+   * The ranges of element positions that an edit deletes before it inserts its elements: start,
+   * end, start, end…
+   */
   readonly deleted: readonly number[];
 }
 
@@ -48,7 +51,10 @@ export interface MovedKeys {
 }
 
 const KEY_FRAMING_BYTES = 48;
-/** The tag of a flag that is set if the chunk has a collection or an extended key. */
+/**
+ * The protobuf tag of a flag that is set if the chunk has a key that only Redis commands can
+ * create: a collection or an extended key.
+ */
 const COMMANDS_TAG = 0x20;
 const noRanks: readonly number[] = [];
 
@@ -98,7 +104,10 @@ export class MovedKeysWriter {
   }
 }
 
-/** Whether the chunk has a collection or an extended key. Does not decode its keys. */
+/**
+ * Whether the chunk has a key that only Redis commands can create (a collection or an extended
+ * key). Does not decode the keys.
+ */
 export function movesCommandKeys(bytes: Uint8Array): boolean {
   const reader = createReader(bytes);
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -191,7 +200,7 @@ function readRanks(reader: WireReader): number[] {
   const ranks: number[] = [];
   reader.packed(ranks);
   if (ranks.length % 2 === 0) return ranks;
-  throw new CodecError('MovedKey: a range of ranks has no end');
+  throw new CodecError('MovedKey: a range of elements to delete has a start but no end');
 }
 
 function checked<P extends KeyPlace>(place: P): P {

@@ -41,7 +41,7 @@ const layouts: readonly (Layout | undefined)[] = byTag(
   opKinds.filter((kind) => kind !== 'query'),
   (kind) => [opRule(kind).tag, layoutOf(kind)],
 );
-/** In a read batch, the tag of an execute op stands for a query. */
+/** `query` and `execute` ops share one protobuf tag. In a read batch it means `query`. */
 const queryLayout = layoutOf('query');
 
 function layoutOf(kind: OpKind): Layout {
@@ -186,7 +186,8 @@ export class OpParser implements Cursor {
     const length = readLength(this, end);
     const bytesMax = this.#valueBytesMax;
     if (length < 0) return this.#fail('the value is truncated');
-    // A request may hold a value of the full size, so only the size of the op limits it.
+    // The value of an `execute` or `query` op is a whole request, which may itself contain a value
+    // of the maximum size. Only the op size limit applies to it.
     if (length > bytesMax && !opRule(op.kind).isEvaluated) {
       return this.#failTooLarge('value', length, bytesMax);
     }

@@ -156,7 +156,8 @@ export class WireWriter {
 
   #varint(value: number): void {
     // The negated comparison also rejects NaN. A value out of range would be encoded incorrectly.
-    if (!(value >= 0 && value <= INTEGER_MAX)) throw new CodecError(`${value} is out of range`);
+    if (!(value >= 0 && value <= INTEGER_MAX))
+      throw new CodecError(`cannot encode ${value}: it must be from 0 to 2^53 - 1`);
     this.#pos = writeVarint(value, this.#bytes, this.#pos);
   }
 

@@ -1,4 +1,7 @@
-/** Hashes. Each field is one element (see shared/names.ts). */
+/**
+ * The hash commands. A field is stored as one element of the key's ordered map (see
+ * shared/names.ts).
+ */
 import { type Bytes, type CommandArgs, mapReply, OK_REPLY, type Reply } from '@cashe/codec';
 import { INT64_MAX, INT64_MIN, int64Of } from '../arguments.js';
 import { type Collection, type Command, type CommandContext, ONE_KEY } from '../command.js';

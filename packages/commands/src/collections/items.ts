@@ -1,4 +1,6 @@
-/** Decodes stored elements into the arguments that write them again, for backups. */
+/**
+ * Converts a collection's stored elements into command arguments that recreate them, for backups.
+ */
 import type { Bytes, CollectionType } from '@cashe/codec';
 import { formatDouble } from './shared/double.js';
 import { nameOf } from './shared/names.js';

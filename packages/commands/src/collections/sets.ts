@@ -1,4 +1,7 @@
-/** Sets. Each member is one element with an empty value (see shared/names.ts). */
+/**
+ * The set commands. A member is stored as an element of the key's ordered map, with an empty value
+ * (see shared/names.ts).
+ */
 import { type Bytes, type CommandArgs, type Reply, setReply } from '@cashe/codec';
 import { parseInt64, SYNTAX_ERROR } from '../arguments.js';
 import {

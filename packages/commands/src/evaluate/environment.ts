@@ -13,7 +13,10 @@ export interface Environment {
   readonly group?: number;
   /** Whether this group serves the slot. Undefined while the cluster has one shard. */
   readonly ownsSlot: ((slot: number) => boolean) | undefined;
-  /** Called when an atomic unit spans slots. Undefined skips that check. */
+  /**
+   * Called when a command, transaction or script was atomic across several slots, which only works
+   * while the cluster has one shard. If undefined, such use is not detected.
+   */
   readonly onSpannedSlots: (() => void) | undefined;
   readonly scripts: ScriptEngine | undefined;
   readonly watches: WatchedKeys;
@@ -26,11 +29,11 @@ export interface Environment {
   looked(found: boolean): void;
 }
 
-/** The leader's registry of the keys that clients WATCH. Keys are stored keys. */
+/** The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns. */
 export interface WatchedKeys {
-  /** Starts watching the key. Returns a stamp, without spaces, that identifies the registration. */
+  /** Starts watching the key. Returns an id of the registration (a stamp), which has no spaces. */
   register(key: Bytes): Bytes;
-  /** False if the key has changed since the stamp was issued, or if that is no longer known. */
+  /** False if the key has changed since `register` returned `stamp`, or if that cannot be told. */
   isUnchanged(key: Bytes, stamp: Bytes): boolean;
 }
 
@@ -42,7 +45,9 @@ export interface Authorizer {
   check(permission: 'read' | 'write', key: Bytes): Bytes | undefined;
 }
 
-/** A message or keyspace event to send to subscribers once the round has committed. */
+/**
+ * A message or keyspace event to send to subscribers once its command's log entry has committed.
+ */
 export type Publication =
   | {
       readonly kind: 'message';

@@ -37,11 +37,14 @@ import type { Overlay } from './overlay.js';
 export interface Caller {
   /** Undefined if the caller may do everything. */
   readonly authorizer: Authorizer | undefined;
-  /** The request is a query, in which writes are rejected. */
+  /** The request came as a `query` op, which is not logged, so commands that write are rejected. */
   readonly isReadOnly: boolean;
 }
 
-/** Thrown if a unit's first key is in a slot of another group. The caller sends it there. */
+/**
+ * Thrown if the first key of a command or transaction is in a slot that another group owns. The
+ * caller then sends it to that group.
+ */
 export class ForeignSlot {}
 
 const OVER_BUDGET =
@@ -56,18 +59,21 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   readonly scripts: ScriptEngine | undefined;
   keyspace: Keyspace;
   protocol: Protocol = 2;
-  /** The work of all units so far. */
+  /** The work of all commands evaluated so far, in steps of about 0.2 µs. */
   stepsUsed = 0;
   readonly #databases: (Keyspace | undefined)[] = [];
   #caller: Caller = { authorizer: undefined, isReadOnly: true };
   #stepsLimit = 0;
-  /** The unit's first key, and its slot once that is needed. */
+  /** The first key that the current command or transaction used, and its slot (-1 until needed). */
   #firstKey: Bytes | undefined;
   #slot = -1;
-  /** The unit is a single command that may run per shard, so its slots may differ. */
+  /** A single command such as MGET is running, whose keys may be in different slots. */
   #fansOut = false;
   #spansSlots = false;
-  /** The caller runs the unit on every shard, so it may cover a whole database. */
+  /**
+   * The caller runs this command or transaction on every shard, so commands that cover a whole
+   * database, such as KEYS, are allowed.
+   */
   #isPerShard = false;
   #isReading = false;
   #edited: OpenCollection[] = [];
@@ -81,7 +87,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.keyspace = this.database(0);
   }
 
-  /** Whether the last unit was atomic across slots. */
+  /** Whether the last command or transaction was atomic across several slots. */
   get spansSlots(): boolean {
     return this.#spansSlots;
   }
@@ -92,7 +98,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.select(database);
   }
 
-  /** Throws a LimitError or ForeignSlot, after which the caller must roll the overlay back. */
+  /**
+   * Runs one command or transaction. If it throws a LimitError or ForeignSlot, the caller must roll
+   * back the writes in the overlay.
+   */
   runUnit({ commands, isTransaction, watches }: CommandUnit): Reply {
     this.#stepsLimit = ++this.stepsUsed + STEPS_MAX;
     this.#firstKey = undefined;
@@ -124,7 +133,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     throw new LimitError(`EXECABORT Transaction discarded because of: ${error}`);
   }
 
-  /** A token is the stamp, a space, 1 or 0 for whether the key existed, and the stored key. */
+  /**
+   * Returns a WATCH token: the registration's id, a space, 1 or 0 for whether the key exists, and
+   * the key in its stored form.
+   */
   watch(key: Bytes): Bytes {
     const exists = this.keyspace.type(key) === undefined ? 0 : 1;
     const stored = storedKeyOf(this.keyspace.index, key);
@@ -135,12 +147,14 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const space = token.indexOf(' ');
     const stored = token.slice(space + 2);
     this.charge(STEPS_PER_COMMAND);
-    // Another shard's stamp never matches, and a client would retry that abort forever.
+    // Fail with CROSSSLOT if the watched key is in another shard. Its token could never match here,
+    // and the client would retry the aborted transaction forever.
     this.useKey(keyOfStored(stored));
     if (!this.environment.watches.isUnchanged(stored, token.slice(0, space))) return false;
     if (!this.mayRead(keyOfStored(stored))) return false;
     if (this.overlay.hasChanged(stored)) return false;
-    // A key can expire or be flushed without a change that the registry would see.
+    // The registry of watched keys can miss an expiry or a flush, so also check that the key exists
+    // exactly if it did at WATCH.
     return (this.overlay.lookup(stored, false) === undefined) === (token[space + 1] === '0');
   }
 
@@ -277,7 +291,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   charge(steps: number): void {
     this.stepsUsed += steps;
     if (this.stepsUsed <= this.#stepsLimit) return;
-    // A large charge may be for work that now never runs, so count only up to the limit.
+    // Callers count work before doing it, and this work will now not run. So record only the steps
+    // up to the limit.
     this.stepsUsed = this.#stepsLimit + 1;
     throw new LimitError(OVER_BUDGET);
   }

@@ -1,6 +1,7 @@
 /**
- * Evaluates requests in order over one overlay, so that each sees the writes of those before it.
- * The store is not changed; the caller logs the effects. See docs/internals.md#commands.
+ * Evaluates requests in order over one write buffer (the overlay), so that each request sees the
+ * writes of those before it. The store is not changed; the caller logs the buffered writes. See
+ * docs/internals.md#commands.
  */
 import {
   type Bytes,
@@ -18,26 +19,34 @@ import { type Caller, Evaluation, ForeignSlot } from './evaluation.js';
 import { Overlay, type Savepoint } from './overlay.js';
 
 export interface RequestBudget {
-  /** The room for the request's replies and effects. A unit that does not fit is left undone. */
+  /**
+   * The bytes available for the request's replies and writes. Evaluation stops before a command or
+   * transaction that does not fit.
+   */
   readonly bytesLeft: number;
-  /** A unit that needs more than this can never fit, and gets an error. */
+  /**
+   * A command or transaction whose reply and writes exceed this can never fit, and gets an error.
+   */
   readonly unitBytesMax: number;
   /** The part of `bytesLeft` that replies may use. */
   readonly replyBytesLeft: number;
-  /** Checked between units. The remaining ones are left undone. */
+  /** Whether time is up. Checked between commands or transactions; the rest are not evaluated. */
   isOverdue(): boolean;
 }
 
 export interface EvaluatedRequest extends CommandResult {
-  /** The encoded effects of each unit that wrote. Each takes one revision. */
+  /** The encoded writes of each command or transaction that wrote. Each item gets one revision. */
   readonly changes: readonly Bytes[];
   /** An upper bound on the encoded size of the replies and changes. */
   readonly bytes: number;
 }
 
-/** An upper bound on the framing of one reply and one change. */
+/** An upper bound on the encoding overhead of one command's reply and writes in a log entry. */
 const FRAMING_BYTES = 12;
-/** A first reply up to this size is not subject to `replyBytesLeft`, so plain writes proceed. */
+/**
+ * A request's first reply is exempt from `replyBytesLeft` up to this size, so that ordinary writes
+ * still succeed when there is little room for replies.
+ */
 const SMALL_REPLY_BYTES = 256;
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 const MISROUTED =
@@ -46,7 +55,7 @@ const MISROUTED =
 const MISSING_SCRIPTS_MAX = 16;
 const DIGEST_BYTES = 42;
 const ABORTED_STEPS = 2000;
-/** The cost of hashing and caching a script source, however short it is. */
+/** The minimum cost of hashing and caching a script source, in steps of the work budget. */
 const STEPS_PER_SOURCE = 20;
 const none: readonly Bytes[] = Object.freeze([]);
 
@@ -70,7 +79,9 @@ export class Evaluator {
     return this.#evaluation.stepsUsed;
   }
 
-  /** Whether a result depends on an expiry that is not in the log yet. */
+  /**
+   * Whether a result treats a key as expired although the log's clock has not reached its expiry.
+   */
   get metUnloggedExpiry(): boolean {
     return this.#environment.view.metUnloggedExpiry;
   }
@@ -80,7 +91,10 @@ export class Evaluator {
     return this.#overlay.publications;
   }
 
-  /** Evaluates as many of the request's units as the budget allows, each of them atomically. */
+  /**
+   * Evaluates as many of the request's commands and transactions as the budget allows, each of them
+   * atomically.
+   */
   evaluate(request: CommandRequest, caller: Caller, budget: RequestBudget): EvaluatedRequest {
     const overlay = this.#overlay;
     const { protocol, units } = request;
@@ -96,7 +110,8 @@ export class Evaluator {
       const mayList = bytes + MISSING_SCRIPTS_MAX * DIGEST_BYTES <= budget.bytesLeft;
       if (request.suppliesScripts && !mayList) break;
       if (request.suppliesScripts) missingScripts = this.#missingScripts(unit);
-      // Leave WATCH to a later query: applying this round's earlier writes would invalidate it.
+      // Stop before a WATCH, which the caller then sends again as a read-only query. If it were
+      // registered now, applying the earlier writes of this log entry would count as a change.
       if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
       const savepoint = overlay.savepoint();
       let reply = this.#run(unit, savepoint, budget.unitBytesMax);
@@ -125,7 +140,8 @@ export class Evaluator {
       replyBytes += reply.length;
       replies.push(reply);
       if (overlay.effects.length > savepoint.effectCount) changes.push(this.#change(savepoint));
-      // The caller runs such a command again on each shard, which must precede the later units.
+      // A command such as MSET had keys in other shards. The caller splits it by shard and sends it
+      // again, and the commands after it must not run before that.
       if (reply.startsWith('-CROSSSLOT') && fansOut(unit)) break;
     }
     return {
@@ -136,7 +152,10 @@ export class Evaluator {
     };
   }
 
-  /** Returns the unit's encoded reply, or undefined if the unit belongs to another group. */
+  /**
+   * Returns the encoded reply of a command or transaction, or undefined if its keys belong to
+   * another group.
+   */
   #run(unit: CommandUnit, savepoint: Savepoint, bytesMax: number): Bytes | undefined {
     const evaluation = this.#evaluation;
     const { keyspace, protocol } = evaluation;
@@ -154,7 +173,8 @@ export class Evaluator {
         evaluation.stepsUsed += ABORTED_STEPS;
       }
       if (error instanceof LimitError) return encodeReply(errorReply(error.message), protocol);
-      // A bug in a command must not stop the leader: the retry would stop the next one too.
+      // A bug in a command must not crash the leader: the client's retry would crash the next
+      // leader too.
       return encodeReply(errorReply(`ERR internal error: ${describe(error)}`), protocol);
     } finally {
       evaluation.keyspace = keyspace;
@@ -168,7 +188,10 @@ export class Evaluator {
       : effects.slice(effectCount).join('');
   }
 
-  /** Under `noeviction`, takes the memory that the unit needs. Returns false if there is none. */
+  /**
+   * Under `noeviction`, reserves the memory for the writes since the savepoint. Returns false if
+   * too little is left.
+   */
   #hasMemory(savepoint: Savepoint): boolean {
     if (this.#bytesLeft === Number.POSITIVE_INFINITY) return true;
     if (this.#overlay.effects.length === savepoint.effectCount) return true;
@@ -180,7 +203,7 @@ export class Evaluator {
     return true;
   }
 
-  /** A source that does not compile is ignored. The unit that needs it then gets NOSCRIPT. */
+  /** Caches a script source. If it cannot be loaded, the command that needs it gets NOSCRIPT. */
   #load(source: Bytes): void {
     this.#evaluation.stepsUsed += STEPS_PER_SOURCE + source.length / 4;
     try {
@@ -202,7 +225,10 @@ export class Evaluator {
   }
 }
 
-/** Whether the unit can be sent in a `query` op. An unknown command only gets an error. */
+/**
+ * Whether the command or transaction only reads, and so can be sent in a `query` op. An unknown
+ * command counts as a read, because it only gets an error.
+ */
 export function isReadOnlyUnit({ commands }: CommandUnit): boolean {
   return commands.every((args) => commandNamed(args[0]!)?.access !== 'write');
 }

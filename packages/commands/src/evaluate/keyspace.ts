@@ -1,4 +1,7 @@
-/** A database as commands see it. Each write changes the overlay and records its effect. */
+/**
+ * A database as commands see it. Each write is buffered in the overlay, which also records it for
+ * the log.
+ */
 import {
   type Bytes,
   type CollectionType,
@@ -30,15 +33,15 @@ export interface KeyspaceUser {
   /** Reports a cache hit or miss. */
   looked(found: boolean): void;
   mayRead(key: Bytes): boolean;
-  /** Registers a collection to be finished after the current command. */
+  /** Registers an edited collection, so that its `finish` is called after the current command. */
   edited(collection: OpenCollection): void;
 }
 
-/** An element is a user's value plus a few bytes of encoding, such as a score. */
+/** How far an element may exceed the value size limit, to allow for encoding such as a score. */
 const ELEMENT_OVERHEAD_BYTES = 64;
-/** Elements are read in runs of this length, so that the budget can stop a huge range. */
+/** Elements are read in chunks of this many, so that the work budget can stop a huge range. */
 const RANGE_RUN = 1024;
-/** Runs are shorter if they could otherwise copy more than this before they are charged. */
+/** Chunks are shorter if they could otherwise copy more than this between two budget checks. */
 const RANGE_RUN_BYTES = 32 * 1024 * 1024;
 
 export class OverlayKeyspace implements Keyspace {
@@ -226,12 +229,18 @@ export class OverlayKeyspace implements Keyspace {
   }
 }
 
-/** Looks its key up on every call, so that several handles of one key agree. */
+/**
+ * A handle of a collection. It looks its key up on every call, so that it sees the writes made
+ * through other handles of the same key.
+ */
 export class OpenCollection implements Collection {
   readonly #user: KeyspaceUser;
   readonly #key: Bytes;
   readonly #type: CollectionType;
-  /** The store's value, which is decoded only once. It is unused after the key has changed. */
+  /**
+   * The key's value in the store, cached so that it is decoded only once. It is ignored once a
+   * command has changed the key.
+   */
   #unchanged: StoredValue | undefined;
   #isEdited = false;
 
@@ -354,7 +363,10 @@ function checkSize(bytes: number, bytesMax: number): void {
   throw new CommandError(`ERR string exceeds maximum allowed size of ${limit}`);
 }
 
-/** A key that does not fit by itself would evict every other key, and then itself. */
+/**
+ * Rejects a value that alone exceeds the shard's memory limit, unless it is smaller than the key's
+ * value in the store. It would evict every other key, and then itself.
+ */
 function checkCharge({ view }: Overlay, key: Bytes, value: StoredValue): void {
   if (view.chargeOf(key, value.dataBytes, value.expireAtMs > 0) <= view.chargeMax) return;
   const stored = view.lookup(key, false);

@@ -1,6 +1,7 @@
 /**
- * The overlay: the writes of a round, buffered on top of the store. Reads fall through to the
- * store. Each write also records its effect for the log, and can be undone back to a savepoint.
+ * The overlay: the writes of the commands that are evaluated for one log entry, buffered on top of
+ * the store. Reads fall through to the store. Each write also records its effect for the log, and
+ * can be undone back to a savepoint.
  */
 import {
   type Bytes,
@@ -19,7 +20,7 @@ export interface Savepoint {
   readonly outputBytes: number;
 }
 
-/** The keys written since the last flush of their database. Null marks a deleted key. */
+/** The buffered value of each written key. Null marks a deleted key. */
 type Written = Map<Bytes, StoredValue | null>;
 
 type Undo =
@@ -34,7 +35,10 @@ export class Overlay {
   /** The size of all effects and publications. */
   outputBytes = 0;
   #written: Written = new Map();
-  /** A bit set of the databases whose keys in the store are flushed. */
+  /**
+   * A bit set of the databases that a buffered flush has emptied. Their keys in the store are
+   * hidden.
+   */
   #flushed = 0;
   readonly #undo: Undo[] = [];
   /** Maps that were forked after the last savepoint, and so may be changed in place. */
@@ -50,7 +54,7 @@ export class Overlay {
     return this.#isFlushed(databaseOfStored(key)) ? undefined : this.view.lookup(key, isUse);
   }
 
-  /** Whether the round has changed the key. */
+  /** Whether a buffered write or flush has changed the key. */
   hasChanged(key: Bytes): boolean {
     if (this.#written.has(key)) return true;
     return this.#isFlushed(databaseOfStored(key)) && this.view.lookup(key, false) !== undefined;
@@ -85,7 +89,7 @@ export class Overlay {
 
   flush(database: number): void {
     this.#undo.push({ key: undefined, written: this.#written, flushed: this.#flushed });
-    // The round's keys in this database stay in the map, marked as deleted, so that a WATCH of them
+    // The database's buffered keys stay in the map, marked as deleted, so that a WATCH of them
     // still sees a change.
     const kept: Written = new Map();
     for (const [key, value] of this.#written) {
@@ -95,7 +99,7 @@ export class Overlay {
     this.#flushed |= 1 << database;
   }
 
-  /** The number of keys written in this round, which `flush`, `size` and `scan` iterate over. */
+  /** The number of keys with buffered writes, which `flush`, `size` and `scan` iterate over. */
   get writtenCount(): number {
     return this.#written.size;
   }
@@ -165,8 +169,8 @@ export class Overlay {
       seen.add(key);
       const before = previous === undefined ? this.view.lookup(key, false) : previous;
       const after = this.#written.get(key);
-      // Only a new key is charged for its TTL, so that EXPIRE works in a full cache, as `touch`
-      // does.
+      // Count the memory overhead of a TTL only for a new key, so that EXPIRE works in a full
+      // cache, as the `touch` op does.
       if (before) bytes -= this.view.chargeOf(key, before.dataBytes, false);
       if (after) bytes += this.view.chargeOf(key, after.dataBytes, !before && after.expireAtMs > 0);
       entries += (after ? 1 : 0) - (before ? 1 : 0);

@@ -119,7 +119,8 @@ function matching(context: CommandContext, pattern: Bytes, keys: Bytes[]): Bytes
 
 function allKeys(context: CommandContext, pattern: Bytes): Bytes[] {
   const { keyspace } = context;
-  // A longer pattern has a wildcard or matches no key, even if every byte is escaped.
+  // Only a short pattern can be the literal name of a key: even with every byte escaped, a key
+  // takes at most twice the key size limit.
   const isShort = pattern.length <= 2 * KEY_BYTES_MAX;
   if (isShort) context.charge(pattern.length / PATTERN_BYTES_PER_STEP);
   const literal = isShort ? literalOf(pattern) : undefined;
@@ -166,7 +167,7 @@ function cursorOf(text: Bytes): number {
   return Number(text) < 0 ? Number.POSITIVE_INFINITY : Math.abs(Number(text));
 }
 
-/** Scans from a random cursor to the end, and then from the start, until it meets keys. */
+/** Scans from a random cursor, wrapping around once, and picks from the first non-empty page. */
 function randomKey(context: CommandContext): Bytes | null {
   const { keyspace } = context;
   if (keyspace.size() === 0) return null;

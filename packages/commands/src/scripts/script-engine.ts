@@ -18,8 +18,9 @@ export interface ScriptCall {
 
 export interface ScriptEngine {
   /**
-   * Caches a script and returns its SHA-1 digest. With a context, it also compiles the script at
-   * the context's expense, and throws a CommandError if it is invalid. Otherwise `run` does that.
+   * Caches a script and returns its SHA-1 digest. With a context, it also compiles the script,
+   * counts that against the context's work budget, and throws a CommandError if the script is
+   * invalid. Without one, `run` compiles it.
    */
   load(source: Bytes, context?: ScriptContext): Bytes;
   has(digest: Bytes): boolean;

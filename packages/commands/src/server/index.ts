@@ -65,7 +65,8 @@ export const serverCommands: readonly Command[] = [
     keys: NO_KEYS,
     reply: 'status',
     isNoScript: true,
-    // The connection holds the watches, and a transaction has checked them before this runs.
+    // Nothing to do here: the connection keeps the watched keys, and a transaction has checked them
+    // before its UNWATCH runs.
     run: () => OK_REPLY,
   },
   {

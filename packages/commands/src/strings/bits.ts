@@ -8,7 +8,7 @@ import { spanOf } from './ranges.js';
 const BAD_OFFSET = 'ERR bit offset is not an integer or out of range';
 /** Redis's limit. SETBIT is also subject to `cache.max_value_bytes`. */
 const OFFSET_MAX = 2 ** 32 - 1;
-/** The bytes that a loop over a string examines in one step. */
+/** Examining this many bytes of a string costs one step of the work budget. */
 const EXAMINED_BYTES_PER_STEP = 32;
 
 export const bitCommands: readonly Command[] = [

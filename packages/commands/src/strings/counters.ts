@@ -78,7 +78,7 @@ export const counterCommands: readonly Command[] = [
 /** The sum of two integers below this is exact as a number. */
 const SMALL_MAX = 2 ** 52;
 
-/** Returns a bigint only for a large value, to keep them off the hot path. */
+/** Returns a bigint only for a large value, because bigint arithmetic is slow. */
 function exactIntegerOf(text: Bytes): number | bigint {
   const value = integerOf(text);
   return Math.abs(value) < SMALL_MAX ? value : int64Of(text);

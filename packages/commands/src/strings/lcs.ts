@@ -4,7 +4,10 @@ import { integerOf, SYNTAX_ERROR } from '../arguments.js';
 import { type Command, type Keyspace, TWO_KEYS } from '../command.js';
 import { CommandError } from '../errors.js';
 
-/** The work budget thereby limits the table to 6.4 million cells, so that 16 bits hold a length. */
+/**
+ * This many cells of the LCS table cost one step of the work budget. That limits the table to 6.4
+ * million cells, so every subsequence length fits in 16 bits.
+ */
 const CELLS_PER_STEP = 16;
 
 export const lcsCommand: Command = {
@@ -64,7 +67,10 @@ interface Run {
   readonly length: number;
 }
 
-/** Returns the subsequence as runs, the last one first. Ties are broken as in Redis. */
+/**
+ * Returns the longest common subsequence as its contiguous parts, the last one first. Ties are
+ * broken as in Redis.
+ */
 function commonRuns(a: Bytes, b: Bytes): Run[] {
   const width = b.length + 1;
   const table = prefixLengths(a, b);

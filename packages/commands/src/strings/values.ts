@@ -220,7 +220,10 @@ interface Options {
   time: Bytes;
 }
 
-/** An option may be repeated, but not combined with an alternative to it. */
+/**
+ * Parses the options of SET or GETEX. An option may be repeated, but not combined with one that it
+ * excludes, such as NX with XX.
+ */
 function optionsOf(args: CommandArgs, command: 'set' | 'getex'): Options {
   const isSet = command === 'set';
   const options: Options = { condition: '', returnsOld: false, lifetime: '', time: '' };

@@ -114,7 +114,7 @@ function existing(
   const record = engine.find(effect, engine.nowMs);
   const isString = record !== NONE && engine.records.typeOf(record) === STRING_TYPE;
   if (record !== NONE && (what === 'key' || isString === (what === 'string'))) return record;
-  throw new StateMachineError(`an effect of kind ${effect.kind} names no existing ${what}`);
+  throw new StateMachineError(`cannot apply effect kind ${effect.kind}: its ${what} is missing`);
 }
 
 function store(engine: Engine, write: Write, content: Content | undefined): number {

@@ -594,7 +594,8 @@ export class Engine {
       return;
     }
     const victim = this.list.coldest();
-    if (victim === NONE) throw new StateMachineError('an empty cache is above its limits');
+    if (victim === NONE)
+      throw new StateMachineError('the cache exceeds its limits but has no key to evict');
     if (this.databases.isFlushed(victim)) {
       this.expire(victim);
       return;

@@ -392,7 +392,8 @@ export class Pages {
 
   private page(number: number): Page {
     const page = this.pages[number];
-    if (page === undefined) throw new StateMachineError('a record has no item');
+    if (page === undefined)
+      throw new StateMachineError('a record points to a memory page that does not exist');
     return page;
   }
 }

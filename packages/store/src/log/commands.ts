@@ -97,10 +97,12 @@ function toMessage(command: Exclude<EntryCommand, MoveKeys>): CommandMessage {
 function fromMessage({ $case: kind, value }: CommandMessage): EntryCommand {
   switch (kind) {
     case 'setAccess':
-      if (value.policy === undefined) throw new CodecError('SetAccessCommand: no policy');
+      if (value.policy === undefined)
+        throw new CodecError('SetAccessCommand: the policy is missing');
       return { kind, ...value, policy: policyOf(value.policy) };
     case 'changeSettings':
-      if (value.changes === undefined) throw new CodecError('ChangeSettingsCommand: no changes');
+      if (value.changes === undefined)
+        throw new CodecError('ChangeSettingsCommand: the changes field is missing');
       return { kind, ...value, changes: changesOf(value.changes) };
     case 'splitGroup': {
       const { isAutomatic, ...split } = value;

@@ -62,7 +62,7 @@ function isExtended({ bytes, keyStart, keyEnd }: KeySpan): boolean {
 function readStoredHint(reader: WireReader): KeySpan {
   const key = { bytes: reader.bytes, keyStart: reader.start(), keyEnd: reader.pos };
   if (isStoredKey(key.bytes, key.keyStart, key.keyEnd)) return key;
-  throw new CodecError('entry: a recency hint is not a stored key');
+  throw new CodecError('entry: the list of recently read keys has a malformed key');
 }
 
 /** Returns an upper bound on the encoded size, excluding any command. */
@@ -178,8 +178,11 @@ function checkEntry({ header, batches }: EntryPayload): void {
   check(formatVersion >= formatVersionOf(command), 'a format that supports the command');
   check(formatVersion >= formatOfHints(recencyHints), 'a format that supports extended keys');
   if (header.evaluatedAfter !== undefined) {
-    check(formatVersion >= COMMANDS_FORMAT, 'a format that supports rounds');
-    check(command === undefined && !header.restartLeases, 'only batches in a round');
+    check(formatVersion >= COMMANDS_FORMAT, 'a format that supports Redis commands');
+    check(
+      command === undefined && !header.restartLeases,
+      'no header command or TTL reset together with Redis commands',
+    );
   }
   check(envelopes.length === batches.length, 'one envelope per batch');
   check(command === undefined || batches.length === 0, 'no batches with a command');
@@ -189,7 +192,10 @@ function checkEntry({ header, batches }: EntryPayload): void {
     ops += opCount;
     let previous = -1;
     for (const { index } of verdicts) {
-      check(index > previous && index < opCount, 'ascending verdicts within the batch');
+      check(
+        index > previous && index < opCount,
+        'the indexes of rejected ops to ascend and be within the batch',
+      );
       previous = index;
     }
   }

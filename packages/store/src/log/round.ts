@@ -53,7 +53,7 @@ export function decodeOutcomes(batch: Uint8Array, opCount: number): DecodedOutco
     outcomes.push(readOutcome(reader, batch));
   }
   if (outcomes.length > 0 && outcomes.length !== opCount) {
-    throw new CodecError(`the batch does not hold the outcomes of ${opCount} ops`);
+    throw new CodecError(`the batch has ${opCount} ops but ${outcomes.length} outcomes`);
   }
   return outcomes;
 }

@@ -42,7 +42,8 @@ export class MessageBuffer {
     }
     let length = 0;
     for (let at = 1; ; at++) {
-      if (at > LENGTH_BYTES_MAX) throw new StateMachineError('snapshot: a length is too long');
+      if (at > LENGTH_BYTES_MAX)
+        throw new StateMachineError('snapshot: the length prefix of a message is too long');
       const byte = this.byteAt(at);
       if (byte === undefined) return undefined;
       length += (byte & 0x7f) << (7 * (at - 1));

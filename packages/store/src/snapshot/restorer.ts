@@ -102,7 +102,7 @@ class SnapshotRestorer implements Restorer {
   private restoreMessage(message: SnapshotMessage): void {
     const { field } = message;
     if (this.large !== undefined && field !== SnapshotField.elements) {
-      throw damaged('a collection lacks elements');
+      throw damaged('a collection has fewer elements than its record declares');
     }
     if (field === SnapshotField.record && this.store !== undefined) {
       this.queueRecord(readRecord(message));

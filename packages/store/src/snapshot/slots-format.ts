@@ -95,6 +95,7 @@ function splitOf([group = 0, ...numbers]: readonly number[]): Split {
 function readNumbers(reader: Reader, countMin: number): number[] {
   const numbers: number[] = [];
   reader.packed(numbers);
-  if (numbers.length < countMin) throw new CodecError('snapshot slots: a number is missing');
+  if (numbers.length < countMin)
+    throw new CodecError('snapshot slots: a migration, split or group has too few fields');
   return numbers;
 }

@@ -1,4 +1,4 @@
-/** A list: each element is a position, and its value is the list's item. */
+/** A list is stored as an ordered map from sortable positions (see positions.ts) to its items. */
 import type { Bytes } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';
 import { positionBetween } from './positions.js';

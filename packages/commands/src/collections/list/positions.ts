@@ -8,7 +8,10 @@ import type { Bytes } from '@cashe/codec';
 /** An integer from -120 to 119 is the single byte `ZERO_BYTE + integer`. */
 const ZERO_BYTE = 0x80;
 const SINGLE_BYTE_END = 120;
-/** Any other integer starts with a byte below or above these, by its number of further bytes. */
+/**
+ * Any other integer starts with a byte outside this range: below it if the integer is negative,
+ * otherwise above. The distance from the range is the number of bytes that follow.
+ */
 const LOWEST_SINGLE_BYTE = ZERO_BYTE - SINGLE_BYTE_END;
 const HIGHEST_SINGLE_BYTE = ZERO_BYTE + SINGLE_BYTE_END - 1;
 
@@ -46,7 +49,10 @@ function decode(position: Bytes, start: number): number {
   return isNegative ? -magnitude - 1 : magnitude;
 }
 
-/** Returns a short position between two others. Undefined stands for an end of the list. */
+/**
+ * Returns a short position that sorts between `low` and `high`. Pass undefined for a missing
+ * neighbour at either end of the list.
+ */
 export function positionBetween(low: Bytes | undefined, high: Bytes | undefined): Bytes {
   if (low === undefined) return encode(high === undefined ? 0 : decode(high, 0) - 1);
   if (high === undefined) return encode(decode(low, 0) + 1);

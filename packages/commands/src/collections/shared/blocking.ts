@@ -22,7 +22,7 @@ export function timeoutMsOf(text: Bytes): number {
   return checkTimeoutMs(timeoutMs > Number(INT64_MAX) ? -1 : timeoutMs);
 }
 
-/** The wait of a command that pops from the first of the keys that has an element. */
+/** Describes how a blocking pop, such as BLPOP, waits for one of the keys to get an element. */
 export function waitToPop(keys: readonly Bytes[], timeout: Bytes): Blocking {
   return { keys, timeoutMs: timeoutMsOf(timeout), consumes: true, timeoutReply: NULL_ARRAY };
 }

@@ -20,7 +20,8 @@ export function readDouble(text: Bytes): number {
   const [, sign, whole, fraction = '', power = '0'] = match;
   const mantissa = Number(`0x${whole}${fraction}`) * (sign === '-' ? -1 : 1);
   const exponent = Number(power) - 4 * fraction.length;
-  // The power is applied in halves, because it may be out of range by itself.
+  // Multiply in two halves, because 2 ** exponent alone may overflow or underflow although the
+  // result does not.
   const half = Math.trunc(exponent / 2);
   return mantissa === 0 ? mantissa : mantissa * 2 ** half * 2 ** (exponent - half);
 }

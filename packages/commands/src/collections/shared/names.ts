@@ -11,7 +11,10 @@ const HASHED_BYTES_PER_STEP = 128;
 /** All hashes are less than this. */
 export const HASH_END: number = 2 ** 31;
 
-/** The hash is FNV-1a without its lowest bit. It is part of the stored format. */
+/**
+ * Returns the name prefixed with its hash, which is FNV-1a without the lowest bit. The hash is part
+ * of the stored format and must not change.
+ */
 export function elementOf(context: CommandContext, name: Bytes): Bytes {
   if (name.length > HASHED_BYTES_PER_STEP) context.charge(name.length / HASHED_BYTES_PER_STEP);
   let hash = 0x811c9dc5 | 0;
@@ -36,10 +39,13 @@ export function hashOf(element: Bytes): number {
 /** A name and its stored value. */
 export type Entry = readonly [name: Bytes, value: Bytes];
 
-/** Up to this size a collection is scanned in one page and is returned in a readable order. */
+/**
+ * Up to this many elements, a collection is scanned in one page, and replies list it sorted instead
+ * of in hash order.
+ */
 export const SMALL_SIZE_MAX = 512;
 
-/** Converts the result of `Collection.range`. */
+/** Converts the alternating elements and values of `Collection.range` into name-value pairs. */
 export function entriesOf(items: readonly Bytes[]): Entry[] {
   const entries: Entry[] = [];
   for (let at = 0; at < items.length; at += 2) entries.push([nameOf(items[at]!), items[at + 1]!]);
@@ -50,7 +56,7 @@ export function compareBytes(a: Bytes, b: Bytes): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Charges the work budget for a sort of this length. */
+/** Counts the cost of sorting `count` items against the command's work budget. */
 export function chargeSort(context: CommandContext, count: number): void {
   context.charge((count * Math.log2(count + 1)) / 4);
 }

@@ -4,13 +4,16 @@ import { INT64_MAX, INT64_MIN, integerOf, SYNTAX_ERROR } from '../../arguments.j
 import type { KeySpec } from '../../command.js';
 import { CommandError } from '../../errors.js';
 
-/** The ranks from `start` up to but excluding `end`. It is empty if they are equal. */
+/** The element positions from `start` up to but excluding `end`; empty if they are equal. */
 export interface Span {
   readonly start: number;
   readonly end: number;
 }
 
-/** For writes whose reply depends at most on the size of the collection. */
+/**
+ * `Command.isBlind` for writes that need no read permission, because their reply reveals at most
+ * the size of the collection.
+ */
 export const alwaysBlind = (): boolean => true;
 
 export function integerAtLeast(text: Bytes, min: number, error: Bytes): number {
@@ -53,7 +56,10 @@ export function isSecondWord(text: Bytes, low: string, high: string): boolean {
   return word === high;
 }
 
-/** The keys after the `numkeys` argument at `countAt`, and the destination at 1 if there is one. */
+/**
+ * Describes the keys of a command that lists them after a `numkeys` argument at index `countAt`.
+ * With `hasDestination`, argument 1 is a key too.
+ */
 export function countedKeys(countAt: number, hasDestination: boolean = false): KeySpec {
   const fixed = hasDestination ? 1 : 0;
   const find = (args: CommandArgs): Bytes[] => {
@@ -65,7 +71,7 @@ export function countedKeys(countAt: number, hasDestination: boolean = false): K
 
 export interface MultiPop {
   readonly keys: readonly Bytes[];
-  /** Pop from the right of a list, or the highest scores. */
+  /** Pop from the right end of a list, or the members of a sorted set with the highest scores. */
   readonly isFromEnd: boolean;
   readonly count: number;
 }

@@ -52,7 +52,10 @@ export function randomName(
   return size === 0 ? null : nameAt(collection, randomRank(context, size));
 }
 
-/** Picks among the first `size` elements. Every read is charged, which ends a huge count. */
+/**
+ * Picks `count` random entries among the first `size`; a negative count allows repetitions. Each
+ * read counts against the work budget, so a huge count ends with an error.
+ */
 export function randomEntries(
   context: CommandContext,
   collection: Collection,

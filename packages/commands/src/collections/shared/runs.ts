@@ -6,8 +6,8 @@ const FIRST_RUN_ELEMENTS = 8;
 const RUN_ELEMENTS_MAX = 512;
 
 /**
- * Visits the ranks from `start` up to but excluding `end` until `visit` returns false. The runs
- * double in length, so the cost is proportional to the elements visited.
+ * Visits the elements at positions `start` up to but excluding `end` until `visit` returns false.
+ * They are read in chunks that double in length, so the cost is proportional to the number visited.
  */
 export function visitRange(
   collection: Collection,
@@ -29,7 +29,10 @@ export function visitRange(
   }
 }
 
-/** Deletes the ranks, which are in descending order, with one effect per run of neighbours. */
+/**
+ * Deletes the elements at these positions, which must be in descending order. Adjacent positions
+ * are deleted as one range, which keeps the log entry small.
+ */
 export function deleteRanks(collection: Collection, descending: readonly number[]): void {
   for (let at = 0; at < descending.length; at++) {
     const end = descending[at]! + 1;

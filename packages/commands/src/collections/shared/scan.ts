@@ -30,7 +30,7 @@ export function scanReply(
 ): Reply {
   const from = cursorOf(args[2]!);
   const collection = context.keyspace.collection(args[1]!, type);
-  // The second half of a sorted set is its index by score.
+  // A sorted set stores two elements per member. Scan only the first half, not the index by score.
   const size = type === 'zset' ? collection.size / 2 : collection.size;
   if (size === 0) return ['0', []];
   const { count, pattern } = optionsOf(args);
@@ -42,7 +42,10 @@ export function scanReply(
   return [String(cursor), itemsOf(context, matching)];
 }
 
-/** A page never ends between two elements with the same hash. */
+/**
+ * A page never ends between two elements with the same hash, because the cursor is a hash and could
+ * not point between them.
+ */
 function readPage(collection: Collection, size: number, from: number, wanted: number): Page {
   const entries: Entry[] = [];
   let bytes = 0;

@@ -10,7 +10,10 @@ import { visitRange } from '../shared/runs.js';
 import { sortByScore, storeResult } from './results.js';
 import { decodeScore, membersReply, type Scored } from './sorted-set.js';
 
-/** Both types store a member as the same element, within the first `size` ranks. */
+/**
+ * A set or sorted set to combine. Both store their members in the same form, as the first `size` of
+ * `elements`.
+ */
 interface Input {
   readonly elements: Collection;
   readonly size: number;

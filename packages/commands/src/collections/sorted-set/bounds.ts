@@ -8,7 +8,10 @@ import type { SortedSet } from './sorted-set.js';
 
 export type RangeKind = 'rank' | 'score' | 'lex';
 
-/** Arguments are parsed before the key is opened, because their errors take precedence. */
+/**
+ * A parsed range, to be resolved against a set. Parsing is separate because, as in Redis, an
+ * invalid argument is reported before an error about the key.
+ */
 type Range = (set: SortedSet) => Span;
 /** Returns the number of members before the bound. */
 type Bound = (set: SortedSet) => number;
@@ -32,7 +35,7 @@ function rankRange(first: number, last: number, isReverse: boolean): Range {
   };
 }
 
-/** Redis is more lenient here than for scores: it skips leading spaces, and nothing means 0. */
+/** Parses a score bound. Unlike for a score, Redis skips leading spaces and reads '' as 0. */
 function scoreBound(text: Bytes, isUpper: boolean): Bound {
   const isExclusive = text[0] === '(';
   const number = isExclusive ? text.slice(1) : text;

@@ -1,7 +1,7 @@
 /**
- * A sorted set has two elements per member: the member with its score as the value, and in the
- * second half of the map the score followed by the member.
- * See docs/internals.md#encodings-of-the-collection-types.
+ * A sorted set is stored as an ordered map with two elements per member. The first half of the map
+ * takes each member to its score. The second half is an index whose elements are the score followed
+ * by the member. See docs/internals.md#encodings-of-the-collection-types.
  */
 import type { Bytes, Reply } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';
@@ -14,11 +14,14 @@ export interface Scored {
   readonly score: number;
 }
 
-/** Greater than the first byte of any member's hash. */
+/**
+ * The prefix of the elements in a sorted set's index by score. It is greater than the first byte of
+ * any member's hash, so the index sorts after the members.
+ */
 export const BY_SCORE = '\x80';
 const SCORE_BYTES = 8;
 const SIGN_BIT = 1 << 31;
-/** Holds a value only during one conversion. */
+/** Scratch space for converting between a score and its bytes. */
 const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
 
 /** The bytes sort as the numbers do. -0 is stored as 0, since they are the same score. */
@@ -128,7 +131,7 @@ export class SortedSet {
   }
 }
 
-/** The steps for formatting a score that is not an integer. */
+/** What formatting a non-integer score costs, in steps of the command's work budget. */
 const STEPS_PER_FRACTION = 6;
 
 export function chargeFormatting(context: CommandContext, scored: readonly Scored[]): void {

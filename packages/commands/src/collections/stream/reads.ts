@@ -96,7 +96,10 @@ function readStreams(context: CommandContext, args: CommandArgs): Reply {
   return context.protocol === 3 ? mapReply(found.flat(1)) : found;
 }
 
-/** `$` becomes the ID of the newest entry, since every later entry has a greater ID. */
+/**
+ * Describes how XREAD BLOCK waits. Each `$` is replaced once with the ID of the stream's newest
+ * entry, so that the retries return exactly the entries added since.
+ */
 function waitForEntries(args: CommandArgs): Blocking | undefined {
   const { keys, ids, timeoutMs } = readRequestOf(args);
   if (timeoutMs === undefined) return undefined;

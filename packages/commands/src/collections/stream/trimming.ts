@@ -7,7 +7,10 @@ import type { Stream } from './stream.js';
 
 export const TRIM_SYNTAX = 'MAXLEN | MINID [= | ~] threshold [LIMIT count]';
 
-/** `~` removes entries in multiples of this, as Redis does, so most XADDs log no deletion. */
+/**
+ * Approximate trimming (`~`) removes entries in multiples of this, as Redis does, so most XADDs log
+ * no deletion.
+ */
 const BATCH_ENTRIES = 100;
 const DEFAULT_LIMIT = 100 * BATCH_ENTRIES;
 
