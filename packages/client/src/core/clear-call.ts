@@ -67,7 +67,8 @@ class ClearCall implements Caller {
     this.#ledger = ledger;
     this.#groups = groups;
     this.#range = decodeClearRange(call.op.value);
-    // Remove the call from the queued totals: only its per-group ops are queued.
+    // This call is never queued itself: it queues one op per shard. So stop counting it against the
+    // client's limits on queued ops and bytes, as if it had been put into a batch.
     ledger.sealed(call);
   }
 

@@ -29,7 +29,8 @@ export class InvalidationCall implements Caller {
     this.#call = call;
     this.#ledger = ledger;
     this.#groups = groups;
-    // Remove the call from the queued totals: only its per-group ops are queued.
+    // This call is never queued itself: it queues one op per shard. So stop counting it against the
+    // client's limits on queued ops and bytes, as if it had been put into a batch.
     ledger.sealed(call);
   }
 

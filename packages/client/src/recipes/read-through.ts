@@ -244,8 +244,9 @@ export class ReadThrough {
   ): Promise<Uint8Array | undefined> {
     flight.hasStarted = true;
     const loaded = await load(key);
-    // The loader is done, so a write by this client no longer needs to release the lock early: any
-    // such write is ordered after the `set` below, and overwrites it.
+    // While the loader runs, a write to the key by this client calls `onOutdated`, which releases
+    // the lock so that another caller can load again. That is no longer needed: a write from now on
+    // is ordered after the `set` below, and overwrites the loaded value.
     flight.onOutdated = undefined;
     if (loaded === undefined) return undefined;
     const value = bytesOf(key, loaded);

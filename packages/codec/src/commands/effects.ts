@@ -105,7 +105,9 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
     const tag = cursor.bytes[cursor.pos++]!;
     const hasLength = (tag & 7) === 2;
     const number = hasLength ? readLength(cursor, end) : readVarint(cursor, end);
-    if (tag <= last || number < 0) throw new CodecError('an effect has a malformed field');
+    if (tag <= last || number < 0) {
+      throw new CodecError('a key change in a log entry has a malformed or out-of-order field');
+    }
     last = tag;
     const start = cursor.pos;
     if (hasLength) cursor.pos += number;
@@ -127,7 +129,11 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
     throw new CodecError(`Effect: kind ${kind} is unknown`);
   }
   effect.kind = kind as EffectKind;
-  if (!isValid(effect)) throw new CodecError(`an effect of kind ${kind} has an invalid field`);
+  if (!isValid(effect)) {
+    throw new CodecError(
+      `a key change (kind ${kind}) in a log entry has a field that is out of range`,
+    );
+  }
   return effect;
 }
 

@@ -188,9 +188,9 @@ export class Splits {
     const into = call.into || (group === 0 ? Math.max(2, this.#ableNodes().length) : 2);
     const plain = { kind: 'splitGroup', group, into, nodeUids } as const;
     const marked = { ...plain, isAutomatic: true } as const;
-    // The `isAutomatic` flag lets the state machine reject the split if automatic splits are
-    // blocked. Omit it while a member is too old to decode it: no such block can be in the log
-    // then.
+    // The `isAutomatic` flag lets the state machine reject the split if automatic splits have been
+    // disabled. Omit the flag while any member runs a release that cannot decode it. That is safe,
+    // because the settings that disable them cannot be changed until every member is upgraded.
     const command = call.isAutomatic && !outdatedMember(store.nodes(), marked) ? marked : plain;
     runCommand(this.#meta, command, deadlineMs, done, () => {
       const { split } = store.groups();

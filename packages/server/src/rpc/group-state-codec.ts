@@ -25,13 +25,15 @@ export function readGroupNotice(reader: WireReader): GroupState {
     else reader.skip(tag);
   }
   reader.leave(outer);
-  if (state === undefined) throw new CodecError('the group notice has no state');
+  if (state === undefined) throw new CodecError("a shard's heartbeat lacks the shard's status");
   return state;
 }
 
 function decodeGroupState(bytes: Uint8Array): GroupState {
   const { group, leader, configuration, ...rest } = decoded(bytes);
-  if (configuration === undefined) throw new CodecError('the group notice has no configuration');
+  if (configuration === undefined) {
+    throw new CodecError("a shard's heartbeat lacks its Raft configuration (voters and learners)");
+  }
   const { accessRevision, settingsRevision, caughtUp, withinLimits: isWithinLimits } = rest;
   return {
     group,

@@ -75,7 +75,9 @@ function readOutcome(reader: WireReader, batch: Uint8Array): DecodedOutcome {
   }
   reader.leave(outer);
   if (code === undefined || (code !== Code.OK && changes.length > 0)) {
-    throw new CodecError('OpOutcome: the code is unknown, or a rejected op has effects');
+    throw new CodecError(
+      'a command result in a log entry has an unknown code, or is a rejection but changes keys',
+    );
   }
   return { code, group, result, changes };
 }

@@ -17,7 +17,10 @@ export interface RunPlan {
   readonly keyGroups: number | undefined;
   /** Overrides set by a scripted scenario. */
   readonly fixed: Partial<Swarm>;
-  /** Use the fixed cluster and load of the speed measurement. */
+  /**
+   * Use a fixed five-node cluster and workload instead of the ones that the seed chooses.
+   * `sim --speed` sets this to benchmark the simulator itself.
+   */
   readonly steady: boolean;
 }
 

@@ -217,11 +217,15 @@ export class SessionStream {
     const bytes = bytesOf(batch);
     const { limits, load, origin } = this.#options;
     if (this.#batchesInFlight + 1 > limits.batchesMax) {
-      const message = `more than the ${limits.batchesMax} batches in flight that hello granted`;
+      const message =
+        `the client has more than the ${limits.batchesMax} batches in flight ` +
+        'that this stream allows: wait for responses before sending more';
       this.#refused('window');
       this.fail('RESOURCE_EXHAUSTED', message);
     } else if (this.#bytesInFlight + bytes > this.#bytesMax) {
-      const message = `more than the ${this.#bytesMax} bytes in flight that hello granted`;
+      const message =
+        `the client has more than the ${this.#bytesMax} bytes in flight ` +
+        'that this stream allows: wait for responses before sending more';
       this.#refused('window');
       this.fail('RESOURCE_EXHAUSTED', message);
     } else if (this.#ending !== undefined) {
