@@ -31,7 +31,7 @@ import { Outbox } from '../loop/outbox.js';
 import { takeDecoded } from '../loop/received-entries.js';
 import { knownToAll } from '../node/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
-import { ProposalPacing } from '../requests/proposal-pacing.js';
+import { Pacing } from '../requests/pacing.js';
 import { type BarrierDone, barrierRead, type QueuedRead, Reads } from '../requests/reads.js';
 import {
   type BuiltEntry,
@@ -57,6 +57,10 @@ import { StoredReads } from './log-reads.js';
 import type { LogStamp } from './log-stamp.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 import { ReplicaDigests } from './replica-digests.js';
+
+/** Queued writes or reads of this size do not wait for earlier ones. */
+const PACED_WRITE_BYTES_MAX = 32 * 1024;
+const PACED_READ_OPS_MAX = 64;
 
 export class Replica implements ReplicaView {
   readonly group: number;
@@ -88,7 +92,8 @@ export class Replica implements ReplicaView {
   #inbox: PeerMessage[] = [];
   readonly #committed = new CommittedEntries();
   readonly #catchUp = new CatchUp();
-  readonly #pacing = new ProposalPacing();
+  readonly #writePacing = new Pacing(PACED_WRITE_BYTES_MAX);
+  readonly #readPacing = new Pacing(PACED_READ_OPS_MAX);
   #held: BuiltEntry[] = [];
   #role: Role = 'follower';
   #leaderId: ReplicaId = 0;
@@ -306,7 +311,8 @@ export class Replica implements ReplicaView {
     const nowMs = this.#context.clock.nowMs();
     this.#writes.expire(nowMs, this.#held);
     this.#reads.expire(nowMs);
-    this.#pacing.tick();
+    this.#writePacing.tick();
+    this.#readPacing.tick();
     this.raft.tick(isBeat);
     this.#catchUp.tick(isNeeded && !this.raft.hasVote, this.#store.appliedIndex, this.#context);
     this.#maybeClock(false);
@@ -336,9 +342,27 @@ export class Replica implements ReplicaView {
         knownToAll(this.access.permit(write), this.#context.members());
       const takePlain = (): BuiltEntry[] => this.#writes.take(this.#limits, stamp, permit);
       if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
-      else if (!this.#pacing.waits(this.#writes)) this.#append(takePlain());
+      else this.#proposePlain(takePlain);
     }
-    this.#reads.startRound((id) => this.raft.readIndex(id, this.#context.clock.nowMs()));
+    if (this.#reads.hasQueued) this.#startReads();
+  }
+
+  #proposePlain(take: () => BuiltEntry[]): void {
+    const writes = this.#writes;
+    const nowMs = this.#context.clock.nowMs();
+    const inFlight = writes.proposedCount;
+    if (this.#writePacing.holds(inFlight, writes.queuedBytes, nowMs)) return;
+    this.#append(take());
+    this.#writePacing.started(writes.proposedCount - inFlight, nowMs);
+  }
+
+  #startReads(): void {
+    const reads = this.#reads;
+    const nowMs = this.#context.clock.nowMs();
+    const inFlight = reads.unconfirmedOps;
+    if (this.#readPacing.holds(inFlight, reads.queuedOps, nowMs)) return;
+    reads.startRound((id) => this.raft.readIndex(id, this.#context.clock.nowMs()));
+    this.#readPacing.started(reads.unconfirmedOps - inFlight, nowMs);
   }
 
   /** Processes one Ready. Returns true if this replica leads and is sending new entries. */
@@ -353,6 +377,7 @@ export class Replica implements ReplicaView {
     this.#reporter.committed(ready.committedEntries);
     this.#committed.add(ready.committedEntries);
     for (const state of ready.readStates) this.#reporter.confirmed(state, this.#reads);
+    if (ready.readStates.length > 0 && this.#reads.hasQueued) this.#context.wake();
     for (const context of ready.readsAborted) this.#reads.aborted(context);
     return this.leads && ready.entries.length > 0 && ready.messages.length > 0;
   }

@@ -92,6 +92,9 @@ interface Served {
 }
 
 export class Reads {
+  /** The ops that wait for a ReadIndex round to start, and those whose round is in flight. */
+  queuedOps = 0;
+  unconfirmedOps = 0;
   readonly #config: HostConfig;
   #queued: QueuedRead[] = [];
   /** Batches awaiting confirmation, keyed by the context of their ReadIndex request. */
@@ -123,6 +126,7 @@ export class Reads {
   push(read: QueuedRead): boolean {
     if (!this.#quotas.take(read.origin, 1)) return false;
     this.#queued.push(read);
+    this.queuedOps += read.ops.length;
     this.#deadlines.note(read.deadlineMs);
     return true;
   }
@@ -141,6 +145,8 @@ export class Reads {
       this.#rounds.set(context, reads.filter(isAwaited));
     }
     this.#waiting = this.#waiting.filter(isAwaited);
+    this.queuedOps = opsIn(this.#queued);
+    this.unconfirmedOps = opsIn([...this.#rounds.values()].flat());
     for (const read of late) this.#reject(read, Code.DEADLINE_EXCEEDED, TOO_LATE);
   }
 
@@ -154,22 +160,29 @@ export class Reads {
     const result = ask(this.#context);
     if (result === 'full') return;
     this.#queued = [];
+    if (result === 'accepted') this.unconfirmedOps += this.queuedOps;
+    this.queuedOps = 0;
     if (result === 'accepted') this.#rounds.set(this.#context, batches);
     else for (const read of batches) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
   /** Marks the batches of ReadIndex request `context` as confirmed, and returns their count. */
   confirmed(context: number, index: LogIndex): number {
-    const batches = this.#rounds.get(context) ?? [];
-    this.#rounds.delete(context);
+    const batches = this.#endRound(context);
     for (const read of batches) this.#waiting.push(waitingFor(read, index));
     return batches.length;
   }
 
   aborted(context: number): void {
+    const batches = this.#endRound(context);
+    for (const read of batches) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
+  }
+
+  #endRound(context: number): readonly QueuedRead[] {
     const batches = this.#rounds.get(context) ?? [];
     this.#rounds.delete(context);
-    for (const read of batches) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
+    this.unconfirmedOps -= opsIn(batches);
+    return batches;
   }
 
   /** Fails all reads after leadership is lost. */
@@ -177,6 +190,7 @@ export class Reads {
     for (const context of [...this.#rounds.keys()]) this.aborted(context);
     const rest = [...this.#queued, ...this.#waiting];
     this.#queued = [];
+    this.queuedOps = 0;
     this.#waiting = [];
     for (const read of rest) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
   }
@@ -265,6 +279,12 @@ function sessionState({ batch }: QueuedRead, store: StateMachine): 'ready' | 'be
   if (position === undefined) return 'unknown';
   const { appliedSequence, firstOutstanding } = position;
   return appliedSequence >= afterSequence || firstOutstanding > afterSequence ? 'ready' : 'behind';
+}
+
+function opsIn(reads: readonly QueuedRead[]): number {
+  let count = 0;
+  for (const { ops } of reads) count += ops.length;
+  return count;
 }
 
 /** The number of scans in the batch that will be executed. */

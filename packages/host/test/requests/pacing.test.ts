@@ -9,10 +9,12 @@ async function entriesAfter(first: number): Promise<number> {
   const leader = await sim.waitForLeader();
   const client = new HostClient(sim);
   await client.open(leader);
+  // Two quick commits show the leader that its quorum is near. The disks then become slow.
+  for (let count = 0; count < 2; count++) await client.write(leader, [set('k', 'v')]);
   for (const node of sim.nodes) node.syncMs = 100;
   const codes: Code[] = [];
   const send = (): void => {
-    client.send(leader, [set('k', 'v')], ({ code }) => codes.push(code), { firstOutstanding: 1 });
+    client.send(leader, [set('k', 'v')], ({ code }) => codes.push(code), { firstOutstanding: 3 });
   };
   const before = leader.replica.raft.status().lastIndex;
   for (let count = 0; count < first; count++) send();
@@ -23,7 +25,7 @@ async function entriesAfter(first: number): Promise<number> {
   await sim.time.run(10);
   const entries = leader.replica.raft.status().lastIndex - before;
   expect(codes).toEqual([]);
-  await sim.time.until(() => codes.length === client.sequence, 5000, 'all responses');
+  await sim.time.until(() => codes.length === client.sequence - 2, 5000, 'all responses');
   expect(new Set(codes)).toEqual(new Set([Code.OK]));
   return entries;
 }
@@ -36,4 +38,29 @@ it('proposes one entry per tick while many batches wait for their commit', async
   const entries = await entriesAfter(10);
   expect(entries).toBeGreaterThanOrEqual(4);
   expect(entries).toBeLessThanOrEqual(5);
+});
+
+it.each([
+  [1, 1],
+  [10, 0],
+])('with %i unconfirmed reads, starts %i rounds for a new one', async (first, rounds) => {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const client = new HostClient(sim);
+  await client.read(leader, ['k']);
+  const { raft } = leader.replica;
+  const { readIndex } = raft;
+  let started = 0;
+  raft.readIndex = (...args) => {
+    started += 1;
+    return readIndex.apply(raft, args);
+  };
+  const codes: Code[] = [];
+  client.sendRead(leader, Array(first).fill('k'), ({ code }) => codes.push(code));
+  leader.replica.propose(false);
+  client.sendRead(leader, ['k'], ({ code }) => codes.push(code));
+  leader.replica.propose(false);
+  expect(started).toBe(1 + rounds);
+  await sim.time.until(() => codes.length === 2, 100, 'both responses');
+  expect(codes).toEqual([Code.OK, Code.OK]);
 });

@@ -1,0 +1,52 @@
+/**
+ * Lets a busy leader form larger log entries, or larger ReadIndex rounds. Each of these costs every
+ * replica a message and a loop iteration, whatever it holds. With many clients that each send one
+ * op, starting them at once would spend most of the cluster's CPU time on that overhead.
+ *
+ * So while many requests wait for a quorum, new ones wait for them, at most until the next tick.
+ * That pays only if the quorum responds quickly. A leader with distant followers never waits.
+ */
+
+/** With fewer requests in flight, latency matters more than CPU time, and nothing waits. */
+const BUSY_MIN = 8;
+/** The quorum counts as near for NEAR_FOR_MS after it has responded within NEAR_MS. */
+const NEAR_MS = 8;
+const NEAR_FOR_MS = 10_000;
+
+export class Pacing {
+  readonly #enough: number;
+  #isDue = false;
+  #nearUntilMs = Number.NEGATIVE_INFINITY;
+  #startedCount = 0;
+  /** The request being timed, as the value of `#startedCount` after it; 0 if there is none. */
+  #timedCount = 0;
+  #timedSinceMs = 0;
+
+  /** An entry or a round of size `enough`, in the unit of `queued`, gains little by growing. */
+  constructor(enough: number) {
+    this.#enough = enough;
+  }
+
+  tick(): void {
+    this.#isDue = true;
+  }
+
+  /** Whether the queued requests should wait. If not, start them and call `started`. */
+  holds(inFlight: number, queued: number, nowMs: number): boolean {
+    if (this.#timedCount > 0 && this.#startedCount - inFlight >= this.#timedCount) {
+      if (nowMs - this.#timedSinceMs <= NEAR_MS) this.#nearUntilMs = nowMs + NEAR_FOR_MS;
+      this.#timedCount = 0;
+    }
+    const isBusy = inFlight >= BUSY_MIN && queued < this.#enough;
+    if (isBusy && !this.#isDue && nowMs < this.#nearUntilMs) return true;
+    this.#isDue = false;
+    return false;
+  }
+
+  started(count: number, nowMs: number): void {
+    this.#startedCount += count;
+    if (this.#timedCount > 0 || count === 0) return;
+    this.#timedCount = this.#startedCount;
+    this.#timedSinceMs = nowMs;
+  }
+}
