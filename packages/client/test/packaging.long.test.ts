@@ -148,7 +148,7 @@ describe('the packed client', () => {
   it('is fully covered by the consumer program', () => {
     const source = readFileSync(join(root, 'packages/testing/test/support/consumer.ts'), 'utf8');
     const methods = [Cashe, Namespace].flatMap((one) => Object.getOwnPropertyNames(one.prototype));
-    const left = methods.filter((name) => !source.includes(`.${name}(`));
+    const left = methods.filter((name) => !new RegExp(`\\.${name}[(.]`).test(source));
     expect(left).toEqual(['constructor', 'constructor']);
   });
 

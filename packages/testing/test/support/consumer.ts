@@ -79,6 +79,7 @@ export async function together(cashe: Cashe): Promise<readonly (string | undefin
   const taken: DeleteResult<string> = await cashe.delete('k', { returnPrevious: true });
   const [first] = await cashe.setMany({ k: 'v' }, { returnPrevious: true, ifPresent: true });
   await cashe.invalidateTag('t');
+  (await cashe.commands.hset('h', 'field', 1)) satisfies number | bigint;
   const removed: number = await cashe.clear({ prefix: 'k', onProgress: (all) => void all });
   const present: boolean = await cashe.has('k', { consistency: 'stale' });
   const leader: string | undefined = await cashe.elected('e');
