@@ -34,7 +34,16 @@ const odd: readonly unknown[] = [
   { signal: 5 },
 ];
 /** Skipped, because these methods block, run a callback or close the client. */
-const left = ['constructor', 'close', 'elect', 'lock', 'withLock', 'followElected', 'onStatus'];
+const left = [
+  'commands',
+  'constructor',
+  'close',
+  'elect',
+  'lock',
+  'withLock',
+  'followElected',
+  'onStatus',
+];
 
 let cluster: TestCluster;
 

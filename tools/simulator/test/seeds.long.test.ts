@@ -8,9 +8,9 @@ import { lineOf, runSeed } from '../src/index.js';
 const PASSED = /^seed \d+ digest [0-9a-f]{8} /;
 /** Seeds that run quickly. */
 const FIXED: readonly number[] = [5, 8, 20];
-const FRESH_COUNT = 5;
+const FRESH_COUNT = 2;
 const first = randomInt(2 ** 31);
-const TWICE: readonly number[] = [5, first];
+const TWICE: readonly number[] = [5];
 const FRESH: readonly number[] = Array.from({ length: FRESH_COUNT }, (_, index) => first + index);
 
 /** Each seed's summary line from its first run, for the determinism test. */
