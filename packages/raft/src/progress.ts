@@ -8,7 +8,10 @@ const LEARNER_MESSAGES = 4;
 interface Repair {
   /** The end of the leader's log when the repair began. */
   readonly targetIndex: LogIndex;
-  /** The number of the first heartbeat broadcast sent after the repair began. */
+  /**
+   * The sequence number of the first heartbeat broadcast after the leader learned that the follower
+   * had lost entries. Responses to earlier heartbeats may predate the loss.
+   */
   readonly round: number;
   /** Whether the follower itself has responded to heartbeat `round` or a later one. */
   hasResponded: boolean;

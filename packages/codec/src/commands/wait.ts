@@ -65,7 +65,7 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
     else if (tag === 0x30) waitMs = reader.uint();
     else throw new CodecError(`CommandWait: tag ${tag} is unknown`);
     if (keys.length > WAIT_KEYS_MAX) {
-      throw new CodecError(`a wait may have at most ${WAIT_KEYS_MAX} keys`);
+      throw new CodecError(`a blocking command may wait for at most ${WAIT_KEYS_MAX} keys`);
     }
   }
   reader.leave(outer);

@@ -57,8 +57,8 @@ export interface HostConfig extends CoreConfig {
   /** Snapshot bytes serialized, read or restored per step. */
   readonly snapshotStepBytes: number;
   /**
-   * Limit on the total throttling delay while a new replica's snapshot is written, sent or
-   * restored.
+   * A new replica's snapshot is throttled by sleeping between chunks. This limits the total sleep
+   * in each phase separately: writing, sending and restoring.
    */
   readonly snapshotRestMsMax: number;
   /**

@@ -244,7 +244,7 @@ function decoded<Range>(decode: () => Range): Range | undefined {
 
 /** Unreachable: the decoder allows no read in a write batch and no nested transaction. */
 function rejectRead(kind: ReadKind | 'transaction' | 'execute'): never {
-  throw new StateMachineError(`a ${kind} cannot be executed as a single write`);
+  throw new StateMachineError(`expected a write op such as set or delete, but got ${kind}`);
 }
 
 function rejectWrite(_kind: WriteKind): ReadResult {
