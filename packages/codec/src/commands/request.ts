@@ -3,7 +3,9 @@
  * `execute` and `query` ops. See docs/internals.md#commands.
  */
 import { CodecError } from '../errors.js';
-import { type Bytes, binaryOf, bytesOfBinary } from './binary.js';
+import { allocate } from '../wire/memory.js';
+import { varintBytes, writeVarint } from '../wire/varint.js';
+import { type Bytes, binaryOf, writeBinary } from './binary.js';
 import { bytesField, FieldReader, uintField } from './binary-fields.js';
 import type { Protocol } from './reply.js';
 import { DATABASE_COUNT } from './stored-key.js';
@@ -56,21 +58,62 @@ export function unitOf(args: CommandArgs): CommandUnit {
   return { commands: [args], isTransaction: false, watches: none };
 }
 
+/** Writes straight into the result, because concatenating the many small fields is slower. */
 export function encodeCommandRequest(request: CommandRequest): Uint8Array {
-  let message = uintField(1, request.database) + uintField(2, request.protocol === 3 ? 1 : 0);
-  for (const { commands, isTransaction, watches } of request.units) {
-    let unit = '';
-    for (const args of commands) {
-      let command = '';
-      for (const arg of args) command += bytesField(1, arg);
-      unit += bytesField(1, command);
+  const { database, protocol, scripts, suppliesScripts, units } = request;
+  const head = uintField(1, database) + uintField(2, protocol === 3 ? 1 : 0);
+  const tail = uintField(5, suppliesScripts ? 1 : 0);
+  let size = head.length + listBytes(scripts) + tail.length;
+  for (const unit of units) size += fieldBytes(unitBytes(unit));
+  const bytes = allocate(size);
+  let pos = writeBinary(head, bytes, 0);
+  for (const unit of units) {
+    pos = writeHead(3, unitBytes(unit), bytes, pos);
+    for (const args of unit.commands) {
+      pos = writeList(1, args, bytes, writeHead(1, listBytes(args), bytes, pos));
     }
-    if (isTransaction) unit += uintField(2, 1);
-    for (const token of watches) unit += bytesField(3, token);
-    message += bytesField(3, unit);
+    if (unit.isTransaction) pos = writeBinary(TRANSACTION_FIELD, bytes, pos);
+    pos = writeList(3, unit.watches, bytes, pos);
   }
-  for (const source of request.scripts) message += bytesField(4, source);
-  return bytesOfBinary(message + uintField(5, request.suppliesScripts ? 1 : 0));
+  writeBinary(tail, bytes, writeList(4, scripts, bytes, pos));
+  return bytes;
+}
+
+const TRANSACTION_FIELD = uintField(2, 1);
+
+function unitBytes({ commands, isTransaction, watches }: CommandUnit): number {
+  let size = listBytes(watches) + (isTransaction ? TRANSACTION_FIELD.length : 0);
+  for (const args of commands) size += fieldBytes(listBytes(args));
+  return size;
+}
+
+function listBytes(items: readonly Bytes[]): number {
+  let size = 0;
+  for (let at = 0; at < items.length; at++) size += fieldBytes(items[at]!.length);
+  return size;
+}
+
+function fieldBytes(length: number): number {
+  return 1 + varintBytes(length) + length;
+}
+
+/** Writes the tag and the length of a length-delimited field. */
+function writeHead(field: number, length: number, bytes: Uint8Array, pos: number): number {
+  bytes[pos] = field * 8 + 2;
+  return writeVarint(length, bytes, pos + 1);
+}
+
+function writeList(
+  field: number,
+  items: readonly Bytes[],
+  bytes: Uint8Array,
+  start: number,
+): number {
+  let pos = start;
+  for (let at = 0; at < items.length; at++) {
+    pos = writeBinary(items[at]!, bytes, writeHead(field, items[at]!.length, bytes, pos));
+  }
+  return pos;
 }
 
 /** Throws a CodecError if the request is malformed. */
