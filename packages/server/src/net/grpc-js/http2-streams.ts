@@ -49,6 +49,13 @@ export function serveLiveStreams(
       return;
     }
     if (!take(stream, headers[':path'])) return;
+    if (headers[':method'] === 'HEAD') {
+      // Node allows no body or trailers in the response to HEAD, so it cannot carry a gRPC status.
+      stream.on('error', () => undefined);
+      stream.respond({ ':status': 405, allow: 'POST' }, { endStream: true });
+      stream.close(constants.NGHTTP2_NO_ERROR);
+      return;
+    }
     const encoding = headers['grpc-encoding'];
     if (encoding !== undefined && encoding !== IDENTITY) {
       rejectEncoding(stream, String(encoding));
