@@ -32,7 +32,9 @@ import { CommandRequest, CommandResult, EffectList } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 
-const check = (property, numRuns = 100) => fc.assert(property, { seed: 1, numRuns });
+function check(property, numRuns = 100): void {
+  void fc.assert(property, { seed: 1, numRuns });
+}
 const buffer = (binary) => Buffer.from(binary, 'latin1');
 const few = (item, minLength = 0) => fc.array(item, { minLength, maxLength: 3 });
 
