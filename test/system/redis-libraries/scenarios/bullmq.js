@@ -51,6 +51,8 @@ function expectJob(job, result, runCount = 1) {
   expectedRuns.set(job.id, runCount);
 }
 
+/** A flow's jobs also advance the queue's id counter, so this need not be 1. */
+let firstPlainId;
 const count = await acrossFailover(async (n) => {
   const children = [n, 1].map((n) => ({ name: 'plain', queueName: 'orders', data: { n } }));
   const [plain, delayed, flaky, flow] = await Promise.all([
@@ -60,6 +62,7 @@ const count = await acrossFailover(async (n) => {
     flows.add({ name: 'parent', queueName: 'orders', children }),
     ranked.add('ranked', { n }, { priority: priorityOf(n) }),
   ]);
+  firstPlainId ??= plain.id;
   expectJob(plain, n);
   expectJob(delayed, true);
   expectJob(flaky, 1, 2);
@@ -74,7 +77,7 @@ assert.deepEqual(new Map(completions), results);
 assert.deepEqual(runs, expectedRuns);
 const counts = Object.entries(await queue.getJobCounts()).filter(([, jobs]) => jobs > 0);
 assert.deepEqual(counts, [['completed', results.size]]);
-assert.equal((await queue.getJob('1')).progress, 50);
+assert.equal((await queue.getJob(firstPlainId)).progress, 50);
 assert.equal((await queue.getWorkers()).length, 0, 'a node lists only its own connections');
 
 const order = [];
