@@ -4,5 +4,11 @@
 import { ensureBuild } from './build.mjs';
 
 ensureBuild();
+const args = process.argv.slice(2);
+// Relaunch a node before its modules are loaded, because the new process loads them all again.
+const { looksLikeServe, relaunchWithV8Options } = await import(
+  '../dist/commands/serve/v8-relaunch.js'
+);
+if (looksLikeServe(args)) relaunchWithV8Options();
 const { main } = await import('../dist/main.js');
-await main(process.argv.slice(2));
+await main(args);

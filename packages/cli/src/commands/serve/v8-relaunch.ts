@@ -10,6 +10,17 @@ interface Replaceable {
 }
 
 /**
+ * Guesses whether the arguments start a node, without loading the parser. A wrong guess only costs
+ * time, because `serve` relaunches too.
+ */
+export function looksLikeServe(args: readonly string[]): boolean {
+  const [first = 'serve'] = args;
+  if (first !== 'serve' && !first.startsWith('-')) return false;
+  // An argument that was not UTF-8 contains U+FFFD, and a relaunch would lose its original bytes.
+  return !args.some((word) => /^(-h|--help|-V|--version)$|\ufffd/.test(word));
+}
+
+/**
  * Returns only if the process is not replaced. Must run before any input is read or file opened.
  */
 export function relaunchWithV8Options(): void {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { runtimeForNode } from '@cashe/server/runtime';
 import { expect, it } from '@jest/globals';
+import { looksLikeServe } from '../../../src/commands/serve/v8-relaunch.js';
 
 const BUILT = pathToFileURL(join(__dirname, '../../../dist/commands/serve/v8-relaunch.js')).href;
 
@@ -27,4 +28,16 @@ it('relaunches with the V8 options for a node', () => {
 it('does not relaunch with an IPC channel or a /dev/fd argument', () => {
   expect(options('plain', 'process.send = () => true;')).toEqual([]);
   expect(options('/dev/fd/63')).toEqual([]);
+});
+
+it.each([
+  [[], true],
+  [['serve', '--id=a'], true],
+  [['--id=a'], true],
+  [['get', 'serve'], false],
+  [['serve', '--help'], false],
+  [['--version'], false],
+  [['--id=caf\ufffd'], false],
+])('guesses whether %j starts a node', (args, expected) => {
+  expect(looksLikeServe(args)).toBe(expected);
 });
