@@ -30,5 +30,6 @@ module.exports = {
   // One more worker than a two-core machine has cores, because tests often wait for I/O or
   // elections.
   maxWorkers: 3,
+  testSequencer: '<rootDir>/test/jest/sequencer.cjs',
   reporters: ['default', '<rootDir>/test/jest/totals.cjs'],
 };
