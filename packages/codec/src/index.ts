@@ -89,6 +89,8 @@ export {
   decodeEffects,
   EffectKind,
   encodeEffect,
+  encodeTags,
+  tagsOfEffect,
 } from './commands/effects.js';
 export {
   type CollectionType,
@@ -164,7 +166,9 @@ export {
   SESSION_WINDOW_MAX,
   SNAPSHOT_CHUNK_BYTES,
   TAG_BYTES,
+  TAG_LINK_BYTES,
   TAG_NAME_BYTES_MAX,
+  TAG_OVERHEAD_BYTES,
   TAGS_MAX,
   TRANSACTION_CONDITIONS_MAX,
   TRANSACTION_OPS_MAX,
@@ -214,7 +218,7 @@ export {
   type Step,
   stepError,
 } from './ops/increment.js';
-export { keyBytesOf, type Refusal, tagsError, validateKey } from './ops/key.js';
+export { chargeOfTags, keyBytesOf, type Refusal, tagsError, validateKey } from './ops/key.js';
 export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {

@@ -30,6 +30,10 @@ export const SNAPSHOT_CHUNK_BYTES: number = 256 * KIB;
 export const TAGS_MAX = 8;
 /** Maximum UTF-8 size of an invalidation tag. */
 export const TAG_NAME_BYTES_MAX = 256;
+/** Bytes counted against the cache limit per (key, tag) pair. */
+export const TAG_LINK_BYTES = 24;
+/** Measured overhead per tag, excluding its name and links. */
+export const TAG_OVERHEAD_BYTES = 150;
 
 export const TRANSACTION_CONDITIONS_MAX = 128;
 /** Maximum ops in each of a transaction's two branches. */

@@ -191,6 +191,8 @@ export interface Keyspace {
   expire(key: Bytes, atMs: number | undefined): void;
   /** Replaces `to` with a copy of the existing key, including its expiry, in O(1) time. */
   copy(key: Bytes, to: Bytes, database: number): void;
+  /** Replaces a key's invalidation tags with distinct `tags`. Returns whether the key exists. */
+  tag(key: Bytes, tags: readonly string[]): boolean;
   /**
    * Opens a collection for the current command. A missing key is an empty collection; the first
    * `put` creates the key, and a collection that is empty after the command is deleted.

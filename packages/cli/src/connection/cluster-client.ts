@@ -133,7 +133,7 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
     },
     async *backup(group) {
       try {
-        yield* (await connecting).backup({ group }, once);
+        yield* (await connecting).backup({ group, acceptsParts: true }, once);
       } catch (error) {
         fail(error);
       }

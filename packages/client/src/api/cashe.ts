@@ -378,7 +378,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return entriesOf((start) => {
       const checked = checkedOptions(options, optionTables.scan);
       const prefix = checked.prefix ?? '';
-      const makeOp = (): Op => opFor.scan(prefix, rangeOf(checked, start));
+      const makeOp = (): Op =>
+        opFor.scan(prefix, { ...rangeOf(checked, start), collections: true });
       return this.#calls.single(optionTables.scan, prefix, makeOp, page, checked);
     });
   }

@@ -3,13 +3,15 @@
  * these, so a new command never changes the log format. See `Effect` in log.proto.
  */
 import { CodecError } from '../errors.js';
-import { KEY_BYTES_MAX } from '../limits.js';
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
+import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
 import { type Cursor, readLength, readVarint } from '../wire/varint.js';
-import type { Bytes } from './binary.js';
+import { createReader } from '../wire/wire.js';
+import { type Bytes, binaryOfText } from './binary.js';
 import { bytesField, uintField } from './binary-fields.js';
 import { valueTypes } from './key-view.js';
-import { DATABASE_COUNT } from './stored-key.js';
+import { DATABASE_COUNT, isStoredKey } from './stored-key.js';
 
 /**
  * The log format that added Redis commands, collections, and keys that are binary or outside
@@ -42,6 +44,8 @@ export const EffectKind = {
   COPY: 9,
   /** Deletes all keys of the database whose number is `first`. */
   FLUSH: 10,
+  /** Replaces the tags of the existing `key` with those in `value`; see `encodeTags`. */
+  TAG: 11,
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
 
@@ -58,6 +62,22 @@ export function encodeEffect(
   if (argument !== '') effect += bytesField(3, argument);
   if (value !== '') effect += bytesField(4, value);
   return bytesField(1, effect + uintField(5, first) + uintField(6, second));
+}
+
+/** Encodes the `value` of a TAG effect: each of the distinct tags as the string field 1. */
+export function encodeTags(tags: readonly string[]): Bytes {
+  return tags.map((tag) => bytesField(1, binaryOfText(tag))).join('');
+}
+
+/** Returns the tags of a TAG effect. Throws a CodecError if they are malformed. */
+export function tagsOfEffect({ bytes, valueStart, valueEnd }: DecodedEffect): string[] {
+  const reader = createReader(bytes, valueStart, valueEnd);
+  const tags: string[] = [];
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field !== 0x0a) throw new CodecError('a log entry has a malformed list of tags');
+    tags.push(reader.string());
+  }
+  return tags;
 }
 
 /** A zero-copy view of an effect in a log entry. */
@@ -125,7 +145,7 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
     else if (tag === 0x30) effect.second = number;
     else throw new CodecError(`Effect: tag ${tag} is unknown`);
   }
-  if (kind < EffectKind.PUT || kind > EffectKind.FLUSH) {
+  if (kind < EffectKind.PUT || kind > EffectKind.TAG) {
     throw new CodecError(`Effect: kind ${kind} is unknown`);
   }
   effect.kind = kind as EffectKind;
@@ -138,15 +158,25 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
 }
 
 function isValid(effect: DecodedEffect): boolean {
-  const { kind, first, second } = effect;
+  const { bytes, kind, first, second } = effect;
   if (kind === EffectKind.FLUSH) return first < DATABASE_COUNT;
-  if (!isKeyLength(effect.keyEnd - effect.keyStart)) return false;
+  if (!isKey(bytes, effect.keyStart, effect.keyEnd)) return false;
   if (kind === EffectKind.CREATE) return second >= 1 && second < valueTypes.length;
-  if (kind === EffectKind.COPY) return isKeyLength(effect.argumentEnd - effect.argumentStart);
+  if (kind === EffectKind.COPY) return isKey(bytes, effect.argumentStart, effect.argumentEnd);
+  if (kind === EffectKind.PATCH) {
+    return first + effect.valueEnd - effect.valueStart <= VALUE_BYTES_MAX_LIMIT;
+  }
+  if (kind === EffectKind.TAG) {
+    const tags = tagsOfEffect(effect);
+    return tagsError(tags) === undefined && new Set(tags).size === tags.length;
+  }
   return kind !== EffectKind.DELETE_ELEMENTS || first <= second;
 }
 
-/** Allows two bytes over the key limit, for the prefix that `storedKeyOf` may add. */
-function isKeyLength(bytes: number): boolean {
-  return bytes >= 1 && bytes <= KEY_BYTES_MAX + 2;
+/**
+ * Allows two bytes over the key limit, for the prefix that `storedKeyOf` may add. A key in another
+ * form would make the next snapshot unreadable.
+ */
+function isKey(bytes: Uint8Array, start: number, end: number): boolean {
+  return end > start && end - start <= KEY_BYTES_MAX + 2 && isStoredKey(bytes, start, end);
 }

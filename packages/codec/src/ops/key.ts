@@ -1,5 +1,11 @@
 import { Code } from '../code.js';
-import { KEY_BYTES_MAX, TAG_NAME_BYTES_MAX, TAGS_MAX } from '../limits.js';
+import {
+  KEY_BYTES_MAX,
+  TAG_LINK_BYTES,
+  TAG_NAME_BYTES_MAX,
+  TAG_OVERHEAD_BYTES,
+  TAGS_MAX,
+} from '../limits.js';
 import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
 
 /** The reason for a rejection: an error code and a human-readable message. */
@@ -38,4 +44,11 @@ export function tagsError(tags: readonly string[]): string | undefined {
     if (bytes !== tag.length && !isWellFormed(tag)) return 'a tag has a lone surrogate';
   }
   return undefined;
+}
+
+/** Returns the bytes that a key's tags count against the cache limit if no other key has them. */
+export function chargeOfTags(tags: readonly string[]): number {
+  let bytes = 0;
+  for (const tag of tags) bytes += TAG_LINK_BYTES + TAG_OVERHEAD_BYTES + utf8Bytes(tag);
+  return bytes;
 }

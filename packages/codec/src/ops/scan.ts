@@ -17,6 +17,8 @@ export interface RangeInput {
   readonly keysOnly?: boolean | undefined;
   /** Maximum keys to examine for the page; defaults to the server's maximum. */
   readonly limit?: number | undefined;
+  /** Also return collections, which are otherwise skipped unless `keysOnly` is set. */
+  readonly collections?: boolean | undefined;
 }
 
 /** A decoded `RangeInput`. Empty and zero fields were not specified. */
@@ -26,6 +28,7 @@ export interface ScanRange {
   readonly delimiter: Uint8Array;
   readonly keysOnly: boolean;
   readonly limit: number;
+  readonly collections?: boolean | undefined;
 }
 
 /** `key` and `value` are views into the page's bytes. */
@@ -73,6 +76,7 @@ export function encodeScanRange(range: RangeInput): Uint8Array {
   writer.string(3, delimiter);
   writer.bool(4, keysOnly);
   writer.uint(5, limit);
+  if (range.collections !== undefined) writer.uintAlways(6, range.collections ? 1 : 0);
   return writer.finish();
 }
 
@@ -82,15 +86,17 @@ export function decodeScanRange(bytes: Uint8Array): ScanRange {
   let [start, end, delimiter] = [nothing, nothing, nothing];
   let keysOnly = false;
   let limit = 0;
+  let collections: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) start = reader.view();
     else if (tag === 0x12) end = reader.view();
     else if (tag === 0x1a) delimiter = reader.view();
     else if (tag === 0x20) keysOnly = reader.bool();
     else if (tag === 0x28) limit = reader.uint32();
+    else if (tag === 0x30) collections = reader.bool();
     else reader.skip(tag);
   }
-  return { start, end, delimiter, keysOnly, limit };
+  return { start, end, delimiter, keysOnly, limit, collections };
 }
 
 export function encodeScanPage({ cursor, keys, slots = [] }: ScanPage): Uint8Array {

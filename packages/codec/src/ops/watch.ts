@@ -92,6 +92,11 @@ const kinds: readonly ChangeKind[] = [
   ...(['set', 'delete', 'expire', 'evict'] as const),
   ...(['clear', 'invalidate'] as const),
 ];
+/**
+ * The wire kind of a `set` of a collection. Clients that predate collections treat it as a removal,
+ * like any unknown kind, whereas they would take a plain `set` for an empty string.
+ */
+const COLLECTION_KIND = 7;
 const reasons: readonly GapReason[] = ['compacted', 'overflow'];
 /** Upper bound on a change's encoded size, excluding its key and values. */
 const CHANGE_FRAMING_BYTES = 80;
@@ -204,7 +209,7 @@ export function decodeWatchPart(bytes: Uint8Array): WatchPart {
 function writeChange(writer: WireWriter, change: Change): void {
   const { previousValue, ttlMs } = change;
   writer.begin(1, changeBytes(change));
-  writer.uint(1, kinds.indexOf(change.kind) + 1);
+  writer.uint(1, change.type === undefined ? kinds.indexOf(change.kind) + 1 : COLLECTION_KIND);
   writer.bytes(2, change.key);
   writer.bytes(3, change.value);
   writer.uint(4, change.revision);
@@ -226,8 +231,7 @@ function readChange(reader: WireReader): Change {
   let type: CollectionType | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    // Treat an unknown kind from a newer node as a delete: the old value is no longer valid.
-    if (tag === 0x08) kind = kinds[reader.uint() - 1] ?? 'delete';
+    if (tag === 0x08) kind = kindOf(reader.uint());
     else if (tag === 0x12) key = reader.view();
     else if (tag === 0x1a) value = reader.view();
     else if (tag === 0x20) revision = reader.uint();
@@ -243,6 +247,11 @@ function readChange(reader: WireReader): Change {
   const previous = { previousRevision, previousValue };
   const change = { kind, key, value, revision, ordinal, version, ttlMs, ...previous };
   return type === undefined ? change : { ...change, type };
+}
+
+/** An unknown kind from a newer node counts as a delete: the old value is no longer valid. */
+function kindOf(number: number): ChangeKind {
+  return number === COLLECTION_KIND ? 'set' : (kinds[number - 1] ?? 'delete');
 }
 
 function writePosition(writer: WireWriter, field: number, position: GroupPosition): void {

@@ -60,8 +60,8 @@ const requests = fc.record({
 const results = fc.record({ replies: few(binary), missingScripts: few(binary) });
 const effects = few(
   fc.record({
-    kind: fc.constantFrom(EffectKind.PUT, EffectKind.PATCH, EffectKind.PUT_ELEMENT),
-    key: binary.map((key) => `k${key}`),
+    kind: fc.constantFrom(EffectKind.PUT, EffectKind.EXPIRE, EffectKind.PUT_ELEMENT),
+    key: binary.map((key) => storedKeyOf(0, key)),
     argument: binary,
     value: binary,
     first: fc.maxSafeNat(),
@@ -177,6 +177,11 @@ describe('effects', () => {
     ['a collection of the type string', [EffectKind.CREATE, 'k', '', '', 0, 0]],
     ['a copy without a target', [EffectKind.COPY, 'k', '', '', 0, 0]],
     ['a reversed range', [EffectKind.DELETE_ELEMENTS, 'k', '', '', 2, 1]],
+    ['a key that is not UTF-8', [EffectKind.PUT, '\xf0', '', '', 0, 0]],
+    ['a copy to database 16', [EffectKind.COPY, 'k', '\xff\x10k', '', 0, 0]],
+    ['a patch beyond the largest value', [EffectKind.PATCH, 'k', '', 'v', 8 * 1024 * 1024, 0]],
+    ['an empty tag', [EffectKind.TAG, 'k', '', '\n\0', 0, 0]],
+    ['a repeated tag', [EffectKind.TAG, 'k', '', '\n\x01a\n\x01a', 0, 0]],
     ['a flush of database 16', [EffectKind.FLUSH, '', '', '', 16, 0]],
   ])('reject %s', (_name, fields) => {
     expect(() => decodeEffects(buffer(encodeEffect(...fields)))).toThrow(CodecError);

@@ -5,8 +5,10 @@
 import {
   type Bytes,
   type CollectionType,
+  chargeOfTags,
   EffectKind,
   encodeEffect,
+  encodeTags,
   INTEGER_MAX,
   KEY_BYTES_MAX,
   keyOfStored,
@@ -138,6 +140,20 @@ export class OverlayKeyspace implements Keyspace {
     if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
     this.#store(target, withExpiry(old, old.expireAtMs));
     this.#record(EffectKind.COPY, stored, target, '', 0, 0);
+  }
+
+  tag(key: Bytes, tags: readonly string[]): boolean {
+    const stored = this.#stored(key);
+    const old = this.#overlay.lookup(stored, false);
+    if (old === undefined) return false;
+    const copiedBytes = old.type === 'string' ? old.dataBytes : 0;
+    this.#user.charge(STEPS_PER_EDIT * (1 + tags.length) + copiedBytes / BYTES_PER_STEP);
+    const tagBytes = chargeOfTags(tags);
+    const value = withExpiry(old, old.expireAtMs);
+    checkCharge(this.#overlay, stored, value, tagBytes);
+    this.#overlay.set(stored, value, tagBytes);
+    this.#record(EffectKind.TAG, stored, '', encodeTags(tags), 0, 0);
+    return true;
   }
 
   collection(key: Bytes, type: CollectionType): Collection {
@@ -367,8 +383,9 @@ function checkSize(bytes: number, bytesMax: number): void {
  * Rejects a value that alone exceeds the shard's memory limit, unless it is smaller than the key's
  * value in the store. It would evict every other key, and then itself.
  */
-function checkCharge({ view }: Overlay, key: Bytes, value: StoredValue): void {
-  if (view.chargeOf(key, value.dataBytes, value.expireAtMs > 0) <= view.chargeMax) return;
+function checkCharge({ view }: Overlay, key: Bytes, value: StoredValue, tagBytes = 0): void {
+  if (view.chargeOf(key, value.dataBytes + tagBytes, value.expireAtMs > 0) <= view.chargeMax)
+    return;
   const stored = view.lookup(key, false);
   if (stored !== undefined && value.dataBytes < stored.dataBytes) return;
   throw new LimitError("OOM the key would be larger than its shard's memory (cache.max_bytes)");

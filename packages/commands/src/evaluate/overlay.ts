@@ -24,7 +24,11 @@ export interface Savepoint {
 type Written = Map<Bytes, StoredValue | null>;
 
 type Undo =
-  | { readonly key: Bytes; readonly previous: StoredValue | null | undefined }
+  | {
+      readonly key: Bytes;
+      readonly previous: StoredValue | null | undefined;
+      readonly tagBytes: number;
+    }
   | { readonly key: undefined; readonly written: Written; readonly flushed: number };
 
 export class Overlay {
@@ -60,9 +64,12 @@ export class Overlay {
     return this.#isFlushed(databaseOfStored(key)) && this.view.lookup(key, false) !== undefined;
   }
 
-  /** Replaces the key's value, or deletes the key if it is null. The caller records the effect. */
-  set(key: Bytes, value: StoredValue | null): void {
-    this.#undo.push({ key, previous: this.#written.get(key) });
+  /**
+   * Replaces the key's value, or deletes the key if it is null. The caller records the effect.
+   * `tagBytes` is the memory for any tags that the write adds.
+   */
+  set(key: Bytes, value: StoredValue | null, tagBytes: number = 0): void {
+    this.#undo.push({ key, previous: this.#written.get(key), tagBytes });
     this.#written.set(key, value);
   }
 
@@ -164,7 +171,9 @@ export class Overlay {
     let entries = 0;
     for (let at = savepoint.undoCount; at < this.#undo.length; at++) {
       const undo = this.#undo[at]!;
-      if (undo.key === undefined || seen.has(undo.key)) continue;
+      if (undo.key === undefined) continue;
+      bytes += undo.tagBytes;
+      if (seen.has(undo.key)) continue;
       const { key, previous } = undo;
       seen.add(key);
       const before = previous === undefined ? this.view.lookup(key, false) : previous;

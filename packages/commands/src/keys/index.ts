@@ -3,10 +3,12 @@ import { databaseCommands } from './database.js';
 import { expiryCommands } from './expiry.js';
 import { introspectionCommands } from './introspection.js';
 import { lifecycleCommands } from './lifecycle.js';
+import { tagCommands } from './tags.js';
 
 export const keyCommands: readonly Command[] = [
   ...lifecycleCommands,
   ...expiryCommands,
   ...databaseCommands,
   ...introspectionCommands,
+  ...tagCommands,
 ];

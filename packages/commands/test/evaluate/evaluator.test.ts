@@ -324,6 +324,11 @@ describe('without eviction', () => {
     expect(replies).toEqual([OK_REPLY, 1, full, 1]);
   });
 
+  it('tags need memory, and removing them does not', () => {
+    const server = serverWith({ view: { bytesLeft: 200 } }, 'SADD a 1', 'SADD b 1');
+    expect(round(server, 'SETTAGS a x', 'SETTAGS b y', 'SETTAGS b')).toEqual([1, full, 1]);
+  });
+
   it('the number of keys is limited', () => {
     const server = serverWith({ view: { bytesLeft: 1e6, entriesLeft: 1 } });
     expect(round(server, 'MSET a 1 b 1', 'SET a 1', 'RENAME a b')).toEqual([

@@ -167,7 +167,7 @@ export class ModelServer {
     else if (kind === EffectKind.DELETE_ELEMENTS) old.elements.deleteRange(first, second);
     else if (kind === EffectKind.COPY)
       this.keys.set(argument, { ...old, elements: old.elements?.fork() });
-    else
+    else if (kind === EffectKind.FLUSH)
       for (const stored of this.keys.keys())
         if (databaseOfStored(stored) === first) this.keys.delete(stored);
   }

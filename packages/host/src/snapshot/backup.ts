@@ -73,13 +73,14 @@ function begin(
   let first: Saved | undefined;
   const next: Backup['read'] = (taken) => {
     reader.read((error, bytes) => {
-      if (error !== undefined || bytes === undefined) taken(error, undefined);
-      else taken(undefined, saved.push(bytes));
+      const result = error ?? decode(saved, bytes);
+      if (result instanceof Error) taken(result, undefined);
+      else taken(undefined, result);
     });
   };
   next((error, entries) => {
     const { state } = saved;
-    if (state === undefined) {
+    if (state === undefined || error !== undefined) {
       close(reader);
       const message = `the snapshot cannot be read: ${error?.message ?? 'it has no header'}`;
       done({ kind: 'refused', code: Code.UNAVAILABLE, message });
@@ -94,6 +95,20 @@ function begin(
     };
     done({ kind: 'backup', backup: { group, state, timeMs, read, close: () => close(reader) } });
   });
+}
+
+/**
+ * Decodes the next chunk, or checks that the snapshot is complete if there is none. Returns any
+ * error, because throwing it from a disk callback would stop the node.
+ */
+function decode(saved: SavedEntries, bytes: Uint8Array | undefined): Saved | Error | undefined {
+  try {
+    if (bytes !== undefined) return saved.push(bytes);
+    saved.finish();
+    return undefined;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
 }
 
 /** The file is read-only, so an error on closing it can be ignored. */

@@ -1,16 +1,22 @@
 // How the calls that predate collections treat one, through a real node.
+import { once } from 'node:events';
 import { type Cashe, connect } from '@cashe/client';
+import { ChangeKind, KVClient, type ScanResponse, type WatchResponse } from '@cashe/proto';
+import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { RestNodes } from './rest/support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let cashe: Cashe;
+let generated: KVClient;
 
 beforeAll(async () => {
   const { clientAddress } = await nodes.one({ id: 'one' });
   cashe = await connect({ endpoints: [clientAddress], timeoutMs: 60_000 });
+  generated = new KVClient(clientAddress, credentials.createInsecure());
 });
 afterAll(async () => {
+  generated.close();
   await cashe.close();
   await nodes.stopAll();
 });
@@ -46,4 +52,53 @@ it('shows a collection in scans and watches, but no key of another database', as
   await cashe.commands.execute(['FLUSHDB']);
   expect((await watch.next()).value).toMatchObject({ kind: 'clear', key: 'list' });
   await watch.return?.();
+});
+
+it('never shows a collection as an empty string to an older client', async () => {
+  await cashe.setMany({ 'old:key': 'value', 'old:plain': 'value' });
+  await cashe.commands.sadd('members', 'member');
+  const request = { key: 'old:key', prefix: '', start: '', end: '', clusterId: '' };
+  const watch = generated.watch({ ...request, previousValues: false, positions: [] });
+  await once(watch, 'readable');
+  await cashe.commands.rename('members', 'old:key');
+  for await (const { changes } of watch.on('error', () => 0) as AsyncIterable<WatchResponse>) {
+    if (changes.length === 0) continue;
+    expect(changes).toMatchObject([{ key: 'old:key', type: 'set' }]);
+    expect(changes[0]?.kind).not.toBe(ChangeKind.SET);
+    break;
+  }
+  watch.cancel();
+  const scannedKeys = async (options: object): Promise<string[]> => {
+    const range = { start: '', end: '', delimiter: '', keysOnly: false, limit: 0, ...options };
+    const { keys } = await new Promise<ScanResponse>((resolve, reject) => {
+      generated.scan({ prefix: 'old:', range }, (error, page) =>
+        error ? reject(error) : resolve(page),
+      );
+    });
+    return keys.map(({ key }) => key);
+  };
+  expect(await scannedKeys({})).toEqual(['old:plain']);
+  expect(await scannedKeys({ keysOnly: true })).toEqual(['old:key', 'old:plain']);
+  expect(await scannedKeys({ collections: true })).toEqual(['old:key', 'old:plain']);
+});
+
+it('keeps the tags of a collection through edits and renames, until it is replaced', async () => {
+  const { commands } = cashe;
+  expect(await commands.settags('missing', 'tag')).toBe(0);
+  await expect(commands.settags('missing', Uint8Array.of(0xff))).rejects.toThrow('not UTF-8');
+  await expect(commands.settags('missing', ...'123456789')).rejects.toThrow('at most 8 tags');
+  for (const key of ['edited', 'renamed', 'replaced', 'untagged']) {
+    await commands.sadd(key, ...Array.from({ length: key === 'edited' ? 500 : 2 }, (_, n) => n));
+    expect(await commands.settags(key, 'other', 'tag', 'tag')).toBe(1);
+  }
+  await commands.srem('edited', 0);
+  await commands.pexpire('edited', 600_000);
+  await commands.rename('renamed', 'target');
+  await commands.sunionstore('replaced', 'edited');
+  await commands.settags('untagged');
+  await cashe.invalidateTag('tag');
+  const keys = ['edited', 'target', 'replaced', 'untagged'];
+  expect(await Promise.all(keys.map((key) => commands.scard(key)))).toEqual([0, 0, 499, 2]);
+  await commands.settags('replaced', 'tag');
+  expect(await commands.scard('replaced')).toBe(499);
 });

@@ -1,5 +1,5 @@
 /** Applies effects: the primitive writes that the leader logs in place of Redis commands. */
-import { binaryOf, type DecodedEffect, EffectKind, type KeySpan } from '@cashe/codec';
+import { binaryOf, type DecodedEffect, EffectKind, type KeySpan, tagsOfEffect } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { StateMachineError } from '../error.js';
 import { EVICTIONS_PER_ENTRY_MAX } from '../limits.js';
@@ -103,6 +103,8 @@ function applyRun(
     case EffectKind.FLUSH:
       engine.flush(effect.first, effect);
       return 0;
+    case EffectKind.TAG:
+      return retag(engine, effect);
   }
 }
 
@@ -161,16 +163,32 @@ function patched(engine: Engine, effect: DecodedEffect): Item {
 
 function copy(engine: Engine, effect: DecodedEffect): number {
   const record = existing(engine, effect, 'key');
-  const { bytes, valueStart, valueEnd } = engine.pages.peek(record);
   const key = { bytes: effect.bytes, keyStart: effect.argumentStart, keyEnd: effect.argumentEnd };
-  const item = itemFor(key, valueEnd - valueStart);
-  item.bytes.set(bytes.subarray(valueStart, valueEnd), item.valueStart);
+  const item = itemWithValueOf(engine, record, key);
   const expireAtMs = engine.expiryOf(record);
   const ttlMs = expireAtMs === 0 ? 0 : expireAtMs - engine.nowMs;
-  const type = engine.records.typeOf(record);
-  const tree = engine.collections.treeOf(record)?.fork();
-  const content = type === STRING_TYPE ? undefined : { type, tree };
-  return store(engine, replacing(item, ttlMs, engine.tags.namesOf(record)), content);
+  const write = replacing(item, ttlMs, engine.tags.namesOf(record));
+  return store(engine, write, forkedContent(engine, record));
+}
+
+/** Rewrites the key, so that its revision is above any earlier invalidation of the new tags. */
+function retag(engine: Engine, effect: DecodedEffect): number {
+  const record = existing(engine, effect, 'key');
+  const tags = tagsOfEffect(effect);
+  const write = { ...updating(itemWithValueOf(engine, record, effect)), tags };
+  return store(engine, write, forkedContent(engine, record)) + engine.tags.bytesOf(tags);
+}
+
+function itemWithValueOf(engine: Engine, record: number, key: KeySpan): Item {
+  const { bytes, valueStart, valueEnd } = engine.pages.peek(record);
+  const item = itemFor(key, valueEnd - valueStart);
+  item.bytes.set(bytes.subarray(valueStart, valueEnd), item.valueStart);
+  return item;
+}
+
+function forkedContent({ collections, records }: Engine, record: number): Content | undefined {
+  const type = records.typeOf(record);
+  return type === STRING_TYPE ? undefined : { type, tree: collections.treeOf(record)?.fork() };
 }
 
 function editCollection(

@@ -6,7 +6,13 @@
  *
  * Each (record, tag) pair is a link of five words. Records without tags cost nothing.
  */
-import { TAGS_FORMAT, utf8Bytes } from '@cashe/codec';
+import {
+  chargeOfTags,
+  TAG_LINK_BYTES,
+  TAG_OVERHEAD_BYTES,
+  TAGS_FORMAT,
+  utf8Bytes,
+} from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import type { Capacity } from './capacity.js';
@@ -25,9 +31,7 @@ const NEXT = 4;
  * Bytes counted against the cache limit per (record, tag) pair: the five words of its link, plus
  * the record's pointer to the link.
  */
-export const LINK_BYTES = 24;
-/** Measured overhead per tag, excluding its name and links. */
-const TAG_BYTES = 150;
+export const LINK_BYTES: number = TAG_LINK_BYTES;
 
 /** An invalidation in a snapshot: records with this tag and a lower revision are deleted. */
 export interface InvalidTag {
@@ -182,9 +186,7 @@ export class Tags {
    * Returns the bytes that these tags count against the cache limit if no other record has them.
    */
   bytesOf(names: readonly string[]): number {
-    let bytes = 0;
-    for (let at = 0; at < names.length; at++) bytes += LINK_BYTES + tagBytes(names[at]!);
-    return bytes;
+    return chargeOfTags(names);
   }
 
   /** Like `bytesOf`, for a record's current tags. */
@@ -307,5 +309,5 @@ export class Tags {
 }
 
 function tagBytes(name: string): number {
-  return TAG_BYTES + utf8Bytes(name);
+  return TAG_OVERHEAD_BYTES + utf8Bytes(name);
 }

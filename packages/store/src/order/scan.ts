@@ -18,9 +18,14 @@ export function scan(engine: Engine, query: ScanQuery, atMs: number): ScanPage |
   if (tree === undefined) return undefined;
   const walk = new RangeWalk(engine, tree, query, atMs);
   const keys: ScannedKey[] = [];
+  const skipsCollections = !query.keysOnly && query.collections !== true;
   let bytes = 0;
   for (let record = walk.record(); record !== NONE; record = walk.record()) {
     const folder = folderOf(engine.pages.itemOf(record), query);
+    if (folder === undefined && skipsCollections && engine.records.typeOf(record) !== STRING_TYPE) {
+      walk.pass();
+      continue;
+    }
     const shown = folder ?? shownKey(engine, record, atMs, query.keysOnly);
     bytes += shown.key.length + shown.value.length;
     if (bytes > query.bytesMax && keys.length > 0) break;

@@ -7,7 +7,7 @@ import {
   type ValueType,
   valueTypes,
 } from '@cashe/codec';
-import { unpack } from '../collections/packed.js';
+import { checkRun, unpack } from '../collections/packed.js';
 import { STRING_TYPE } from '../engine/records.js';
 import type { RestoredRecord } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
@@ -28,12 +28,13 @@ export interface SavedEntry {
 
 /**
  * A key that `SavedEntry` cannot represent: some or all elements of a collection, or a string whose
- * key only Redis commands can name (an extended key).
+ * key only Redis commands can name (an extended key). Neither can be a lock.
  */
 export interface SavedPart {
   readonly storedKey: Bytes;
   readonly type: ValueType;
   readonly ttlMs: number | undefined;
+  readonly tags: readonly string[];
   /** A string's value, or consecutive elements that are each followed by their value. */
   readonly content: readonly Bytes[];
   readonly isLast: boolean;
@@ -65,6 +66,8 @@ export class SavedEntries {
   /** After a migration, the snapshot may still contain keys of slots that other groups own. */
   private slots: SlotTable | undefined = undefined;
   private open: OpenCollection | undefined = undefined;
+  /** The number of records read, including those that were skipped. */
+  private records = 0;
   private readonly atMs: number;
 
   /**
@@ -86,6 +89,7 @@ export class SavedEntries {
     const found: (SavedEntry | SavedPart)[] = [];
     for (let message = this.buffer.take(); message !== undefined; message = this.buffer.take()) {
       const { field } = message;
+      if (field !== SnapshotField.elements) this.checkNoneOpen();
       if (field === SnapshotField.header) this.header = readHeader(bodyOf(message));
       else if (this.header === undefined) throw new StateMachineError('snapshot: no header');
       else if (field === SnapshotField.slots) {
@@ -93,9 +97,21 @@ export class SavedEntries {
         this.slots.restore(readSlots(bodyOf(message)));
       } else if (field === SnapshotField.invalidTag) this.addInvalidTag(message);
       else if (field === SnapshotField.record) this.addEntry(this.header, message, found);
-      else if (field === SnapshotField.elements) this.addElements(message, found);
+      else if (field === SnapshotField.elements) this.addElements(bodyOf(message), found);
     }
     return found;
+  }
+
+  /** Call after the last chunk. Throws a StateMachineError unless the snapshot was complete. */
+  finish(): void {
+    this.checkNoneOpen();
+    if (this.buffer.bytes > 0 || this.records !== this.header?.entries) {
+      throw new StateMachineError('snapshot: it is incomplete');
+    }
+  }
+
+  private checkNoneOpen(): void {
+    if (this.open !== undefined) throw wrongSize();
   }
 
   private addInvalidTag(message: SnapshotMessage): void {
@@ -109,6 +125,7 @@ export class SavedEntries {
     found: (SavedEntry | SavedPart)[],
   ): void {
     const record = readRecord(message);
+    this.records++;
     if (this.slots !== undefined && !this.slots.has(record)) return;
     const { bytes, keyStart, keyEnd, revision, tags, ttlMs, valueStart, valueEnd } = record;
     const nowMs = Math.max(header.nowMs, this.atMs);
@@ -124,9 +141,9 @@ export class SavedEntries {
     }
     const content: Bytes[] = [];
     if (record.type === STRING_TYPE) content.push(binaryOf(bytes, valueStart, valueEnd));
-    else unpack(bytes, valueStart, valueEnd, content);
+    else unpackChecked(bytes.subarray(valueStart, valueEnd), content);
     const storedKey = binaryOf(bytes, keyStart, keyEnd);
-    const part = { storedKey, type: valueTypes[record.type]!, ttlMs: leftMs, content };
+    const part = { storedKey, type: valueTypes[record.type]!, ttlMs: leftMs, tags, content };
     if (record.treeSize === 0) found.push({ ...part, isLast: true });
     else this.open = { ...part, bytes: 0, left: record.treeSize };
   }
@@ -134,21 +151,29 @@ export class SavedEntries {
   /**
    * Reads more elements of the current collection. Skips them if it has expired or been deleted.
    */
-  private addElements(
-    { bytes, start, end }: SnapshotMessage,
-    found: (SavedEntry | SavedPart)[],
-  ): void {
+  private addElements(run: Uint8Array, found: (SavedEntry | SavedPart)[]): void {
     const { open } = this;
     if (open === undefined) return;
-    const { content, storedKey, ttlMs, type } = open;
-    unpack(bytes, start, end, content);
-    open.bytes += end - start;
+    const { content, storedKey, tags, ttlMs, type } = open;
+    unpackChecked(run, content);
+    open.bytes += run.length;
     const size = content.length / 2;
+    if (size > open.left) throw wrongSize();
     const isLast = size === open.left;
     if (!isLast && size < PART_ELEMENTS && open.bytes < PART_BYTES) return;
-    found.push({ storedKey, type, ttlMs, content, isLast });
+    found.push({ storedKey, type, ttlMs, tags, content, isLast });
     this.open = isLast ? undefined : { ...open, content: [], bytes: 0, left: open.left - size };
   }
+}
+
+/** `unpack` trusts the lengths in its input, and may never return if one is malformed. */
+function unpackChecked(run: Uint8Array, items: Bytes[]): void {
+  checkRun(run);
+  unpack(run, 0, run.length, items);
+}
+
+function wrongSize(): StateMachineError {
+  return new StateMachineError('snapshot: a collection does not have the size that it declares');
 }
 
 function isFlushed({ flushes }: SnapshotHeader, record: RestoredRecord): boolean {

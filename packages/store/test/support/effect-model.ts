@@ -8,6 +8,7 @@ interface Value {
   text: Bytes;
   readonly elements: MapModel;
   expireAtMs: number;
+  tags?: readonly string[];
 }
 
 const KEYS = [0, 1, 15].flatMap((database) =>
@@ -32,10 +33,10 @@ export class EffectModel {
   }
 
   contents(): Record<Bytes, string> {
-    const entries = [...this.#values].map(([key, { elements, expireAtMs, text, type }]) => {
+    const entries = [...this.#values].map(([key, { elements, expireAtMs, tags, text, type }]) => {
       return [
         key,
-        described(type, expireAtMs, type === 'string' ? [text] : elements.entries.flat()),
+        described(type, expireAtMs, type === 'string' ? [text] : elements.entries.flat(), tags),
       ];
     });
     return Object.fromEntries(entries);
@@ -77,6 +78,10 @@ export class EffectModel {
       const to = KEYS.filter((one) => one !== key)[random(KEYS.length - 1)]!;
       this.#values.set(to, { ...old, elements: new MapModel(old.elements.entries) });
       return [effectFor.copy(key, to)];
+    }
+    if (choice < 38) {
+      old.tags = ['x', 'größe', 'z'].filter(() => random(2) === 0);
+      return [effectFor.tag(key, old.tags)];
     }
     if (old.type !== 'string') return this.#edit(key);
     if (choice < 60) {

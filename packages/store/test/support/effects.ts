@@ -5,6 +5,7 @@ import {
   DATABASE_COUNT,
   EffectKind,
   encodeEffect,
+  encodeTags,
   valueTypes,
 } from '@cashe/codec';
 import type { StateMachine } from '../../src/index.js';
@@ -26,6 +27,8 @@ export const effectFor = {
   deleteElements: (key: Bytes, start: number, end: number) =>
     encodeEffect(EffectKind.DELETE_ELEMENTS, key, '', '', start, end),
   copy: (key: Bytes, to: Bytes) => encodeEffect(EffectKind.COPY, key, to, '', 0, 0),
+  tag: (key: Bytes, tags: readonly string[]) =>
+    encodeEffect(EffectKind.TAG, key, '', encodeTags(tags), 0, 0),
   flush: (database: number) => encodeEffect(EffectKind.FLUSH, '', '', '', database, 0),
 };
 
@@ -63,8 +66,10 @@ export function contentsOf(machine: StateMachine, atMs = 0): Record<Bytes, strin
     do {
       const page = view.scan(database, cursor, 5);
       for (const key of page.keys) {
-        const { elements, expireAtMs, type, value } = view.lookup(key, false)!;
-        contents[key] = described(type, expireAtMs, elements?.range(0, elements.size) ?? [value]);
+        const stored = view.lookup(key, false)!;
+        const { elements, expireAtMs, type, value } = stored;
+        const items = elements?.range(0, elements.size) ?? [value];
+        contents[key] = described(type, expireAtMs, items, stored.metadata?.().tags);
       }
       ({ cursor } = page);
     } while (cursor !== 0);
@@ -72,6 +77,11 @@ export function contentsOf(machine: StateMachine, atMs = 0): Record<Bytes, strin
   return contents;
 }
 
-export function described(type: string, expireAtMs: number, items: readonly Bytes[]): string {
-  return `${type} until ${expireAtMs}: ${items.join()}`;
+export function described(
+  type: string,
+  expireAtMs: number,
+  items: readonly Bytes[],
+  tags: readonly string[] = [],
+): string {
+  return `${[type, ...tags].join(' #')} until ${expireAtMs}: ${items.join()}`;
 }

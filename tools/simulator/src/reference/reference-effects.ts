@@ -79,7 +79,8 @@ function apply(cache: ReferenceCache, effect: PlainEffect, later: PlainEffect[])
       break;
     }
     case EffectKind.FLUSH:
-      fail('a database was flushed, although no simulated client does that');
+    case EffectKind.TAG:
+      fail(`no simulated client causes an effect of kind ${kind}`);
   }
 }
 

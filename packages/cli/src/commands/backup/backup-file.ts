@@ -120,10 +120,20 @@ export async function* readBackup(file: string): AsyncGenerator<BackupResponse> 
         throw broken(file, `it is damaged at byte ${at}`);
       }
       if (length === 0) return;
-      yield BackupResponse.decode(payload);
+      const response = tryDecode(payload);
+      if (response === undefined) throw broken(file, `it has a malformed message at byte ${at}`);
+      yield response;
     }
   } finally {
     stream.destroy();
+  }
+}
+
+function tryDecode(payload: Uint8Array): BackupResponse | undefined {
+  try {
+    return BackupResponse.decode(payload);
+  } catch {
+    return undefined;
   }
 }
 

@@ -2,7 +2,7 @@
  * Restores the keys that a backup stores as a series of `BackupPart` messages: collections, keys
  * with binary or empty names, and keys in databases other than 0.
  */
-import { type Bytes, binaryOf } from '@cashe/codec';
+import { type Bytes, binaryOf, binaryOfText } from '@cashe/codec';
 import type { BackupPart } from '@cashe/proto';
 import { type Page, Skip } from '../import/key-reader.js';
 import { KeyWriter } from '../import/key-writer.js';
@@ -30,7 +30,8 @@ export class PartWriter {
   constructor(kv: KvApi, first: BackupPart, ageMs: number) {
     const { database, key, streamState, ttlMs, type } = first;
     const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;
-    this.#writer = new KeyWriter(kv, database, { key: binaryOf(key), type, expiresAtMs, bytes: 0 });
+    const source = { key: binaryOf(key), type, expiresAtMs, bytes: 0 };
+    this.#writer = new KeyWriter(kv, database, source, first.tags.map(binaryOfText));
     this.#streamState = streamState.map((field) => binaryOf(field));
   }
 

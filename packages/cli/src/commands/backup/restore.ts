@@ -213,18 +213,26 @@ function rejections(error: unknown, count: number): readonly (CasheError | undef
 async function countEntries(file: string): Promise<number> {
   let [total, sent, sentParts] = [0, 0, 0];
   let start: BackupStart | undefined;
+  /** The previous part, if its key has more parts. */
+  let unfinished: BackupPart | undefined;
   for await (const { part } of readBackup(file)) {
     if (part?.$case === 'start') {
       if (start !== undefined) throw incomplete(file, start);
       start = part.value;
       [sent, sentParts] = [0, 0];
     } else if (part?.$case === 'entries') {
+      if (start === undefined) throw incomplete(file, start);
+      for (const next of part.value.parts) {
+        if (unfinished !== undefined && !isSameKey(unfinished, next)) throw incomplete(file, start);
+        unfinished = next.isLast ? undefined : next;
+      }
       sent += part.value.entries.length;
       sentParts += part.value.parts.length;
       total += keyCountOf(part.value);
     } else if (part?.$case === 'end') {
       const { entries, parts = 0 } = part.value;
-      if (entries !== sent || parts !== sentParts) throw incomplete(file, start);
+      const isComplete = entries === sent && parts === sentParts && unfinished === undefined;
+      if (!isComplete) throw incomplete(file, start);
       start = undefined;
     }
   }
@@ -232,8 +240,14 @@ async function countEntries(file: string): Promise<number> {
   return total;
 }
 
+function isSameKey(one: BackupPart, other: BackupPart): boolean {
+  const isSameName = Buffer.compare(one.key, other.key) === 0;
+  return isSameName && one.database === other.database && one.type === other.type;
+}
+
 function incomplete(file: string, start: BackupStart | undefined): CommandError {
-  return new CommandError(exitCodes.refused, `${file}: group ${start?.group} is not complete`);
+  const group = start === undefined ? 'a group' : `group ${start.group}`;
+  return new CommandError(exitCodes.refused, `${file}: ${group} is not complete`);
 }
 
 /** Runs several batches at a time. After a failure it waits for those in flight, then throws. */

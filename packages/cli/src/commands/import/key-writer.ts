@@ -10,18 +10,20 @@ const ATTEMPTS_MAX = 8;
 
 /**
  * Writes each chunk of a key in a transaction that also sets the TTL. The first transaction deletes
- * any existing key of that name.
+ * any existing key of that name, and sets the invalidation tags.
  */
 export class KeyWriter {
   readonly #kv: KvApi;
   readonly #database: number;
   readonly #source: SourceKey;
+  readonly #tags: readonly Bytes[];
   #hasWritten = false;
 
-  constructor(kv: KvApi, database: number, source: SourceKey) {
+  constructor(kv: KvApi, database: number, source: SourceKey, tags: readonly Bytes[] = []) {
     this.#kv = kv;
     this.#database = database;
     this.#source = source;
+    this.#tags = tags;
   }
 
   get hasWritten(): boolean {
@@ -59,6 +61,7 @@ export class KeyWriter {
     return [
       [this.#hasWritten ? 'EXISTS' : 'DEL', key],
       ...groups.map((args) => [name, key, ...args]),
+      ...(this.#hasWritten || this.#tags.length === 0 ? [] : [['SETTAGS', key, ...this.#tags]]),
       // A key without a TTL needs PERSIST, or it would get the cluster's default TTL.
       expiresAtMs === undefined ? ['PERSIST', key] : ['PEXPIRE', key, String(leftMs)],
     ];

@@ -182,6 +182,47 @@ it('restores collections, other databases and binary keys, but no flushed key', 
   await Promise.all([source, target].map(({ cashe }) => cashe.commands.execute(['FLUSHALL'])));
 });
 
+it('rejects a backup by an older client only while it would omit keys', async () => {
+  const { admin, commands } = source.cashe;
+  const savedKeys = async (): Promise<string[]> => {
+    const keys: string[] = [];
+    for await (const { part } of admin.backup({ group: 0 })) {
+      if (part?.$case === 'entries') keys.push(...part.value.entries.map(({ key }) => key));
+    }
+    return keys;
+  };
+  await commands.set('plain', 'value');
+  for (const [database, key, write] of [
+    [0, 'set', 'SADD'],
+    [0, Uint8Array.of(0xff), 'SET'],
+    [1, 'plain', 'SET'],
+  ] as const) {
+    await commands.execute([write, key, 'value'], { database });
+    await expect(savedKeys()).rejects.toThrow(/group 0 holds collections.*upgrade/);
+    await commands.execute(['DEL', key], { database });
+    expect(await savedKeys()).toEqual(['plain']);
+  }
+});
+
+it('restores the tags of collections and of keys in other databases', async () => {
+  const { commands } = source.cashe;
+  await source.cashe.set('moved', 'value', { tags: ['a', 'größe'] });
+  await commands.move('moved', 2);
+  await commands.rpush('large', ...Array.from({ length: 1500 }, (_, n) => n));
+  await commands.xadd('empty', 'MAXLEN', 0, '5-5', 'field', 'value');
+  for (const key of ['large', 'empty']) await commands.settags(key, 'größe');
+  await commands.sadd('untagged', 'member');
+  await command(source, 'backup', file);
+  await command(target, 'restore', file);
+  const sizes = () =>
+    Promise.all([0, 2].map((database) => target.cashe.commands.execute(['DBSIZE'], { database })));
+  expect(await sizes()).toEqual([3, 1]);
+  await target.cashe.invalidateTag('größe');
+  expect(await target.cashe.commands.exists('large', 'empty', 'untagged')).toBe(1);
+  expect(await target.cashe.commands.execute(['EXISTS', 'moved'], { database: 2 })).toBe(0);
+  await commands.execute(['FLUSHALL']);
+});
+
 it('keeps locks exempt from eviction after a split', async () => {
   const names = Array.from({ length: 6 }, (_, n) => `lock:${n}`);
   const locks = await Promise.all(names.map((name) => source.cashe.lock(name, { ttlMs: HOUR_MS })));

@@ -871,6 +871,11 @@ export interface ConfigureNodeResponse {
 export interface BackupRequest {
   /** The group to back up. Status lists the existing groups. */
   group: number;
+  /**
+   * The client stores BackupEntries.parts. Without this, the call fails with FAILED_PRECONDITION
+   * when it reaches a key that needs a part, so that no backup is silently incomplete.
+   */
+  acceptsParts?: boolean | undefined;
 }
 
 /** BackupResponse is one message of a backup stream: one start, any number of entries, then one end. */
@@ -943,6 +948,8 @@ export interface BackupPart {
   streamState: Uint8Array[];
   /** No further part of the key follows. */
   isLast: boolean;
+  /** The key's invalidation tags. Such a key is never a lock. */
+  tags: string[];
 }
 
 /** BackupItem is one value, field, member, item or entry. */

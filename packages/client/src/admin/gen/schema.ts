@@ -358,6 +358,7 @@ export const messageSchemas: MessageSchemas = {
   ],
   BackupRequest: [
     {"number":1,"name":"group","kind":"uint32"},
+    {"number":2,"name":"acceptsParts","kind":"bool","isOptional":true},
   ],
   BackupResponse: [
     {"number":1,"name":"start","kind":"message","message":"BackupStart","isOptional":true,"oneof":"part"},
@@ -393,6 +394,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":5,"name":"items","kind":"message","message":"BackupItem","isRepeated":true},
     {"number":6,"name":"streamState","kind":"bytes","isRepeated":true},
     {"number":7,"name":"isLast","kind":"bool"},
+    {"number":8,"name":"tags","kind":"string","isRepeated":true},
   ],
   BackupItem: [
     {"number":1,"name":"fields","kind":"bytes","isRepeated":true},

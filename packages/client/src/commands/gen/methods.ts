@@ -332,6 +332,12 @@ export interface CommandMethods<V, R> {
    */
   memory(subcommand: CommandArgument, ...rest: CommandArgument[]): Promise<R>;
   /**
+   * Replaces a key's invalidation tags, and returns 1 if the key exists. Not in Redis.
+   *
+   * `SETTAGS key [tag ...]`
+   */
+  settags(key: Text, ...more: CommandArgument[]): Promise<number>;
+  /**
    * Sets fields of a hash, and returns the number of new fields.
    *
    * `HSET key field value [field value ...]`

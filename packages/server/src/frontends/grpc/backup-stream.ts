@@ -47,14 +47,15 @@ export function streamBackup(call: BackupCall, options: BackupOptions): void {
   const caller = principalOf(call);
   if (!caller.ok) sink.end(toStatus(caller.failure));
   else if (!call.request.ok) sink.end(toStatus(call.request.failure));
-  else if (backups.take(call))
-    serveBackup(dispatcher, call.request.value.group, caller.origin, sink, relay);
+  else if (backups.take(call)) {
+    serveBackup(dispatcher, call.request.value, caller.origin, sink, relay);
+  }
 }
 
 /** Streams the backup if this node leads the group, and otherwise relays the call to the leader. */
 export function serveBackup(
   { calls }: Dispatcher,
-  group: number,
+  request: BackupRequest,
   origin: Origin,
   sink: RelaySink,
   relay: Relay | undefined,
@@ -64,14 +65,15 @@ export function serveBackup(
     sink.end(toStatus(notInCluster(calls)));
     return;
   }
+  const { group } = request;
   const giveUp = calls.backup(group, origin, OPEN_MS, (reply) => {
     if (reply.kind === 'backup') {
-      send(sink, reply.backup, hello.clusterId);
+      send(sink, reply.backup, hello.clusterId, request.acceptsParts === true);
       return;
     }
     const leader = calls.leaders().find((one) => one.group === group)?.nodeId;
     if (reply.code === Code.NOT_LEADER && relay && leader && leader !== hello.nodeId) {
-      relay(leader, { $case: 'backup', value: { group } }, origin, sink);
+      relay(leader, { $case: 'backup', value: request }, origin, sink);
     } else {
       sink.end(toStatus(hostFailure(reply.code, Outcome.NOT_COMMITTED, reply.message)));
     }
@@ -93,7 +95,7 @@ function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry
   };
 }
 
-function backupPartOf({ content, isLast, storedKey, ttlMs, type }: SavedPart): BackupPart {
+function backupPartOf({ content, isLast, storedKey, tags, ttlMs, type }: SavedPart): BackupPart {
   const { items, streamState } =
     type === 'string' ? { items: [content], streamState: [] } : itemsOf(type, content);
   return {
@@ -104,10 +106,19 @@ function backupPartOf({ content, isLast, storedKey, ttlMs, type }: SavedPart): B
     items: items.map((fields) => ({ fields: fields.map(bytesOfBinary) })),
     streamState: streamState.map(bytesOfBinary),
     isLast,
+    tags: [...tags],
   };
 }
 
-function send(sink: RelaySink, backup: Backup, clusterId: string): void {
+function partsRequired(group: number): string {
+  return (
+    `group ${group} holds collections, binary keys or keys in databases other than 0, which this ` +
+    'client would leave out of the backup: upgrade the cashe command; a program that calls ' +
+    'Backup must store BackupEntries.parts and set accepts_parts'
+  );
+}
+
+function send(sink: RelaySink, backup: Backup, clusterId: string, acceptsParts: boolean): void {
   const write = (part: BackupResponse['part'], written: () => void): void => {
     sink.write({ $case: 'backup', value: { part } }, written);
   };
@@ -134,6 +145,10 @@ function send(sink: RelaySink, backup: Backup, clusterId: string): void {
         write({ $case: 'end', value: { entries: sent, parts: sentParts || undefined } }, () =>
           sink.end(),
         );
+      } else if (!acceptsParts && saved.some((one) => 'storedKey' in one)) {
+        end();
+        const message = partsRequired(group);
+        sink.end(toStatus({ code: 'CONDITION_FAILED', outcome: 'notCommitted', message }));
       } else {
         const entries = saved.filter((one) => 'key' in one).map(backupEntryOf);
         const parts = saved.filter((one) => 'storedKey' in one).map(backupPartOf);

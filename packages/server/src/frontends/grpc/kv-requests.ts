@@ -130,15 +130,17 @@ export function decodeScan(bytes: Uint8Array): ScanRequest {
 
 function readRange(reader: WireReader): ScanRange {
   const range = { start: '', end: '', delimiter: '', keysOnly: false, limit: 0 };
+  let collections: boolean | undefined;
   readFields(reader, (tag) => {
     if (tag === field1Bytes) range.start = reader.string();
     else if (tag === field2Bytes) range.end = reader.string();
     else if (tag === field3Bytes) range.delimiter = reader.string();
     else if (tag === field4Varint) range.keysOnly = reader.bool();
     else if (tag === field5Varint) range.limit = reader.uint32();
+    else if (tag === field6Varint) collections = reader.bool();
     else reader.skip(tag);
   });
-  return range;
+  return { ...range, collections };
 }
 
 export function decodeSet(bytes: Uint8Array): SetRequest {

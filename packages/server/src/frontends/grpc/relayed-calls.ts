@@ -73,7 +73,7 @@ export function relayHandler(
         sink.onClosed(() => {
           backups -= 1;
         });
-        serveBackup(dispatcher, call.value.group, origin, sink, undefined);
+        serveBackup(dispatcher, call.value, origin, sink, undefined);
       }
     } catch (error) {
       const failure = failureOf(error);

@@ -29,7 +29,9 @@ interface ClearQuery {
 export function addScanRoute(scope: FastifyInstance, { served }: RouteParts): void {
   const scan = served.handle('scan', async (request, _reply, call) => {
     const { prefix = '', keys_only: keysOnly, ...range } = request.query as ScanQuery;
-    const [settled] = await call.run([opFor.scan(prefix, { ...range, keysOnly })]);
+    const [settled] = await call.run([
+      opFor.scan(prefix, { ...range, keysOnly, collections: true }),
+    ]);
     const { cursor, keys } = decodeScanPage(readOf(settled).result.value);
     const shown = keys.map((key) => keyJson(key, keysOnly === true));
     return cursor === undefined ? { keys: shown } : { keys: shown, cursor: textOf(cursor) };

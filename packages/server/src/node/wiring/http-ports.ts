@@ -116,7 +116,9 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     version: packageVersion(),
     overview: ports.overview,
     backup: (group, origin, sink) =>
-      serveBackup(dispatcher, group, origin, sink, (...args) => transport.relay(...args)),
+      serveBackup(dispatcher, { group, acceptsParts: true }, origin, sink, (...args) =>
+        transport.relay(...args),
+      ),
     addByAddress: ({ nodeId, raftAddress }, requester) => {
       const address = peerRoutes.get(nodeId) ?? raftAddress;
       return addByAddress(adding, { nodeId, raftAddress: address }, requester);

@@ -829,6 +829,11 @@ export interface TransferLeadershipResponse {
 export interface BackupRequest {
   /** The group to back up. Status lists the existing groups. */
   group: number;
+  /**
+   * The client stores BackupEntries.parts. Without this, the call fails with FAILED_PRECONDITION
+   * when it reaches a key that needs a part, so that no backup is silently incomplete.
+   */
+  acceptsParts?: boolean | undefined;
 }
 
 /** BackupResponse is one message of a backup stream: one start, any number of entries, then one end. */
@@ -889,6 +894,8 @@ export interface BackupPart {
   streamState: Uint8Array[];
   /** No further part of the key follows. */
   isLast: boolean;
+  /** The key's invalidation tags. Such a key is never a lock. */
+  tags: string[];
 }
 
 /** BackupItem is one value, field, member, item or entry. */
@@ -4814,13 +4821,16 @@ export const TransferLeadershipResponse: MessageFns<TransferLeadershipResponse> 
 };
 
 function createBaseBackupRequest(): BackupRequest {
-  return { group: 0 };
+  return { group: 0, acceptsParts: undefined };
 }
 
 export const BackupRequest: MessageFns<BackupRequest> = {
   encode(message: BackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.group !== 0) {
       writer.uint32(8).uint32(message.group);
+    }
+    if (message.acceptsParts !== undefined) {
+      writer.uint32(16).bool(message.acceptsParts);
     }
     return writer;
   },
@@ -4846,6 +4856,14 @@ export const BackupRequest: MessageFns<BackupRequest> = {
             message.group = reader.uint32();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.acceptsParts = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4859,13 +4877,23 @@ export const BackupRequest: MessageFns<BackupRequest> = {
   },
 
   fromJSON(object: any): BackupRequest {
-    return { group: isSet(object.group) ? globalThis.Number(object.group) : 0 };
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      acceptsParts: isSet(object.acceptsParts)
+        ? globalThis.Boolean(object.acceptsParts)
+        : isSet(object.accepts_parts)
+        ? globalThis.Boolean(object.accepts_parts)
+        : undefined,
+    };
   },
 
   toJSON(message: BackupRequest): unknown {
     const obj: any = {};
     if (message.group !== 0) {
       obj.group = Math.round(message.group);
+    }
+    if (message.acceptsParts !== undefined) {
+      obj.acceptsParts = message.acceptsParts;
     }
     return obj;
   },
@@ -4876,6 +4904,7 @@ export const BackupRequest: MessageFns<BackupRequest> = {
   fromPartial(object: DeepPartial<BackupRequest>): BackupRequest {
     const message = createBaseBackupRequest();
     message.group = object.group ?? 0;
+    message.acceptsParts = object.acceptsParts ?? undefined;
     return message;
   },
 };
@@ -5229,7 +5258,16 @@ export const BackupEntries: MessageFns<BackupEntries> = {
 };
 
 function createBaseBackupPart(): BackupPart {
-  return { key: new Uint8Array(0), database: 0, type: "", ttlMs: undefined, items: [], streamState: [], isLast: false };
+  return {
+    key: new Uint8Array(0),
+    database: 0,
+    type: "",
+    ttlMs: undefined,
+    items: [],
+    streamState: [],
+    isLast: false,
+    tags: [],
+  };
 }
 
 export const BackupPart: MessageFns<BackupPart> = {
@@ -5254,6 +5292,9 @@ export const BackupPart: MessageFns<BackupPart> = {
     }
     if (message.isLast !== false) {
       writer.uint32(56).bool(message.isLast);
+    }
+    for (const v of message.tags) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -5327,6 +5368,14 @@ export const BackupPart: MessageFns<BackupPart> = {
             message.isLast = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.tags.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5360,6 +5409,7 @@ export const BackupPart: MessageFns<BackupPart> = {
         : isSet(object.is_last)
         ? globalThis.Boolean(object.is_last)
         : false,
+      tags: globalThis.Array.isArray(object?.tags) ? object.tags.map((e: any) => globalThis.String(e)) : [],
     };
   },
 
@@ -5386,6 +5436,9 @@ export const BackupPart: MessageFns<BackupPart> = {
     if (message.isLast !== false) {
       obj.isLast = message.isLast;
     }
+    if (message.tags?.length) {
+      obj.tags = message.tags;
+    }
     return obj;
   },
 
@@ -5401,6 +5454,7 @@ export const BackupPart: MessageFns<BackupPart> = {
     message.items = object.items?.map((e) => BackupItem.fromPartial(e)) || [];
     message.streamState = object.streamState?.map((e) => e) || [];
     message.isLast = object.isLast ?? false;
+    message.tags = object.tags?.map((e) => e) || [];
     return message;
   },
 };

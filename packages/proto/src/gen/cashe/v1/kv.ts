@@ -348,6 +348,8 @@ export const ChangeKind = {
   CLEAR: 5,
   /** INVALIDATE - One of the key's tags was invalidated. */
   INVALIDATE: 6,
+  /** COLLECTION - A collection was created or changed. The key no longer has a string value, if it had one. */
+  COLLECTION: 7,
 } as const;
 
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
@@ -360,6 +362,7 @@ export namespace ChangeKind {
   export type EVICT = typeof ChangeKind.EVICT;
   export type CLEAR = typeof ChangeKind.CLEAR;
   export type INVALIDATE = typeof ChangeKind.INVALIDATE;
+  export type COLLECTION = typeof ChangeKind.COLLECTION;
 }
 
 export function changeKindFromJSON(object: any): ChangeKind {
@@ -385,6 +388,9 @@ export function changeKindFromJSON(object: any): ChangeKind {
     case 6:
     case "CHANGE_KIND_INVALIDATE":
       return ChangeKind.INVALIDATE;
+    case 7:
+    case "CHANGE_KIND_COLLECTION":
+      return ChangeKind.COLLECTION;
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum ChangeKind");
   }
@@ -406,6 +412,8 @@ export function changeKindToJSON(object: ChangeKind): string {
       return "CHANGE_KIND_CLEAR";
     case ChangeKind.INVALIDATE:
       return "CHANGE_KIND_INVALIDATE";
+    case ChangeKind.COLLECTION:
+      return "CHANGE_KIND_COLLECTION";
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum ChangeKind");
   }
@@ -921,6 +929,11 @@ export interface ScanRange {
   keysOnly: boolean;
   /** Maximum number of keys to examine. 0 and values above 1,024 mean 1,024. */
   limit: number;
+  /**
+   * Also return collections, each with its type and an empty value. Without this or keys_only they
+   * are skipped, so that a client that does not know them never takes one for an empty string.
+   */
+  collections?: boolean | undefined;
 }
 
 /**
@@ -1113,7 +1126,7 @@ export interface Change {
   previousValue?:
     | Uint8Array
     | undefined;
-  /** Set if the key is a collection, whose value is empty: hash, set, zset, list or stream. */
+  /** With CHANGE_KIND_COLLECTION, whose value is empty: hash, set, zset, list or stream. */
   type?: string | undefined;
 }
 
@@ -5458,7 +5471,7 @@ export const ScanRequest: MessageFns<ScanRequest> = {
 };
 
 function createBaseScanRange(): ScanRange {
-  return { start: "", end: "", delimiter: "", keysOnly: false, limit: 0 };
+  return { start: "", end: "", delimiter: "", keysOnly: false, limit: 0, collections: undefined };
 }
 
 export const ScanRange: MessageFns<ScanRange> = {
@@ -5477,6 +5490,9 @@ export const ScanRange: MessageFns<ScanRange> = {
     }
     if (message.limit !== 0) {
       writer.uint32(40).uint32(message.limit);
+    }
+    if (message.collections !== undefined) {
+      writer.uint32(48).bool(message.collections);
     }
     return writer;
   },
@@ -5534,6 +5550,14 @@ export const ScanRange: MessageFns<ScanRange> = {
             message.limit = reader.uint32();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.collections = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5557,6 +5581,7 @@ export const ScanRange: MessageFns<ScanRange> = {
         ? globalThis.Boolean(object.keys_only)
         : false,
       limit: isSet(object.limit) ? globalThis.Number(object.limit) : 0,
+      collections: isSet(object.collections) ? globalThis.Boolean(object.collections) : undefined,
     };
   },
 
@@ -5577,6 +5602,9 @@ export const ScanRange: MessageFns<ScanRange> = {
     if (message.limit !== 0) {
       obj.limit = Math.round(message.limit);
     }
+    if (message.collections !== undefined) {
+      obj.collections = message.collections;
+    }
     return obj;
   },
 
@@ -5590,6 +5618,7 @@ export const ScanRange: MessageFns<ScanRange> = {
     message.delimiter = object.delimiter ?? "";
     message.keysOnly = object.keysOnly ?? false;
     message.limit = object.limit ?? 0;
+    message.collections = object.collections ?? undefined;
     return message;
   },
 };
