@@ -5,6 +5,7 @@
 import { type Change, type ChangeKind, EXTENDED_KEY_MARK, type KeySpan } from '@cashe/codec';
 import type { LostCopies } from '../slots/lost-copies.js';
 import type { ChangeObserver } from '../types.js';
+import { NetChanges } from './net-changes.js';
 import type { Pages } from './pages.js';
 import { Counter, NONE, type Records, STRING_TYPE } from './records.js';
 import { shownCollection, type Write } from './written.js';
@@ -24,12 +25,32 @@ export class Changes {
   private revision = 0;
   /** Number of changes so far in the current revision. */
   private count = 0;
+  /** The current revision's changes, between `hold` and `release`. */
+  private readonly held: NetChanges = new NetChanges();
+  private isHolding = false;
 
   constructor(engine: ChangingState, observer: ChangeObserver, lostCopies: LostCopies) {
     this.lostCopies = lostCopies;
     this.engine = engine;
     this.observer = observer;
   }
+
+  /** Until `release`, reports each revision's changes only after it, without superseded writes. */
+  hold(): void {
+    this.isHolding = true;
+  }
+
+  release(): void {
+    this.held.drain(this.report);
+    this.isHolding = false;
+  }
+
+  private readonly report = (change: Change): void => {
+    const { key } = change;
+    // The observer applies `changed` to the watchers that the preceding `wants` found.
+    const wanted = this.observer.wants({ bytes: key, keyStart: 0, keyEnd: key.length });
+    if (wanted !== 'nothing') this.observer.changed(change);
+  };
 
   /** Called before a write takes effect. `old` is the record it overwrites, or NONE. */
   set(write: Write, type: number, old: number, ttlMs: number): void {
@@ -82,7 +103,7 @@ export class Changes {
     const { pages, records, revision } = this.engine;
     const hasPrevious = old !== NONE && isPreviousWanted && records.typeOf(old) === STRING_TYPE;
     const item = hasPrevious ? pages.peek(old) : undefined;
-    this.observer.changed({
+    const change = {
       kind,
       key: copyOf(bytes, keyStart, keyEnd),
       ...written,
@@ -90,12 +111,17 @@ export class Changes {
       ordinal,
       previousRevision: old === NONE ? 0 : records.counter(old, Counter.revision),
       previousValue: item && copyOf(item.bytes, item.valueStart, item.valueEnd),
-    });
+    };
+    if (this.isHolding) this.held.add(change);
+    else this.observer.changed(change);
   }
 
   private next(): number {
     const { revision } = this.engine;
-    if (revision !== this.revision) this.count = 0;
+    if (revision !== this.revision) {
+      this.count = 0;
+      if (this.isHolding) this.held.drain(this.report);
+    }
     this.revision = revision;
     return this.count++;
   }

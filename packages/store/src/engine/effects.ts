@@ -25,6 +25,7 @@ const noEntries: Uint8Array = new Uint8Array(0);
 export function applyChanges(engine: Engine, changes: readonly (readonly DecodedEffect[])[]): void {
   if (changes.length === 0) return;
   let writtenBytes = 0;
+  engine.changes?.hold();
   engine.beginEffects();
   for (const effects of changes) {
     engine.revision++;
@@ -37,6 +38,7 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
   // Limit the evictions in proportion to the bytes written. Only copying a large collection can
   // need more evictions than that, and later log entries then do the rest.
   engine.endEffects(EVICTIONS_PER_ENTRY_MAX + writtenBytes / LEGACY_ENTRY_BYTES);
+  engine.changes?.release();
 }
 
 function isElementEffect({ kind }: DecodedEffect): boolean {

@@ -21,6 +21,36 @@ function formatOf({ machine }: Driver): number {
 const puts = (database: number, count: number): string[] =>
   Array.from({ length: count }, (_, at) => effectFor.put(storedKeyOf(database, `k${at}`), 'v'));
 
+describe('watchers', () => {
+  const { put, copy } = effectFor;
+  const remove = effectFor.delete;
+
+  it.each([
+    [
+      'two writes',
+      [put('k', 'a'), put('x', 'x'), put('k', 'b')],
+      ['set x=x, was', 'set k=b, was old'],
+    ],
+    ['a write and a delete', [put('k', 'a'), remove('k')], ['delete k=, was old']],
+    ['a temporary key', [put('t', 'a'), copy('t', 'k'), remove('t')], ['set k=a, was old']],
+    ['a string that becomes a hash', [put('k', 'a'), ...largeHash('k', 1)], ['set k=, was old']],
+    ['a delete and a write', [remove('k'), put('k', 'a')], ['delete k=, was old', 'set k=a, was']],
+  ])('see no intermediate value of one revision: %s', (_name, effects, expected) => {
+    const driver = opened();
+    commit(driver, [put('k', 'old')]);
+    const seen: string[] = [];
+    const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).toString();
+    driver.machine.watchChanges({
+      wants: () => 'withPrevious',
+      changed: ({ kind, key, value, previousValue }) => {
+        seen.push(`${kind} ${text(key)}=${text(value)}, was ${text(previousValue)}`.trim());
+      },
+    });
+    commit(driver, effects, [put('next', '1')], [put('next', '2')]);
+    expect(seen).toEqual([...expected, 'set next=1, was', 'set next=2, was 1']);
+  });
+});
+
 describe('effects', () => {
   it('evict only after the last change', () => {
     const driver = opened({ entriesMax: 2 });
@@ -135,7 +165,7 @@ describe('a collection', () => {
     expect(driver.write(rejected).exceptions).toMatchObject([wrongType, wrongType]);
     expect(driver.write([opFor.touch('h', 50)]).exceptions).toEqual([]);
     expect(machine.read(DecodedOp.of(opFor.ttl('h')), 0)).toMatchObject({ ttlMs: 50 });
-    const { value } = machine.read(DecodedOp.of(opFor.scan('', {})), 0);
+    const { value } = machine.read(DecodedOp.of(opFor.scan('', { collections: true })), 0);
     const { keys } = decodeScanPage(value);
     expect(
       keys.map((shown) => [`${Buffer.from(shown.key)}`, shown.value.length, shown.type]),

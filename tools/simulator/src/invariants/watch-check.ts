@@ -49,7 +49,8 @@ export class WatchCheck {
 
   #compare(to: number): void {
     const told = this.#pending.filter(({ revision }) => revision < to).map(wordOf);
-    const done = this.#changesBetween(this.#revision, to).map(({ key, kind, record, revision }) => {
+    const logged = withoutSuperseded(this.#changesBetween(this.#revision, to));
+    const done = logged.map(({ key, kind, record, revision }) => {
       return `${revision} ${kind} ${key} ${record?.value ?? ''}`;
     });
     const [is, should] = [told.sort(), [...done].sort()];
@@ -64,6 +65,25 @@ export class WatchCheck {
   #fail(what: string): never {
     throw new SimulationFailure('safety', `${this.#name} ${what}`);
   }
+}
+
+/**
+ * Drops each write that a later change of the same key and revision supersedes. If the key did not
+ * exist before those writes, its removal is dropped too.
+ */
+function withoutSuperseded(effects: readonly Effect[]): Effect[] {
+  const kept = new Set(effects);
+  const writes = new Map<string, { readonly effect: Effect; readonly isNew: boolean }>();
+  for (const effect of effects) {
+    const id = `${effect.revision} ${effect.key}`;
+    const write = writes.get(id);
+    writes.delete(id);
+    if (write !== undefined) kept.delete(write.effect);
+    const isNew = write?.isNew ?? effect.before === undefined;
+    if (effect.kind === 'set') writes.set(id, { effect, isNew });
+    else if (write?.isNew) kept.delete(effect);
+  }
+  return [...kept];
 }
 
 type Place = Pick<GroupPosition, 'revision' | 'ordinal'>;
