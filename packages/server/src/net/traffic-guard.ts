@@ -62,10 +62,10 @@ interface TrafficOptions {
  */
 const sweepMs = 250;
 /**
- * The most streams that are reset in one event-loop iteration, whether they timed out or their
- * connection is being closed. Each reset takes about 150 µs, and one client may have 17,000 streams
- * time out together. Resetting all at once would block the event loop long enough to lose Raft
- * leadership.
+ * The most streams that are reset in one event-loop iteration, for each of three reasons: a
+ * timeout, a byte limit, or the closing of their connection. Each reset takes about 150 µs, and one
+ * client may have 17,000 streams time out together. Resetting all at once would block the event
+ * loop long enough to lose Raft leadership.
  */
 export const ENDED_PER_STEP_MAX = 128;
 
@@ -108,6 +108,8 @@ export class TrafficGuard {
   readonly #ending: Connection[] = [];
   /** How many more timed-out streams this sweep may reset; the rest wait for the next sweep. */
   #lateLeft = 0;
+  /** How many more streams this sweep may reset to enforce the byte limits. */
+  #excessLeft = 0;
 
   constructor(options: TrafficOptions) {
     this.#options = options;
@@ -232,6 +234,7 @@ export class TrafficGuard {
     const { totalBytesMax } = this.#options.limits;
     let totalBytes = 0;
     this.#lateLeft = ENDED_PER_STEP_MAX;
+    this.#excessLeft = ENDED_PER_STEP_MAX;
     for (const connection of this.#connections.values()) {
       totalBytes += this.#check(connection, nowMs);
     }
@@ -259,16 +262,18 @@ export class TrafficGuard {
   }
 
   /**
-   * Resets the largest streams until the connection is within `bytesMax`; returns the bytes left.
+   * Resets the largest streams until the connection is within `bytesMax`, or this sweep may reset
+   * no more. Returns the bytes left.
    */
   #shrink(connection: Connection, bytesMax: number): number {
     let bytes = bytesOfConnection(connection);
-    if (bytes <= bytesMax) return bytes;
+    if (bytes <= bytesMax || this.#excessLeft === 0) return bytes;
     const largestFirst = [...connection.streams.values()]
       .map((watched) => ({ watched, bytes: bytesOfStream(watched) }))
       .toSorted((a, b) => b.bytes - a.bytes);
     for (const one of largestFirst) {
-      if (bytes <= bytesMax) break;
+      if (bytes <= bytesMax || this.#excessLeft === 0) break;
+      this.#excessLeft -= 1;
       bytes -= one.bytes;
       this.#end(one.watched, 'bytesInFlight');
     }

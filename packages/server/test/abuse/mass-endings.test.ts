@@ -1,4 +1,4 @@
-// Resetting many timed-out streams must not stall the event loop: a client with 10,000 unfinished
+// Resetting many streams must not stall the event loop: a client with 10,000 unfinished
 // calls once delayed a leader's heartbeats for seconds. The test runs the guard on a real server
 // and counts the resets per event-loop iteration.
 import { Server, ServerCredentials } from '@grpc/grpc-js';
@@ -10,13 +10,17 @@ import {
 } from '../../src/net/traffic-guard.js';
 import { until } from '../support/api-fixture.js';
 import { originOf } from '../support/origins.js';
-import { Attacker } from './support/attacker.js';
+import { Attacker, frame, frameType } from './support/attacker.js';
 
 const STREAMS = 900;
 
-it.each([100, Infinity])(
-  'resets timed-out streams in batches, and the connection after %d',
-  async (most) => {
+it.each([
+  ['messageMsMax', 100],
+  ['messageMsMax', Infinity],
+  ['totalBytesMax', Infinity],
+] as const)(
+  'resets the streams beyond %s in batches, and the connection after %d',
+  async (limit, most) => {
     const limits = { ...defaultTrafficLimits, refusalsPerConnectionMax: most };
     const server = new Server();
     const port = await new Promise<number>((resolve) => {
@@ -31,7 +35,9 @@ it.each([100, Infinity])(
       originOf: () => originOf('client/greedy'),
       onRefused: () => undefined,
       serve: (stream) => {
-        opened += 1;
+        stream.once('data', () => {
+          opened += 1;
+        });
         stream.on('error', () => undefined); // The reset is emitted as an error.
         stream.once('aborted', () => endedIn.push((endedIn.pop() ?? 0) + 1));
         return true;
@@ -39,9 +45,12 @@ it.each([100, Infinity])(
     }).watch(server);
     const attacker = await Attacker.connect(port);
     try {
-      for (let at = 0; at < STREAMS; at += 1) attacker.open(2 * at + 1, '/never/Finished');
+      for (let at = 0; at < STREAMS; at += 1) {
+        attacker.open(2 * at + 1, '/never/Finished');
+        attacker.send(frame(frameType.data, 0, 2 * at + 1, Buffer.alloc(1)));
+      }
       await until(() => opened === STREAMS);
-      limits.messageMsMax = 0;
+      limits[limit] = 0;
       while (endedIn.reduce((sum, count) => sum + count) < STREAMS) {
         await new Promise(setImmediate);
         if (endedIn.at(-1) !== 0) endedIn.push(0);
