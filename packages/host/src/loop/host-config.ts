@@ -54,7 +54,10 @@ export interface HostConfig extends CoreConfig {
   readonly digestEntries: number;
   /** Log growth that triggers a snapshot. The previous snapshot's size is used if it is larger. */
   readonly snapshotTriggerBytes: number;
-  /** Snapshot bytes serialized, read or restored per step. */
+  /**
+   * @deprecated Has no effect, and is accepted only so that programs that set it keep working. A
+   * snapshot is always processed in chunks of 256 KiB.
+   */
   readonly snapshotStepBytes: number;
   /**
    * A new replica's snapshot is throttled by sleeping between chunks. This limits the total sleep
