@@ -112,6 +112,17 @@ export type EntryCommand =
       readonly revision: number;
     }
   /**
+   * Sets the group's part of the cache limits to that of a shard with `slots` slots. With 0, it
+   * follows the group's own slots again. The source of a split also records the new shard
+   * (`partner`) with which it divides a budget of `pool` slots.
+   */
+  | {
+      readonly kind: 'setBudget';
+      readonly slots: number;
+      readonly partner: number;
+      readonly pool: number;
+    }
+  /**
    * Imports one chunk of migrated keys (an encoded `MovedKeys`). If `attempt` is 0, it instead
    * deletes the listed keys, whose slots this group does not own.
    */

@@ -125,6 +125,8 @@ export interface GroupState {
   readonly slots: number;
   /** Whether slots or their keys are migrating into or out of the shard. */
   readonly isMovingSlots: boolean;
+  /** The shard's part of the cache limits, counted in slots. 0 if it follows `slots`. */
+  readonly budgetSlots: number;
 }
 
 /** Identifies a replica across the cluster. Replica ids are unique only within a group. */

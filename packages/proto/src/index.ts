@@ -28,6 +28,7 @@ export {
   RemoveNodeCommand,
   ReplicatedSettings,
   SetAccessCommand,
+  SetBudgetCommand,
   SlotStep,
   SplitGroupCommand,
   StateDigest,

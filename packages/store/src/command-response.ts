@@ -15,6 +15,7 @@ const dataCommands: ReadonlySet<EntryCommand['kind'] | undefined> = new Set([
   'closeSession',
   'moveSlots',
   'moveKeys',
+  'setBudget',
 ]);
 
 export function isMeta(command: EntryCommand | undefined): boolean {

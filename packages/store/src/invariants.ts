@@ -32,7 +32,9 @@ export function checkInvariants(machine: StateMachine): void {
   const isKept = settings.eviction === 'lru' && !machine.engine.capacity.isShrinking;
   // Copying a large collection can also exceed the limits, until eviction has caught up.
   const isStrict = hasInitialSettings && !machine.engine.records.hasKinds;
-  if (isStrict || isKept) checkLimits(machine.engine.capacity, settings);
+  // A group with a grant has limits of its own, which an import can raise above the node's.
+  const hasGrant = machine.slots.state.grant !== undefined;
+  if (!hasGrant && (isStrict || isKept)) checkLimits(machine.engine.capacity, settings);
   checkSessions(machine.sessions, hasInitialSettings ? settings : undefined);
   checkSlots(machine);
   const { nodeId, nodeUid } = { nodeId: new Set<string>(), nodeUid: new Set<string>() };
@@ -108,7 +110,8 @@ function checkCollections(engine: Engine, live: readonly number[]): void {
   equal('bytes of large collections', capacity.treeBytes, treeBytes);
 }
 
-function checkDatabases({ databases, pages, records }: Engine, live: readonly number[]): void {
+function checkDatabases(engine: Engine, live: readonly number[]): void {
+  const { databases, pages, records, slotCounts } = engine;
   const sizes = new Array<number>(DATABASE_COUNT).fill(0);
   let flushed = 0;
   for (const record of live) {
@@ -120,6 +123,8 @@ function checkDatabases({ databases, pages, records }: Engine, live: readonly nu
   }
   for (const [database, size] of sizes.entries()) {
     equal('keys of a database', databases.size(database), size);
+    const inSlots = slotCounts.count(database, () => true);
+    equal('keys in the slots of a database', inSlots, size);
   }
   holds('a flush is pending while its records remain', databases.isFlushing === flushed > 0);
 }

@@ -13,6 +13,7 @@ import {
   allowsAutoSplit,
   Code,
   type CountPage,
+  DATABASE_COUNT,
   type DecodedOp,
   type EntryCommand,
   type EntryPayload,
@@ -27,7 +28,7 @@ import {
 } from '@cashe/codec';
 import { executeBatch } from './batch.js';
 import { AccessTable } from './cluster/access-table.js';
-import { groupBudget, slotBudget } from './cluster/group-budget.js';
+import { groupBudget, slotsFor, splitBudget } from './cluster/group-budget.js';
 import { NodeTable } from './cluster/nodes.js';
 import { SettingsTable } from './cluster/settings-table.js';
 import { type CommandResponse, commandDone, isMeta } from './command-response.js';
@@ -51,8 +52,8 @@ import { TableAdmission } from './sessions/round-admission.js';
 import { SessionTable } from './sessions/session-table.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
-import { abortImport, elsewhere, moveKeys, withSlots } from './slots/results.js';
-import { SlotTable } from './slots/slot-table.js';
+import { beforeFlush, elsewhere, moveKeys, withSlots } from './slots/results.js';
+import { noUsage, SlotTable } from './slots/slot-table.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/types.js';
 import { SealedScan } from './snapshot/sealed-scan.js';
 import type {
@@ -75,6 +76,7 @@ import type {
 } from './types.js';
 
 type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
+type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
 
 const noResponses: readonly BatchResponse[] = Object.freeze([]);
 
@@ -104,8 +106,8 @@ export class Store implements StateMachine {
     this.slots = new SlotTable(genesis);
     const share = this.shareOf(genesis.settings);
     this.engine = new Engine(share, genesis.hashSeed);
-    if (this.slots.isPartial) this.engine.isForeign = (key) => !this.slots.has(key);
-    this.engine.onFlush = () => abortImport(this);
+    this.followSlots();
+    this.engine.onFlush = (database) => beforeFlush(this, database);
     this.sessions = new SessionTable(share);
     this.nodeTable = new NodeTable(genesis);
     this.settingsTable = new SettingsTable(genesis.settings);
@@ -290,6 +292,19 @@ export class Store implements StateMachine {
     return this.engine.capacity.isWithin;
   }
 
+  keyCount(): number {
+    let keys = 0;
+    for (let at = 0; at < DATABASE_COUNT; at++) keys += this.engine.sizeOf(at);
+    return keys;
+  }
+
+  slotsNeeded(): number {
+    const { bytes, entries } = this.engine.capacity;
+    const imported = this.slots.state.grant?.imported ?? noUsage;
+    const usage = { bytes: bytes - imported.bytes, entries: entries - imported.entries };
+    return slotsFor(this.settings(), this.genesis.groupCount, usage);
+  }
+
   digest(): StateDigest {
     const { high, low } = this.sum();
     return { index: this.appliedIndex, high: high >>> 0, low: low >>> 0 };
@@ -377,9 +392,11 @@ export class Store implements StateMachine {
     }
     if (command.kind === 'changeSettings') return this.changeSettings(command);
     if (command.kind === 'moveSlots') return this.moveSlots(command, index);
-    if (command.kind === 'moveKeys') {
-      this.engine.changes?.lostCopies.importing(command.keys);
-      return moveKeys(this, command);
+    if (command.kind === 'moveKeys') return this.moveKeys(command);
+    if (command.kind === 'setBudget') {
+      this.slots.setBudget(command);
+      this.share();
+      return commandDone;
     }
     const { groupId } = this.genesis;
     if (command.kind === 'setAccess') return this.accessTable.apply(command, groupId);
@@ -408,7 +425,15 @@ export class Store implements StateMachine {
     const share = this.shareOf(this.settings());
     this.engine.capacity.settings = share;
     this.sessions.settings = share;
-    if (this.slots.isPartial) this.engine.isForeign ??= (key) => !this.slots.has(key);
+    this.followSlots();
+  }
+
+  /** Makes the engine tell its own keys from foreign ones, once a split affects this group. */
+  private followSlots(): void {
+    const { engine, genesis, slots } = this;
+    if (!slots.isPartial) return;
+    engine.isForeign ??= (key) => !slots.has(key);
+    engine.ownsSlot ??= (slot) => slots.state.map[slot] === genesis.groupId;
   }
 
   private shareOf(settings: Settings): Settings {
@@ -416,7 +441,7 @@ export class Store implements StateMachine {
     const isBootstrapped = !this.slots.isPartial && settings.slotsPerNode === 0;
     return isBootstrapped
       ? groupBudget(settings, groupCount)
-      : slotBudget(settings, groupCount, this.slots.state.room);
+      : splitBudget(settings, groupCount, this.slots.state);
   }
 
   restoreSlots(state: SlotState): void {
@@ -430,9 +455,35 @@ export class Store implements StateMachine {
     if (command.step === 'open' || command.step === 'drop') {
       this.engine.changes?.lostCopies.ended(command.step === 'open');
     }
+    if (command.step === 'open' || command.step === 'clean') {
+      // The import is over, so the memory that it still occupies becomes part of the grant.
+      this.slots.changeGrant(({ slots, imported }) => ({
+        slots: slots + Math.round(slotsFor(this.settings(), this.genesis.groupCount, imported)),
+        imported: noUsage,
+      }));
+    }
     // When an import commits, the command carries the source group's revision. Continue from there,
     // so that a migrated key's revision never decreases.
     this.engine.revision = Math.max(this.engine.revision, command.revision);
+    this.share();
+    return answer;
+  }
+
+  private moveKeys(command: MoveKeys): CommandResponse {
+    const { capacity, changes } = this.engine;
+    const { bytes, entries } = capacity;
+    changes?.lostCopies.importing(command.keys);
+    const answer = moveKeys(this, command);
+    if (this.slots.state.grant === undefined) return answer;
+    // A copy that expired and was sent again is added twice, so cap the sums at the actual usage.
+    const changed = (imported: number, before: number, now: number): number =>
+      Math.max(0, Math.min(now, imported + now - before));
+    this.slots.changeGrant(({ imported }) => ({
+      imported: {
+        bytes: changed(imported.bytes, bytes, capacity.bytes),
+        entries: changed(imported.entries, entries, capacity.entries),
+      },
+    }));
     this.share();
     return answer;
   }

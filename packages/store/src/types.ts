@@ -270,8 +270,18 @@ export interface StateMachine {
    */
   accessRevision(): number;
   stats(): StoreStats;
+  /**
+   * Returns the number of keys in all databases. Unlike `stats`, it excludes flushed keys, and the
+   * copies in slots that this group does not serve.
+   */
+  keyCount(): number;
   /** False while usage still exceeds limits that were lowered. */
   isWithinLimits(): boolean;
+  /**
+   * Returns the memory use, counted in slots: the size of a shard whose cache limits it would fill.
+   * It excludes the keys of an import in progress.
+   */
+  slotsNeeded(): number;
   digest(): StateDigest;
   /** Returns the digest right after `index`, if it is among the last DIGESTS_KEPT_MAX indexes. */
   digestAt(index: number): StateDigest | undefined;

@@ -60,6 +60,7 @@ export function formatVersionOf(command: EntryCommand | undefined): number {
   if (command?.kind === 'placeReplica' || command?.kind === 'dropReplica') return PLACES_FORMAT;
   if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
   if (command?.kind === 'moveKeys' && movesCommandKeys(command.keys)) return COMMANDS_FORMAT;
+  if (command?.kind === 'setBudget') return COMMANDS_FORMAT;
   if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
   if (command?.kind !== 'changeSettings') return 1;
   const { changes } = command;

@@ -20,6 +20,7 @@ import { Host } from '../loop/host.js';
 import { memberViews, partNow } from '../membership/member-views.js';
 import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
+import { MemoryLoans } from '../placement/memory-loans.js';
 import { hostsOf } from '../placement/replica-hosts.js';
 import { SlotMigration } from '../placement/slot-migration.js';
 import { HOLD_REPORT_MS, HoldReporter } from '../placement/split-holds.js';
@@ -59,6 +60,7 @@ export class Cluster {
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
   readonly #migration: SlotMigration;
+  readonly #loans: MemoryLoans = new MemoryLoans((group) => this.#groupHeartbeats.of(group));
   readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
   readonly #hellos: HelloCache;
@@ -300,7 +302,7 @@ export class Cluster {
       digest: replica.store.digest(),
       snapshotIndex: replica.snapshotIndex,
       arriving: replica.snapshots.arriving,
-      stats: replica.store.stats(),
+      stats: { ...replica.store.stats(), entries: replica.store.keyCount() },
       ...replica.lookups,
       watchedBytes: replica.changes.bytes,
       slots: replica.store.slots.count,
@@ -427,6 +429,7 @@ export class Cluster {
     this.#replicas.follow(this.#meta().store);
     for (const replica of this.host.replicas.values()) this.#reportShard(replica);
     this.#colocateSplitLeaders();
+    this.#loans.step(this.#meta().store.groups(), this.host.replicas.values());
   }
 
   /**

@@ -122,13 +122,17 @@ function isSame(one: Configuration, other: Configuration): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }
 
-/** Whether slots are migrating into or out of the group, or keys of migrated slots remain. */
-export function isMoving({ giving, hasStrays, taking }: SlotState): boolean {
-  return giving !== undefined || taking !== undefined || hasStrays;
+/**
+ * Whether slots are migrating into or out of the group, keys of migrated slots remain, or the group
+ * has yet to divide its memory budget with a new shard.
+ */
+export function isMoving({ giving, grant, hasStrays, taking }: SlotState): boolean {
+  return giving !== undefined || taking !== undefined || hasStrays || (grant?.partner ?? 0) !== 0;
 }
 
 function stateOf({ group, replicaId, raft, store }: ReplicaView): GroupState {
   const caughtUp = raft.ablePeers().filter((peer) => peer.state === 'replicate');
+  const { grant } = store.slots.state;
   return {
     group,
     leaderId: replicaId,
@@ -139,5 +143,6 @@ function stateOf({ group, replicaId, raft, store }: ReplicaView): GroupState {
     isWithinLimits: store.isWithinLimits(),
     slots: store.slots.count,
     isMovingSlots: isMoving(store.slots.state),
+    budgetSlots: grant === undefined ? 0 : grant.pool || grant.slots,
   };
 }

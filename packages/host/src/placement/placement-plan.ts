@@ -36,6 +36,8 @@ export interface Plan {
 const MOVES_AHEAD_MAX = 1_000;
 /** Limit on the reasons in `waitsFor`, which are shown to operators. */
 const WAITS_MAX = 8;
+/** The factor by which the limits of a node's shards may exceed its own until moves correct it. */
+const OVERBOOKED_MAX = 9 / 8;
 
 /**
  * Why a move is blocked: a reason to show to operators (`by`), an earlier move that must finish
@@ -47,6 +49,12 @@ export function planPlacement(input: PlacementInput): Plan {
   const gone = goneReplica(input);
   if (gone !== undefined) return { step: gone, waitsFor: [] };
   const view = new PlacementView(input);
+  const hostedMax = Math.max(...view.hosted);
+  // Shards got back memory that they had lent, and their limits no longer fit on some node.
+  const isOverbooked = input.slots !== undefined && hostedMax > view.groupsPerNode * OVERBOOKED_MAX;
+  if (isOverbooked && view.splitting === undefined) {
+    return { step: { kind: 'share', groupsPerNode: hostedMax }, waitsFor: [] };
+  }
   const plan = planMove(view);
   const isStuck = plan.step === undefined && plan.waitsFor.length > 0;
   if (!isStuck || view.groups.every(({ observed }) => observed?.isWithinLimits !== false)) {

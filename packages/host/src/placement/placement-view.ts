@@ -51,7 +51,8 @@ export interface PlacementInput {
    */
   readonly groupsPerNode: number;
   /**
-   * Slots per shard. Undefined if no split has happened, in which case all shards weigh the same.
+   * Each shard's part of the cache limits, counted in slots. Undefined if no split has happened, in
+   * which case all shards weigh the same.
    */
   readonly slots?: ReadonlyMap<number, number> | undefined;
   /** The group being split. Rebalancing pauses during a split. */

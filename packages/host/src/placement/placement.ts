@@ -2,7 +2,7 @@
  * Executes the steps planned by `placement-plan.ts` on the meta group's leader, one log entry at a
  * time. The shard leaders then change their membership and report the result.
  */
-import { Code, type EntryCommand, keyGroupCount } from '@cashe/codec';
+import { Code, type EntryCommand, keyGroupCount, SLOT_COUNT } from '@cashe/codec';
 import { slotsPerNode } from '@cashe/store';
 import { rejection } from '../admin/rejection.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
@@ -141,6 +141,15 @@ export class Placement {
     }
     const counts = new Map<number, number>();
     for (const group of slots) counts.set(group, (counts.get(group) ?? 0) + 1);
+    let left = SLOT_COUNT;
+    for (const [group, owned] of counts) {
+      const budget = this.#parts.reported(group)?.budgetSlots || owned;
+      // The source of a split stands for its new shards too, which have no slots in the table yet.
+      const weight = group === split?.group ? Math.max(budget, owned) : budget;
+      // Reports of different ages may add up to more than `cluster.slots_per_node` can hold.
+      counts.set(group, Math.min(weight, left));
+      left = Math.max(0, left - weight);
+    }
     const perNode = slotsPerNode(settings, count - later.length);
     return { groupsPerNode: perNode, slots: counts, splitting: split?.group };
   }

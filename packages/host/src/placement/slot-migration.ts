@@ -12,6 +12,7 @@ import { Code, type EntryCommand, type SlotStep } from '@cashe/codec';
 import type { KeyWalk, SlotPart, StateMachine } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
+import { SplitBudget } from './split-budget.js';
 import { currentPart } from './split-leaders.js';
 
 /** The part of Replica that this module uses. */
@@ -57,7 +58,7 @@ interface Walk {
 
 /**
  * Slots migrated at a time. Their keys exist in both groups meanwhile, so a node that hosts both
- * can exceed its cache limits by a sixteenth.
+ * can exceed its cache limits by their size: a sixteenth, if the data is spread evenly.
  */
 const SLOTS_PER_MOVE = 64;
 /** Limit on key chunks in flight, so that client writes are interleaved with them. */
@@ -65,6 +66,7 @@ const CHUNKS_IN_FLIGHT_MAX = 2;
 
 export class SlotMigration {
   readonly #parts: MigrationParts;
+  readonly #budget: SplitBudget = new SplitBudget();
   #walk: Walk | undefined;
   /** Whether a migration command is in flight. */
   #isWaiting = false;
@@ -81,7 +83,9 @@ export class SlotMigration {
     const job = this.#job();
     if (this.#walk !== undefined && (job === undefined || !isGoingOn(this.#walk))) this.#stop();
     if (job === undefined || this.#isWaiting) return false;
-    return this.#walk === undefined ? this.#begin(job) : this.#proceed(this.#walk, job);
+    if (this.#walk === undefined) return this.#begin(job);
+    this.#budget.rebalance(job.source, job.target);
+    return this.#proceed(this.#walk, job);
   }
 
   /**
@@ -113,11 +117,17 @@ export class SlotMigration {
     if (hasStrays) return this.#sweep(source);
     if (this.#isBehind(target)) return false;
     const first = map.indexOf(source.group, part.first);
+    if (first < 0 || first >= part.end) {
+      this.#budget.finish(source, target);
+      return false;
+    }
     if (theirs[first] === target.group) {
       // The target already owns this slot, but single-node recovery truncated the source's entry
       // that gave it away. Give it away again, because the target's data is newer.
       return this.#take(source, 'give', { group: target.group, first, end: first + 1, attempt: 0 });
     }
+    const members = this.#parts.replicaOf(0)?.store.nodes() ?? [];
+    if (!this.#budget.prepare(source, target, members)) return false;
     const last = theirs.indexOf(target.group, first);
     const end = Math.min(first + SLOTS_PER_MOVE, part.end, last < 0 ? part.end : last);
     const move = { group: source.group, first, end, attempt: 0 };

@@ -28,7 +28,9 @@ interface LeaderTransfer {
 
 /** The split's next slot range that has not finished migrating, or undefined if all have. */
 export function currentPart(split: Split, slots: SlotState): SlotPart | undefined {
-  const { giving, hasStrays, map } = slots;
+  const { giving, grant, hasStrays, map } = slots;
+  const partner = split.parts.find(({ group }) => group === grant?.partner);
+  if (partner !== undefined) return partner;
   return split.parts.find(({ end, first, group }) => {
     const isInProgress = giving?.group === group || hasStrays;
     return isInProgress || map.subarray(first, end).includes(split.group);

@@ -14,7 +14,13 @@ interface Sent {
 }
 
 const SLOTS = 64;
-const idle = { taking: undefined, giving: undefined, hasStrays: false, room: SLOTS };
+const idle = {
+  taking: undefined,
+  giving: undefined,
+  hasStrays: false,
+  room: SLOTS,
+  grant: undefined,
+};
 
 /** Group 1 migrates all its slots to group 2. */
 class World {
@@ -66,11 +72,14 @@ class World {
     const store = {
       appliedIndex: 9,
       slots: {
+        count: SLOTS,
         get state(): SlotState | undefined {
           return world.#states.get(group);
         },
       },
       groups: () => ({ split: { group: 1, parts } }),
+      // A member of an older release, so no budgets are set.
+      nodes: () => [{ formatVersionMax: 14 }],
       walkKeys: () => walk,
       accessRevision: () => 1,
       settingsRevision: () => 1,

@@ -35,6 +35,8 @@ export interface HostClusterOptions {
   readonly zones?: readonly string[];
   /** The size limit of each node's WAL. */
   readonly walBytesMax?: number;
+  /** Makes the WAL's blocks large enough for a full chunk of a slot migration. */
+  readonly hasLargeBlocks?: boolean;
   /** The configuration a replica's log starts with; without it all nodes are voters. */
   readonly configurationOf?: (replicaId: ReplicaId) => Configuration;
 }
@@ -45,6 +47,7 @@ export class HostCluster {
   readonly random: () => number;
   readonly config: HostConfig;
   readonly walBytesMax: number | undefined;
+  readonly hasLargeBlocks: boolean;
   readonly #genesis: ReturnType<typeof readGenesis>;
   readonly #configurationOf: (replicaId: ReplicaId) => Configuration;
   readonly #cut = new Set<string>();
@@ -54,6 +57,7 @@ export class HostCluster {
     this.random = randomNumbers(options.seed ?? 1);
     this.config = hostConfig(options.config);
     this.walBytesMax = options.walBytesMax;
+    this.hasLargeBlocks = options.hasLargeBlocks ?? false;
 
     const total = count + (options.joiners ?? 0);
     this.nodes = Array.from({ length: total }, (_, index) => {

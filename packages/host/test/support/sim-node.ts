@@ -27,6 +27,7 @@ import type { AsyncTime } from './virtual-time.js';
 /** How long a message between two nodes takes. */
 export const LATENCY_MS = 1;
 const FORWARD_LOST_MS = 2_000;
+const LARGE_WAL = { blockBytesMax: 2 ** 19, segmentBytes: 2 ** 21, walBytesMax: 2 ** 28 };
 const BLOCK_BYTES = 64 * 1024;
 export const SEGMENT_BYTES = 512 * 1024;
 const WALL_START_MS = 1_700_000_000_000;
@@ -38,6 +39,7 @@ interface Surroundings {
   readonly config: HostConfig;
   nodeOf(replica: ReplicaAddress): SimNode | undefined;
   identityOf(node: SimNode): Parameters<typeof Cluster.load>[0];
+  readonly hasLargeBlocks: boolean;
   readonly walBytesMax: number | undefined;
   firstRecords(replicaId: number): Parameters<typeof append>[1][];
   deliver(from: SimNode, to: SimNode | undefined, run: () => void): void;
@@ -180,6 +182,7 @@ export class SimNode {
       environment: { clock: this.#clock(), scheduler: this.#scheduler(), random },
       segmentBytes: SEGMENT_BYTES,
       blockBytesMax: BLOCK_BYTES,
+      ...(this.sim.hasLargeBlocks && LARGE_WAL),
       ...(this.sim.walBytesMax && { walBytesMax: this.sim.walBytesMax }),
     });
     const snapshots = await openSnapshotStore(this.disk.root, random);

@@ -10,8 +10,8 @@ export function encodeGroupState(state: GroupState): Uint8Array {
   const configuration = toGroupConfiguration(state.configuration);
   const [withinLimits, caughtUp] = [state.isWithinLimits, [...state.caughtUp]];
   const revisions = { accessRevision, settingsRevision };
-  const { slots, isMovingSlots: movingSlots } = state;
-  const limits = { withinLimits, caughtUp, slots, movingSlots };
+  const { slots, isMovingSlots: movingSlots, budgetSlots } = state;
+  const limits = { withinLimits, caughtUp, slots, movingSlots, budgetSlots };
   const message = { group, leader, configuration, ...revisions, ...limits };
   return Message.encode(message).finish();
 }
@@ -45,6 +45,7 @@ function decodeGroupState(bytes: Uint8Array): GroupState {
     isWithinLimits,
     slots: rest.slots,
     isMovingSlots: rest.movingSlots,
+    budgetSlots: rest.budgetSlots,
   };
 }
 

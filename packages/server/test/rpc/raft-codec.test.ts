@@ -122,6 +122,7 @@ const anyMessage: fc.Arbitrary<StreamMessage> = fc.oneof(
       isWithinLimits: fc.boolean(),
       slots: fc.nat(1024),
       isMovingSlots: fc.boolean(),
+      budgetSlots: fc.nat(1024),
     }),
   }),
 );

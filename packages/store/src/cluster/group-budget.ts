@@ -4,6 +4,7 @@
  * never shrinks a shard's budget below one entry of the maximum size.
  */
 import { deriveLimits, keyGroupCount, type Settings, SLOT_COUNT, settingRules } from '@cashe/codec';
+import type { SlotState, Usage } from '../slots/types.js';
 
 /** Returns a group's limits in a cluster that has never been split. */
 export function groupBudget(settings: Settings, groupCount: number): Settings {
@@ -12,8 +13,30 @@ export function groupBudget(settings: Settings, groupCount: number): Settings {
   return partOf(settings, (total) => Math.floor(total / sharers));
 }
 
-/** Returns a group's limits after a split, in proportion to its number of slots. */
-export function slotBudget(settings: Settings, groupCount: number, slots: number): Settings {
+/** Returns a group's limits after a split, in proportion to its slots or to its grant. */
+export function splitBudget(
+  settings: Settings,
+  groupCount: number,
+  { grant, room }: SlotState,
+): Settings {
+  if (grant === undefined) return slotBudget(settings, groupCount, room);
+  const { bytesMax, entriesMax } = slotBudget(settings, groupCount, grant.slots);
+  return {
+    // Sessions do not move with the keys, so a grant never raises their limit.
+    ...slotBudget(settings, groupCount, Math.min(room, grant.slots)),
+    bytesMax: bytesMax + grant.imported.bytes,
+    entriesMax: entriesMax === 0 ? 0 : entriesMax + grant.imported.entries,
+  };
+}
+
+/** Returns the number of slots whose share of the cache limits holds `usage`, with its fraction. */
+export function slotsFor(settings: Settings, groupCount: number, usage: Usage): number {
+  const { bytesMax, entriesMax } = settings;
+  const part = Math.max(usage.bytes / bytesMax, entriesMax === 0 ? 0 : usage.entries / entriesMax);
+  return Math.max(0, part) * slotsPerNode(settings, groupCount);
+}
+
+function slotBudget(settings: Settings, groupCount: number, slots: number): Settings {
   const perNode = slotsPerNode(settings, groupCount);
   return partOf(settings, (total) => Math.floor((total * Math.min(slots, perNode)) / perNode));
 }

@@ -6,6 +6,7 @@
  */
 import type { SlotMap } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
+import { noUsage } from '../slots/slot-table.js';
 import { Store } from '../store.js';
 import type { NodeRecord, PlacedReplica, StateMachine } from '../types.js';
 
@@ -46,7 +47,10 @@ export function beginHistory(machine: StateMachine, start: HistoryStart): void {
   if (slots !== undefined) {
     const room = slots.filter((group) => group === machine.genesis.groupId).length;
     const idle = { taking: undefined, giving: undefined, hasStrays: false };
-    machine.restoreSlots({ map: slots, ...idle, room });
+    // The group keeps its memory budget, which its data may need, but no migration continues.
+    const before = machine.slots.state.grant;
+    const grant = before && { slots: before.slots, imported: noUsage, partner: 0, pool: 0 };
+    machine.restoreSlots({ map: slots, ...idle, room, grant });
   }
   machine.finishRestore(index);
 }

@@ -27,6 +27,7 @@ import {
 } from '../limits.js';
 import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
+import { SlotCounts } from '../slots/slot-counts.js';
 import type { KeyWatcher } from '../slots/types.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
@@ -66,6 +67,8 @@ export class Engine {
   readonly locks: Locks;
   readonly collections: Collections;
   readonly databases: Databases;
+  /** Counts all records except the flushed ones. */
+  readonly slotCounts: SlotCounts = new SlotCounts();
   readonly digests: RecordDigests;
   readonly list: RecencyList;
   readonly restart: TtlRestart;
@@ -85,8 +88,10 @@ export class Engine {
   /** A scratch buffer that is large enough for any key. */
   private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
   walk: KeyWatcher | undefined = undefined;
-  /** Lets the store change its own replicated state when a database is flushed. */
-  onFlush: (() => void) | undefined = undefined;
+  /** Lets the store change its own replicated state just before a database is flushed. */
+  onFlush: ((database: number) => void) | undefined = undefined;
+  /** Whether this group owns the slot. Undefined until a split affects this group. */
+  ownsSlot: ((slot: number) => boolean) | undefined = undefined;
   /** Whether another group owns the key's slot. Undefined until a split affects this group. */
   isForeign: ((key: KeySpan) => boolean) | undefined = undefined;
   /**
@@ -130,6 +135,12 @@ export class Engine {
 
   get hasTtls(): boolean {
     return this.ttlTable.size > 0 || this.restart.isInProgress;
+  }
+
+  /** Returns the number of the database's keys that are not flushed, in the group's own slots. */
+  sizeOf(database: number): number {
+    const { ownsSlot } = this;
+    return ownsSlot ? this.slotCounts.count(database, ownsSlot) : this.databases.size(database);
   }
 
   /** Returns the cluster time at which a record expires, or 0 if it has no TTL. */
@@ -229,6 +240,7 @@ export class Engine {
       if (this.inEffects) this.setDatabase(record, write);
       this.write(record, write, content, this.ttlOf(write), 0);
       if (this.inEffects) this.databases.added(record);
+      this.slotCounts.change(write, 1);
       this.order.added(record);
     } else {
       this.overwrite(old, write, content);
@@ -302,6 +314,8 @@ export class Engine {
    * rejected, do not increment the revision and evict nothing.
    */
   beginEffects(): void {
+    // The previous entry may have raised the limits or imported keys.
+    this.capacity.settle();
     this.inTransaction = true;
     this.inEffects = true;
   }
@@ -316,8 +330,9 @@ export class Engine {
 
   /** Logically deletes all keys of the database. `effect` is only passed on to the listener. */
   flush(database: number, effect: KeySpan): void {
+    this.onFlush?.(database);
     this.databases.flush(database);
-    this.onFlush?.();
+    this.slotCounts.clear(database);
     this.keyListener?.('flush', effect, true);
   }
 
@@ -445,6 +460,7 @@ export class Engine {
     this.place(record, restored, content);
     this.databases.added(record);
     this.databases.restored(record);
+    if (!this.databases.isFlushed(record)) this.slotCounts.change(restored, 1);
     records.renew(record, restored.revision, this.hash.high, this.hash.low);
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
     this.capacity.add(dataBytes, restored.expireAtMs !== 0);
@@ -623,7 +639,9 @@ export class Engine {
     if (this.keyListener !== undefined) this.reportRemoval(this.keyListener, record, kind);
     this.order.forget(record);
     this.digests.subtract(record);
-    this.walk?.removed(this.pages.peek(record));
+    const key = this.pages.peek(record);
+    if (!this.databases.isFlushed(record)) this.slotCounts.change(key, -1);
+    this.walk?.removed(key);
     this.index.remove(keyHash, record);
     this.list.detach(record);
     const { arePlain } = this.records;

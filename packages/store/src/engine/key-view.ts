@@ -59,7 +59,7 @@ class EngineView implements KeyView {
   }
 
   size(database: number): number {
-    return this.engine.databases.size(database);
+    return this.engine.sizeOf(database);
   }
 
   emptyMap(): OrderedMap {

@@ -32,9 +32,17 @@ const noRanks: readonly number[] = [];
 /** The progress of sending one large collection to the target group. */
 interface Transfer {
   readonly key: Bytes;
+  readonly copy: Copy;
   readonly diff: TreeDiff;
   /** Whether the target already has a copy to change. */
   isEdit: boolean;
+}
+
+/** A large collection as the target has it, or is being sent it. */
+interface Copy {
+  readonly tree: ElementTree;
+  /** When the target lets the copy expire, in this group's time; 0 for never. */
+  expireAtMs: number;
 }
 
 export class EngineWalk implements KeyWalk, KeyWatcher {
@@ -43,8 +51,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   readonly #options: KeyWalkOptions;
   #gone: KeyPlace[] = [];
   #writer: MovedKeysWriter | undefined;
-  /** The content of each large collection that the target has, or is being sent. */
-  readonly #sent = new Map<Bytes, ElementTree>();
+  readonly #sent = new Map<Bytes, Copy>();
   #transfer: Transfer | undefined;
 
   /** An engine supports only one walk at a time. */
@@ -117,14 +124,16 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
       }
       if (this.#transfer !== undefined) {
         visits += this.#sendEdit(this.#transfer, writer);
-        continue;
+      } else {
+        const record = this.#engine.list.nextCopied();
+        if (record === NONE) {
+          if (writer.count > 0) return this.#finish(writer, nowMs);
+          return this.#awaitsReclaim ? 'more' : 'end';
+        }
+        this.#visit(record, writer, nowMs);
       }
-      const record = this.#engine.list.nextCopied();
-      if (record === NONE) {
-        if (writer.count > 0) return this.#finish(writer, nowMs);
-        return this.#awaitsReclaim ? 'more' : 'end';
-      }
-      this.#visit(record, writer);
+      // A large value has started the next chunk.
+      if (this.#writer !== writer) return writer.finish(nowMs);
     }
     return 'more';
   }
@@ -134,7 +143,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     return writer.finish(nowMs);
   }
 
-  #visit(record: number, writer: MovedKeysWriter): void {
+  #visit(record: number, writer: MovedKeysWriter, nowMs: number): void {
     const { collections, databases, pages, tags } = this.#engine;
     const item = pages.peek(record);
     if (!this.#options.isWanted(slotOfKeyAt(item.bytes, item.keyStart, item.keyEnd))) return;
@@ -151,9 +160,12 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     }
     const key = binaryOf(item.bytes, item.keyStart, item.keyEnd);
     const sent = this.#sent.get(key);
-    const diff = new TreeDiff(sent ?? ElementTree.stored(), tree);
-    this.#transfer = { key, diff, isEdit: sent !== undefined };
-    this.#sent.set(key, tree);
+    // If the TTL was extended but the copy has expired meanwhile, there is nothing left to edit.
+    const isEdit = sent !== undefined && (sent.expireAtMs === 0 || sent.expireAtMs > nowMs);
+    const diff = new TreeDiff(isEdit ? sent.tree : ElementTree.stored(), tree);
+    const copy = { tree, expireAtMs: 0 };
+    this.#transfer = { key, copy, diff, isEdit };
+    this.#sent.set(key, copy);
   }
 
   /** Forgets that a large collection was sent, because the target's copy will be replaced. */
@@ -183,6 +195,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     this.#write(writer, record, item, transfer.isEdit, deleted);
     writer.count += leafCount + Math.floor(changeCount / STEPS_PER_KEY);
     transfer.isEdit = true;
+    transfer.copy.expireAtMs = engine.expiryOf(record);
     if (transfer.diff.isDone) this.#transfer = undefined;
     return leafCount + Math.floor(skipCount / STEPS_PER_KEY);
   }
@@ -196,7 +209,11 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   ): void {
     const { ttlTable, locks, records, tags } = this.#engine;
     const ttlId = records.ttlIdOf(record);
-    writer.key({
+    // A log entry has room for the largest value, but not for a whole chunk before it.
+    const isOwnChunk = valueEnd - valueStart > MIGRATION_CHUNK_BYTES && writer.count > 0;
+    const chunk = isOwnChunk ? new MovedKeysWriter(MIGRATION_CHUNK_BYTES) : writer;
+    this.#writer = chunk;
+    chunk.key({
       bytes,
       keyEnd,
       keyStart,

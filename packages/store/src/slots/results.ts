@@ -57,23 +57,35 @@ export function moveKeys(
 }
 
 /**
+ * Aborts an import whose copies the flush would delete. The source may have been flushed earlier
+ * and written since, so its keys must be copied again. Other imports continue, so that a database
+ * that is flushed often cannot hold up a split.
+ */
+export function beforeFlush(importer: Importer, database: number): void {
+  const { taking } = importer.slots.state;
+  if (taking === undefined) return;
+  const isImported = (slot: number): boolean => slot >= taking.first && slot < taking.end;
+  if (importer.engine.slotCounts.count(database, isImported) > 0) abortImport(importer);
+}
+
+/**
  * Aborts any import of slots in progress, for when the keys copied so far can no longer be trusted.
  * The migration then starts over.
  */
-export function abortImport({ engine, slots }: Importer): void {
+function abortImport({ engine, slots }: Importer): void {
   engine.changes?.lostCopies.ended(false);
   slots.dropImport();
 }
 
 /**
  * Imports a collection, or an edit of one that was imported earlier. Returns false if the
- * collection to edit is missing although eviction is off. With eviction on, a missing collection
- * counts as evicted.
+ * collection to edit is missing, which means that it expired. A group that evicts cannot tell the
+ * difference, and counts it as evicted.
  */
 function takeCollection(engine: Engine, key: MovedKey, sourceMs: number): boolean {
   const record = key.isEdit ? engine.stored(key) : NONE;
   if (key.isEdit && (record === NONE || engine.records.typeOf(record) === STRING_TYPE)) {
-    return engine.capacity.isEvicting;
+    return engine.capacity.isEvicting && engine.evictions > 0;
   }
   const elements = key.isEdit ? engine.editable(record).toStored() : ElementTree.stored();
   const { deleted } = key;

@@ -23,9 +23,12 @@ import {
 import { type CommandResponse, commandDone } from '../command-response.js';
 import { Hash64 } from '../digest/hash.js';
 import type { StoreGenesis } from '../types.js';
-import type { SlotState, SlotsView } from './types.js';
+import type { Grant, SlotState, SlotsView, Usage } from './types.js';
 
 type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
+type SetBudget = Extract<EntryCommand, { kind: 'setBudget' }>;
+
+export const noUsage: Usage = Object.freeze({ bytes: 0, entries: 0 });
 
 export class SlotTable implements SlotsView {
   /** True until the first migration step is applied in this group. */
@@ -39,7 +42,8 @@ export class SlotTable implements SlotsView {
     this.#isNew = groupId >= groupCount;
     const map = initialSlots(groupCount);
     const room = countOf(map, groupId);
-    this.#state = { map, taking: undefined, giving: undefined, hasStrays: false, room };
+    const idle = { taking: undefined, giving: undefined, hasStrays: false };
+    this.#state = { map, ...idle, room, grant: undefined };
   }
 
   get state(): SlotState {
@@ -108,6 +112,19 @@ export class SlotTable implements SlotsView {
     this.#state = { ...this.#state, taking: undefined, hasStrays: true };
   }
 
+  setBudget({ slots, partner, pool }: SetBudget): void {
+    const imported = this.#state.grant?.imported ?? noUsage;
+    const grant = slots === 0 ? undefined : { slots, imported, partner, pool };
+    this.restore({ ...this.#state, grant });
+  }
+
+  /** Changes the group's grant, if it has one. */
+  changeGrant(change: (grant: Grant) => Partial<Grant>): void {
+    const { grant } = this.#state;
+    if (grant === undefined) return;
+    this.#state = { ...this.#state, grant: { ...grant, ...change(grant) } };
+  }
+
   /** `index` is the command's log index. */
   apply(command: MoveSlots, index: number): CommandResponse {
     const state = this.#after(command, index);
@@ -160,7 +177,7 @@ export class SlotTable implements SlotsView {
   hash(): Hash64 {
     const hash = new Hash64();
     hash.start(5);
-    const { giving, hasStrays, map, room, taking } = this.#state;
+    const { giving, grant, hasStrays, map, room, taking } = this.#state;
     for (const number of packSlots(map)) hash.word(number);
     for (const move of [taking, giving]) {
       hash.word(move === undefined ? 0 : 1);
@@ -170,6 +187,7 @@ export class SlotTable implements SlotsView {
     hash.integer(taking?.portions ?? 0);
     hash.word(hasStrays ? 1 : 0);
     hash.word(room);
+    if (grant !== undefined) for (const number of numbersOfGrant(grant)) hash.integer(number);
     hash.finish();
     return hash;
   }
@@ -185,6 +203,10 @@ export class SlotTable implements SlotsView {
   #hasAll(first: number, end: number): boolean {
     return this.#state.map.subarray(first, end).every((group) => group === this.#own);
   }
+}
+
+export function numbersOfGrant({ slots, partner, pool, imported }: Grant): number[] {
+  return [slots, partner, pool, imported.bytes, imported.entries];
 }
 
 function countOf(map: SlotMap, own: number): number {

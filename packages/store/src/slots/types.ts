@@ -19,10 +19,35 @@ export interface SlotState {
   /** The group may still hold keys in slots that it does not own. */
   readonly hasStrays: boolean;
   /**
-   * The number of slots that the group's share of the cache limits is based on. During a migration
-   * it includes the slots that are moving in or out.
+   * The number of slots that the group's share of the cache limits is based on, unless it has a
+   * `grant`. During a migration it includes the slots that are moving in or out.
    */
   readonly room: number;
+  readonly grant: Grant | undefined;
+}
+
+/** Memory use, in the units of `cache.max_bytes` and `cache.capacity`. */
+export interface Usage {
+  readonly bytes: number;
+  readonly entries: number;
+}
+
+/**
+ * A share of the cache limits that follows a group's data instead of its slots. See
+ * docs/internals.md#memory-during-a-split.
+ */
+export interface Grant {
+  /** The group gets the limits of a shard with this many slots. */
+  readonly slots: number;
+  /**
+   * What the import in progress has added. The source's share still covers these keys, so this
+   * group's limits are raised by as much.
+   */
+  readonly imported: Usage;
+  /** In the source of a split, the new shard that slots are migrating to. Otherwise 0. */
+  readonly partner: number;
+  /** The share that this group and `partner` divide between them, in slots. */
+  readonly pool: number;
 }
 
 /** A read-only view of a group's slots and migration state. */

@@ -1,5 +1,6 @@
 import {
   type AccessPolicy,
+  COMMANDS_FORMAT,
   createWriter,
   formatOfGroups,
   formatOfNodes,
@@ -165,6 +166,7 @@ function headerOf(source: SealSource): SnapshotHeader {
       formatOfSettings(settingsInUse(settings)),
       formatOfGroups(genesis.groupCount),
       isInitial(source) ? 1 : SLOTS_FORMAT,
+      source.slots.state.grant === undefined ? 1 : COMMANDS_FORMAT,
       formatOfNodes(source.nodes()),
       sessions.format,
       engine.format,

@@ -1,9 +1,12 @@
 /**
  * The snapshot messages that format 11 added for splits: a group's slot state (field 12) and group
- * 0's table of groups (field 13). Both are omitted until a split happens.
+ * 0's table of groups (field 13). Both are omitted until a split happens. Format 16 added the
+ * grant to the slot state.
  */
 import { CodecError, createReader, packSlots, unpackSlots } from '@cashe/codec';
+import { numbersOfGrant } from '../slots/slot-table.js';
 import type {
+  Grant,
   GroupsState,
   NewGroup,
   SlotMove,
@@ -24,6 +27,7 @@ export function writeSlots(writer: Writer, state: SlotState): void {
   if (state.giving !== undefined) writer.packed(3, numbersOf(state.giving));
   writer.bool(4, state.hasStrays);
   writer.uint(5, state.room);
+  if (state.grant !== undefined) writer.packed(6, numbersOfGrant(state.grant));
   writer.end();
 }
 
@@ -32,6 +36,7 @@ export function readSlots(body: Uint8Array): SlotState {
   const map: number[] = [];
   let taking: SlotState['taking'];
   let giving: SlotMove | undefined;
+  let grant: Grant | undefined;
   let [hasStrays, room] = [false, 0];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) reader.packed(map);
@@ -41,9 +46,15 @@ export function readSlots(body: Uint8Array): SlotState {
     } else if (tag === 0x1a) giving = moveOf(readNumbers(reader, 4));
     else if (tag === 0x20) hasStrays = reader.bool();
     else if (tag === 0x28) room = reader.uint32();
+    else if (tag === 0x32) grant = grantOf(readNumbers(reader, 5));
     else throw unknownField('slots', tag);
   }
-  return { map: unpackSlots(map), taking, giving, hasStrays, room };
+  return { map: unpackSlots(map), taking, giving, hasStrays, room, grant };
+}
+
+function grantOf(numbers: readonly number[]): Grant {
+  const [slots = 0, partner = 0, pool = 0, bytes = 0, entries = 0] = numbers;
+  return { slots, partner, pool, imported: { bytes, entries } };
 }
 
 export function writeGroups(writer: Writer, { count, later, slots, split }: GroupsState): void {

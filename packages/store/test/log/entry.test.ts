@@ -78,6 +78,8 @@ function commandCase(command: EntryCommand): GeneratedHeader['command'] {
     }
     case 'splitGroup':
       return { $case: 'splitGroup', value: { ...command, nodeUids: [...command.nodeUids] } };
+    case 'setBudget':
+      return asCase(command);
     case 'endSplit':
       return asCase(command);
     case 'moveSlots': {

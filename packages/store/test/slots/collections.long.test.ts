@@ -1,60 +1,12 @@
 /** Migrates all slots from one store to another while collections change. */
-import { COMMANDS_FORMAT, Code, formatVersionOf, type Settings, SLOT_COUNT } from '@cashe/codec';
+import { COMMANDS_FORMAT, Code } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { checkInvariants, type KeyWalk } from '../../src/index.js';
-import { Driver, restore, sealed } from '../support/driver.js';
+import { checkInvariants } from '../../src/index.js';
+import { restore, sealed } from '../support/driver.js';
 import { EffectModel } from '../support/effect-model.js';
 import { commit, contentsOf, effectFor, largeHash, numbered } from '../support/effects.js';
+import { Migration } from '../support/migration.js';
 import { seeded } from '../support/random.js';
-
-class Migration {
-  readonly source: Driver;
-  readonly target: Driver;
-  sentBytes = 0;
-  formatMax = 0;
-  #walk: KeyWalk | undefined;
-  #attempt = 0;
-  #portions = 0;
-
-  constructor(settings: Partial<Settings> = { eviction: 'noeviction' }) {
-    this.source = new Driver(settings);
-    this.target = new Driver(settings, { groupId: 1 });
-    for (const driver of [this.source, this.target]) driver.session = driver.open();
-  }
-
-  get isAtEnd(): boolean {
-    return this.#walk!.isAtEnd;
-  }
-
-  begin(): void {
-    this.#attempt = this.target.machine.appliedIndex + 1;
-    this.#move('take');
-    this.#walk = this.source.machine.walkKeys({ isWanted: () => true, keysOnly: false });
-  }
-
-  copy(visitsMax?: number): Code {
-    const keys = this.#walk!.next(this.source.clusterTimeMs, visitsMax);
-    if (typeof keys === 'string') return Code.OK;
-    const attempt = this.#attempt;
-    const command = { kind: 'moveKeys', attempt, portion: this.#portions++, keys } as const;
-    this.sentBytes += keys.length;
-    this.formatMax = Math.max(this.formatMax, formatVersionOf(command));
-    return this.target.command(command).code;
-  }
-
-  /** Copies the rest and opens the slots. */
-  finish(): Code {
-    while (!this.isAtEnd) this.copy();
-    return this.#move('open');
-  }
-
-  #move(step: 'take' | 'open'): Code {
-    const { revision } = this.source.machine.stats();
-    const range = { group: 0, first: 0, end: SLOT_COUNT };
-    const progress = { attempt: this.#attempt, portions: this.#portions, revision };
-    return this.target.command({ kind: 'moveSlots', step, ...range, ...progress }).code;
-  }
-}
 
 it.each([1, 2, 3, 4])('moves the final state of randomly changing keys: seed %d', (seed) => {
   const random = seeded(seed);
@@ -98,26 +50,4 @@ it('catches up with a large collection that changes between all chunks', () => {
   expect(migration.sentBytes).toBeLessThan(bytes);
   expect(contentsOf(target.machine)['queue'] === contentsOf(source.machine)['queue']).toBe(true);
   checkInvariants(target.machine);
-});
-
-it('starts over if a copy expires in the target although its TTL was extended', () => {
-  const migration = new Migration();
-  const { source, target } = migration;
-  commit(source, largeHash('h', 500, 10));
-  migration.begin();
-  migration.copy();
-  commit(source, [effectFor.expire('h', 1000)]);
-  target.clock(10);
-  expect(migration.copy()).toBe(Code.ABORTED);
-  expect(migration.finish()).toBe(Code.ABORTED);
-});
-
-it('starts over if the target is flushed, which the source may not have been yet', () => {
-  const migration = new Migration();
-  commit(migration.source, largeHash('h', 5));
-  migration.begin();
-  migration.copy();
-  commit(migration.target, [effectFor.flush(0)]);
-  expect(migration.finish()).toBe(Code.ABORTED);
-  checkInvariants(migration.target.machine);
 });

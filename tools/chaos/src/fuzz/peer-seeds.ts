@@ -124,6 +124,7 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
         caughtUp: [1, 2],
         slots: 1024,
         movingSlots: false,
+        budgetSlots: 0,
       },
     },
   };

@@ -228,6 +228,13 @@ export class ReferenceCache {
       this.revision += 1;
       for (let gone = 0; gone < EVICTIONS_PER_ENTRY_MAX && isAbove(); gone += 1) this.#evictOne();
     }
+    this.settle();
+  }
+
+  /** From now on, writes evict to the limits, or to the current usage if that is higher. */
+  settle(): void {
+    const { bytesMax, entriesMax } = this.settings;
+    const most = entriesMax === 0 ? Number.POSITIVE_INFINITY : entriesMax;
     this.#entriesLimit = Math.max(most, this.#charged().entries);
     this.#bytesLimit = Math.max(bytesMax, this.#charged().bytes);
   }

@@ -114,6 +114,10 @@ export class ReferenceStore {
   readonly #listener: ReferenceListener;
   readonly #genesis: ReferenceGenesis;
   #settings: Settings;
+  /** The group's budget in slots, or 0 if it follows the slots that the group owns. */
+  #granted = 0;
+  /** What the import in progress has added to a group with a budget. It raises the limits. */
+  #imported = { bytes: 0, entries: 0 };
   settingsRevision = 1;
 
   constructor(genesis: ReferenceGenesis, listener: ReferenceListener) {
@@ -172,6 +176,7 @@ export class ReferenceStore {
     const cache = this.#cache;
     const { nowMs, revision: before } = cache;
     const { outcomes = [] } = decodeRound(payload);
+    cache.settle();
     const evaluated = envelopes.map((envelope, at) => {
       const ops = outcomes[at] ?? [];
       if (ops.length === 0) return undefined;
@@ -211,7 +216,8 @@ export class ReferenceStore {
     if (command?.kind === 'changeSettings') return this.#change(command);
     if (command?.kind === 'setAccess') return this.access.set(command, index);
     if (command?.kind === 'moveSlots') return this.#moveSlots(command, index);
-    if (command?.kind === 'moveKeys') return this.#moveKeys(command);
+    if (command?.kind === 'moveKeys') return this.#importing(() => this.#moveKeys(command));
+    if (command?.kind === 'setBudget') return this.#setBudget(command.slots);
     if (command?.kind !== 'closeSession') return undefined;
     return this.#sessions.close(command.session, command.principal);
   }
@@ -236,10 +242,47 @@ export class ReferenceStore {
     const { groupCount } = this.#genesis;
     if (this.slots.hasInitialSlots && settings.slotsPerNode === 0)
       return shareOf(settings, groupCount);
-    const founded = Math.max(1, groupCount - 1);
-    const perNode =
-      settings.slotsPerNode || Math.ceil((1024 * (settings.groupsPerNode || founded)) / founded);
-    return partOf(settings, Math.min(this.slots.room, perNode), perNode);
+    const perNode = this.#slotsPerNode(settings);
+    const share = partOf(settings, Math.min(this.#granted || this.slots.room, perNode), perNode);
+    const { bytes, entries } = this.#imported;
+    const entriesMax = share.entriesMax === 0 ? 0 : share.entriesMax + entries;
+    return { ...share, bytesMax: share.bytesMax + bytes, entriesMax };
+  }
+
+  #slotsPerNode({ groupsPerNode, slotsPerNode }: Settings): number {
+    const founded = Math.max(1, this.#genesis.groupCount - 1);
+    return slotsPerNode || Math.ceil((1024 * (groupsPerNode || founded)) / founded);
+  }
+
+  #setBudget(slots: number): Code {
+    this.slots.hasInitialSlots = false;
+    this.#granted = slots;
+    if (slots === 0) this.#imported = { bytes: 0, entries: 0 };
+    this.#cache.settings = this.#shareOf(this.#settings);
+    return Code.OK;
+  }
+
+  /** Runs `change`, and moves the limits of a group with a budget by the memory that it adds. */
+  #importing(change: () => Code): Code {
+    const cache = this.#cache;
+    const before = { bytes: cache.bytes, entries: cache.entries };
+    const code = change();
+    if (this.#granted === 0) return code;
+    for (const unit of ['bytes', 'entries'] as const) {
+      const sum = this.#imported[unit] + cache[unit] - before[unit];
+      this.#imported[unit] = Math.min(Math.max(sum, 0), cache[unit]);
+    }
+    cache.settings = this.#shareOf(this.#settings);
+    return code;
+  }
+
+  /** Adds the memory of a finished import to the budget. */
+  #endImport(): void {
+    const { bytesMax, entriesMax } = this.#settings;
+    const { bytes, entries } = this.#imported;
+    const part = Math.max(bytes / bytesMax, entries / (entriesMax || Number.POSITIVE_INFINITY));
+    this.#granted += Math.round(part * this.#slotsPerNode(this.#settings));
+    this.#imported = { bytes: 0, entries: 0 };
   }
 
   #moveSlots(command: MoveSlots, index: number): Code {
@@ -250,6 +293,7 @@ export class ReferenceStore {
     if (command.step === 'open') {
       cache.revision = Math.max(cache.revision, command.revision);
     }
+    if (command.step === 'open' || command.step === 'clean') this.#endImport();
     // To clients, keys lost in the migration look like evictions that happen now.
     const { revision } = cache;
     for (const key of lost) {
@@ -277,10 +321,11 @@ export class ReferenceStore {
       const leftMs = Math.max(1, expireAtMs - nowMs);
       if (!this.slots.takes(keyOf(key))) continue;
       const copy = key.isEdit ? cache.records.get(keyOf(key))?.elements : [];
-      // This chunk edits a collection that an earlier chunk copied, but the copy is gone. With LRU
-      // eviction the key counts as evicted. Without eviction no key may be lost, so the import
+      // This chunk edits a collection that an earlier chunk copied, but the copy is gone. In a
+      // group that evicts, the key counts as evicted. Otherwise no key may be lost, so the import
       // fails.
-      if (copy === undefined && this.#settings.eviction === 'lru') continue;
+      const isEvicting = this.#settings.eviction === 'lru' && cache.evictions > 0;
+      if (copy === undefined && isEvicting) continue;
       if (copy === undefined) {
         this.slots.dropImport();
         return Code.ABORTED;

@@ -42,6 +42,7 @@ export interface EntryHeader {
     | { $case: "endSplit"; value: EndSplitCommand }
     | { $case: "moveSlots"; value: MoveSlotsCommand }
     | { $case: "moveKeys"; value: MoveKeysCommand }
+    | { $case: "setBudget"; value: SetBudgetCommand }
     | undefined;
   evaluatedAfter: number;
   storedRecencyHints: Uint8Array[];
@@ -135,6 +136,12 @@ export interface MoveSlotsCommand {
   attempt: number;
   portions: number;
   revision: number;
+}
+
+export interface SetBudgetCommand {
+  slots: number;
+  partner: number;
+  pool: number;
 }
 
 export interface MoveKeysCommand {
@@ -262,6 +269,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         break;
       case "moveKeys":
         MoveKeysCommand.encode(message.command.value, writer.uint32(186).fork()).join();
+        break;
+      case "setBudget":
+        SetBudgetCommand.encode(message.command.value, writer.uint32(210).fork()).join();
         break;
     }
     if (message.evaluatedAfter !== 0) {
@@ -444,6 +454,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             }
 
             message.command = { $case: "moveKeys", value: MoveKeysCommand.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.command = { $case: "setBudget", value: SetBudgetCommand.decode(reader, reader.uint32()) };
             continue;
           }
           case 24: {
@@ -1486,6 +1504,74 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
             }
 
             message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSetBudgetCommand(): SetBudgetCommand {
+  return { slots: 0, partner: 0, pool: 0 };
+}
+
+export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
+  encode(message: SetBudgetCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.slots !== 0) {
+      writer.uint32(8).uint32(message.slots);
+    }
+    if (message.partner !== 0) {
+      writer.uint32(16).uint32(message.partner);
+    }
+    if (message.pool !== 0) {
+      writer.uint32(24).uint32(message.pool);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetBudgetCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetBudgetCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.slots = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.partner = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.pool = reader.uint32();
             continue;
           }
         }

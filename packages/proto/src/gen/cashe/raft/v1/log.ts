@@ -179,6 +179,9 @@ export interface EntryHeader {
     | //
     /** A chunk of keys of a slot migration. Format 11. */
     { $case: "moveKeys"; value: MoveKeysCommand }
+    | //
+    /** Sets this group's part of the cache limits. Format 16. */
+    { $case: "setBudget"; value: SetBudgetCommand }
     | undefined;
   /**
    * Makes the entry a round: the leader evaluated its batches against the state after this index.
@@ -382,6 +385,19 @@ export interface MoveSlotsCommand {
   portions: number;
   /** For SLOT_STEP_OPEN: the source's revision. The target's revisions continue above it. */
   revision: number;
+}
+
+/**
+ * SetBudgetCommand makes a group's part of the cache limits independent of the slots that it owns.
+ * Budgets are counted in slots: a budget of n is what a shard with n slots normally gets.
+ */
+export interface SetBudgetCommand {
+  /** The group's budget. 0 makes the budget follow the group's slots again. */
+  slots: number;
+  /** In the source of a split: the new shard that slots are migrating to, or 0. */
+  partner: number;
+  /** The budget that this group and `partner` divide between them. */
+  pool: number;
 }
 
 /** MoveKeysCommand carries one chunk of migrating keys. */
@@ -707,6 +723,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "moveKeys":
         MoveKeysCommand.encode(message.command.value, writer.uint32(186).fork()).join();
         break;
+      case "setBudget":
+        SetBudgetCommand.encode(message.command.value, writer.uint32(210).fork()).join();
+        break;
     }
     if (message.evaluatedAfter !== 0) {
       writer.uint32(192).uint64(message.evaluatedAfter);
@@ -890,6 +909,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             message.command = { $case: "moveKeys", value: MoveKeysCommand.decode(reader, reader.uint32()) };
             continue;
           }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.command = { $case: "setBudget", value: SetBudgetCommand.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 24: {
             if (tag !== 192) {
               break;
@@ -1000,6 +1027,10 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         ? { $case: "moveKeys", value: MoveKeysCommand.fromJSON(object.moveKeys) }
         : isSet(object.move_keys)
         ? { $case: "moveKeys", value: MoveKeysCommand.fromJSON(object.move_keys) }
+        : isSet(object.setBudget)
+        ? { $case: "setBudget", value: SetBudgetCommand.fromJSON(object.setBudget) }
+        : isSet(object.set_budget)
+        ? { $case: "setBudget", value: SetBudgetCommand.fromJSON(object.set_budget) }
         : undefined,
       evaluatedAfter: isSet(object.evaluatedAfter)
         ? globalThis.Number(object.evaluatedAfter)
@@ -1062,6 +1093,8 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       obj.moveSlots = MoveSlotsCommand.toJSON(message.command.value);
     } else if (message.command?.$case === "moveKeys") {
       obj.moveKeys = MoveKeysCommand.toJSON(message.command.value);
+    } else if (message.command?.$case === "setBudget") {
+      obj.setBudget = SetBudgetCommand.toJSON(message.command.value);
     }
     if (message.evaluatedAfter !== 0) {
       obj.evaluatedAfter = Math.round(message.evaluatedAfter);
@@ -1167,6 +1200,12 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "moveKeys": {
         if (object.command?.value !== undefined && object.command?.value !== null) {
           message.command = { $case: "moveKeys", value: MoveKeysCommand.fromPartial(object.command.value) };
+        }
+        break;
+      }
+      case "setBudget": {
+        if (object.command?.value !== undefined && object.command?.value !== null) {
+          message.command = { $case: "setBudget", value: SetBudgetCommand.fromPartial(object.command.value) };
         }
         break;
       }
@@ -3164,6 +3203,107 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
     message.attempt = object.attempt ?? 0;
     message.portions = object.portions ?? 0;
     message.revision = object.revision ?? 0;
+    return message;
+  },
+};
+
+function createBaseSetBudgetCommand(): SetBudgetCommand {
+  return { slots: 0, partner: 0, pool: 0 };
+}
+
+export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
+  encode(message: SetBudgetCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.slots !== 0) {
+      writer.uint32(8).uint32(message.slots);
+    }
+    if (message.partner !== 0) {
+      writer.uint32(16).uint32(message.partner);
+    }
+    if (message.pool !== 0) {
+      writer.uint32(24).uint32(message.pool);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetBudgetCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetBudgetCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.slots = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.partner = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.pool = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SetBudgetCommand {
+    return {
+      slots: isSet(object.slots) ? globalThis.Number(object.slots) : 0,
+      partner: isSet(object.partner) ? globalThis.Number(object.partner) : 0,
+      pool: isSet(object.pool) ? globalThis.Number(object.pool) : 0,
+    };
+  },
+
+  toJSON(message: SetBudgetCommand): unknown {
+    const obj: any = {};
+    if (message.slots !== 0) {
+      obj.slots = Math.round(message.slots);
+    }
+    if (message.partner !== 0) {
+      obj.partner = Math.round(message.partner);
+    }
+    if (message.pool !== 0) {
+      obj.pool = Math.round(message.pool);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SetBudgetCommand>): SetBudgetCommand {
+    return SetBudgetCommand.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetBudgetCommand>): SetBudgetCommand {
+    const message = createBaseSetBudgetCommand();
+    message.slots = object.slots ?? 0;
+    message.partner = object.partner ?? 0;
+    message.pool = object.pool ?? 0;
     return message;
   },
 };

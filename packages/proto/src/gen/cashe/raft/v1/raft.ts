@@ -361,6 +361,8 @@ export interface GroupState {
   slots: number;
   /** Slots or their keys are migrating to or from the shard. */
   movingSlots: boolean;
+  /** The shard's part of the cache limits, counted in slots. 0 if it follows the shard's slots. */
+  budgetSlots: number;
 }
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
@@ -2845,6 +2847,7 @@ function createBaseGroupState(): GroupState {
     caughtUp: [],
     slots: 0,
     movingSlots: false,
+    budgetSlots: 0,
   };
 }
 
@@ -2880,6 +2883,9 @@ export const GroupState: MessageFns<GroupState> = {
     }
     if (message.movingSlots !== false) {
       writer.uint32(168).bool(message.movingSlots);
+    }
+    if (message.budgetSlots !== 0) {
+      writer.uint32(176).uint32(message.budgetSlots);
     }
     return writer;
   },
@@ -2979,6 +2985,14 @@ export const GroupState: MessageFns<GroupState> = {
             message.movingSlots = reader.bool();
             continue;
           }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.budgetSlots = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3022,6 +3036,11 @@ export const GroupState: MessageFns<GroupState> = {
         : isSet(object.moving_slots)
         ? globalThis.Boolean(object.moving_slots)
         : false,
+      budgetSlots: isSet(object.budgetSlots)
+        ? globalThis.Number(object.budgetSlots)
+        : isSet(object.budget_slots)
+        ? globalThis.Number(object.budget_slots)
+        : 0,
     };
   },
 
@@ -3054,6 +3073,9 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.movingSlots !== false) {
       obj.movingSlots = message.movingSlots;
     }
+    if (message.budgetSlots !== 0) {
+      obj.budgetSlots = Math.round(message.budgetSlots);
+    }
     return obj;
   },
 
@@ -3073,6 +3095,7 @@ export const GroupState: MessageFns<GroupState> = {
     message.caughtUp = object.caughtUp?.map((e) => e) || [];
     message.slots = object.slots ?? 0;
     message.movingSlots = object.movingSlots ?? false;
+    message.budgetSlots = object.budgetSlots ?? 0;
     return message;
   },
 };

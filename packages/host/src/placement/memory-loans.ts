@@ -1,0 +1,46 @@
+/**
+ * Ends the loans of memory that a split leaves behind when one shard's data exceeds the share of
+ * its slots. That shard returns to its share once its data fits again, and the lenders follow when
+ * no shard has more than its share. See docs/internals.md#memory-during-a-split.
+ */
+import type { GroupsState } from '@cashe/store';
+import type { Replica } from '../replica/replica.js';
+import { isMoving, type ReportedGroup } from './group-heartbeats.js';
+import { setBudget } from './split-budget.js';
+
+type Shard = Pick<Replica, 'isSettled' | 'store' | 'command'>;
+
+/** A shard returns a loan when its data fills at most this fraction of its own share. */
+const RETURN_BELOW = 3 / 4;
+
+export class MemoryLoans {
+  readonly #reported: (group: number) => ReportedGroup | undefined;
+  #isBusy = false;
+
+  constructor(reported: (group: number) => ReportedGroup | undefined) {
+    this.#reported = reported;
+  }
+
+  /** Ends one loan of a shard that this node leads, if any is due. */
+  step(groups: GroupsState, replicas: Iterable<Shard>): void {
+    if (this.#isBusy || groups.split !== undefined) return;
+    for (const replica of replicas) {
+      if (!this.#isDue(replica, groups)) continue;
+      this.#isBusy = replica.command(setBudget(0), Infinity, () => {
+        this.#isBusy = false;
+      });
+      return;
+    }
+  }
+
+  #isDue({ isSettled, store }: Shard, groups: GroupsState): boolean {
+    const { state } = store.slots;
+    if (state.grant === undefined || !isSettled || isMoving(state)) return false;
+    const { count } = store.slots;
+    if (state.grant.slots > count) return store.slotsNeeded() <= count * RETURN_BELOW;
+    return [...new Set(groups.slots)].every((group) => {
+      const reported = this.#reported(group);
+      return reported?.isMovingSlots === false && reported.budgetSlots <= reported.slots;
+    });
+  }
+}

@@ -1,0 +1,71 @@
+/** Sends commands to the shard that owns their first key, following splits and leader changes. */
+import {
+  Code,
+  encodeCommandRequest,
+  type Op,
+  opFor,
+  RoutingKeys,
+  slotOfKey,
+  unitOf,
+} from '@cashe/codec';
+import { execute, repliesOf } from './command-client.js';
+import { HostClient } from './host-client.js';
+import type { HostCluster } from './host-cluster.js';
+import type { SimNode } from './sim-node.js';
+
+export class ShardedClient {
+  readonly #sim: HostCluster;
+  readonly #clients: Map<number, HostClient> = new Map();
+
+  constructor(sim: HostCluster) {
+    this.#sim = sim;
+  }
+
+  /** Runs a command, given with spaces between its arguments, and returns its reply. */
+  run(command: string): Promise<unknown> {
+    return this.#send(execute(command));
+  }
+
+  async #send(op: Op): Promise<unknown> {
+    const slot = slotOfKey(op.key);
+    for (;;) {
+      await this.#sim.time.until(() => this.#ownerOf(slot) !== undefined, 20_000, 'an owner');
+      const { group, node } = this.#ownerOf(slot)!;
+      const client = await this.#clientOf(group, node);
+      let response = await client.write(node, [op]);
+      // The outcome may be unknown, so the retry has the same sequence number.
+      while (response.code !== Code.OK) {
+        await this.#sim.time.run(10);
+        response = await client.write(node, [op], { sequence: client.sequence });
+      }
+      if (response.exceptions[0]?.code !== Code.WRONG_GROUP) return repliesOf(response)[0];
+    }
+  }
+
+  /** Flushes the database in the shards that own the first and the last slot. */
+  async flush(database: number): Promise<void> {
+    const units = [unitOf(['FLUSHDB'])];
+    const request = { database, protocol: 2, units, scripts: [], suppliesScripts: false } as const;
+    for (const slot of [0, 1023]) {
+      await this.#send(
+        opFor.execute(new RoutingKeys().ofSlot(slot), encodeCommandRequest(request)),
+      );
+    }
+  }
+
+  #ownerOf(slot: number): { group: number; node: SimNode } | undefined {
+    for (const node of this.#sim.nodes) {
+      for (const { group, isSettled, store } of node.cluster?.host.replicas.values() ?? []) {
+        if (isSettled && store.slots.state.map[slot] === group) return { group, node };
+      }
+    }
+    return undefined;
+  }
+
+  async #clientOf(group: number, node: SimNode): Promise<HostClient> {
+    const client = this.#clients.get(group) ?? new HostClient(this.#sim, undefined, group);
+    this.#clients.set(group, client);
+    if (client.session === 0) await client.open(node);
+    return client;
+  }
+}
