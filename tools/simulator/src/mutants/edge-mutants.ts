@@ -29,7 +29,7 @@ export const edgeMutants: readonly Mutant[] = [
   {
     name: 'endings-at-once',
     breaks: 'thousands of timed-out streams are reset at once, blocking the event loop',
-    test: 'resets timed-out streams in batches, and the connection after',
+    test: 'resets the streams beyond',
     find: 'if (left-- === 0) break;',
     put: 'left -= 1;',
   },
