@@ -7,7 +7,7 @@ describe('the final budget of a new shard', () => {
   const half = (used: number) => ({ slots: 512, used });
 
   it.each([
-    ['follows the slots if both shards fit', 100, 400, 512],
+    ['follows the slots if both shards fit', 100, 300, 512],
     ['is most of the free memory if the shard is large', 700, 100, 868],
     ['is little more than it uses if the rest is large', 100, 700, 156],
     ['follows the slots in an evenly filled cache', 520, 504, 512],
