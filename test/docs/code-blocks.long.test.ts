@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { casheCommand } from '../processes/support/server-process.js';
 import { codeBlocks, readPage, root, shellCommands } from './markdown.js';
 
 const pages = [
@@ -20,7 +21,7 @@ const pages = [
   'packages/server/README.md',
   'packages/testing/README.md',
 ];
-const cashe = `'${process.execPath}' '${join(root, 'packages/cli/bin/cashe.mjs')}'`;
+const cashe = `'${process.execPath}' '${casheCommand}'`;
 
 let directory = '';
 let cluster: ClusterProcess;

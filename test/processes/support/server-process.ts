@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
 
 export const repositoryRoot: string = join(__dirname, '../../..');
-export const casheCommand: string = join(repositoryRoot, 'packages/cli/bin/cashe.mjs');
+/** CI sets the variable to a copy that starts faster; see .ci/bundle-command.mjs. */
+export const casheCommand: string =
+  process.env['TEST_CASHE_COMMAND'] ?? join(repositoryRoot, 'packages/cli/bin/cashe.mjs');
 export const launcherCommand: string = join(repositoryRoot, 'packages/cli/bin/local-cluster.mjs');
 
 /** A line of the JSON log; other output has no fields. */

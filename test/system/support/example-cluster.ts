@@ -3,9 +3,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
+import { casheCommand } from '../../processes/support/server-process.js';
 
 export const repository: string = join(__dirname, '../../..');
-export const casheCommand: string = join(repository, 'packages/cli/bin/cashe.mjs');
+export { casheCommand };
+
 const stopTimeoutMs = 15_000;
 
 export interface Finished {

@@ -96,7 +96,8 @@ export class NodeProcess {
       logFile,
       execArgs,
       args,
-      command = ownCommand,
+      // CI sets the variable to a copy of this build that starts faster.
+      command = process.env['TEST_CASHE_COMMAND'] ?? ownCommand,
       runtime = runtimeForNode,
     } = this.#options;
     const log = openSync(logFile, 'a');
