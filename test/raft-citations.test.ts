@@ -22,7 +22,8 @@ const thesis = [
 
 describe('test titles', () => {
   it('cite every implemented section of the Raft paper and thesis', () => {
-    const tests = readSources(join(__dirname, '..'), /\.test\.ts$/);
+    const citing = /(sections?|thesis|Figures?) \d/;
+    const tests = readSources(join(__dirname, '..'), /\.test\.ts$/, citing);
     const citations = new Set(tests.flatMap(testTitles).flatMap(citationsOf));
     expect([...paper, ...thesis].filter((section) => !citations.has(section))).toEqual([]);
   });

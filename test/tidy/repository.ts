@@ -33,8 +33,8 @@ function packagesOf(root: string): readonly string[] {
   );
 }
 
-/** The hand-written files whose path matches. */
-export function readSources(root: string, wanted: RegExp): readonly Source[] {
+/** The hand-written files whose path matches `wanted` and whose text matches `containing`. */
+export function readSources(root: string, wanted: RegExp, containing = /^/): readonly Source[] {
   const folders = packagesOf(root).flatMap((name) =>
     ['src', 'test', 'bin'].map((area) => `${folderOf(name)}/${area}`),
   );
@@ -42,7 +42,9 @@ export function readSources(root: string, wanted: RegExp): readonly Source[] {
   return [...folders, 'test']
     .flatMap((folder) => listFiles(root, folder))
     .filter((file) => wanted.test(file) && !generated.test(file) && !scratch.has(file))
-    .map((file) => parseSource(file, readFileSync(join(root, file), 'utf8')));
+    .map((file) => ({ file, text: readFileSync(join(root, file), 'utf8') }))
+    .filter(({ text }) => containing.test(text))
+    .map(({ file, text }) => parseSource(file, text));
 }
 
 export function readRepository(root: string): Repository {

@@ -60,8 +60,12 @@ export function argumentsOf(node: Node): readonly Node[] {
 /** Calls visit for the node and everything below it, parents first. */
 export function walk(node: unknown, visit: (node: Node) => void): void {
   if (typeof node !== 'object' || node === null) return;
+  if (Array.isArray(node)) {
+    for (const item of node) walk(item, visit);
+    return;
+  }
   if (isNode(node)) visit(node);
-  for (const value of Object.values(node)) walk(value, visit);
+  for (const key in node) if (key !== 'span') walk(node[key], visit);
 }
 
 export function isGlobal(node: Node | undefined, name?: string): boolean {
@@ -80,9 +84,8 @@ export function parseSource(file: string, text: string): Source {
     target: 'es2022',
   });
   const lineStarts = [1];
-  for (const [offset, byte] of Buffer.from(text).entries()) {
-    if (byte === 10) lineStarts.push(offset + 2);
-  }
+  const bytes = Buffer.from(text);
+  for (let at = bytes.indexOf(10); at >= 0; at = bytes.indexOf(10, at + 1)) lineStarts.push(at + 2);
   const lineAt = (position: number): number => {
     let line = 0;
     while (line < lineStarts.length && (lineStarts[line] ?? 0) <= position) line += 1;

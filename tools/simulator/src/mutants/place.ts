@@ -57,9 +57,10 @@ function exchanged(
   name: string,
   { find, put }: Exchange,
 ): SourceFile {
-  const places = sources.flatMap((source) => {
-    return Array.from(source.text.matchAll(patternOf(find)), (match) => ({ source, match }));
-  });
+  const pattern = patternOf(find);
+  const places = sources
+    .filter(({ text }) => text.search(pattern) >= 0)
+    .flatMap((source) => Array.from(source.text.matchAll(pattern), (match) => ({ source, match })));
   const [place] = places;
   if (place === undefined) {
     throw new PlaceError(`mutant ${name}: code not found in any source file: ${find}`);
