@@ -10,7 +10,6 @@ const PASSED = /^seed \d+ digest [0-9a-f]{8} /;
 const FIXED: readonly number[] = [5, 8, 20];
 const FRESH_COUNT = 2;
 const first = randomInt(2 ** 31);
-const TWICE: readonly number[] = [5];
 const FRESH: readonly number[] = Array.from({ length: FRESH_COUNT }, (_, index) => first + index);
 
 /** Each seed's summary line from its first run, for the determinism test. */
@@ -31,19 +30,15 @@ describe('a simulated cluster', () => {
 
   it.each(FRESH)('survives the faults of the fresh seed %i', survives);
 
-  it.each(TWICE)('is deterministic for seed %i', async (seed) => {
-    const once = lines.get(seed) ?? (await lineFor(seed));
-    expect(await lineFor(seed)).toBe(once);
-  });
-
   it('behaves differently for a different seed', async () => {
     const [one, other] = [lines.get(5) ?? (await lineFor(5)), lines.get(8) ?? (await lineFor(8))];
     expect(other).not.toBe(one.replace('seed 5', 'seed 8'));
   });
 
-  it('emits a trace line by line', async () => {
+  it('repeats a run exactly, and emits its trace line by line', async () => {
+    const once = lines.get(5) ?? (await lineFor(5));
     const story: string[] = [];
-    await runSeed(5, (_atMs, line) => story.push(line));
+    expect(lineOf(await runSeed(5, (_atMs, line) => story.push(line)))).toBe(once);
     expect(story[0]).toMatch(/^swarm \{/);
     expect(story).toContain('everything is healed');
     expect(story.some((line) => /^fault 1: /.test(line))).toBe(true);
