@@ -4,7 +4,7 @@ import { pack, publishedPackages } from './packages.mjs';
 
 try {
   const directory = resolve(process.argv[2] ?? '.');
-  for (const found of publishedPackages()) console.log(pack(found, directory));
+  for (const tarball of pack(publishedPackages(), directory)) console.log(tarball);
 } catch (error) {
   console.error(error.message);
   process.exitCode = 1;

@@ -62,17 +62,21 @@ export function stage({ folder, manifest }, target) {
   writeFileSync(join(target, 'package.json'), `${JSON.stringify(published, null, 2)}\n`);
 }
 
-/** Writes the package's tarball into `directory` and returns its path. */
-export function pack(found, directory) {
-  const staged = mkdtempSync(join(tmpdir(), 'cashe-pack-'));
+/** Writes the packages' tarballs into `directory` and returns their paths, in the same order. */
+export function pack(packages, directory) {
+  const staging = mkdtempSync(join(tmpdir(), 'cashe-pack-'));
   try {
-    stage(found, staged);
+    const staged = packages.map((_, index) => join(staging, String(index)));
+    for (const [index, found] of packages.entries()) stage(found, staged[index]);
     mkdirSync(directory, { recursive: true });
     const flags = ['--silent', '--offline', '--dry-run=false', '--pack-destination', directory];
-    const output = execFileSync('npm', ['pack', ...flags], { cwd: staged, encoding: 'utf8' });
-    return join(directory, output.trim());
+    // One call for all packages, because starting npm takes longer than packing one.
+    const options = { cwd: staging, encoding: 'utf8' };
+    const output = execFileSync('npm', ['pack', ...flags, ...staged], options);
+    const names = output.trim().split('\n');
+    return names.map((name) => join(directory, name));
   } finally {
-    rmSync(staged, { recursive: true });
+    rmSync(staging, { recursive: true });
   }
 }
 

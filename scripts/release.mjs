@@ -46,8 +46,9 @@ function release({ dryRun, from }, directory) {
   const first = from === undefined ? 0 : packages.findIndex((one) => one.manifest.name === from);
   if (first < 0) throw new Error(`--from: ${from} is not a published package`);
   // Pack everything first, so that a broken build publishes nothing.
-  const tarballs = packages.slice(first).map((one) => [one.manifest.name, pack(one, directory)]);
-  for (const [name, tarball] of tarballs) {
+  const tarballs = pack(packages.slice(first), directory);
+  for (const [index, tarball] of tarballs.entries()) {
+    const { name } = packages[first + index].manifest;
     const args = ['publish', tarball, `--dry-run=${dryRun}`, '--loglevel=warn'];
     // npm keeps the terminal, where it may ask for a one-time password.
     if (spawnSync('npm', args, { cwd: directory, stdio: 'inherit' }).status !== 0) {
