@@ -23,6 +23,8 @@ import { startNode } from '@cashe/server';
 const nodes = ['cashe0', 'cashe1', 'cashe2', 'cashe3'];
 const leaves = [...nodes, 'client', 'admin'];
 let directory = '';
+/** The result of a first run. Each test works on its own copy. */
+let original = '';
 
 function generate(args: readonly string[], env: Readonly<Record<string, string>> = {}): string {
   const options = { cwd: directory, env: { ...process.env, ...env }, encoding: 'utf8' } as const;
@@ -42,7 +44,7 @@ function serials(names: readonly string[]): string[] {
   return names.map((name) => certificate(name).serialNumber);
 }
 
-beforeEach(() => {
+beforeAll(() => {
   const root = join(__dirname, '../..');
   directory = mkdtempSync(join(tmpdir(), 'cashe-certs-'));
   mkdirSync(join(directory, 'certs'));
@@ -50,6 +52,16 @@ beforeEach(() => {
     cpSync(join(root, file), join(directory, file));
   }
   expect(generate([])).toBe('0');
+  original = directory;
+});
+
+afterAll(() => {
+  rmSync(original, { recursive: true, force: true });
+});
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'cashe-certs-'));
+  cpSync(original, directory, { recursive: true });
 });
 
 afterEach(() => {
