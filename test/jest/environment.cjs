@@ -1,5 +1,6 @@
 // The Jest environment. It kills the processes that a test file leaves behind, even if the file
 // times out or its worker is killed.
+const { AsyncLocalStorage } = require('node:async_hooks');
 const { join } = require('node:path');
 
 // Lets spawned processes share a compile cache (Node 22 and later). It must be set before the tests
@@ -10,6 +11,7 @@ const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
 const { context, global, resetGlobals } = require('./global.cjs');
 const { endProcesses, guardProcesses } = require('./process-guard.cjs');
+const { trackStorages } = require('./storage-tracker.cjs');
 
 /**
  * The timeout of every test and hook. It is long so that a busy machine fails no test; only a hung
@@ -19,6 +21,7 @@ const timeoutMs = 900_000;
 /** A quick test file that uses more CPU time than this gets a warning. */
 const quickCpuMsMax = 5_000;
 
+const disableStorages = trackStorages(AsyncLocalStorage);
 guardProcesses();
 // Exit when Jest is gone; a running test would otherwise keep this worker alive.
 process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
@@ -58,6 +61,7 @@ module.exports = class {
     await endProcesses();
     this.fakeTimersModern.dispose();
     resetGlobals();
+    disableStorages();
     const { user, system } = process.cpuUsage(this.#before);
     const cpuMs = (user + system) / 1_000;
     if (cpuMs <= quickCpuMsMax || /\.long\.test\.ts$/.test(this.#file)) return;
