@@ -77,7 +77,8 @@ describe('read access to the file', () => {
 /** Waits until the line appears in the file. */
 async function lastLine(path: string, line: string): Promise<string> {
   return waitUntil(`the line ${line}`, 100_000, async () => {
-    const found = readFileSync(path, 'utf8').trimEnd().split('\n').at(-1);
+    const text = readFileSync(path, 'utf8').trimEnd();
+    const found = text.slice(text.lastIndexOf('\n') + 1);
     return found === line ? found : undefined;
   });
 }
