@@ -1,11 +1,5 @@
 // Tests run as CommonJS through swc, on the sources. A test that starts a process or a worker
 // thread runs what `npm run build` wrote to dist.
-const swcOptions = {
-  jsc: { target: 'es2022', parser: { syntax: 'typescript' } },
-  module: { type: 'commonjs' },
-  sourceMaps: true,
-};
-
 module.exports = {
   testEnvironment: '<rootDir>/test/jest/environment.cjs',
   runtime: '<rootDir>/test/jest/runtime.cjs',
@@ -14,7 +8,7 @@ module.exports = {
   // System tests need programs beyond Node: `npm run test:system`.
   testPathIgnorePatterns: ['/node_modules/', '/dist/', '/system/'],
   modulePathIgnorePatterns: ['<rootDir>/(packages|tools)/[^/]+/dist'],
-  transform: { '^.+\\.ts$': ['@swc/jest', swcOptions] },
+  transform: { '^.+\\.ts$': '<rootDir>/test/jest/transformer.cjs' },
   moduleNameMapper: {
     '^(\\.{1,2}/.*)\\.js$': '$1',
     '^@cashe/client/admin$': '<rootDir>/packages/client/src/admin/gen/index.ts',
