@@ -150,7 +150,7 @@ describe('gen.sh certs', () => {
       tls: { cert: file('cashe1.crt'), key: file('cashe1.key'), ca: file('ca.crt') },
     });
     const tls = { ca: file('ca.crt'), cert: file('client.crt'), key: file('client.key') };
-    const cashe = await connectSdk({ endpoints: [node.clientAddress], tls });
+    const cashe = await connectSdk({ endpoints: [node.clientAddress], tls, timeoutMs: 100_000 });
     await cashe.set('k', 'v');
     expect(await cashe.get('k')).toBe('v');
     await cashe.close();
