@@ -141,6 +141,10 @@ export interface CommandContext {
    * own work.
    */
   charge(steps: number): void;
+  /** The work charged so far. Only differences between two readings have a meaning. */
+  readonly stepsUsed: number;
+  /** Identifies the command or transaction that is running, and with it the work budget. */
+  readonly unit: object;
   /** Records a keyspace event, which is published after the commit. */
   notify(eventClass: EventClass, event: string, key: Bytes, database?: number): void;
   /** Publishes after the commit. Returns the number of subscribers. */
@@ -212,6 +216,8 @@ export interface Keyspace {
 }
 
 export interface Collection extends ReadonlyOrderedMap {
+  /** Like `range`, but charges less work: for elements that are only compared, not returned. */
+  skim(start: number, end: number): Bytes[];
   /** Adds the element or replaces its value. Returns true if it was added. */
   put(element: Bytes, value: Bytes): boolean;
   /** Returns whether the element existed. */

@@ -1,5 +1,6 @@
 export { integerOf } from './arguments.js';
 export { itemsOf } from './collections/items.js';
+export { formattingSteps } from './collections/shared/double.js';
 export {
   type Blocking,
   type CallOptions,

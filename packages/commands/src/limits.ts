@@ -9,6 +9,15 @@ export const STEPS_MAX = 400_000;
 export const STEPS_PER_COMMAND = 10;
 /** The cost of looking up a key or an element, in steps of the work budget. */
 export const STEPS_PER_ACCESS = 4;
+/** What looking up an element costs in addition in a collection too large for the CPU's caches. */
+export const STEPS_PER_DEEP_LOOKUP = 4;
+export const DEEP_LOOKUP_ELEMENTS_MIN = 16_384;
+/** The cost of reading one element of a range, including its part of the reply. */
+export const STEPS_PER_RETURNED_ELEMENT = 3;
+/** The cost of reading one element of a range that is only compared, not returned. */
+export const STEPS_PER_SKIMMED_ELEMENT = 1;
+/** Searching for an element, which compares it with others, costs one step per this many bytes. */
+export const COMPARED_BYTES_PER_STEP = 128;
 /** The cost of changing an element or deleting a range, in steps of the work budget. */
 export const STEPS_PER_EDIT = 16;
 /** Copying this many bytes costs one step of the work budget. */

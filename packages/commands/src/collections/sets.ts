@@ -14,7 +14,14 @@ import {
 } from '../command.js';
 import { CommandError } from '../errors.js';
 import { clearDestination } from './shared/destination.js';
-import { chargeSort, compareBytes, elementOf, nameOf, SMALL_SIZE_MAX } from './shared/names.js';
+import {
+  chargeSort,
+  compareBytes,
+  elementOf,
+  hashTableMeter,
+  nameOf,
+  SMALL_SIZE_MAX,
+} from './shared/names.js';
 import { countedKeys, countOf, keyCountOf, limitOf, negatableOf } from './shared/options.js';
 import { distinctRanks, nameAt, randomEntries, randomName } from './shared/random.js';
 import { deleteRanks, visitRange } from './shared/runs.js';
@@ -24,7 +31,7 @@ const read = { group: 'set', access: 'read', keys: ONE_KEY } as const;
 const write = { group: 'set', access: 'write', keys: ONE_KEY } as const;
 
 /** Combines sets, and returns the elements of the result. */
-type Operation = (sets: Collection[]) => Bytes[];
+type Operation = (context: CommandContext, sets: Collection[]) => Bytes[];
 
 function open(context: CommandContext, key: Bytes): Collection {
   return context.keyspace.collection(key, 'set');
@@ -48,7 +55,11 @@ function elementsOf(set: Collection): Bytes[] {
  */
 function sortMembers(context: CommandContext, members: Bytes[]): Bytes[] {
   if (members.length > SMALL_SIZE_MAX) return members;
-  chargeSort(context, members.length);
+  chargeSort(
+    context,
+    members.length,
+    members.reduce((sum, member) => sum + member.length, 0),
+  );
   const areIntegers = members.every((member) => parseInt64(member) !== undefined);
   return members.sort(areIntegers ? compareIntegers : compareBytes);
 }
@@ -61,7 +72,12 @@ function membersReply(context: CommandContext, elements: readonly Bytes[]): Repl
   return setReply(sortMembers(context, elements.map(nameOf)));
 }
 
-function intersection(sets: Collection[], limit: number = Number.POSITIVE_INFINITY): Bytes[] {
+function intersection(
+  context: CommandContext,
+  sets: Collection[],
+  limit: number = Number.POSITIVE_INFINITY,
+): Bytes[] {
+  chargeSort(context, sets.length, 0);
   const [smallest, ...others] = sets.sort((a, b) => a.size - b.size);
   const found: Bytes[] = [];
   visitRange(smallest!, 0, smallest!.size, false, (element) => {
@@ -71,11 +87,13 @@ function intersection(sets: Collection[], limit: number = Number.POSITIVE_INFINI
   return found;
 }
 
-function union(sets: Collection[]): Bytes[] {
-  return [...new Set(sets.flatMap(elementsOf))];
+function union(context: CommandContext, sets: Collection[]): Bytes[] {
+  const elements = sets.flatMap(elementsOf);
+  elements.forEach(hashTableMeter(context));
+  return [...new Set(elements)];
 }
 
-function difference([first, ...others]: Collection[]): Bytes[] {
+function difference(_context: CommandContext, [first, ...others]: Collection[]): Bytes[] {
   return elementsOf(first!).filter((element) => !others.some((set) => has(set, element)));
 }
 
@@ -91,7 +109,8 @@ function operationCommands(name: string, result: string, operation: Operation): 
       arity: -2,
       keys: ALL_KEYS,
       reply: 'strings',
-      run: (context, args) => membersReply(context, operation(openAll(context, args.slice(1)))),
+      run: (context, args) =>
+        membersReply(context, operation(context, openAll(context, args.slice(1)))),
     },
     {
       ...write,
@@ -102,7 +121,7 @@ function operationCommands(name: string, result: string, operation: Operation): 
       keys: ALL_KEYS,
       reply: 'integer',
       run(context, args) {
-        const elements = operation(openAll(context, args.slice(2)));
+        const elements = operation(context, openAll(context, args.slice(2)));
         clearDestination(context, args[1]!, elements.length);
         const destination = open(context, args[1]!);
         for (const element of elements) destination.put(element, '');
@@ -125,7 +144,7 @@ function intersectionSize(context: CommandContext, args: CommandArgs): number {
     }
     limit = limitOf(args[at + 1]!);
   }
-  return intersection(openAll(context, args.slice(2, keysEnd)), limit).length;
+  return intersection(context, openAll(context, args.slice(2, keysEnd)), limit).length;
 }
 
 function move(context: CommandContext, args: CommandArgs): number {

@@ -64,6 +64,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   readonly #databases: (Keyspace | undefined)[] = [];
   #caller: Caller = { authorizer: undefined, isReadOnly: true };
   #stepsLimit = 0;
+  #unit: object | undefined;
   /** The first key that the current command or transaction used, and its slot (-1 until needed). */
   #firstKey: Bytes | undefined;
   #slot = -1;
@@ -92,6 +93,11 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.#spansSlots;
   }
 
+  get unit(): object {
+    this.#unit ??= {};
+    return this.#unit;
+  }
+
   begin(caller: Caller, database: number, protocol: Protocol): void {
     this.#caller = caller;
     this.protocol = protocol;
@@ -104,6 +110,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
    */
   runUnit({ commands, isTransaction, watches }: CommandUnit): Reply {
     this.#stepsLimit = ++this.stepsUsed + STEPS_MAX;
+    this.#unit = undefined;
     this.#firstKey = undefined;
     this.#slot = -1;
     this.#spansSlots = false;

@@ -21,7 +21,16 @@ import {
 } from '@cashe/codec';
 import type { Collection, Expiry, Keyspace } from '../command.js';
 import { CommandError, LimitError, WRONG_TYPE } from '../errors.js';
-import { BYTES_PER_STEP, STEPS_PER_ACCESS, STEPS_PER_EDIT } from '../limits.js';
+import {
+  BYTES_PER_STEP,
+  COMPARED_BYTES_PER_STEP,
+  DEEP_LOOKUP_ELEMENTS_MIN,
+  STEPS_PER_ACCESS,
+  STEPS_PER_DEEP_LOOKUP,
+  STEPS_PER_EDIT,
+  STEPS_PER_RETURNED_ELEMENT,
+  STEPS_PER_SKIMMED_ELEMENT,
+} from '../limits.js';
 import type { Environment } from './environment.js';
 import { CollectionValue, type Overlay, stringValue, withExpiry } from './overlay.js';
 
@@ -271,21 +280,32 @@ export class OpenCollection implements Collection {
   }
 
   get(element: Bytes): Bytes | undefined {
-    const value = this.#value()?.elements?.get(element);
-    this.#user.charge(STEPS_PER_ACCESS + (value?.length ?? 0) / BYTES_PER_STEP);
+    const elements = this.#value()?.elements;
+    const value = elements?.get(element);
+    const isDeep = elements !== undefined && elements.size >= DEEP_LOOKUP_ELEMENTS_MIN;
+    const steps = STEPS_PER_ACCESS + (isDeep ? STEPS_PER_DEEP_LOOKUP : 0) + searchSteps(element);
+    this.#user.charge(steps + (value?.length ?? 0) / BYTES_PER_STEP);
     return value;
   }
 
   rank(element: Bytes): number {
-    this.#user.charge(STEPS_PER_ACCESS);
+    this.#user.charge(STEPS_PER_ACCESS + searchSteps(element));
     return this.#value()?.elements?.rank(element) ?? 0;
   }
 
   range(start: number, end: number): Bytes[] {
+    return this.#range(start, end, STEPS_PER_RETURNED_ELEMENT);
+  }
+
+  skim(start: number, end: number): Bytes[] {
+    return this.#range(start, end, STEPS_PER_SKIMMED_ELEMENT);
+  }
+
+  #range(start: number, end: number, stepsPerElement: number): Bytes[] {
     const elements = this.#value()?.elements;
     const last = Math.min(end, elements?.size ?? 0);
     const items: Bytes[] = [];
-    this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * 3);
+    this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * stepsPerElement);
     const isHuge = elements !== undefined && elements.bytes > RANGE_RUN_BYTES;
     const safeRun = Math.ceil(RANGE_RUN_BYTES / this.#user.environment.valueBytesMax);
     const run = isHuge ? Math.min(RANGE_RUN, safeRun) : RANGE_RUN;
@@ -304,7 +324,9 @@ export class OpenCollection implements Collection {
     const { environment, overlay } = this.#user;
     const bytesMax = environment.valueBytesMax + ELEMENT_OVERHEAD_BYTES;
     checkSize(Math.max(element.length, value.length), bytesMax);
-    this.#user.charge(STEPS_PER_EDIT + (element.length + value.length) / BYTES_PER_STEP);
+    this.#user.charge(
+      STEPS_PER_EDIT + searchSteps(element) + (element.length + value.length) / BYTES_PER_STEP,
+    );
     const isAdded = this.#editable().put(element, value);
     overlay.record(encodeEffect(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0));
     return isAdded;
@@ -367,6 +389,10 @@ export class OpenCollection implements Collection {
     const created = new CollectionValue(this.#type, empty, expiryAfter(overlay, ttlMs));
     return overlay.editable(this.#key, created);
   }
+}
+
+function searchSteps(element: Bytes): number {
+  return element.length / COMPARED_BYTES_PER_STEP;
 }
 
 function expiryAfter({ view }: Overlay, ttlMs: number): number {

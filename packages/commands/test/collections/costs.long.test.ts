@@ -59,3 +59,39 @@ describe('the work budget', () => {
     expect(server.keys.has('out')).toBe(false);
   });
 });
+
+describe('the work of a command', () => {
+  /** Returns whether the command fits into the budget this many times in one transaction. */
+  function fits(times: number, ...args: string[]): boolean {
+    const commands = Array.from({ length: times }, () => args);
+    const { replies } = server.send([{ commands, isTransaction: true, watches: [] }]);
+    return replies[0]?.includes('exceeds its work budget') !== true;
+  }
+
+  it('includes comparing a long member', () => {
+    server.run('sadd', 'long', 'x'.repeat(1e6));
+    const keys = (count: number) => [`${count}`, ...Array(count).fill('long')];
+    expect(fits(1, 'sintercard', ...keys(10))).toBe(true);
+    expect(fits(1, 'sintercard', ...keys(100))).toBe(false);
+  });
+
+  it.each(['sunion', 'zunion 1'])('includes the colliding hashes of long members in %s', (name) => {
+    const members = numbered('x'.repeat(16_400), 1000);
+    for (let at = 0; at < 1000; at += 200)
+      server.run('sadd', 'wide', ...members.slice(at, at + 200));
+    expect(fits(1, 'sintercard', '1', 'wide')).toBe(true);
+    expect(fits(1, ...name.split(' '), 'wide')).toBe(false);
+  });
+
+  it('includes printing scores', () => {
+    server.run('zadd', 'scores', 1, 'plain', 1e-300, 'tiny');
+    expect(fits(1, 'zmscore', 'scores', ...Array(5000).fill('plain'))).toBe(true);
+    expect(fits(1, 'zmscore', 'scores', ...Array(5000).fill('tiny'))).toBe(false);
+  });
+
+  it('allows searching more list items than a reply may hold', () => {
+    server.run('rpush', 'searched', ...numbered('m', SIZE));
+    expect(fits(300, 'lrem', 'searched', '0', 'none')).toBe(true);
+    expect(fits(300, 'lrange', 'searched', '0', '-1')).toBe(false);
+  });
+});

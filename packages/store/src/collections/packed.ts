@@ -9,6 +9,8 @@ import { Hash64 } from '../digest/hash.js';
 
 const DIGEST_SEED = 7;
 const LENGTH_BYTES_MAX = 4;
+/** Elements with a longer common prefix are compared as strings, which is faster than a loop. */
+const LOOPED_BYTES_MAX = 96;
 
 const lengthAt = (run: Uint8Array, start: number): number => {
   let length = 0;
@@ -95,11 +97,15 @@ export function compareElement(run: Uint8Array, entry: number, element: Bytes): 
   const start = elementStart(run, entry);
   const length = lengthAt(run, entry);
   const common = Math.min(length, element.length);
-  for (let at = 0; at < common; at++) {
+  const looped = Math.min(common, LOOPED_BYTES_MAX);
+  for (let at = 0; at < looped; at++) {
     const difference = run[start + at]! - element.charCodeAt(at);
     if (difference !== 0) return difference;
   }
-  return length - element.length;
+  if (looped === common) return length - element.length;
+  const text = binaryOf(run, start, start + common);
+  if (text === element.slice(0, common)) return length - element.length;
+  return text < element ? -1 : 1;
 }
 
 /** Whether two runs have the same bytes at these offsets. */

@@ -25,7 +25,8 @@ function search(
 ): number[] {
   const start = isFromRight ? Math.max(0, list.size - length) : 0;
   const indexes: number[] = [];
-  visitRange(list, start, Math.min(list.size, start + length), isFromRight, (_, item, index) => {
+  const skimmed = { range: list.skim.bind(list) };
+  visitRange(skimmed, start, Math.min(list.size, start + length), isFromRight, (_, item, index) => {
     if (item === value) indexes.push(index);
     return indexes.length < count;
   });

@@ -39,6 +39,19 @@ export function doubleOf(text: Bytes, error: Bytes = 'ERR value is not a valid f
   return value;
 }
 
+/**
+ * The cost of printing a finite number that is not a safe integer, in steps of the work budget. It
+ * grows with the exponent, because the digits are then computed with long integers.
+ */
+export function formattingSteps(value: number): number {
+  return 14 + Math.abs(Math.log10(Math.abs(value))) / 3;
+}
+
+/** The cost of putting a score into a reply, in steps of the work budget. */
+export function scoreSteps(score: number): number {
+  return Number.isSafeInteger(score) || !Number.isFinite(score) ? 2 : formattingSteps(score);
+}
+
 export function formatDouble(value: number): Bytes {
   if (Number.isSafeInteger(value)) return Object.is(value, -0) ? '-0' : String(value);
   if (value < 0) return `-${formatDouble(-value)}`;

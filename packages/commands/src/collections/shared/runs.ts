@@ -10,7 +10,7 @@ const RUN_ELEMENTS_MAX = 512;
  * They are read in chunks that double in length, so the cost is proportional to the number visited.
  */
 export function visitRange(
-  collection: Collection,
+  collection: Pick<Collection, 'range'>,
   start: number,
   end: number,
   isReverse: boolean,

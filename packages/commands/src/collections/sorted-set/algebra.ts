@@ -4,7 +4,7 @@ import { integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import type { Collection, Command, CommandContext } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { doubleOf } from '../shared/double.js';
-import { nameOf } from '../shared/names.js';
+import { hashTableMeter, nameOf } from '../shared/names.js';
 import { countedKeys, limitOf } from '../shared/options.js';
 import { visitRange } from '../shared/runs.js';
 import { sortByScore, storeResult } from './results.js';
@@ -23,6 +23,7 @@ interface Input {
 type Aggregate = (total: number, score: number) => number;
 
 interface Request {
+  readonly context: CommandContext;
   readonly inputs: Input[];
   aggregate: Aggregate;
   withScores: boolean;
@@ -68,7 +69,13 @@ function requestOf(
   const keysEnd = countAt + 1 + count;
   if (keysEnd > args.length) throw new CommandError(SYNTAX_ERROR);
   const inputs = args.slice(countAt + 1, keysEnd).map((key) => inputOf(context, key));
-  const request = { inputs, aggregate: sum, withScores: false, limit: Number.POSITIVE_INFINITY };
+  const request = {
+    context,
+    inputs,
+    aggregate: sum,
+    withScores: false,
+    limit: Number.POSITIVE_INFINITY,
+  };
   for (let at = keysEnd; at < args.length; ) {
     if (!options.includes(args[at]!.toLowerCase())) throw new CommandError(SYNTAX_ERROR);
     at = readOption(request, args, at);
@@ -99,11 +106,13 @@ function smallestFirst(inputs: Input[]): Input[] {
   return inputs.sort((a, b) => a.size - b.size);
 }
 
-function union({ inputs, aggregate }: Request): Scored[] {
+function union({ context, inputs, aggregate }: Request): Scored[] {
+  const chargeLookup = hashTableMeter(context);
   const totals = new Map<Bytes, number>();
   for (const input of smallestFirst(inputs)) {
     visitRange(input.elements, 0, input.size, false, (element, value) => {
       const score = orZero(weighted(input, value));
+      chargeLookup(element);
       const total = totals.get(element);
       totals.set(element, total === undefined ? score : aggregate(total, score));
       return true;

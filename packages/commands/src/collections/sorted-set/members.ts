@@ -3,7 +3,7 @@ import { type Bytes, type CommandArgs, NULL_ARRAY, type Reply } from '@cashe/cod
 import { SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError, wrongArity } from '../../errors.js';
-import { doubleOf, doubleReply, formatDouble } from '../shared/double.js';
+import { doubleOf, doubleReply, formatDouble, scoreSteps } from '../shared/double.js';
 import type { Entry } from '../shared/names.js';
 import { randomEntries, randomName, randomRequestOf } from '../shared/random.js';
 import { SCAN_SYNTAX, scanReply } from '../shared/scan.js';
@@ -71,12 +71,14 @@ function add(context: CommandContext, args: CommandArgs, initialFlags: number): 
     if (old === undefined) added++;
   }
   if (changed > 0) context.notify('z', flags & INCR ? 'zincr' : 'zadd', args[1]!);
-  if (flags & INCR) return scoreReply(score);
+  if (flags & INCR) return scoreReply(context, score);
   return flags & CH ? changed : added;
 }
 
-function scoreReply(score: number | undefined): Reply {
-  return score === undefined ? null : doubleReply(score);
+function scoreReply(context: CommandContext, score: number | undefined): Reply {
+  if (score === undefined) return null;
+  context.charge(scoreSteps(score));
+  return doubleReply(score);
 }
 
 function scoredOf(entries: readonly Entry[]): Scored[] {
@@ -115,7 +117,7 @@ function rankCommand(name: string, isReverse: boolean): Command {
       const below = set.rankOf(args[2]!);
       if (below === undefined) return withScore ? NULL_ARRAY : null;
       const rank = isReverse ? set.size - 1 - below : below;
-      return withScore ? [rank, scoreReply(set.scoreOf(args[2]!))] : rank;
+      return withScore ? [rank, scoreReply(context, set.scoreOf(args[2]!))] : rank;
     },
   };
 }
@@ -170,7 +172,7 @@ export const sortedSetMemberCommands: readonly Command[] = [
     syntax: 'key member',
     arity: 3,
     reply: 'double?',
-    run: (context, args) => scoreReply(new SortedSet(context, args[1]!).scoreOf(args[2]!)),
+    run: (context, args) => scoreReply(context, new SortedSet(context, args[1]!).scoreOf(args[2]!)),
   },
   {
     ...read,
@@ -181,7 +183,7 @@ export const sortedSetMemberCommands: readonly Command[] = [
     reply: 'doubles?[]',
     run(context, args) {
       const set = new SortedSet(context, args[1]!);
-      return args.slice(2).map((member) => scoreReply(set.scoreOf(member)));
+      return args.slice(2).map((member) => scoreReply(context, set.scoreOf(member)));
     },
   },
   rankCommand('zrank', false),

@@ -7,7 +7,11 @@ import { type Scored, SortedSet } from './sorted-set.js';
 
 /** Sorts in place, by score and then by member. */
 export function sortByScore(context: CommandContext, scored: Scored[]): Scored[] {
-  chargeSort(context, scored.length);
+  chargeSort(
+    context,
+    scored.length,
+    scored.reduce((sum, { member }) => sum + member.length, 0),
+  );
   return scored.sort((a, b) => a.score - b.score || compareBytes(a.member, b.member));
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Bytes, Reply } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';
-import { doubleReply } from '../shared/double.js';
+import { doubleReply, scoreSteps } from '../shared/double.js';
 import { elementOf } from '../shared/names.js';
 import type { Span } from '../shared/options.js';
 
@@ -131,13 +131,10 @@ export class SortedSet {
   }
 }
 
-/** What formatting a non-integer score costs, in steps of the command's work budget. */
-const STEPS_PER_FRACTION = 6;
-
 export function chargeFormatting(context: CommandContext, scored: readonly Scored[]): void {
-  let fractions = 0;
-  for (const { score } of scored) if (!Number.isSafeInteger(score)) fractions++;
-  context.charge(fractions * STEPS_PER_FRACTION);
+  let steps = 0;
+  for (const { score } of scored) steps += scoreSteps(score);
+  context.charge(steps);
 }
 
 /** Members and scores, as one array per member or all in one array. */
