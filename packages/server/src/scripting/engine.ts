@@ -7,7 +7,7 @@ import { CACHED_BYTES_MAX, CACHED_SCRIPTS_MAX, MOVED_BYTES_PER_STEP } from './li
 import { ScriptLru } from './lru.js';
 import { ScriptLog, type ScriptLogLine } from './script-log.js';
 
-const STEPS_PER_LOAD = 15;
+const STEPS_PER_LOAD = 25;
 
 export class LuaEngine implements ScriptEngine {
   readonly #scripts = new ScriptLru<Script>(CACHED_SCRIPTS_MAX, CACHED_BYTES_MAX);

@@ -10,7 +10,7 @@ import {
 import { ScriptLru } from './lru.js';
 import { LuaType, REGISTRY, type State } from './lua/api.js';
 import { Lua } from './lua/lua.js';
-import { oneLine, popReply } from './replies.js';
+import { oneLine, popReply, untilZero } from './replies.js';
 import { buildSandbox, REAL_GLOBALS } from './sandbox.js';
 import type { ScriptLog } from './script-log.js';
 import type { ScriptRun } from './script-run.js';
@@ -123,7 +123,7 @@ export class Interpreter {
     if (api.lua_pcall(L, 0, 1, ERROR_HANDLER) === 0) return popReply(lua, L, run.protocol);
     const position = this.#errorPosition;
     const suffix = position === undefined ? '' : ` script: ${digest}, on ${position}.`;
-    return errorReply(oneLine(lua, this.#errorText(L)) + suffix);
+    return errorReply(oneLine(lua, untilZero(this.#errorText(L))) + suffix);
   }
 
   #setGlobal(name: Bytes, items: readonly Bytes[]): void {

@@ -4,15 +4,16 @@ import { LimitError } from '@cashe/commands';
 const MIB = 1024 * 1024;
 
 /**
- * The interpreter counts its work as fuel, about 1 per simple Lua instruction. This much fuel
+ * The interpreter counts its work as fuel, 4 per simple Lua instruction. This much fuel
  * equals one step (0.2 µs) of a script's work budget.
  */
-export const FUEL_PER_STEP = 24;
+export const FUEL_PER_STEP = 48;
 /**
- * Maximum CPU time of a script, for when counted work underestimates real time, as with CPU cache
- * misses or on a slow machine. It is below the default election timeout.
+ * Maximum CPU time of a script, or of all scripts in a transaction, for when counted work
+ * underestimates real time, as with CPU cache misses or on a slow machine. It is about half the
+ * default election timeout.
  */
-export const CPU_MS_MAX = 130;
+export const CPU_MS_MAX = 110;
 /** Copying this many bytes within Lua's memory costs one step of a script's work budget. */
 export const COPIED_BYTES_PER_STEP = 256;
 /**

@@ -1,18 +1,24 @@
 /** Conversions of numbers that behave as they do in C, and therefore in Redis. */
 import type { Bytes } from '@cashe/codec';
+import { formattingSteps, type ScriptContext } from '@cashe/commands';
 
 const INT64_LIMIT = 2 ** 63;
 /** Enough digits to tell whether a double lies exactly halfway between two rounded results. */
 const TIE_DIGITS = 60;
 
-/** Formats a number like `printf("%.*g")`. */
-export function formatNumber(value: number, precision: number): Bytes {
+/** Formats a number like `printf("%.*g")`, and charges the work to `payer`. */
+export function formatNumber(
+  payer: Pick<ScriptContext, 'charge'>,
+  value: number,
+  precision: number,
+): Bytes {
   if (Number.isSafeInteger(value) && Math.abs(value) < 10 ** precision) {
     return Object.is(value, -0) ? '-0' : String(value);
   }
   if (Number.isNaN(value)) return 'nan';
   const sign = value < 0 ? '-' : '';
   if (!Number.isFinite(value)) return `${sign}inf`;
+  payer.charge(formattingSteps(value));
   const [mantissa = '', power = ''] = rounded(Math.abs(value), precision).split('e');
   const digits = mantissa.replace('.', '').replace(/0+$/, '');
   const exponent = Number(power);

@@ -18,10 +18,10 @@ import { formatNumber, parseDouble, toInt64 } from './numbers.js';
 /** The stack slots that one level of nesting needs. */
 const SLOTS_PER_LEVEL = 6;
 const STEPS_PER_TABLE = 6;
-export const STEPS_PER_DOUBLE = 12;
 
 /** Pushes a table with one string field, such as `{ok = text}`. */
 export function pushTagged(lua: Lua, L: State, tag: Bytes, text: Bytes): void {
+  lua.charge(1);
   lua.api.lua_createtable(L, 0, 1);
   lua.pushString(L, text);
   lua.setField(L, tag);
@@ -123,11 +123,10 @@ function typedReply(
     api.lua_settop(L, table);
     return lua.pushField(L, table, name) === type;
   };
-  if (has('err', LuaType.STRING)) return errorReply(untilZero(lua.stringAt(L, -1)));
-  if (has('ok', LuaType.STRING)) return statusReply(untilZero(lua.stringAt(L, -1)));
+  if (has('err', LuaType.STRING)) return errorReply(errorLine(lua, lua.stringAt(L, -1)));
+  if (has('ok', LuaType.STRING)) return statusReply(oneLine(lua, untilZero(lua.stringAt(L, -1))));
   if (has('double', LuaType.NUMBER)) {
-    lua.charge(STEPS_PER_DOUBLE);
-    return { kind: 'double', text: formatNumber(api.lua_tonumber(L, -1), 17) };
+    return { kind: 'double', text: formatNumber(lua, api.lua_tonumber(L, -1), 17) };
   }
   if (has('big_number', LuaType.STRING)) {
     return { kind: 'bigNumber', text: oneLine(lua, lua.stringAt(L, -1)) };
@@ -149,10 +148,20 @@ function typedReply(
     }
   }
   return isMap ? mapReply(items) : setReply(items);
+}
 
-  function untilZero(text: Bytes): Bytes {
-    return oneLine(lua, text.split('\0', 1)[0]!);
-  }
+/** Redis handles the texts of errors and statuses as C strings. */
+export function untilZero(text: Bytes): Bytes {
+  return text.split('\0', 1)[0]!;
+}
+
+/** As in Redis, line breaks at the end are dropped. */
+function errorLine(lua: Lua, text: Bytes): Bytes {
+  const whole = untilZero(text);
+  const line = oneLine(lua, whole);
+  let end = whole.length;
+  while (whole[end - 1] === '\r' || whole[end - 1] === '\n') end--;
+  return line.slice(0, end);
 }
 
 /**

@@ -154,7 +154,8 @@ function guardBaseFunctions(lua: Lua, proxies: Proxies): void {
   guard(lua, 'pcall', (pcall) => (L) => {
     const results = pcall(L);
     if (api.lua_toboolean(L, 1) !== 0 || api.lua_type(L, 2) !== LuaType.TABLE) return results;
-    if (lua.pushField(L, 2, 'err') === LuaType.STRING) api.lua_replace(L, 2);
+    lua.pushField(L, 2, 'err');
+    if (api.lua_isstring(L, -1) !== 0) api.lua_replace(L, 2);
     else lua.pop(L);
     return results;
   });
@@ -163,12 +164,15 @@ function guardBaseFunctions(lua: Lua, proxies: Proxies): void {
 /** `load` and `loadstring` for source code only. */
 function loaders(lua: Lua): Record<string, LuaFunction> {
   const { api } = lua;
-  const compile = (L: State, source: Bytes, defaultName: Bytes): number => {
-    const name = api.lua_type(L, 2) <= LuaType.NIL ? defaultName : lua.checkString(L, 2);
-    if (lua.compile(L, source, name)) return 1;
+  /** Returns nil and the message on top of the stack. */
+  const failure = (L: State): number => {
     api.lua_pushnil(L);
     api.lua_insert(L, -2);
     return 2;
+  };
+  const compile = (L: State, source: Bytes, defaultName: Bytes): number => {
+    const name = api.lua_type(L, 2) <= LuaType.NIL ? defaultName : lua.checkString(L, 2);
+    return lua.compile(L, source, name) ? 1 : failure(L);
   };
   return {
     loadstring: (L) => {
@@ -182,7 +186,11 @@ function loaders(lua: Lua): Record<string, LuaFunction> {
       for (let source = ''; ; lua.pop(L)) {
         lua.charge(2);
         api.lua_pushvalue(L, 1);
-        api.lua_call(L, 0, 1);
+        if (api.lua_pcall(L, 0, 1, 0) !== 0) return failure(L);
+        if (api.lua_type(L, -1) !== LuaType.NIL && api.lua_isstring(L, -1) === 0) {
+          lua.pushString(L, 'reader function must return a string');
+          return failure(L);
+        }
         const piece = lua.stringAt(L, -1);
         if (piece === '') return compile(L, source, '=(load)');
         source += piece;

@@ -1,6 +1,8 @@
 import { decodeReply, errorTextOf } from '@cashe/codec';
 import { CROSS_SLOT } from '@cashe/commands';
+import { CPU_MS_MAX } from '../../src/scripting/limits.js';
 import { CpuClock } from '../../src/scripting/lua/cpu-clock.js';
+import { CpuLimit } from '../../src/scripting/lua/cpu-limit.js';
 import { serversSharingAnEngine } from '../support/script-server.js';
 
 const newServer = serversSharingAnEngine();
@@ -51,8 +53,20 @@ it.each([
   expectOverBudget(`${SPEND} ${source}`, 'work budget');
 });
 
+it('creates many long strings that differ in a few bytes within the budget', () => {
+  const source = 'local p, t = ("x"):rep(300), {} for i = 1, 2000 do t[i] = p .. 1e5 + i .. p end';
+  expect(newServer().eval(`${source} return #t`)).toBe(2000);
+});
+
+it('charges more for printing a number with a large exponent', () => {
+  const printing = (number) => `for _ = 1, 300 do cjson.encode(${number}) end`;
+  expect(newServer().eval(`${SPEND} ${printing('1.5')} return 1`)).toBe(1);
+  expectOverBudget(`${SPEND} ${printing('1e300')} ${printing('1e-300')}`, 'work budget');
+});
+
 it('stops a memory bomb, also inside pcall', () => {
-  expectOverBudget('local s = "a" pcall(function() while true do s = s .. s end end)', 'memory');
+  const bomb = `pcall(function() return s${' .. s'.repeat(80)} end)`;
+  expectOverBudget(`local s = ("x"):rep(1e3):rep(1e3) ${bomb}`, 'memory');
 });
 
 it.each([
@@ -92,6 +106,24 @@ it.each(['redis.pcall("get", "b")', 'pcall(redis.call, "get", "b")'])(
     expect(server.eval('return redis.call("exists", "a")')).toBe(0);
   },
 );
+
+it('limits the CPU time of all scripts of a transaction together', () => {
+  let nowMs = 0;
+  const limit = new CpuLimit(
+    () => nowMs,
+    () => nowMs,
+  );
+  const runScript = (unit, startSteps) => {
+    limit.enter(unit, startSteps);
+    limit.isExceeded(startSteps + 10_000);
+    nowMs += 0.6 * CPU_MS_MAX;
+    return limit.isExceeded(startSteps + 20_000);
+  };
+  const transaction = {};
+  expect(runScript(transaction, 0)).toBe(false);
+  expect(runScript(transaction, 20_000)).toBe(true);
+  expect(runScript({}, 40_000)).toBe(false);
+});
 
 it('measures the CPU time that is used, however much wall time passes', () => {
   let cpuMs = 0;

@@ -31,6 +31,8 @@ it.each([
     '\x94\x01\xff\xcd\x01\x2c\xa1a\x81\xa1k\xca?\xc0\0\0',
   ],
   ['cmsgpack.unpack("\\207\\0\\0\\1\\0\\0\\0\\0\\1")', 2 ** 40 + 1],
+  ['cmsgpack.unpack("\\207" .. ("\\255"):rep(8))', -1],
+  ['cjson.encode({[1800000000000] = 1})', '{"1800000000000":1}'],
   ['{cmsgpack.unpack_one("\\1\\2")}', [1, 1]],
   ['struct.pack(">hs<I3", -2, "a", 1)', '\xff\xfea\0\x01\0\0'],
   ['{struct.unpack("Bc0b", "\\2ab\\255")}', ['ab', -1, 5]],

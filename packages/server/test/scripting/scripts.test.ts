@@ -27,6 +27,17 @@ describe('EVAL', () => {
     ['redis.call("echo", 2^-25)', '2.9802322387695312e-08'],
     ['string.format("%d %5x %%d %s", 1800000000000, 255, 1)', '1800000000000    ff %d 1'],
     ['tonumber("1ffffffff", 16)', 2 ** 33 - 1],
+    [
+      '{("hello"):sub(2, 1e10), ("hello"):sub(-1e10), ("hello"):sub(2, 1/0)}',
+      ['ello', 'hello', ''],
+    ],
+    ['--[[ [[ ]] [[a[[b]]', 'a[[b'],
+    ['redis.error_reply("MY text\\r\\n")', errorReply('MY text')],
+    ['redis.error_reply("a\\0b c")', errorReply('ERR a')],
+    ['select(2, pcall(error, {err = 1}))', 1],
+    ['select(2, load(function() error("failed", 0) end))', 'failed'],
+    ['select(2, load(function() return {} end))', 'reader function must return a string'],
+    ['math.randomseed(1) or math.random(1e10)', 58_701_509],
   ])('converts %s', (expression, reply) => {
     expect(newServer().eval(`return ${expression}`)).toEqual(reply);
   });
@@ -45,6 +56,7 @@ describe('EVAL', () => {
       `ERR value is not an integer or out of range script: ${sha1(source)}, on @user_script:2.`,
     );
     expect(server.run('GET', 'a')).toBe('x');
+    expect(server.errorOf('error("a\\0b", 0)')).toMatch(/^ERR a script/);
     expect(server.errorOf('error({})')).toMatch(/^ERR unknown error script/);
   });
 
@@ -73,6 +85,19 @@ describe('EVAL', () => {
     const source = 'return redis.pcall("set", ARGV[1], 1)';
     expect(server.run('EVAL', source, 1, 'mine', 'mine')).toEqual(OK_REPLY);
     expect(server.run('EVAL', source, 1, 'mine', 'theirs')).toEqual(errorReply('NOPERM denied'));
+  });
+
+  it('gives a vararg function enough stack for its missing parameters', () => {
+    const parameters = Array.from({ length: 190 }, (_, at) => `p${at}`);
+    const source = `
+      local function f(${parameters}, ...)
+        p189 = "last"
+        local t = {...}
+        for i = 1, 40 do t[i] = ("x"):rep(100) .. i end
+        return {p189, type(p150), #t}
+      end
+      return coroutine.wrap(function() local result = f() return result end)()`;
+    expect(newServer().eval(source)).toEqual(['last', 'nil', 40]);
   });
 
   it('unpacks 7,000 arguments into a command', () => {

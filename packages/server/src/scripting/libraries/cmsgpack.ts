@@ -110,8 +110,10 @@ class Decoder {
   }
 
   #number(tag: number): number {
+    this.#lua.charge(tag <= 0xcb ? STEPS_PER_WIDE_NUMBER : 1);
     if (tag <= 0xcb) return decodeFloat(this.#take(tag === 0xca ? 4 : 8));
-    return decodeInteger(this.#take(1 << (tag & 3)), tag >= 0xd0);
+    // Redis also reads the unsigned 64-bit type, 0xcf, as signed.
+    return decodeInteger(this.#take(1 << (tag & 3)), tag >= 0xcf);
   }
 
   #pushTable(count: number, isMap: boolean, depth: number): void {
@@ -184,5 +186,7 @@ export function pushMessagePackLibrary(lua: Lua): void {
     unpack: (L) => unpack(lua, L, 0, 0),
     unpack_one: (L) => unpack(lua, L, 1, api.luaL_optinteger(L, 2, 0)),
     unpack_limit: (L) => unpack(lua, L, api.luaL_checkinteger(L, 2), api.luaL_optinteger(L, 3, 0)),
+    _NAME: 'cmsgpack',
+    _VERSION: 'lua-cmsgpack 0.4.0',
   });
 }

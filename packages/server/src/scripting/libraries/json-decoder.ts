@@ -5,6 +5,9 @@ import type { Lua } from '../lua/lua.js';
 import type { JsonSettings } from '../script-run.js';
 
 const STEPS_PER_TOKEN = 1;
+const STEPS_PER_TEXT = 4;
+const STEPS_PER_TABLE = 3;
+const STEPS_PER_NUMBER = 4;
 const SCANNED_BYTES_PER_STEP = 32;
 const punctuation: Readonly<Record<string, string>> = {
   '{': 'T_OBJ_BEGIN',
@@ -55,7 +58,7 @@ export class JsonDecoder {
     if (text.length >= 2 && (text[0] === '\0' || text[1] === '\0')) {
       this.#lua.raise(this.#L, 'JSON parser does not support UTF-16 or UTF-32');
     }
-    this.#lua.charge(text.length / SCANNED_BYTES_PER_STEP);
+    this.#lua.charge(STEPS_PER_TEXT + text.length / SCANNED_BYTES_PER_STEP);
     this.#next();
     this.#pushValue(0);
     if (this.#next() !== 'T_END') this.#fail('the end');
@@ -81,6 +84,7 @@ export class JsonDecoder {
     if (depth > this.#settings.decodeDepthMax) {
       lua.raise(L, `Found too many nested data structures (${depth}) at character ${this.#at}`);
     }
+    lua.charge(STEPS_PER_TABLE);
     lua.reserve(L, 4);
     lua.api.lua_createtable(L, 0, 0);
     if (this.#next() === end) return;
@@ -131,7 +135,7 @@ export class JsonDecoder {
     if (number === undefined)
       return isNumeric || first === '+' ? 'invalid number' : 'invalid token';
     if (!decodesInvalidNumbers && NONSTANDARD_NUMBER.test(number)) return 'invalid number';
-    this.#lua.charge(STEPS_PER_TOKEN);
+    this.#lua.charge(STEPS_PER_NUMBER);
     this.#at += number.length;
     const digits = first === '-' || first === '+' ? number.slice(1) : number;
     const magnitude = digits[0] === 'i' || digits[0] === 'I' ? Infinity : Number(digits);
@@ -164,7 +168,7 @@ export class JsonDecoder {
 
   #scanEscape(): Bytes | undefined {
     const letter = this.#text[this.#at + 1] ?? '';
-    this.#lua.charge(letter === 'u' ? 6 : 0.5);
+    this.#lua.charge(letter === 'u' ? 10 : 0.6);
     if (letter !== 'u') {
       this.#at += 2;
       return escapes[letter];

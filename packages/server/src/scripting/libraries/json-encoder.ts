@@ -3,11 +3,13 @@ import type { Bytes } from '@cashe/codec';
 import { LuaType, type State } from '../lua/api.js';
 import type { Lua } from '../lua/lua.js';
 import { formatNumber } from '../numbers.js';
-import { STEPS_PER_DOUBLE } from '../replies.js';
 import type { JsonSettings } from '../script-run.js';
 import { arrayShape } from './table-shape.js';
 
 const STEPS_PER_VALUE = 2;
+const STEPS_PER_KEY = 5;
+/** As in Redis, a table with a greater key, such as a time in ms, is an object. */
+const INDEX_MAX = 2 ** 31 - 1;
 /** Control characters, the quote, the slash, the backslash and DEL. */
 const ESCAPED = /[^ !#-.0-[\]-~\x80-\xff]/g;
 
@@ -71,10 +73,8 @@ export class JsonEncoder {
     if (!Number.isFinite(value) && encodesInvalidNumbers !== true) {
       return encodesInvalidNumbers || this.#fail(index, 'must not be NaN or Inf');
     }
-    if (!Number.isInteger(value) || Math.abs(value) >= 10 ** precision) {
-      this.#lua.charge(STEPS_PER_DOUBLE);
-    }
-    return formatNumber(value, precision);
+    this.#lua.charge(1);
+    return formatNumber(this.#lua, value, precision);
   }
 
   #table(depth: number): Bytes {
@@ -85,7 +85,8 @@ export class JsonEncoder {
     }
     lua.reserve(this.#L, 4);
     const shape = arrayShape(lua, this.#L);
-    if (shape === undefined || shape.count === 0) return this.#object(depth);
+    if (shape === undefined || shape.count === 0 || shape.last > INDEX_MAX)
+      return this.#object(depth);
     if (sparseRatio > 0 && shape.last > Math.max(shape.count * sparseRatio, sparseSafe)) {
       return convertsSparse ? this.#object(depth) : this.#fail(-1, 'excessively sparse array');
     }
@@ -107,7 +108,7 @@ export class JsonEncoder {
       if (type !== LuaType.STRING && type !== LuaType.NUMBER) {
         this.#fail(-2, 'table key must be a number or string');
       }
-      this.#lua.charge(STEPS_PER_VALUE);
+      this.#lua.charge(STEPS_PER_KEY);
       const key = type === LuaType.STRING ? this.#string(-2) : `"${this.#number(-2)}"`;
       json += `${json === '' ? '' : ','}${key}:${this.encode(depth)}`;
     }

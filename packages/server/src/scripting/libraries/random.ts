@@ -24,8 +24,9 @@ export function randomFunctions(lua: Lua, current: CurrentRun): Record<string, L
       lua.charge(1);
       let value = next(current());
       if (count > 0) {
-        const low = count === 2 ? api.luaL_checkinteger(L, 1) : 1;
-        const high = api.luaL_checkinteger(L, count);
+        // As in Redis, only the low 32 bits of the bounds count.
+        const low = count === 2 ? api.luaL_checknumber(L, 1) | 0 : 1;
+        const high = api.luaL_checknumber(L, count) | 0;
         if (low > high) lua.raiseArgument(L, count, 'interval is empty');
         value = Math.floor(value * (high - low + 1)) + low;
       }

@@ -4,11 +4,11 @@ import { type Bytes, errorReply, errorTextOf, type Reply } from '@cashe/codec';
 import { LuaType, type State } from '../lua/api.js';
 import type { Lua } from '../lua/lua.js';
 import { formatNumber } from '../numbers.js';
-import { pushReply, pushTagged, STEPS_PER_DOUBLE } from '../replies.js';
+import { pushReply, pushTagged, untilZero } from '../replies.js';
 import type { ScriptLog } from '../script-log.js';
 import type { CurrentRun, ScriptRun } from '../script-run.js';
 
-const STEPS_PER_DIGEST = 15;
+const STEPS_PER_DIGEST = 30;
 const WRONG_ARGUMENTS = 'ERR wrong number or type of arguments';
 
 export function sha1(text: Bytes): Bytes {
@@ -118,9 +118,8 @@ function replyOfCall(lua: Lua, L: State, run: ScriptRun): Reply {
     const type = api.lua_type(L, at);
     if (type === LuaType.STRING) args.push(lua.stringAt(L, at));
     else if (type === LuaType.NUMBER) {
-      const value = api.lua_tonumber(L, at);
-      if (!Number.isSafeInteger(value)) lua.charge(STEPS_PER_DOUBLE);
-      args.push(formatNumber(value, 17));
+      lua.charge(0.5);
+      args.push(formatNumber(lua, api.lua_tonumber(L, at), 17));
     } else return errorReply('ERR Lua redis lib command arguments must be strings or integers');
   }
   return run.context.call(args, run);
@@ -128,6 +127,6 @@ function replyOfCall(lua: Lua, L: State, run: ScriptRun): Reply {
 
 /** The first word of an error is its code, so a single word gets the generic code. */
 function withErrorCode(text: Bytes): Bytes {
-  const message = text.startsWith('-') ? text.slice(1) : text;
+  const message = untilZero(text.startsWith('-') ? text.slice(1) : text);
   return message.includes(' ') ? message : `ERR ${message}`;
 }

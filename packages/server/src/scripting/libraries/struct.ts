@@ -37,7 +37,7 @@ class Format {
     this.#lua = lua;
     this.#L = L;
     this.#text = lua.checkString(L, 1).split('\0', 1)[0]!;
-    lua.charge(this.#text.length / 4);
+    lua.charge(this.#text.length / 2);
   }
 
   /** Moves to the next field. Returns false at the end. */
@@ -47,7 +47,7 @@ class Format {
       const size = this.#sizeOf(option);
       if (size === undefined) this.#applyModifier(option);
       else {
-        this.#lua.charge(STEPS_PER_FIELD);
+        this.#lua.charge(STEPS_PER_FIELD + (option === 'c' ? 0 : size / 2));
         this.option = option;
         this.size = size;
         return true;

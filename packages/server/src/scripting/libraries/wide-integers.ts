@@ -20,6 +20,7 @@ export function wideFormat(lua: Lua, format: LuaFunction): LuaFunction {
   const { api } = lua;
   return (L) => {
     const template = lua.checkString(L, 1);
+    lua.charge(4);
     let argument = 1;
     const widen = (directive: string, flags: string, width: string, ...rest: string[]): string => {
       const [precision, conversion = ''] = rest;
@@ -75,7 +76,7 @@ export function wideToNumber(lua: Lua, toNumber: LuaFunction): LuaFunction {
     const results = toNumber(L);
     if (base === 10 || api.lua_type(L, -1) !== LuaType.NUMBER) return results;
     const numeral = lua.stringAt(L, 1).split('\0', 1)[0]!.trim();
-    lua.charge(numeral.length);
+    lua.charge(STEPS_PER_WIDE_INTEGER + numeral.length);
     let value = 0n;
     for (const digit of numeral.replace(base === 16 ? /^[+-]?(0x)?/i : /^[+-]/, '')) {
       if (value <= UINT64_MAX) value = value * BigInt(base) + BigInt(Number.parseInt(digit, base));

@@ -75,7 +75,6 @@ export interface LuaApi {
   lua_getmetatable(L: State, index: number): number;
   lua_setmetatable(L: State, index: number): number;
 
-  lua_call(L: State, args: number, results: number): void;
   lua_pcall(L: State, args: number, results: number, handler: number): number;
   lua_error(L: State): never;
   lua_concat(L: State, count: number): void;

@@ -19,15 +19,22 @@ export function threadCpuMs(): number {
   }
 }
 
+export function wallMs(): number {
+  return performance.now();
+}
+
 export class CpuClock {
   readonly #cpuMs: () => number;
   readonly #allowedMs: number;
   readonly #startCpuMs: number;
-  readonly #startMs = performance.now();
+  readonly #wallMs: () => number;
+  readonly #startMs: number;
   /** Before this wall time, `allowedMs` cannot be exceeded, so the CPU clock need not be read. */
   #earliestMs: number;
 
-  constructor(cpuMs: () => number, allowedMs: number) {
+  constructor(cpuMs: () => number, allowedMs: number, readWallMs: () => number = wallMs) {
+    this.#wallMs = readWallMs;
+    this.#startMs = readWallMs();
     this.#cpuMs = cpuMs;
     this.#allowedMs = allowedMs;
     this.#startCpuMs = cpuMs();
@@ -36,7 +43,7 @@ export class CpuClock {
 
   /** Returns the CPU time used beyond `allowedMs`, or 0. */
   excessMs(): number {
-    const nowMs = performance.now();
+    const nowMs = this.#wallMs();
     if (nowMs <= this.#earliestMs) return 0;
     const usedMs = Math.min(nowMs - this.#startMs, this.#cpuMs() - this.#startCpuMs);
     this.#earliestMs = nowMs + this.#allowedMs - usedMs;

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { LuaApi, LuaFunction } from './api.js';
 import { leb128, metered } from './metering.js';
+import { patched } from './patches.js';
 
 type Imports = Record<string, Record<string, unknown>>;
 
@@ -42,7 +43,7 @@ const REFUEL_IMPORT = { index: 5, name: '_emscripten_get_now_is_monotonic' };
 
 export function instantiateLua(runtime: Runtime): LuaApi {
   const path = createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm');
-  const module = new WebAssembly.Module(metered(readFileSync(path), REFUEL_IMPORT.index));
+  const module = new WebAssembly.Module(metered(readFileSync(path), REFUEL_IMPORT.index, patched));
   const wanted = WebAssembly.Module.imports(module);
   if (wanted[REFUEL_IMPORT.index]?.name !== REFUEL_IMPORT.name) {
     throw new Error(`${path} is not the build of Lua that Cashe depends on`);

@@ -6,7 +6,6 @@ import { type Bytes, binaryOf, writeBinary } from '@cashe/codec';
 import { LimitError, type ScriptContext } from '@cashe/commands';
 import {
   COPIED_BYTES_PER_STEP,
-  CPU_MS_MAX,
   FUEL_PER_STEP,
   MEMORY_BYTES_MAX,
   MOVED_BYTES_PER_STEP,
@@ -16,17 +15,13 @@ import {
   UNWINDING_MS_FREE,
 } from '../limits.js';
 import { type LuaApi, type LuaFunction, LuaType, type State } from './api.js';
-import { CpuClock, processCpuMs, threadCpuMs } from './cpu-clock.js';
+import { CpuClock, processCpuMs, threadCpuMs, wallMs } from './cpu-clock.js';
+import { CpuLimit } from './cpu-limit.js';
 import { functionLinker, instantiateLua } from './instantiate.js';
 
 const PAGE_BYTES = 64 * 1024;
 const SCRATCH_BYTES = 16 * 1024;
 const STEPS_PER_REFUEL = 50;
-/**
- * The CPU time limit starts only after the interpreter has requested more fuel (work allowance)
- * this many times. Most scripts end sooner, and so avoid the cost of reading the clock.
- */
-const UNTIMED_REFUELS = 100;
 /**
  * A script is stopped when less C stack than this is free. The stack has no guard page and is
  * checked only periodically, so this exceeds what it can grow between two checks.
@@ -42,7 +37,7 @@ class LongJump {
   readonly clock = new CpuClock(processCpuMs, UNWINDING_MS_FREE);
 }
 
-type Payer = Pick<ScriptContext, 'charge'>;
+type Payer = Pick<ScriptContext, 'charge' | 'stepsUsed' | 'unit'>;
 
 interface Frame {
   readonly isLua: boolean;
@@ -56,8 +51,7 @@ export class Lua {
   readonly state: State;
   /** The work budget that is charged. It is undefined while the interpreter is set up or reset. */
   #payer: Payer | undefined;
-  #refuels = 0;
-  #clock: CpuClock | undefined;
+  readonly #cpuLimit = new CpuLimit(threadCpuMs, wallMs);
   readonly #link: (callback: LuaFunction) => number;
   /** A cache of the function table, which is slow to read. */
   readonly #functions = new Map<number, (first: number, second?: number) => number>();
@@ -119,16 +113,18 @@ export class Lua {
   /** Sets the work budget that pays for further execution; undefined stops the accounting. */
   chargeTo(payer: Payer | undefined): void {
     this.#payer = payer;
-    this.#refuels = 0;
-    this.#clock = undefined;
+    if (payer !== undefined) this.#cpuLimit.enter(payer.unit, payer.stepsUsed);
   }
 
   charge(steps: number): void {
+    const payer = this.#payer;
+    if (payer === undefined) return;
     try {
-      this.#payer?.charge(steps);
+      payer.charge(steps);
     } catch (error) {
       throw error instanceof LimitError ? overBudget('work') : error;
     }
+    if (this.#cpuLimit.isExceeded(payer.stepsUsed)) throw overBudget('work');
   }
 
   pop(L: State, count: number = 1): void {
@@ -266,8 +262,6 @@ export class Lua {
     if (this.#payer !== undefined) {
       this.charge(STEPS_PER_REFUEL);
       this.#checkStack();
-      if (++this.#refuels === UNTIMED_REFUELS) this.#clock = new CpuClock(threadCpuMs, CPU_MS_MAX);
-      if (this.#clock?.excessMs()) throw overBudget('work');
     }
     return STEPS_PER_REFUEL * FUEL_PER_STEP;
   }

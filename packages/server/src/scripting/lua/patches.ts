@@ -1,0 +1,61 @@
+/**
+ * Changes to the code of the pinned Lua build, where it differs from the Lua in Redis. Each one
+ * replaces a sequence of WebAssembly instructions that occurs exactly once.
+ */
+
+interface Patch {
+  readonly name: string;
+  /** Both in hexadecimal, with a space between instructions. */
+  readonly find: string;
+  readonly replace: string;
+}
+
+const patches: readonly Patch[] = [
+  // Lua 5.1 hashes at most 32 bytes of a string, so long keys or payloads that differ in a few
+  // bytes collide, and creating n of them takes O(n²) time. The patch changes the distance between
+  // hashed bytes from `(length >> 5) + 1` to `(length >> 31) + 1`, which is 1.
+  {
+    name: 'luaS_newlstr',
+    find: '2002 2002 4105 76 2205 4b',
+    replace: '2002 2002 411f 76 2205 4b',
+  },
+  // A call of a vararg function copies its named parameters, but Lua 5.1 reserves no stack for the
+  // missing ones and writes beyond its end. The patch adds `numparams` to `maxstacksize`.
+  {
+    name: 'luaD_precall',
+    find: '220b 2d004b 2206',
+    replace: '220b 2d004b 200b 2d0049 6a 2206',
+  },
+  // `lua_Integer` has 32 bits here, and a larger number becomes the minimum, which would make
+  // `s:sub(2, 1e10)` empty. With the patch, a number from 2^31 up to 2^63 becomes the maximum.
+  {
+    name: 'lua_tointeger',
+    find: '2003 aa 0c01 0b 418080808078 0b 2002 4110 6a',
+    replace:
+      '2003 aa 0c01 0b 41ffffffff07 418080808078 ' +
+      '2003 440000000000000000 64 2003 44000000000000e043 63 71 1b 0b 2002 4110 6a',
+  },
+  // Unlike Redis, this build rejects `[[` inside a long string or comment. The patch always takes
+  // the branch around that error.
+  { name: 'read_long_string', find: '2002 0d03 2000 419627', replace: '4101 0d03 2000 419627' },
+];
+
+function bytesOf(hex: string): Buffer {
+  return Buffer.from(hex.replaceAll(' ', ''), 'hex');
+}
+
+/** Returns the bodies of a module's functions with all patches applied. */
+export function patched(bodies: readonly Buffer[]): Buffer[] {
+  const result = [...bodies];
+  for (const { name, find, replace } of patches) {
+    const old = bytesOf(find);
+    const [body, ...others] = result.filter((candidate) => candidate.includes(old));
+    if (body === undefined || others.length > 0 || body.indexOf(old) !== body.lastIndexOf(old)) {
+      throw new Error(`cannot patch ${name}: this is not the build of Lua that Cashe depends on`);
+    }
+    const at = body.indexOf(old);
+    const parts = [body.subarray(0, at), bytesOf(replace), body.subarray(at + old.length)];
+    result[result.indexOf(body)] = Buffer.concat(parts);
+  }
+  return result;
+}
