@@ -1,6 +1,6 @@
 import { keys } from './families/keys.js';
 import { bits, counters, strings } from './families/strings.js';
 import { compareWithRedis } from './harness/differential.js';
-import { ModelSubject } from './harness/model-subject.js';
+import { StoreSubject } from './harness/store-subject.js';
 
-compareWithRedis([strings, counters, bits, keys], () => new ModelSubject());
+compareWithRedis([strings, counters, bits, keys], () => new StoreSubject());

@@ -54,7 +54,8 @@ export const hashes: Family = {
 const POPPED = 'popped';
 
 function wouldDiverge([command, target, ...rest]: CommandArgs): boolean {
-  if (/^spop$/i.test(command!)) return target !== POPPED && rest.length === 0;
+  const popped = Number(rest[0] ?? 1);
+  if (/^spop$/i.test(command!)) return target !== POPPED && popped > 0 && popped < EVERYTHING;
   return target === POPPED && rest.some((member) => !member.startsWith('once'));
 }
 
@@ -74,7 +75,11 @@ export const sets: Family = {
     (draw) => ['SINTERCARD', counted(draw), draw.maybe('LIMIT', count(draw))],
     (draw) =>
       draw.pick<Generated>(
-        ['SADD', POPPED, draw.many(1, 9, () => `once${draw.integer(0, 2 ** 31)}`)],
+        [
+          'SADD',
+          POPPED,
+          draw.many(1, draw.pick(9, 9, 200), () => `once${draw.integer(0, 2 ** 31)}`),
+        ],
         ['SPOP', POPPED, draw.maybe(count(draw))],
         ['SPOP', key(draw), draw.pick(0, EVERYTHING)],
       ),

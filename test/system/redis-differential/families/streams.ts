@@ -19,7 +19,10 @@ function id(draw: Draw): Generated {
 }
 
 const bound: Generator = (draw) => draw.pick(id(draw), `(${id(draw)}`, '-', '+');
-const fields: Generator = (draw) => draw.many(1, 3, () => [name(draw), draw.bytes(3)]);
+/** One or a few long values turn a stream into a tree. */
+const value: Generator = (draw) =>
+  draw.chance(0.15) ? 'v'.repeat(draw.pick(900, 2100)) : draw.bytes(3);
+const fields: Generator = (draw) => draw.many(1, 3, () => [name(draw), value(draw)]);
 const trimming: Generator = (draw) =>
   draw.pick(['MAXLEN', draw.maybe('='), count(draw)], ['minid', draw.maybe('='), id(draw)]);
 const options: Generator = (draw) =>
@@ -52,7 +55,7 @@ export const streams: Family = {
       draw.maybe('COUNT', count(draw)),
     ],
     (draw) => [
-      ['XSETID', key(draw), id(draw)],
+      ['XSETID', key(draw), draw.pick(id(draw), `100-${draw.integer(20, 99)}`)],
       draw.maybe('ENTRIESADDED', count(draw)),
       draw.maybe('MAXDELETEDID', id(draw)),
     ],

@@ -1,24 +1,34 @@
-/** The evaluator in this process, with the little connection state that the sequences need. */
-import { type Bytes, type CommandArgs, encodeReply, errorReply, unitOf } from '@cashe/codec';
+/** The evaluator and the store in this process, with the connection state that sequences need. */
+import {
+  type Bytes,
+  type CommandArgs,
+  type CommandUnit,
+  encodeReply,
+  errorReply,
+  type Protocol,
+  unitOf,
+} from '@cashe/codec';
 import { resolveCommand } from '@cashe/commands';
-import { ModelServer } from '../../../../packages/commands/test/support/model-server.js';
+import type { Coverage } from './coverage.js';
+import { StoreServer } from './store-server.js';
 import type { Subject } from './subject.js';
 
 const OK = '+OK\r\n';
 
-export class ModelSubject implements Subject {
-  readonly #server = new ModelServer();
+export class StoreSubject implements Subject {
+  readonly #server: StoreServer;
+  readonly #coverage: Coverage | undefined;
   #queued: CommandArgs[] | undefined;
   #isAborted = false;
 
   /** `environment` overrides parts of the evaluator's environment, such as `scripts`. */
-  constructor(environment: object = {}) {
-    this.#server.environment = environment;
+  constructor(environment: object = {}, coverage?: Coverage) {
+    this.#server = new StoreServer(environment);
+    this.#coverage = coverage;
   }
 
   async send(commands: readonly CommandArgs[]): Promise<Bytes[]> {
-    this.#server.nowMs = Date.now();
-    this.#server.wallOffsetMs = 0;
+    this.#server.advanceTo(Date.now());
     return commands.map((args) => this.#reply(args));
   }
 
@@ -36,13 +46,20 @@ export class ModelSubject implements Subject {
     if (name === 'exec') return this.#exec();
     if (this.#queued !== undefined) return this.#enqueue(args);
     if (name === 'multi') this.#queued = [];
-    else if (name === 'hello') this.#server.protocol = Number(args[1]);
+    else if (name === 'hello') this.#server.protocol = Number(args[1]) as Protocol;
     else {
-      const [reply] = this.#server.send([unitOf(args)]).replies;
+      const reply = this.#run(unitOf(args));
       this.#trackDatabase(args, reply);
       return reply;
     }
     return OK;
+  }
+
+  #run(unit: CommandUnit): Bytes {
+    const run = () => this.#server.run(unit);
+    // The store does not see what a collection is like between the commands of a transaction.
+    if (this.#coverage === undefined || unit.commands.length !== 1) return run();
+    return this.#coverage.observe(this.#server, unit.commands[0]!, run);
   }
 
   #enqueue(args: CommandArgs): Bytes {
@@ -58,14 +75,14 @@ export class ModelSubject implements Subject {
     this.#queued = undefined;
     this.#isAborted = false;
     if (isAborted) return '-EXECABORT Transaction discarded because of previous errors.\r\n';
-    const [reply] = this.#server.send([{ commands, isTransaction: true, watches: [] }]).replies;
+    const reply = this.#run({ commands, isTransaction: true, watches: [] });
     for (const args of commands) this.#trackDatabase(args);
     return reply;
   }
 
   #trackDatabase(args: CommandArgs, reply?: Bytes): void {
     if (args[0]!.toLowerCase() !== 'select') return;
-    if ((reply ?? this.#server.send([unitOf(args)]).replies[0]) !== OK) return;
+    if ((reply ?? this.#run(unitOf(args))) !== OK) return;
     this.#server.database = Number(args[1]);
   }
 }
