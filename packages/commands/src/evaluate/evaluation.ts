@@ -48,8 +48,8 @@ export interface Caller {
 export class ForeignSlot {}
 
 const OVER_BUDGET =
-  'ERR the command exceeds its work budget and has changed nothing: ' +
-  'use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range to work incrementally';
+  'ERR the command exceeds its work budget and has changed nothing: use SCAN, HSCAN, SSCAN, ' +
+  'ZSCAN, a COUNT, a smaller range or fewer arguments to work incrementally';
 
 export class Evaluation implements CommandContext, KeyspaceUser {
   readonly environment: Environment;

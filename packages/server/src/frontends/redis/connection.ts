@@ -328,6 +328,7 @@ export class Connection implements Client, PipelineOwner {
   #reject(text: Bytes): void {
     const reply = encodeError(text);
     this.#work += reply.length / WORK_BYTES;
+    this.port.limitLog.failed(reply, undefined, this.origin);
     this.transaction?.abort();
     this.pipeline.append(reply);
   }

@@ -25,5 +25,6 @@ export function failureText({ code, outcome, message }: CallFailure, isWrite: bo
 }
 
 export function tooLarge(what: string, bytesMax: number): Bytes {
-  return `ERR the ${what} exceeds the size limit of ${bytesMax} bytes`;
+  const advice = 'send fewer or smaller arguments at a time';
+  return `ERR the ${what} exceeds the size limit of ${bytesMax} bytes: ${advice}`;
 }

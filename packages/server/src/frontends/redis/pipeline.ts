@@ -40,6 +40,8 @@ export interface PipelineOwner {
 
 const none: readonly Bytes[] = Object.freeze([]);
 const CROSS = '-CROSSSLOT';
+/** The first byte of an error reply. */
+const MINUS = 0x2d;
 const timedOut: CallFailure = {
   code: 'DEADLINE_EXCEEDED',
   outcome: 'notCommitted',
@@ -372,10 +374,16 @@ export class Pipeline implements Caller {
     for (let at = 0; at < replies.length; at++) {
       const { done, after, heldBytes } = units[at]!;
       this.heldBytes -= heldBytes;
+      if (replies[at]!.charCodeAt(0) === MINUS) this.#noteError(units[at]!, replies[at]!);
       if (done === undefined) this.#owner.write(replies[at]! + after);
       else done(replies[at]!);
     }
     this.#owner.resume();
+  }
+
+  #noteError({ isTransaction, commands }: PendingUnit, reply: Bytes): void {
+    const name = isTransaction ? 'exec' : commands[0]?.[0]?.toLowerCase();
+    this.#port.limitLog.failed(reply, name, this.#owner.origin);
   }
 
   #report(code: string): void {

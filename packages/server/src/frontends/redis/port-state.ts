@@ -8,9 +8,11 @@ import {
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import { ANONYMOUS, type Logger, Quotas } from '@cashe/host';
+import { realClock } from '../../real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
 import { FanOut } from '../shared/commands/fan-out.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
+import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
 import { ScriptCache } from './script-cache.js';
 import { SlowLog } from './slow-log.js';
@@ -36,6 +38,7 @@ export class PortState {
   readonly fanOut: FanOut;
   readonly scripts: ScriptCache;
   readonly slowLog: SlowLog;
+  readonly limitLog: LimitLog;
   /** The quota for buffered request bytes across all connections. */
   readonly input: Quotas;
   /** Maximum total size of the commands and scripts in one request to the leader. */
@@ -56,6 +59,7 @@ export class PortState {
     this.fanOut = new FanOut(dispatcher.calls);
     this.scripts = new ScriptCache(limits);
     this.slowLog = new SlowLog(limits.slowEntriesMax);
+    this.limitLog = new LimitLog(log, () => realClock.nowMs());
     this.input = new Quotas('portBytes', () => portLimits.traffic.totalBytesMax);
     this.#checks = new AccessChecks(isTls);
     this.refresh();

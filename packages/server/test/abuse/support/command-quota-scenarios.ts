@@ -28,7 +28,7 @@ async function blocking(blockedMax: number, waitedKeysMax: number): Promise<void
   const clients = new BlockedClients(sim, blockedMax);
   const all = Array.from({ length: LIMIT }, () => clients.start(leader, 'blpop g 0', greedy));
   await sim.time.run(500);
-  const text = expect.stringMatching(/your quota is used up/);
+  const text = expect.stringMatching(/^TRYAGAIN .*your quota is used up/);
   expect(all.at(-1)?.reply).toEqual({ kind: 'error', text });
   const blocked = await clients.block(leader, 'blpop h 0', honest);
   await write('rpush h 1');

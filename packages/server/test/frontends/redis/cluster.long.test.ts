@@ -4,6 +4,7 @@ import { SplitHold } from '@cashe/codec';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import type { RunningNode } from '../../../src/config/options.js';
+import { limitOf } from '../../../src/frontends/redis/limit-log.js';
 import { scrape } from '../../support/observed-nodes.js';
 import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
@@ -89,6 +90,27 @@ describe('three nodes', () => {
       .connect(follower)
       .pipeline(['SET', key, value], ['GET', key], ['GET', key], ['DEL', key]);
     expect([set, first === value, second === value, deleted]).toEqual(['+OK', true, true, 1]);
+  });
+
+  it('report exceeded limits in replies that the log recognizes', async () => {
+    const replies = await cluster
+      .connect(follower)
+      .pipeline(
+        ['EVAL', 'while true do end', '0'],
+        ['EVAL', 'local t = {} t[1] = t return t', '0'],
+        'SETRANGE wide 1000000 x',
+        'MGET wide wide wide wide wide',
+        'DEL wide',
+        ['SET', 'k', 'v'.repeat(2 ** 20 + 1)],
+        ['SET', 'k'.repeat(1025), 'v'],
+      );
+    expect(replies.flatMap((reply) => limitOf(`${reply}`) ?? [])).toEqual([
+      'work',
+      'script',
+      'reply size',
+      'value size',
+      'key size',
+    ]);
   });
 
   it('keep the transactions and replies of clients that share a session apart', async () => {

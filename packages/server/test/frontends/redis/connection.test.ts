@@ -209,6 +209,17 @@ describe('limits', () => {
     ]);
   });
 
+  it('are logged, whether this node or the leader enforces them', async () => {
+    const client = await start();
+    const replies = client.pipeline(['SET', 'a', 'v'.repeat(3_000_000)], 'HGETALL a');
+    (await leader.next()).answer(['-ERR the command exceeds its work budget\r\n']);
+    await replies;
+    expect(leader.log.lines.filter((line) => line.includes('exceeded a limit'))).toEqual([
+      expect.stringContaining('"limit":"request size"'),
+      expect.stringContaining('"limit":"work","command":"hgetall"'),
+    ]);
+  });
+
   it('hold back the input of a connection whose commands are waiting', async () => {
     const client = await start({ limits: { pendingCommandsMax: 10 } });
     const value = 'v'.repeat(1000);

@@ -48,9 +48,10 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
       onServing: subscribe,
     },
   };
+  const log = fakeLogger();
   const server = new RedisServer({
     dispatcher,
-    log: fakeLogger(),
+    log,
     limits: { ...defaultRedisLimits, ...limits },
     portLimits: { ...defaultGrpcLimits, callDeadlineMs: 60_000, ...portLimits },
     commands,
@@ -61,6 +62,7 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
     server,
     requests,
     refusals,
+    log,
     untaken,
     connect: () => clients[clients.push(new RespClient(`127.0.0.1:${port}`)) - 1],
     next: async () => {

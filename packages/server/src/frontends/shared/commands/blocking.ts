@@ -202,7 +202,7 @@ class Call implements BlockedCall {
       return;
     }
     if (!quotas.take(origin, 1)) {
-      this.#fail(quotas.refusal);
+      this.#fail(quotas.refusal, 'TRYAGAIN');
       return;
     }
     waiting.add(this);
@@ -268,7 +268,7 @@ class Call implements BlockedCall {
       if (result?.found === true) this.#attempt();
       else this.#poll();
     } else if (LASTING.has(code)) {
-      this.#fail(message);
+      this.#fail(message, code === Code.RESOURCE_EXHAUSTED ? 'TRYAGAIN' : 'ERR');
     } else if (++this.#failures % FAILURES_PER_ATTEMPT === 0 || code === Code.PERMISSION_DENIED) {
       // Running the command again yields the proper error: NOPERM, or CROSSSLOT after a split.
       this.#attempt();
@@ -311,8 +311,9 @@ class Call implements BlockedCall {
     return this.#isOver;
   }
 
-  #fail(message: string): void {
-    this.#finish(encodeReply(errorReply(binaryOfText(`ERR ${message}`)), this.#request.protocol));
+  #fail(message: string, prefix = 'ERR'): void {
+    const error = errorReply(binaryOfText(`${prefix} ${message}`));
+    this.#finish(encodeReply(error, this.#request.protocol));
   }
 
   #finish(reply: Bytes | undefined): void {
