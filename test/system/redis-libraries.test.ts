@@ -6,9 +6,10 @@
 // 3. Its input is closed. It does the second half, checks the final state and exits.
 //
 // The libraries are installed from redis-libraries/package.json, which keeps them out of the root's
-// `npm ci`. Needs redis-cli and Debian's python3-redis. SCENARIOS=bull selects scenarios by title.
+// `npm ci`. Needs redis-cli and Debian's python3-redis, php-cli, php-redis and
+// php-laravel-framework. SCENARIOS=bull selects scenarios by title.
 import { cpSync } from 'node:fs';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
 import { ClusterProcess, nodeStatus, transferLeadership, waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { casheCommand } from './support/example-cluster.js';
@@ -20,7 +21,7 @@ const programs: Readonly<Record<string, readonly [file: string, ...args: string[
   'redis-cli': ['redis-cli.js'],
   'ioredis 5': ['ioredis.js', 'ioredis5'],
   'ioredis 6': ['ioredis.js', 'ioredis'],
-  'ioredis with sentinels, whose own node dies,': ['ioredis-sentinel.js'],
+  'ioredis with one sentinel, whose node dies,': ['ioredis-sentinel.js'],
   'node-redis 5': ['node-redis.js', 'redis5'],
   'node-redis 6': ['node-redis.js', 'redis'],
   'redis-py': ['redis-py.py'],
@@ -34,6 +35,12 @@ const programs: Readonly<Record<string, readonly [file: string, ...args: string[
   BullMQ: ['bullmq.js'],
   Bull: ['bull.js'],
   'the Next.js cache handler': ['nextjs.js'],
+  Laravel: ['laravel/main.php'],
+};
+/** Debian's interpreters see Debian's packages, whichever ones are first on the PATH. */
+const interpreters: Readonly<Record<string, string>> = {
+  '.py': '/usr/bin/python3',
+  '.php': '/usr/bin/php',
 };
 const selection = new RegExp(process.env['SCENARIOS'] ?? '', 'i');
 const selected = Object.entries(programs).filter(([title]) => selection.test(title));
@@ -71,8 +78,7 @@ beforeAll(async () => {
   const survivors = cluster.nodes.filter((node) => node !== leader);
   const urls = await Promise.all([...survivors, leader].map(redisUrlOf));
   for (const [title, [file, ...args]] of selected) {
-    // Debian's interpreter sees Debian's packages, whichever Python is first on the PATH.
-    const command = file.endsWith('.py') ? '/usr/bin/python3' : process.execPath;
+    const command = interpreters[extname(file)] ?? process.execPath;
     scenarios.set(title, new Scenario(project, command, [`scenarios/${file}`, ...urls, ...args]));
   }
   const all = [...scenarios.values()];

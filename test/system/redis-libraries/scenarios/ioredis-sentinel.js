@@ -24,16 +24,17 @@ async function portFoundThrough(sentinel) {
   return port;
 }
 
-// All nodes are listed, because a sentinel omits the peers that are slow to respond.
-const sentinels = [leader, ...survivors];
-const redis = new Redis({ name: 'mymaster', sentinels, maxRetriesPerRequest: null });
+// The client is given only the node that dies, so it must discover the others.
+const redis = new Redis({ name: 'mymaster', sentinels: [leader], maxRetriesPerRequest: null });
 // The lost connection is reported as an event. A failed command still fails the scenario.
 redis.on('error', () => {});
 
 async function connectToLeader() {
   await redis.ping();
-  if (redis.stream.remotePort === leader.port) return true;
-  // Leadership was elsewhere for a moment, as can happen on a busy machine.
+  const knowsAll = redis.connector.sentinelIterator.sentinels.length === 1 + survivors.length;
+  if (knowsAll && redis.stream.remotePort === leader.port) return true;
+  // On a busy machine, leadership can be elsewhere for a moment, and a sentinel omits the peers that
+  // are slow to respond. The client asks again when it reconnects.
   redis.disconnect(true);
   return false;
 }
