@@ -1,29 +1,45 @@
-// A data directory and a backup that release c4ef0e3 wrote must keep opening. The fixture's README
-// describes how they were made. Runs on dist: build first.
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+// The data directories and backups that earlier releases wrote must keep opening. Each fixture's
+// README describes how it was made. Runs on dist: build first.
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { brotliDecompressSync } from 'node:zlib';
+import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { freePorts } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { repositoryRoot, ServerProcess } from '../processes/support/server-process.js';
+import { expectRounds, writeRound } from './collection-rounds.js';
 
-const fixture = join(repositoryRoot, 'test/fixtures/release-c4ef0e3');
+const fixtures = join(repositoryRoot, 'test/fixtures');
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000;
 let directory = '';
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'cashe-release-'));
-  for (const name of await readdir(fixture, { recursive: true })) {
-    if (!name.endsWith('.br')) continue;
-    const file = join(directory, name.slice(0, -'.br'.length));
-    await mkdir(dirname(file), { recursive: true, mode: 0o755 });
-    await writeFile(file, brotliDecompressSync(await readFile(join(fixture, name))));
-  }
+  await unpack('release-c4ef0e3', directory);
 });
 afterAll(() => rm(directory, { recursive: true, force: true }));
+
+async function unpack(fixture, to) {
+  for (const name of await readdir(join(fixtures, fixture), { recursive: true })) {
+    if (!name.endsWith('.br')) continue;
+    const file = join(to, name.slice(0, -'.br'.length));
+    await mkdir(dirname(file), { recursive: true, mode: 0o755 });
+    await writeFile(file, brotliDecompressSync(await readFile(join(fixtures, fixture, name))));
+  }
+}
+
+async function pack(from, fixture) {
+  await rm(join(fixtures, fixture, 'node'), { recursive: true, force: true });
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 9 };
+  for (const name of await readdir(from, { recursive: true })) {
+    if (!(await stat(join(from, name))).isFile() || name.endsWith('.owner')) continue;
+    const file = join(fixtures, fixture, `${name}.br`);
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, brotliCompressSync(await readFile(join(from, name)), { params }));
+  }
+}
 
 /** The entries that remain of one round of writes, as [key, value in hex]. */
 function entriesOf(round) {
@@ -57,7 +73,7 @@ async function withNode(dataDir, run) {
   try {
     await node.serves();
     const cashe = await connect(`cashe://${address}`, { timeoutMs: 100_000 });
-    await run(cashe, `--endpoint=${address}`).finally(() => cashe.close());
+    await run(cashe, `--endpoint=${address}`, node).finally(() => cashe.close());
   } finally {
     await node.stop();
   }
@@ -92,5 +108,32 @@ it('restores the backup, with its counters and TTLs', async () => {
     expect(await cashe.ttl('early:expiring')).toBeGreaterThan(YEAR_MS);
     expect(await cashe.ttl('early:plain:0')).toBeNull();
     expect((await cashe.increment('late:counter')).count).toBe(43);
+  });
+});
+
+/** Writes a new fixture with the current code. */
+async function recordCollections(fixture) {
+  const recorded = join(directory, 'recorded');
+  await withNode(join(recorded, 'node'), async (cashe, endpoint, node) => {
+    await writeRound(cashe, 'early');
+    expect((await command(['backup', join(recorded, 'backup'), endpoint])).code).toBe(0);
+    await writeRound(cashe, 'tail');
+    await cashe.close();
+    await node.kill();
+  });
+  await pack(recorded, fixture);
+}
+
+it('opens a data directory and restores a backup with every type of collection', async () => {
+  const fixture = 'log-format-16';
+  if (process.env['RECORD_FIXTURE'] === fixture) await recordCollections(fixture);
+  const unpacked = join(directory, fixture);
+  await unpack(fixture, unpacked);
+  await withNode(join(unpacked, 'node'), async (cashe, endpoint) => {
+    await expectRounds(cashe, ['early', 'tail']);
+    await cashe.commands.execute(['FLUSHALL']);
+    const restored = await command(['restore', join(unpacked, 'backup'), endpoint]);
+    expect(restored).toEqual({ code: 0, text: '13 entries restored\n' });
+    await expectRounds(cashe, ['early']);
   });
 });
