@@ -11,6 +11,12 @@ import type { SnapshotReader } from '../storage-ports.js';
 type Saved = readonly (SavedEntry | SavedPart)[];
 
 /**
+ * The snapshot bytes that one read decodes. A whole chunk of the file can hold tens of thousands of
+ * collection elements, and converting those at once would stall the event loop.
+ */
+const STEP_BYTES: number = 32 * 1024;
+
+/**
  * An open backup. Read it in chunks, one read at a time. `close` may be called at any time,
  * including after the end.
  */
@@ -71,12 +77,18 @@ function begin(
   done: (response: BackupResult) => void,
 ): void {
   let first: Saved | undefined;
+  /** The part of the file's current chunk that is not decoded yet. */
+  let rest: Uint8Array | undefined;
+  const step = (bytes: Uint8Array | undefined, taken: Parameters<Backup['read']>[0]): void => {
+    rest =
+      bytes !== undefined && bytes.length > STEP_BYTES ? bytes.subarray(STEP_BYTES) : undefined;
+    const result = decode(saved, bytes?.subarray(0, STEP_BYTES));
+    if (result instanceof Error) taken(result, undefined);
+    else taken(undefined, result);
+  };
   const next: Backup['read'] = (taken) => {
-    reader.read((error, bytes) => {
-      const result = error ?? decode(saved, bytes);
-      if (result instanceof Error) taken(result, undefined);
-      else taken(undefined, result);
-    });
+    if (rest !== undefined) step(rest, taken);
+    else reader.read((error, bytes) => (error ? taken(error, undefined) : step(bytes, taken)));
   };
   next((error, entries) => {
     const { state } = saved;

@@ -42,7 +42,7 @@ describe('a restore', () => {
   it('rejects a damaged snapshot, or restores the same keys', () => {
     const random = seeded(1);
     let rejected = 0;
-    for (let run = 0; run < Number(process.env['RUNS'] ?? 150); run++) {
+    for (let run = 0; run < 150; run++) {
       let copy: typeof machine;
       try {
         copy = restore([damaged(random)], machine.appliedIndex);
@@ -76,7 +76,7 @@ describe('the reader for backups', () => {
   it('rejects a damaged snapshot, or returns no partial collection', () => {
     const random = seeded(2);
     let rejected = 0;
-    for (let run = 0; run < Number(process.env['RUNS'] ?? 300); run++) {
+    for (let run = 0; run < 300; run++) {
       let found: Record<Bytes, number>;
       try {
         found = savedSizes(damaged(random));

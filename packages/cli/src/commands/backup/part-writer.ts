@@ -11,6 +11,8 @@ import type { KvApi } from '../keys/kv-commands.js';
 /** The result of restoring one key. */
 type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
 
+const STREAM_ID_MAX = '18446744073709551615-18446744073709551615';
+
 const commandsByType: ReadonlyMap<string, string> = new Map([
   ['string', 'SET'],
   ['hash', 'HSET'],
@@ -63,8 +65,9 @@ export class PartWriter {
     // No command creates an empty stream, so an entry is added and trimmed at once.
     const empty = { name: 'XADD', items: [['MAXLEN', '0', '0-1', 'field', '']] };
     if (!writer.hasWritten) await writer.write(empty);
-    const items = [[lastId, 'ENTRIESADDED', added, 'MAXDELETEDID', maxDeletedId]];
-    await writer.write({ name: 'XSETID', items });
+    // One XSETID cannot set a last ID below the greatest deleted ID, but a stream can have one.
+    const items = [[STREAM_ID_MAX, 'ENTRIESADDED', added, 'MAXDELETEDID', maxDeletedId], [lastId]];
+    await writer.write({ name: 'XSETID', items, isCommandPerItem: true });
   }
 }
 

@@ -150,6 +150,10 @@ it('restores collections, other databases and binary keys, but no flushed key', 
     ...numbers.slice(1, 200).map((n) => ['XADD', 'stream', `${n}-1`, 'field', `value ${n}`]),
     ['XDEL', 'stream', '199-1'],
     ['XADD', 'trimmed', 'MAXLEN', 0, '5-5', 'field', 'value'],
+    // The last ID of this stream is below its greatest deleted ID.
+    ['XADD', 'rewound', '5-5', 'field', 'value'],
+    ['XDEL', 'rewound', '5-5'],
+    ['XSETID', 'rewound', '2-2'],
   ];
   const reads = [
     ['DBSIZE'],
@@ -161,6 +165,7 @@ it('restores collections, other databases and binary keys, but no flushed key', 
     ['XRANGE', 'stream', '-', '+'],
     ['XADD', 'stream', '199-*', 'next', 'ID'],
     ['XADD', 'trimmed', '5-*', 'next', 'ID'],
+    ['XADD', 'rewound', '2-*', 'next', 'ID'],
     ['PTTL', 'list'],
   ];
   const databases = [0, 3];
@@ -171,7 +176,7 @@ it('restores collections, other databases and binary keys, but no flushed key', 
   await target.cashe.commands.execute(['RPUSH', 'list', 'replaced']);
   await command(source, 'backup', file);
   const restored = await run(['restore', file, `--endpoint=${target.address}`]);
-  expect(restored).toMatchObject({ code: 0, text: '14 entries restored\n' });
+  expect(restored).toMatchObject({ code: 0, text: '16 entries restored\n' });
   for (const database of databases) {
     const [expected, found] = await Promise.all(
       [source, target].map(({ cashe }) => cashe.commands.transaction(reads, { database })),
