@@ -119,6 +119,7 @@ export class Branch extends Totals {
       const { size } = child;
       branch.exclude(child);
       if (start <= rank && rank + size <= end) {
+        if (child instanceof Leaf) child.release(owner);
         children.splice(index, 1);
         separators.splice(Math.max(0, index - 1), 1);
       } else {

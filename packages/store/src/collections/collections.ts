@@ -4,6 +4,7 @@
  */
 import type { Capacity } from '../engine/capacity.js';
 import type { ElementTree } from './element-tree.js';
+import { SpareBuffers } from './spare-buffers.js';
 
 interface Attached {
   readonly tree: ElementTree;
@@ -16,6 +17,7 @@ interface Attached {
 
 export class Collections {
   private readonly capacity: Capacity;
+  private readonly spares: SpareBuffers = new SpareBuffers();
   private readonly byRecord: Map<number, Attached> = new Map();
   /**
    * The trees as they were when the snapshot in progress began. The map's key is the number of the
@@ -46,6 +48,7 @@ export class Collections {
   replace(record: number, tree: ElementTree | undefined): void {
     const bytes = tree?.bytes ?? 0;
     this.capacity.treeBytes += bytes - this.bytesOf(record);
+    tree?.recycleIn(this.spares);
     if (tree !== undefined) this.byRecord.set(record, { tree, bytes });
     else if (this.size > 0) this.byRecord.delete(record);
   }

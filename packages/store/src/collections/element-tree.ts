@@ -3,11 +3,12 @@
  * and whose leaves are byte buffers. Its size, accounted memory and digest depend only on its
  * content, so its shape may differ between replicas. See docs/internals.md#collections.
  */
-import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
+import { allocate, type Bytes } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';
 import { Branch, type Node } from './branch.js';
 import { LEAF_BYTES_MAX, Leaf, type Owner } from './leaf.js';
-import { countEntries, elementAt, skipEntries, unpack, valueAt } from './packed.js';
+import { countEntries, elementAt, skipEntries, unpack } from './packed.js';
+import type { SpareBuffers } from './spare-buffers.js';
 
 /**
  * A collection up to this size is stored as its record's value. This and the two overheads below
@@ -21,18 +22,34 @@ const PACKED_BYTES_MAX = 2048;
 const TREE_BYTES = 384;
 const BYTES_PER_OVERHEAD_BYTE = 7;
 
-export class ElementTree implements OrderedMap {
+/** Returns what a collection with this packed size counts against the cache limit. */
+export function chargedBytes(packedBytes: number): number {
+  if (packedBytes <= PACKED_BYTES_MAX) return packedBytes;
+  return packedBytes + TREE_BYTES + Math.floor(packedBytes / BYTES_PER_OVERHEAD_BYTE);
+}
+
+/** Where an element is, or where it would be inserted. */
+interface Place {
+  readonly rank: number;
+  readonly leaf: Leaf;
+  /** The offset in the leaf's run. */
+  readonly offset: number;
+  readonly isFound: boolean;
+}
+
+export class ElementTree {
   root: Node;
   private owner: Owner;
 
-  private constructor(root: Node, isStored: boolean) {
+  private constructor(root: Node, owner: Owner) {
     this.root = root;
-    this.owner = { isStored };
+    this.owner = owner;
   }
 
   /** Returns an empty tree that keeps a digest and may be stored. */
   static stored(): ElementTree {
-    return new ElementTree(new Leaf(undefined, new Uint8Array(0)), true);
+    const leaf = new Leaf(undefined, new Uint8Array(0));
+    return new ElementTree(leaf, { isStored: true, spares: undefined });
   }
 
   /**
@@ -43,7 +60,7 @@ export class ElementTree implements OrderedMap {
     const leaf = new Leaf(undefined, run);
     leaf.size = countEntries(run);
     leaf.bytes = run.length;
-    return new ElementTree(leaf, false);
+    return new ElementTree(leaf, { isStored: false, spares: undefined });
   }
 
   get size(): number {
@@ -51,8 +68,7 @@ export class ElementTree implements OrderedMap {
   }
 
   get bytes(): number {
-    const { bytes } = this.root;
-    return this.isSmall ? bytes : bytes + TREE_BYTES + Math.floor(bytes / BYTES_PER_OVERHEAD_BYTE);
+    return chargedBytes(this.root.bytes);
   }
 
   get isSmall(): boolean {
@@ -64,14 +80,7 @@ export class ElementTree implements OrderedMap {
     return this.root;
   }
 
-  get(element: Bytes): Bytes | undefined {
-    let node = this.root;
-    while (node instanceof Branch) node = node.children[node.route(element)]!;
-    const { isFound, offset } = node.seek(element);
-    return isFound ? valueAt(node.run, offset) : undefined;
-  }
-
-  rank(element: Bytes): number {
+  find(element: Bytes): Place {
     let node = this.root;
     let rank = 0;
     while (node instanceof Branch) {
@@ -79,11 +88,32 @@ export class ElementTree implements OrderedMap {
       for (let at = 0; at < index; at++) rank += node.children[at]!.size;
       node = node.children[index]!;
     }
-    return rank + node.seek(element).index;
+    const { index, isFound, offset } = node.seek(element);
+    return { rank: rank + index, leaf: node, offset, isFound };
   }
 
-  range(start: number, end: number): Bytes[] {
-    const items: Bytes[] = [];
+  rank(element: Bytes): number {
+    return this.find(element).rank;
+  }
+
+  /** Returns the packed length of the entries before position `rank`, which must exist. */
+  bytesBefore(rank: number): number {
+    let node = this.root;
+    let index = rank;
+    let bytes = 0;
+    while (node instanceof Branch) {
+      let at = 0;
+      for (; index >= node.children[at]!.size; at++) {
+        index -= node.children[at]!.size;
+        bytes += node.children[at]!.bytes;
+      }
+      node = node.children[at]!;
+    }
+    return bytes + node.offsetOf(index);
+  }
+
+  /** Appends the element and value at each position from `start` up to `end` to `items`. */
+  range(start: number, end: number, items: Bytes[] = []): Bytes[] {
     for (let rank = start; rank < end; ) {
       const { index, leaf } = this.locate(rank);
       const count = Math.min(end - rank, leaf.size - index);
@@ -137,17 +167,14 @@ export class ElementTree implements OrderedMap {
   }
 
   fork(): ElementTree {
-    const { isStored } = this.owner;
-    this.owner = { isStored };
-    return new ElementTree(this.root, isStored);
+    const { isStored, spares } = this.owner;
+    this.owner = { isStored, spares };
+    return new ElementTree(this.root, { isStored, spares });
   }
 
-  /**
-   * Returns a short-lived copy. The copy and its forks are valid only until this tree changes:
-   * unlike after `fork`, this tree keeps changing its nodes in place.
-   */
-  borrow(): ElementTree {
-    return new ElementTree(this.root, false);
+  /** Makes this tree and its later forks reuse the buffers in `spares`, and add to them. */
+  recycleIn(spares: SpareBuffers): void {
+    this.owner.spares = spares;
   }
 
   /**

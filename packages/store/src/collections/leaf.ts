@@ -5,11 +5,10 @@
 import { allocate, type Bytes } from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
 import { compareElement, digestOfRun, entryBytes, skipEntries, writeEntry } from './packed.js';
+import { GROWTH_BYTES, type SpareBuffers } from './spare-buffers.js';
 
 /** The size limit of a leaf. Only a leaf with a single entry may be larger. */
 export const LEAF_BYTES_MAX = 4096;
-/** A leaf's buffer is a multiple of this size, and shrinks when twice this much is unused. */
-const GROWTH_BYTES = 256;
 
 /**
  * Identifies the one tree that may change a node in place. Every other tree copies the node first.
@@ -20,6 +19,7 @@ export interface Owner {
    * take their memory from a shared pool, which a long-lived leaf would pin.
    */
   readonly isStored: boolean;
+  spares: SpareBuffers | undefined;
 }
 
 /** A subtree's number of entries, their size and, as the inherited `DigestSum`, their digest. */
@@ -117,6 +117,7 @@ export class Leaf extends Totals {
     if (isAtEdge) return index === 0 ? [single, this] : [this, single];
     const before = Leaf.of(owner, this.run, 0, offset, index);
     const after = Leaf.of(owner, this.run, end, this.bytes, this.size - index - replaced);
+    this.release(owner);
     return [before, single, after].filter((leaf) => leaf.size > 0);
   }
 
@@ -133,7 +134,13 @@ export class Leaf extends Totals {
     leaf.run.set(next.run.subarray(0, next.bytes), bytes);
     leaf.size += next.size;
     leaf.add(next);
+    next.release(owner);
     return leaf;
+  }
+
+  /** Called when `owner`'s tree drops this leaf. Recycles the buffer if no other tree has it. */
+  release(owner: Owner): void {
+    if (this.owner === owner) owner.spares?.add(this.run);
   }
 
   /** Replaces the `count` entries between two offsets with a gap, which the caller fills. */
@@ -150,6 +157,7 @@ export class Leaf extends Totals {
       leaf.run = bufferFor(owner, length);
       if (start > 0) leaf.run.set(run.subarray(0, start));
       if (end < bytes) leaf.run.set(run.subarray(end, bytes), start + gap);
+      if (isOwned) owner.spares?.add(run);
     }
     leaf.size -= count;
     leaf.bytes = length;
@@ -173,11 +181,13 @@ export class Leaf extends Totals {
     }
     const first = Leaf.of(owner, this.run, 0, offset, index);
     const second = Leaf.of(owner, this.run, offset, this.bytes, this.size - index);
+    this.release(owner);
     return [...first.halves(owner), second];
   }
 }
 
 function bufferFor(owner: Owner, bytes: number): Uint8Array {
   const length = Math.ceil(bytes / GROWTH_BYTES) * GROWTH_BYTES;
-  return owner.isStored ? new Uint8Array(length) : allocate(length);
+  if (!owner.isStored) return allocate(length);
+  return owner.spares?.take(length) ?? new Uint8Array(length);
 }

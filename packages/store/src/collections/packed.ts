@@ -139,18 +139,31 @@ export function digestOfRun(run: Uint8Array, start: number, end: number): Digest
 
 /** Throws a CodecError unless `run` is a sorted sequence of canonically encoded entries. */
 export function checkRun(run: Uint8Array): void {
-  let previous: Bytes | undefined;
+  let previous = -1;
   for (let at = 0; at < run.length; ) {
     const second = checkedLengthEnd(run, at);
     checkedLengthEnd(run, second);
     const end = skipEntries(run, at, 1);
     if (end > run.length) throw new CodecError('an element of a collection is truncated');
-    if (previous !== undefined && compareElement(run, at, previous) <= 0) {
+    if (previous >= 0 && !isBefore(run, previous, at)) {
       throw new CodecError('the elements of a collection are out of order');
     }
-    previous = elementAt(run, at);
+    previous = at;
     at = end;
   }
+}
+
+/** Whether the element of entry `one` sorts before that of entry `other`. */
+function isBefore(run: Uint8Array, one: number, other: number): boolean {
+  const start = elementStart(run, one);
+  const otherStart = elementStart(run, other);
+  const length = lengthAt(run, one);
+  const otherLength = lengthAt(run, other);
+  for (let at = 0, end = Math.min(length, otherLength); at < end; at++) {
+    const difference = run[start + at]! - run[otherStart + at]!;
+    if (difference !== 0) return difference < 0;
+  }
+  return length < otherLength;
 }
 
 function checkedLengthEnd(run: Uint8Array, start: number): number {

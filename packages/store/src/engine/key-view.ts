@@ -9,6 +9,7 @@ import {
   type ValueType,
   valueTypes,
 } from '@cashe/codec';
+import { Draft } from '../collections/draft.js';
 import { ElementTree } from '../collections/element-tree.js';
 import type { RecencyHints } from '../recency-hints.js';
 import { recordBytes } from '../record-bytes.js';
@@ -63,7 +64,7 @@ class EngineView implements KeyView {
   }
 
   emptyMap(): OrderedMap {
-    return ElementTree.over(noEntries);
+    return Draft.of(ElementTree.over(noEntries));
   }
 
   chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number {
@@ -121,7 +122,7 @@ class RecordValue implements StoredValue {
 
   get elements(): OrderedMap | undefined {
     if (this.type === 'string') return undefined;
-    this.map ??= this.engine.elementsOf(this.record).borrow();
+    this.map ??= Draft.of(this.engine.elementsOf(this.record));
     return this.map;
   }
 
