@@ -4,6 +4,7 @@ import { runSubcommand } from './common/command-line.js';
 await runSubcommand(process.argv.slice(2), () => import('./throughput/main.js'), {
   redis: () => import('./port/main.js'),
   memory: () => import('./memory/main.js'),
+  stalls: () => import('./stalls/main.js'),
   engine: () => import('./engine/main.js'),
   skeleton: () => import('./skeleton/main.js'),
   trace: () => import('./trace/main.js'),

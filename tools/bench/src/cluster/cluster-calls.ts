@@ -9,6 +9,8 @@ import {
   type RemoveMemberResponse,
   type SetAccessResponse,
   SettingsChanges,
+  type SplitGroupRequest,
+  type SplitGroupResponse,
   type StatusResponse,
   type TransferLeadershipResponse,
 } from '@cashe/proto';
@@ -66,6 +68,15 @@ export function moveReplica(
   timeoutMs: number,
 ): Promise<MoveReplicaResponse> {
   return call(address, timeoutMs, (client, ...rest) => client.moveReplica(move, ...rest));
+}
+
+/** Resolves when the split has begun, not when it is done. */
+export function splitGroup(
+  address: string,
+  split: SplitGroupRequest,
+  timeoutMs: number,
+): Promise<SplitGroupResponse> {
+  return call(address, timeoutMs, (client, ...rest) => client.splitGroup(split, ...rest));
 }
 
 /**

@@ -150,7 +150,12 @@ export class NodeProcess {
 
   /** Queries the probe in the node's process for its resource usage. */
   usage(): Promise<ProcessUsage> {
-    return this.#running().calls.request<ProcessUsage>({ kind: 'usage' }, usageTimeoutMs);
+    return this.request<ProcessUsage>('usage');
+  }
+
+  /** Sends a request to a module that was preloaded into the node's process. */
+  request<T>(kind: string): Promise<T> {
+    return this.#running().calls.request<T>({ kind }, usageTimeoutMs);
   }
 
   /** Calls a method of the V8 inspector in the node's process. */

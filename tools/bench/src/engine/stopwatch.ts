@@ -7,6 +7,14 @@ type CpuUsage = typeof process.cpuUsage;
 const ownUsage: CpuUsage =
   (process as { readonly threadCpuUsage?: CpuUsage }).threadCpuUsage ?? process.cpuUsage;
 
+/** Returns the CPU time that the current thread has used. */
+export function threadCpuMs(): number {
+  // `process.cpuUsage` makes the kernel update the thread's counter.
+  process.cpuUsage();
+  const { user, system } = ownUsage();
+  return (user + system) / 1_000;
+}
+
 /** Measures the CPU time of synchronous functions on the main thread. */
 export class Stopwatch {
   /** Duration of the longest timed function, excluding time spent waiting for a CPU. */
@@ -16,13 +24,11 @@ export class Stopwatch {
 
   time(piece: () => unknown): void {
     const startMs = performance.now();
+    const ownStartMs = threadCpuMs();
     const start = process.cpuUsage();
-    const ownStart = ownUsage();
     piece();
     const { user, system } = process.cpuUsage(start);
-    // Read after `process.cpuUsage`, which makes the kernel update the thread's counter.
-    const own = ownUsage(ownStart);
-    const ownMs = (own.user + own.system) / 1_000;
+    const ownMs = threadCpuMs() - ownStartMs;
     this.longestMs = Math.max(this.longestMs, Math.min(performance.now() - startMs, ownMs));
     this.#cpuMicros += user + system;
     this.#pieces += 1;
