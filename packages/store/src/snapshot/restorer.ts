@@ -27,7 +27,7 @@ import { readGroups, readSlots } from './slots-format.js';
 /** Records are inserted in batches of this size, so that their cache misses overlap. */
 const RECORD_BATCH_MAX = 64;
 /** One message of collection elements takes as long to restore as this many other messages. */
-const MESSAGES_PER_RUN = 4;
+const MESSAGES_PER_RUN = 16;
 /** Limit on presizing the index, in case the header's key count is corrupt. */
 const EXPECTED_MAX = 20_000_000;
 
