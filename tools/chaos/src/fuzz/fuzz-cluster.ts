@@ -2,7 +2,7 @@
 import type { Buffer } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterProcess } from '@cashe/bench';
+import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
 import { peerSeeds } from './peer-seeds.js';
 import { metricsSeeds, restSeeds } from './rest-seeds.js';
@@ -55,6 +55,8 @@ interface ExtraPorts {
   readonly redis: string;
 }
 
+const statusMs = 60_000;
+
 export class FuzzCluster {
   readonly processes: ClusterProcess;
   readonly #places: readonly ExtraPorts[];
@@ -98,7 +100,8 @@ export class FuzzCluster {
 
   /** Every port of every node. Changing the order changes the inputs that a seed generates. */
   async targets(): Promise<readonly Target[]> {
-    const { clusterId } = await this.processes.status(0);
+    // Retried, because a busy machine can exceed the timeout of a single status request.
+    const { clusterId } = await waitUntil('a status', statusMs, () => this.processes.status(0));
     return this.processes.nodes.flatMap(({ id, clientAddress, raftAddress }, index) => {
       const facts = { clusterId, nodeId: id };
       const { rest, metrics, redis } = this.#places[index] as ExtraPorts;

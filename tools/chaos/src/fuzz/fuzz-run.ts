@@ -60,9 +60,11 @@ export async function runFuzz(options: FuzzOptions): Promise<FuzzResult> {
 async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzResult> {
   const { seed, from, inputs, say } = options;
   const { processes } = cluster;
+  // If this fails, no canary must be running yet, or it would keep the process alive.
+  const targets = await cluster.targets();
   const canary = await Canary.connect({ tls: options.tls?.client }, processes.endpoints);
   canary.run();
-  const sender = new Sender({ seed, targets: await cluster.targets(), workers });
+  const sender = new Sender({ seed, targets, workers });
   const check = new NodeCheck(processes, (id) =>
     sender.recent
       .filter(({ target }) => target.endsWith(id))
