@@ -32,8 +32,9 @@ function block(blocking: BlockingCommands, client: Client, args: CommandArgs): t
     database: client.database,
     protocol: client.protocol,
     args: args.map(detached),
-    execute: (unit, done) =>
-      client.execute(unit.commands, (reply) => done(reply, reply.startsWith('-TRYAGAIN'))),
+    // A pop that outlasts its deadline may still commit, and its element would then reach nobody.
+    execute: (unit, done, mayPop) =>
+      client.execute(unit.commands, (reply) => done(reply, reply.startsWith('-TRYAGAIN')), mayPop),
     done: (reply) => {
       removeHook();
       client.unblock = undefined;

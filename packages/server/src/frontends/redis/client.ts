@@ -51,7 +51,11 @@ export interface Client {
    * Runs commands of the command table on the leader, exactly once; several form a transaction.
    * `done` gets the encoded reply, which is an error if the request failed.
    */
-  execute(commands: readonly CommandArgs[], done: (reply: Bytes) => void): void;
+  execute(
+    commands: readonly CommandArgs[],
+    done: (reply: Bytes) => void,
+    hasLongDeadline?: boolean,
+  ): void;
   /**
    * Calls `hook` once when the client disconnects, sends RESET or is being disconnected. A reply
    * that `execute` has yet to deliver is still sent if possible. Returns a function that removes

@@ -142,8 +142,13 @@ export class Connection implements Client, PipelineOwner {
     this.#schedule();
   }
 
-  execute(commands: readonly CommandArgs[], done: (reply: Bytes) => void): void {
+  execute(
+    commands: readonly CommandArgs[],
+    done: (reply: Bytes) => void,
+    hasLongDeadline: boolean = false,
+  ): void {
     const unit = new PendingUnit(commands.length !== 1);
+    unit.hasLongDeadline = hasLongDeadline;
     for (const args of commands) {
       const command = resolveCommand(args);
       if (typeof command === 'string') {

@@ -5,7 +5,9 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /** The limits that the Redis port shares with the gRPC port. They can change at run time. */
-export interface PortLimits extends ConnectionLimits, Pick<CallLimits, 'callDeadlineMs'> {
+export interface PortLimits
+  extends ConnectionLimits,
+    Pick<CallLimits, 'callDeadlineMs' | 'callDeadlineMsMax'> {
   /** A connection paused by backpressure is closed if its client reads nothing for this long. */
   readonly outputStallMs: number;
   /** The quota for buffered request bytes across all connections. */

@@ -23,6 +23,8 @@ export class PendingUnit implements CommandUnit {
   mayFanOut = false;
   /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
+  /** The unit gets the longest allowed deadline instead of the default one. */
+  hasLongDeadline = false;
   /** An upper bound on the encoded size. */
   bytes: number = UNIT_BYTES;
   /** The bytes of client input that the arguments keep in memory. */

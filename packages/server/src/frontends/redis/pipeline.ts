@@ -152,7 +152,9 @@ export class Pipeline implements Caller {
     const nowMs = realClock.nowMs();
     if (this.deadlineMs === 0) {
       this.#startedMs = nowMs;
-      this.deadlineMs = nowMs + port.portLimits.callDeadlineMs;
+      const { callDeadlineMs, callDeadlineMsMax } = port.portLimits;
+      const isLong = this.#units[0]!.hasLongDeadline;
+      this.deadlineMs = nowMs + (isLong ? callDeadlineMsMax : callDeadlineMs);
     }
     const units = this.#nextUnits();
     this.#sentCount = units.length;

@@ -22,6 +22,7 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
         ...request,
         kind: op.kind,
         lines: request.units.map((unit) => unit.commands.map((args) => args.join(' ')).join('; ')),
+        deadlineMs: caller.deadlineMs,
         isSettled: false,
         answer: (replies, missingScripts = []) => {
           const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts }));

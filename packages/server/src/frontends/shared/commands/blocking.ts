@@ -36,9 +36,14 @@ interface BlockingRequest {
   readonly args: CommandArgs;
   /**
    * Runs a unit exactly once, and reports a failure as an error reply. `isRetryable` means that the
-   * cluster was unavailable and the unit certainly did not run.
+   * cluster was unavailable and the unit certainly did not run. `mayPop` is set if the leader has
+   * woken the client to take an element.
    */
-  execute(unit: CommandUnit, done: (reply: Bytes, isRetryable?: boolean) => void): void;
+  execute(
+    unit: CommandUnit,
+    done: (reply: Bytes, isRetryable?: boolean) => void,
+    mayPop: boolean,
+  ): void;
   /** Receives the encoded reply. */
   done(reply: Bytes): void;
 }
@@ -227,23 +232,30 @@ class Call implements BlockedCall {
     });
   }
 
-  #execute(unit: CommandUnit, done: (reply: Bytes, isRetryable: boolean) => void): void {
+  #execute(
+    unit: CommandUnit,
+    done: (reply: Bytes, isRetryable: boolean) => void,
+    mayPop: boolean = false,
+  ): void {
     this.#isExecuting = true;
-    this.#request.execute(unit, (reply, isRetryable = false) => {
+    const onReply = (reply: Bytes, isRetryable: boolean = false): void => {
       this.#isExecuting = false;
       if (!this.#isOver) done(reply, isRetryable);
       else if (unit.commands[0] === this.#args && !NULL_REPLIES.has(reply))
         this.#request.done(reply);
-    });
+    };
+    this.#request.execute(unit, onReply, mayPop);
   }
 
   #attempt(): void {
-    this.#execute(unitOf(this.#args), (reply, isRetryable) => {
+    const onReply = (reply: Bytes, isRetryable: boolean): void => {
       if (!isRetryable && !NULL_REPLIES.has(reply)) this.#finish(reply);
       else if (this.#hasEnded()) return;
       else if (isRetryable || this.#failures > 0) this.#restartPoll(RETRY_MS);
       else this.#poll();
-    });
+    };
+    const isWoken = this.#failures === 0;
+    this.#execute(unitOf(this.#args), onReply, isWoken && this.#wait!.consumes);
   }
 
   #poll(): void {
