@@ -25,8 +25,9 @@ export class MemoryLoans {
   step(groups: GroupsState, replicas: Iterable<Shard>): void {
     if (this.#isBusy || groups.split !== undefined) return;
     for (const replica of replicas) {
-      if (!this.#isDue(replica, groups)) continue;
-      this.#isBusy = replica.command(setBudget(0), Infinity, () => {
+      const slots = abandonedBudget(replica, groups);
+      if (slots === undefined && !this.#isDue(replica, groups)) continue;
+      this.#isBusy = replica.command(setBudget(slots ?? 0), Infinity, () => {
         this.#isBusy = false;
       });
       return;
@@ -43,4 +44,14 @@ export class MemoryLoans {
       return reported?.isMovingSlots === false && reported.budgetSlots <= reported.slots;
     });
   }
+}
+
+/**
+ * Returns the budget of a source that still names a partner although their split has ended, which
+ * happens if single-node recovery lost its last entry. It would block the end of every loan.
+ */
+function abandonedBudget({ isSettled, store }: Shard, groups: GroupsState): number | undefined {
+  const { grant } = store.slots.state;
+  if (!isSettled || grant === undefined || grant.partner === 0) return undefined;
+  return groups.slots.includes(grant.partner) ? grant.slots : undefined;
 }

@@ -49,7 +49,7 @@ export function planPlacement(input: PlacementInput): Plan {
   const gone = goneReplica(input);
   if (gone !== undefined) return { step: gone, waitsFor: [] };
   const view = new PlacementView(input);
-  const hostedMax = Math.max(...view.hosted);
+  const hostedMax = highestReportedLoad(view);
   // Shards got back memory that they had lent, and their limits no longer fit on some node.
   const isOverbooked = input.slots !== undefined && hostedMax > view.groupsPerNode * OVERBOOKED_MAX;
   if (isOverbooked && view.splitting === undefined) {
@@ -65,6 +65,19 @@ export function planPlacement(input: PlacementInput): Plan {
   const groupsPerNode = Math.max(...view.hosted, highestLoad(new PlannedPlacement(view)));
   if (groupsPerNode >= view.groupsPerNode) return plan;
   return { step: { kind: 'share', groupsPerNode }, waitsFor: plan.waitsFor };
+}
+
+/**
+ * The used capacity of the fullest node, counting only shards with a recent report. The weight of
+ * any other shard is a guess, which is too high if it has lent memory.
+ */
+function highestReportedLoad({ groups, hosts }: PlacementView): number {
+  const hosted = hosts.map(() => 0);
+  for (const { observed, replicas, weight } of groups) {
+    if (observed === undefined) continue;
+    for (const { host } of replicas) hosted[host]! += weight;
+  }
+  return Math.max(...hosted);
 }
 
 /**

@@ -57,7 +57,7 @@ export class SplitBudget {
     const granted = target.store.slots.state.grant?.slots ?? 0;
     const used = target.store.slotsNeeded();
     const free = pool - used - source.store.slotsNeeded();
-    const fair = Math.round(free < 0 ? Math.min(used, granted) : used + free / 2);
+    const fair = Math.round(free < 0 ? Math.min(used, budgetOf(target)) : used + free / 2);
     // Until the source has deleted the keys that have moved, both shards need room for them.
     const total = hasStrays ? Math.max(pool, grant.slots + granted) : pool;
     const wanted = within(total, hasStrays ? Math.max(fair, granted) : fair);
@@ -96,7 +96,8 @@ export class SplitBudget {
  * keeps just that half, and lends the rest.
  */
 export function finalBudget(pool: number, part: Demand, rest: Demand, isEvicting: boolean): number {
-  if (rest.slots === 0) return pool;
+  // A pool of one slot cannot be divided, so each shard gets one.
+  if (rest.slots === 0 || pool === 1) return pool;
   const fraction = part.slots / (part.slots + rest.slots);
   const bySlots = Math.round(pool * fraction);
   const byData = (pool * part.used) / (part.used + rest.used);

@@ -1,7 +1,28 @@
+import { Code, type EntryCommand } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { Driver, setOp } from '../../../store/test/support/driver.js';
+import { MemoryLoans } from '../../src/placement/memory-loans.js';
 import { planPlacement } from '../../src/placement/placement-plan.js';
-import { finalBudget } from '../../src/placement/split-budget.js';
+import { finalBudget, SplitBudget, setBudget } from '../../src/placement/split-budget.js';
+import type { Replica } from '../../src/replica/replica.js';
+
+/** A leader that applies each command at once, and reports the results when `settle` is called. */
+function leaderOf(driver: Driver): Replica & { settle(): void } {
+  const pending: ((result: { code: Code }) => void)[] = [];
+  return {
+    group: driver.genesis.groupId,
+    isSettled: true,
+    store: driver.machine,
+    command: (command: EntryCommand, _deadlineMs: number, done: (typeof pending)[number]) => {
+      pending.push(done);
+      return driver.command(command).code === Code.OK;
+    },
+    settle: () => {
+      for (const done of pending.splice(0)) done({ code: Code.OK });
+    },
+  } as unknown as Replica & { settle(): void };
+}
 
 describe('the final budget of a new shard', () => {
   const half = (used: number) => ({ slots: 512, used });
@@ -14,6 +35,10 @@ describe('the final budget of a new shard', () => {
     ['follows the data in an unevenly filled cache', 800, 224, 800],
   ])('%s', (_, used, usedByRest, budget) => {
     expect(finalBudget(1024, half(used), half(usedByRest), true)).toBe(budget);
+  });
+
+  it('is one slot if an empty shard has lent all but one', () => {
+    expect(finalBudget(1, half(0), half(0), true)).toBe(1);
   });
 
   it('lets the data of both shards fit whenever a few slots of memory are free', () => {
@@ -31,16 +56,56 @@ describe('the final budget of a new shard', () => {
   });
 });
 
-it('lowers all limits at once if a returned loan overbooks a node', () => {
-  const node = { nodeId: 'a', nodeUid: 'a', zone: '', leaving: false, cordoned: false };
-  const { step } = planPlacement({
-    hosts: [{ ...node, isAble: true }],
-    replicas: [1, 2].map((group) => ({ group, nodeUid: 'a', replicaId: 1, leaving: false })),
-    groups: new Map(),
-    groupCount: 3,
-    replicationFactor: 1,
-    groupsPerNode: 700,
-    slots: new Map([1, 2].map((group) => [group, 512])),
+describe('a node whose shards add up to more than its limits', () => {
+  function stepWithReportsOf(reported: readonly number[]) {
+    const node = { nodeId: 'a', nodeUid: 'a', zone: '', leaving: false, cordoned: false };
+    const configuration = { voters: [1], votersOutgoing: [], learners: [], replicaIdMax: 1 };
+    const report = { leaderUid: 'a', configuration, caughtUp: new Set([1]), isWithinLimits: true };
+    return planPlacement({
+      hosts: [{ ...node, isAble: true }],
+      replicas: [1, 2].map((group) => ({ group, nodeUid: 'a', replicaId: 1, leaving: false })),
+      groups: new Map(reported.map((group) => [group, report])),
+      groupCount: 4,
+      replicationFactor: 1,
+      groupsPerNode: 700,
+      slots: new Map([1, 2].map((group) => [group, 512])),
+    }).step;
+  }
+
+  it('lowers all limits at once, as after a returned loan', () => {
+    expect(stepWithReportsOf([1, 2])).toEqual({ kind: 'share', groupsPerNode: 1024 });
   });
-  expect(step).toEqual({ kind: 'share', groupsPerNode: 1024 });
+
+  it('keeps the limits while a shard that may be a lender has not reported', () => {
+    expect(stepWithReportsOf([1])).toBeUndefined();
+  });
+});
+
+it('keeps the share of an overfull target whose split began before budgets existed', () => {
+  const drivers = [1, 2].map((groupId) => {
+    const driver = new Driver({ eviction: 'noeviction' }, { groupId, groupCount: 3 });
+    driver.write(Array.from({ length: 20 }, (_, at) => setOp(`key${at}`, 'value')));
+    driver.command({ kind: 'changeSettings', changes: { entriesMax: 30 }, revision: 2 });
+    return driver;
+  });
+  const [source, target] = drivers.map(leaderOf);
+  const budget = new SplitBudget();
+  budget.prepare(source!, target!, []);
+  source!.settle();
+  budget.prepare(source!, target!, []);
+  expect(drivers.map(({ machine }) => machine.slots.state.grant?.slots)).toEqual([512, 512]);
+});
+
+it('releases a source that recovery has left with the partner of a finished split', () => {
+  const driver = new Driver({}, { groupId: 1, groupCount: 3 });
+  const groups = driver.machine.groups();
+  const source = leaderOf(driver);
+  const loans = new MemoryLoans(() => undefined);
+  // Group 3 has no slots in the table, so this node may just not know of the split yet.
+  driver.command(setBudget(400, 3, 1024));
+  loans.step(groups, [source]);
+  expect(driver.machine.slots.state.grant?.partner).toBe(3);
+  driver.command(setBudget(400, 2, 1024));
+  loans.step(groups, [source]);
+  expect(driver.machine.slots.state.grant).toMatchObject({ slots: 400, partner: 0, pool: 0 });
 });
