@@ -3,6 +3,7 @@
  * its slots. That shard returns to its share once its data fits again, and the lenders follow when
  * no shard has more than its share. See docs/internals.md#memory-during-a-split.
  */
+import { SLOT_COUNT } from '@cashe/codec';
 import type { GroupsState } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
 import { isMoving, type ReportedGroup } from './group-heartbeats.js';
@@ -54,4 +55,28 @@ function abandonedBudget({ isSettled, store }: Shard, groups: GroupsState): numb
   const { grant } = store.slots.state;
   if (!isSettled || grant === undefined || grant.partner === 0) return undefined;
   return groups.slots.includes(grant.partner) ? grant.slots : undefined;
+}
+
+/**
+ * Returns each shard's budget, given its number of slots. After a restart some shards have not
+ * reported yet. They may be lenders or borrowers, so they divide what the others leave.
+ */
+export function estimateBudgets(
+  owned: ReadonlyMap<number, number>,
+  reported: (group: number) => Pick<ReportedGroup, 'budgetSlots'> | undefined,
+): ReadonlyMap<number, number> {
+  const budgets = new Map<number, number>();
+  let left = SLOT_COUNT;
+  let unreportedSlots = 0;
+  for (const [group, slots] of owned) {
+    const report = reported(group);
+    if (report === undefined) unreportedSlots += slots;
+    else budgets.set(group, report.budgetSlots || slots);
+    left -= budgets.get(group) ?? 0;
+  }
+  for (const [group, slots] of owned) {
+    if (budgets.has(group)) continue;
+    budgets.set(group, Math.max(1, Math.floor((left * slots) / unreportedSlots)));
+  }
+  return budgets;
 }

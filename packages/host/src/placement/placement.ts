@@ -10,6 +10,7 @@ import type { Replica } from '../replica/replica.js';
 import type { CommandResult } from '../requests/writes.js';
 import type { ReportedGroup } from './group-heartbeats.js';
 import { decideMove, type ReplicaMove } from './manual-move.js';
+import { estimateBudgets } from './memory-loans.js';
 import { type PlacementStep, planPlacement } from './placement-plan.js';
 import { isJoining, replicaProgress } from './placement-progress.js';
 import type { PlacementInput } from './placement-view.js';
@@ -141,9 +142,10 @@ export class Placement {
     }
     const counts = new Map<number, number>();
     for (const group of slots) counts.set(group, (counts.get(group) ?? 0) + 1);
+    const budgets = estimateBudgets(counts, this.#parts.reported);
     let left = SLOT_COUNT;
     for (const [group, owned] of counts) {
-      const budget = this.#parts.reported(group)?.budgetSlots || owned;
+      const budget = budgets.get(group)!;
       // The source of a split stands for its new shards too, which have no slots in the table yet.
       const weight = group === split?.group ? Math.max(budget, owned) : budget;
       // Reports of different ages may add up to more than `cluster.slots_per_node` can hold.

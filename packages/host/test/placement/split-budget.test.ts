@@ -2,7 +2,7 @@ import { Code, type EntryCommand } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Driver, setOp } from '../../../store/test/support/driver.js';
-import { MemoryLoans } from '../../src/placement/memory-loans.js';
+import { estimateBudgets, MemoryLoans } from '../../src/placement/memory-loans.js';
 import { planPlacement } from '../../src/placement/placement-plan.js';
 import { finalBudget, SplitBudget, setBudget } from '../../src/placement/split-budget.js';
 import type { Replica } from '../../src/replica/replica.js';
@@ -108,4 +108,16 @@ it('releases a source that recovery has left with the partner of a finished spli
   driver.command(setBudget(400, 2, 1024));
   loans.step(groups, [source]);
   expect(driver.machine.slots.state.grant).toMatchObject({ slots: 400, partner: 0, pool: 0 });
+});
+
+it.each([
+  ['lenders', [900, undefined, undefined], [900, 62, 62]],
+  ['a borrower', [undefined, 60, 64], [900, 60, 64]],
+  ['shards without loans', [0, undefined, undefined], [512, 256, 256]],
+])('estimates the budgets of %s that have not reported', (_, reports, expected) => {
+  const budgets = estimateBudgets(new Map([512, 256, 256].entries()), (group) => {
+    const budgetSlots = reports[group];
+    return budgetSlots === undefined ? undefined : { budgetSlots };
+  });
+  expect([0, 1, 2].map((group) => budgets.get(group))).toEqual(expected);
 });
