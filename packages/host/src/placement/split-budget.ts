@@ -23,6 +23,11 @@ interface Demand {
 const FULL_BELOW = 1 / 32;
 /** The difference between shards that is put down to chance, as a fraction of a shard's share. */
 const CHANCE_SKEW = 1 / 16;
+/**
+ * The fraction of its share that a shard of a full `lru` cache keeps. Such a cache stays full, so a
+ * loan would never be returned, and the lender could cache next to nothing.
+ */
+const KEPT_WHEN_FULL = 1 / 4;
 
 export class SplitBudget {
   #inFlight = 0;
@@ -104,7 +109,11 @@ export function finalBudget(pool: number, part: Demand, rest: Demand, isEvicting
   const free = pool - part.used - rest.used;
   // A full cache evicts anyway, and one with evenly spread keys should get even shares.
   const isEven = Math.abs(byData - bySlots) <= Math.min(bySlots, pool - bySlots) * CHANCE_SKEW;
-  if (isEvicting && free < pool * FULL_BELOW && isEven) return within(pool, bySlots);
+  if (isEvicting && free < pool * FULL_BELOW) {
+    if (isEven) return within(pool, bySlots);
+    const highest = pool - (pool - bySlots) * KEPT_WHEN_FULL;
+    return within(pool, Math.round(Math.min(highest, Math.max(bySlots * KEPT_WHEN_FULL, byData))));
+  }
   const least = Math.ceil(part.used + (free * fraction) / 2);
   const most = Math.floor(pool - rest.used - (free * (1 - fraction)) / 2);
   if (least > most) return within(pool, Math.round(byData));

@@ -33,6 +33,8 @@ describe('the final budget of a new shard', () => {
     ['is little more than it uses if the rest is large', 100, 700, 156],
     ['follows the slots in an evenly filled cache', 520, 504, 512],
     ['follows the data in an unevenly filled cache', 800, 224, 800],
+    ['leaves the rest a quarter of its share of a full cache', 1020, 2, 896],
+    ['is a quarter of its share if the rest fills the cache', 2, 1020, 128],
   ])('%s', (_, used, usedByRest, budget) => {
     expect(finalBudget(1024, half(used), half(usedByRest), true)).toBe(budget);
   });
