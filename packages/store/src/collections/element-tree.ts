@@ -3,11 +3,11 @@
  * and whose leaves are byte buffers. Its size, accounted memory and digest depend only on its
  * content, so its shape may differ between replicas. See docs/internals.md#collections.
  */
-import { allocate, type Bytes } from '@cashe/codec';
+import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';
 import { Branch, type Node } from './branch.js';
 import { LEAF_BYTES_MAX, Leaf, type Owner } from './leaf.js';
-import { countEntries, elementAt, skipEntries, unpack } from './packed.js';
+import { countEntries, elementAt, skipEntries, unpack, valueAt } from './packed.js';
 import type { SpareBuffers } from './spare-buffers.js';
 
 /**
@@ -22,34 +22,18 @@ const PACKED_BYTES_MAX = 2048;
 const TREE_BYTES = 384;
 const BYTES_PER_OVERHEAD_BYTE = 7;
 
-/** Returns what a collection with this packed size counts against the cache limit. */
-export function chargedBytes(packedBytes: number): number {
-  if (packedBytes <= PACKED_BYTES_MAX) return packedBytes;
-  return packedBytes + TREE_BYTES + Math.floor(packedBytes / BYTES_PER_OVERHEAD_BYTE);
-}
-
-/** Where an element is, or where it would be inserted. */
-interface Place {
-  readonly rank: number;
-  readonly leaf: Leaf;
-  /** The offset in the leaf's run. */
-  readonly offset: number;
-  readonly isFound: boolean;
-}
-
-export class ElementTree {
+export class ElementTree implements OrderedMap {
   root: Node;
   private owner: Owner;
 
-  private constructor(root: Node, owner: Owner) {
+  private constructor(root: Node, isStored: boolean) {
     this.root = root;
-    this.owner = owner;
+    this.owner = { isStored, spares: undefined };
   }
 
   /** Returns an empty tree that keeps a digest and may be stored. */
   static stored(): ElementTree {
-    const leaf = new Leaf(undefined, new Uint8Array(0));
-    return new ElementTree(leaf, { isStored: true, spares: undefined });
+    return new ElementTree(new Leaf(undefined, new Uint8Array(0)), true);
   }
 
   /**
@@ -60,7 +44,7 @@ export class ElementTree {
     const leaf = new Leaf(undefined, run);
     leaf.size = countEntries(run);
     leaf.bytes = run.length;
-    return new ElementTree(leaf, { isStored: false, spares: undefined });
+    return new ElementTree(leaf, false);
   }
 
   get size(): number {
@@ -68,7 +52,8 @@ export class ElementTree {
   }
 
   get bytes(): number {
-    return chargedBytes(this.root.bytes);
+    const { bytes } = this.root;
+    return this.isSmall ? bytes : bytes + TREE_BYTES + Math.floor(bytes / BYTES_PER_OVERHEAD_BYTE);
   }
 
   get isSmall(): boolean {
@@ -80,7 +65,14 @@ export class ElementTree {
     return this.root;
   }
 
-  find(element: Bytes): Place {
+  get(element: Bytes): Bytes | undefined {
+    let node = this.root;
+    while (node instanceof Branch) node = node.children[node.route(element)]!;
+    const { isFound, offset } = node.seek(element);
+    return isFound ? valueAt(node.run, offset) : undefined;
+  }
+
+  rank(element: Bytes): number {
     let node = this.root;
     let rank = 0;
     while (node instanceof Branch) {
@@ -88,32 +80,11 @@ export class ElementTree {
       for (let at = 0; at < index; at++) rank += node.children[at]!.size;
       node = node.children[index]!;
     }
-    const { index, isFound, offset } = node.seek(element);
-    return { rank: rank + index, leaf: node, offset, isFound };
+    return rank + node.seek(element).index;
   }
 
-  rank(element: Bytes): number {
-    return this.find(element).rank;
-  }
-
-  /** Returns the packed length of the entries before position `rank`, which must exist. */
-  bytesBefore(rank: number): number {
-    let node = this.root;
-    let index = rank;
-    let bytes = 0;
-    while (node instanceof Branch) {
-      let at = 0;
-      for (; index >= node.children[at]!.size; at++) {
-        index -= node.children[at]!.size;
-        bytes += node.children[at]!.bytes;
-      }
-      node = node.children[at]!;
-    }
-    return bytes + node.offsetOf(index);
-  }
-
-  /** Appends the element and value at each position from `start` up to `end` to `items`. */
-  range(start: number, end: number, items: Bytes[] = []): Bytes[] {
+  range(start: number, end: number): Bytes[] {
+    const items: Bytes[] = [];
     for (let rank = start; rank < end; ) {
       const { index, leaf } = this.locate(rank);
       const count = Math.min(end - rank, leaf.size - index);
@@ -169,12 +140,22 @@ export class ElementTree {
   fork(): ElementTree {
     const { isStored, spares } = this.owner;
     this.owner = { isStored, spares };
-    return new ElementTree(this.root, { isStored, spares });
+    const fork = new ElementTree(this.root, isStored);
+    fork.owner.spares = spares;
+    return fork;
   }
 
   /** Makes this tree and its later forks reuse the buffers in `spares`, and add to them. */
   recycleIn(spares: SpareBuffers): void {
     this.owner.spares = spares;
+  }
+
+  /**
+   * Returns a short-lived copy. The copy and its forks are valid only until this tree changes:
+   * unlike after `fork`, this tree keeps changing its nodes in place.
+   */
+  borrow(): ElementTree {
+    return new ElementTree(this.root, false);
   }
 
   /**

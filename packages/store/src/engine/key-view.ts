@@ -9,7 +9,6 @@ import {
   type ValueType,
   valueTypes,
 } from '@cashe/codec';
-import { Draft } from '../collections/draft.js';
 import { ElementTree } from '../collections/element-tree.js';
 import type { RecencyHints } from '../recency-hints.js';
 import { recordBytes } from '../record-bytes.js';
@@ -64,7 +63,7 @@ class EngineView implements KeyView {
   }
 
   emptyMap(): OrderedMap {
-    return Draft.of(ElementTree.over(noEntries));
+    return ElementTree.over(noEntries);
   }
 
   chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number {
@@ -122,7 +121,7 @@ class RecordValue implements StoredValue {
 
   get elements(): OrderedMap | undefined {
     if (this.type === 'string') return undefined;
-    this.map ??= Draft.of(this.engine.elementsOf(this.record));
+    this.map ??= this.engine.elementsOf(this.record).borrow();
     return this.map;
   }
 

@@ -1,5 +1,4 @@
 import { expect, it } from '@jest/globals';
-import { Draft } from '../../src/collections/draft.js';
 import { ElementTree } from '../../src/collections/element-tree.js';
 import { SpareBuffers } from '../../src/collections/spare-buffers.js';
 import { checkTree } from '../../src/collections/tree-check.js';
@@ -36,10 +35,7 @@ it.each(Object.keys(shapes))('matches a sorted array, with forks: %s elements', 
   const forks: [ElementTree, MapModel][] = [];
   for (let step = 0; step < 8000; step++) {
     const element = shapes[shape]!(random, step);
-    if (
-      Draft.of(tree).get(element) !== model.get(element) ||
-      tree.rank(element) !== model.rank(element)
-    ) {
+    if (tree.get(element) !== model.get(element) || tree.rank(element) !== model.rank(element)) {
       throw new Error(`lookup differs at step ${step}`);
     }
     const isShrinking = step > 6000;
@@ -57,6 +53,9 @@ it.each(Object.keys(shapes))('matches a sorted array, with forks: %s elements', 
     const fork = tree.fork();
     forks.push([step % 2000 === 999 ? fork : tree, new MapModel(model.entries)]);
     if (step % 2000 !== 999) tree = fork;
+    const borrowed = tree.borrow().fork();
+    borrowed.put(element, 'borrowed');
+    borrowed.deleteRange(0, borrowed.size >>> 1);
   }
   expectSame(tree, model);
   for (const [fork, state] of forks) expectSame(fork, state);
