@@ -20,6 +20,12 @@ export const STEPS_PER_SKIMMED_ELEMENT = 1;
 export const COMPARED_BYTES_PER_STEP = 128;
 /** The cost of changing an element or deleting a range, in steps of the work budget. */
 export const STEPS_PER_EDIT = 16;
+/**
+ * The further cost of an edit in a collection of more than LARGE_COLLECTION_BYTES, where nearly
+ * every edit has to load and copy another leaf.
+ */
+export const STEPS_PER_SCATTERED_EDIT = 48;
+export const LARGE_COLLECTION_BYTES: number = 2 * 1024 * 1024;
 /** Copying this many bytes costs one step of the work budget. */
 export const BYTES_PER_STEP = 256;
 

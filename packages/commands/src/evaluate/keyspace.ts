@@ -25,10 +25,12 @@ import {
   BYTES_PER_STEP,
   COMPARED_BYTES_PER_STEP,
   DEEP_LOOKUP_ELEMENTS_MIN,
+  LARGE_COLLECTION_BYTES,
   STEPS_PER_ACCESS,
   STEPS_PER_DEEP_LOOKUP,
   STEPS_PER_EDIT,
   STEPS_PER_RETURNED_ELEMENT,
+  STEPS_PER_SCATTERED_EDIT,
   STEPS_PER_SKIMMED_ELEMENT,
 } from '../limits.js';
 import type { Environment } from './environment.js';
@@ -327,7 +329,9 @@ export class OpenCollection implements Collection {
     this.#user.charge(
       STEPS_PER_EDIT + searchSteps(element) + (element.length + value.length) / BYTES_PER_STEP,
     );
-    const isAdded = this.#editable().put(element, value);
+    const elements = this.#editable();
+    const isAdded = elements.put(element, value);
+    this.#chargeScattered(elements);
     overlay.record(encodeEffect(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0));
     return isAdded;
   }
@@ -343,7 +347,9 @@ export class OpenCollection implements Collection {
     const [first, last] = [Math.max(0, start), Math.min(end, this.size)];
     if (first >= last) return;
     this.#user.charge(STEPS_PER_EDIT);
-    this.#editable().deleteRange(first, last);
+    const elements = this.#editable();
+    elements.deleteRange(first, last);
+    this.#chargeScattered(elements);
     const effect = encodeEffect(EffectKind.DELETE_ELEMENTS, this.#key, '', '', first, last);
     this.#user.overlay.record(effect);
   }
@@ -374,6 +380,12 @@ export class OpenCollection implements Collection {
     }
     this.#unchanged ??= overlay.lookup(this.#key, false);
     return this.#unchanged;
+  }
+
+  /** Lists and streams are exempt, because consecutive edits of them hit the same leaf. */
+  #chargeScattered({ bytes }: OrderedMap): void {
+    if (bytes <= LARGE_COLLECTION_BYTES || this.#type === 'list' || this.#type === 'stream') return;
+    this.#user.charge(STEPS_PER_SCATTERED_EDIT);
   }
 
   #editable(): OrderedMap {

@@ -83,6 +83,20 @@ describe('the work of a command', () => {
     expect(fits(1, ...name.split(' '), 'wide')).toBe(false);
   });
 
+  it('allows fewer edits in a large hash than in a small one, but not in a large list', () => {
+    const wide = 'w'.repeat(900_000);
+    const names = numbered('n', 8000);
+    for (const field of ['a', 'b', 'c']) {
+      server.run('hset', 'large hash', field, wide);
+      server.run('rpush', 'large list', wide);
+    }
+    const pairs = names.flatMap((name) => [name, 'v']);
+    expect(errorTextOf(server.run('hset', 'large hash', ...pairs))).toMatch(/its work budget/);
+    expect(server.run('hlen', 'large hash')).toBe(3);
+    expect(server.run('hset', 'small hash', ...pairs)).toBe(8000);
+    expect(server.run('rpush', 'large list', ...names)).toBe(8003);
+  });
+
   it('includes printing scores', () => {
     server.run('zadd', 'scores', 1, 'plain', 1e-300, 'tiny');
     expect(fits(1, 'zmscore', 'scores', ...Array(5000).fill('plain'))).toBe(true);
