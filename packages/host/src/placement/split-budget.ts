@@ -21,7 +21,7 @@ interface Demand {
 
 /** A cache counts as full if less than this fraction of it is free. */
 const FULL_BELOW = 1 / 32;
-/** The difference between shards that is put down to chance, as a fraction of a shard's share. */
+/** Shards whose data differs from their share by at most this fraction count as evenly filled. */
 const CHANCE_SKEW = 1 / 16;
 /**
  * The fraction of its share that a shard of a full `lru` cache keeps. Such a cache stays full, so a
@@ -73,7 +73,7 @@ export class SplitBudget {
     this.#propose(target, setBudget(wanted));
   }
 
-  /** Sets the final budgets once the target has all its slots. The source's entry ends the part. */
+  /** Sets the final budgets once the target has all its slots. The source's is set last. */
   finish(source: Party, target: Party): void {
     const { grant } = source.store.slots.state;
     if (grant === undefined || this.#inFlight > 0) return;
