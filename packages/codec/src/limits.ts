@@ -7,6 +7,9 @@ import { CodecError } from './errors.js';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
+/** The log format that added large keys, values and commands. */
+export const LARGE_FORMAT = 17;
+
 export const KEY_BYTES_MAX = 1024;
 export const VALUE_BYTES_MAX_MIN: number = KIB;
 export const VALUE_BYTES_MAX_DEFAULT: number = MIB;

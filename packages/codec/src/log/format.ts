@@ -6,6 +6,7 @@
 import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
 import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
 import { COMMANDS_FORMAT } from '../commands/effects.js';
+import { LARGE_FORMAT } from '../limits.js';
 import { opsFormat } from '../ops/ops.js';
 import type { EntryCommand } from '../types.js';
 import { movesCommandKeys } from './moved-keys.js';
@@ -28,6 +29,7 @@ export const SLOTS_FORMAT = 11;
 export const FORMAT_VERSION: number = Math.max(
   PLACES_FORMAT,
   SLOTS_FORMAT,
+  LARGE_FORMAT,
   formatOfSettings(settingNames),
   opsFormat,
 );
