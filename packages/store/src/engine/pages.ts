@@ -20,6 +20,14 @@ const PAGE_BYTES: number = PAGE_BYTES_MAX - 4096;
 /** Larger items get a dedicated page, so at most 1/32 of a shared page is wasted. */
 const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 32;
 const ITEM_HEADER_BYTES = 8;
+/** The header's second word holds the key's length in this many bits, and then the value's. */
+const KEY_LENGTH_BITS = 15;
+const KEY_LENGTH_MASK: number = (1 << KEY_LENGTH_BITS) - 1;
+/**
+ * A value of this length or more ends a dedicated page, so its length follows from the page's size.
+ * Its header holds this number plus the bytes of padding.
+ */
+const LONG_VALUE: number = (1 << (32 - KEY_LENGTH_BITS)) - 4;
 /** Words per CPU cache line. */
 const LINE_WORDS = 16;
 /**
@@ -111,12 +119,10 @@ export class Pages {
     const old = this.rewritable(record, size);
     const page = old ?? this.reserve(record, size);
     const at = old === undefined ? (page.used - size) >>> 2 : this.records.offsetOf(record);
-    // The key length needs 11 bits and the value length 24, which is three more than a word holds.
-    // Three bits of the key length therefore share the first word with the record number.
-    const keyBits = keyEnd - keyStart - 1;
     const { view, words } = page;
-    words[at] = (record << 3) | (keyBits & 7);
-    words[at + 1] = (valueBytes << 8) | (keyBits >>> 3);
+    const valueField = valueBytes < LONG_VALUE ? valueBytes : LONG_VALUE + (-valueBytes & 3);
+    words[at] = record;
+    words[at + 1] = (valueField << KEY_LENGTH_BITS) | (keyEnd - keyStart);
     const source = bytes === this.source ? this.sourceView : this.viewOf(bytes);
     let from = keyStart | 0;
     let to = 4 * at + ITEM_HEADER_BYTES;
@@ -134,7 +140,7 @@ export class Pages {
     const keyBytes = keyBytesAt(page.words, at);
     const valueBytes = valueBytesAt(page.words, at);
     const size = sizeOf(keyBytes, valueBytes);
-    page.words[at]! &= 7;
+    page.words[at] = NONE;
     page.live -= size;
     this.released += unitsOf(size);
     this.records.setPlace(record, 0, 0);
@@ -295,7 +301,7 @@ export class Pages {
     const from = this.cleanedTo >>> 2;
     const size = sizeAt(page.words, from);
     this.cleanedTo += size;
-    const record = page.words[from]! >>> 3;
+    const record = page.words[from]!;
     if (record === NONE) return 1;
     page.live -= size;
     this.live -= size;
@@ -412,10 +418,13 @@ const sizeOf = (keyBytes: number, valueBytes: number): number =>
 const sizeAt = (words: Int32Array, at: number): number =>
   sizeOf(keyBytesAt(words, at), valueBytesAt(words, at));
 
-const keyBytesAt = (words: Int32Array, at: number): number =>
-  (((words[at + 1]! & 0xff) << 3) | (words[at]! & 7)) + 1;
+const keyBytesAt = (words: Int32Array, at: number): number => words[at + 1]! & KEY_LENGTH_MASK;
 
-const valueBytesAt = (words: Int32Array, at: number): number => words[at + 1]! >>> 8;
+const valueBytesAt = (words: Int32Array, at: number): number => {
+  const field = words[at + 1]! >>> KEY_LENGTH_BITS;
+  if (field < LONG_VALUE) return field;
+  return words.byteLength - sizeOf(keyBytesAt(words, at), 0) - (field - LONG_VALUE);
+};
 
 class Copies {
   private block: ArrayBuffer = new ArrayBuffer(0);
