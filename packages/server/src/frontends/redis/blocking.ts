@@ -2,7 +2,7 @@
 import { type Bytes, type CommandArgs, encodeReply, errorReply } from '@cashe/codec';
 import { commands } from '@cashe/commands';
 import { type BlockingCommands, mayBlock } from '../shared/commands/blocking.js';
-import { type Client, type ConnectionCommand, LATER } from './client.js';
+import type { Client, ConnectionCommand, Responder } from './client.js';
 import { detached } from './parser.js';
 
 const UNBLOCKED: Bytes = encodeReply(
@@ -20,11 +20,16 @@ export function blockingCommands(blocking: BlockingCommands): ConnectionCommand[
       syntax,
       arity,
       applies: mayBlock,
-      run: (client, args) => block(blocking, client, args),
+      run: (client, args) => (responder) => block(blocking, client, args, responder),
     }));
 }
 
-function block(blocking: BlockingCommands, client: Client, args: CommandArgs): typeof LATER {
+function block(
+  blocking: BlockingCommands,
+  client: Client,
+  args: CommandArgs,
+  responder: Responder,
+): void {
   const removeHook = client.onClose(() => call.cancel());
   client.unblock = (withError) => call.unblock(withError ? UNBLOCKED : undefined);
   const call = blocking.run({
@@ -38,8 +43,7 @@ function block(blocking: BlockingCommands, client: Client, args: CommandArgs): t
     done: (reply) => {
       removeHook();
       client.unblock = undefined;
-      client.replyEncoded(reply);
+      responder.replyEncoded(reply);
     },
   });
-  return LATER;
 }

@@ -5,8 +5,25 @@
 import type { Bytes, CommandArgs, Origin, Protocol, Reply } from '@cashe/codec';
 import type { Command } from '@cashe/commands';
 
-/** Returned by a handler that will call `client.reply` or `client.replyEncoded` exactly once. */
-export const LATER: unique symbol = Symbol('later');
+/**
+ * What a command returns if its reply is not known yet. Only the code that ran the command can
+ * supply the responder, so the reply always lands in the right place, also inside EXEC.
+ */
+export type Later = (responder: Responder) => void;
+
+/** Completes one command. The first call counts, and it may be made synchronously. */
+export interface Responder {
+  reply(reply: Reply): void;
+  /** Takes any number of replies that are already encoded in the client's protocol. */
+  replyEncoded(replies: Bytes): void;
+  /** Replies with the message of a CommandError. Any other error is logged as a bug. */
+  fail(error: unknown): void;
+}
+
+export function whenSettled(reply: Promise<Reply>): Later {
+  return (responder) =>
+    void reply.then((one) => responder.reply(one)).catch((error) => responder.fail(error));
+}
 
 export interface ConnectionCommand<Caller = Client>
   extends Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'> {
@@ -27,7 +44,7 @@ export interface ConnectionCommand<Caller = Client>
    * Runs once all earlier commands have their replies, and with the arity checked. Later commands
    * wait for this one's reply. Throws a CommandError to reply with an error.
    */
-  readonly run: (client: Caller, args: CommandArgs) => Reply | typeof LATER;
+  readonly run: (client: Caller, args: CommandArgs) => Reply | Later;
 }
 
 export interface Client {
@@ -41,10 +58,6 @@ export interface Client {
   unblock: ((withError: boolean) => boolean) | undefined;
   /** Closes the connection once the commands that it has parsed have their replies. */
   close(): void;
-  /** Completes the command whose handler returned LATER. It may be called before that return. */
-  reply(reply: Reply): void;
-  /** Like `reply`, with any number of replies that are already encoded in `protocol`. */
-  replyEncoded(replies: Bytes): void;
   /** Sends an encoded out-of-band message. A client that reads too slowly is disconnected. */
   push(message: Bytes): void;
   /**

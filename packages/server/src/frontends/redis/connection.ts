@@ -14,7 +14,7 @@ import { ANONYMOUS } from '@cashe/host';
 import { errorText } from '../../net/errors.js';
 import { realClock } from '../../real-time.js';
 import type { Authenticated } from '../shared/authenticate.js';
-import { type Client, type ConnectionCommand, LATER } from './client.js';
+import type { Client, ConnectionCommand, Later, Responder } from './client.js';
 import { encodeError, tooLarge } from './error-replies.js';
 import { ProtocolError, RequestParser, TOO_LARGE } from './parser.js';
 import { PendingUnit } from './pending-unit.js';
@@ -116,17 +116,6 @@ export class Connection implements Client, PipelineOwner {
     return this.#output.bytes;
   }
 
-  reply(reply: Reply): void {
-    this.replyEncoded(encodeReply(reply, this.protocol));
-  }
-
-  replyEncoded(replies: Bytes): void {
-    this.#isWaiting = false;
-    this.#work += replies.length / WORK_BYTES;
-    this.pipeline.append(replies);
-    this.resume();
-  }
-
   write(replies: Bytes): void {
     this.#output.add(replies);
   }
@@ -157,7 +146,7 @@ export class Connection implements Client, PipelineOwner {
       }
       unit.add(command, args, this.port.scripts);
     }
-    unit.done = done;
+    unit.done = this.guarded(done);
     this.pipeline.add(unit);
     this.resume();
   }
@@ -171,7 +160,7 @@ export class Connection implements Client, PipelineOwner {
   runCloseHooks(): void {
     const hooks = this.#closeHooks ?? [];
     this.#closeHooks = undefined;
-    for (const hook of hooks) hook();
+    for (const hook of hooks) this.guarded<void>(hook)();
   }
 
   /** Closes the connection once the commands that it has parsed have their replies. */
@@ -186,15 +175,38 @@ export class Connection implements Client, PipelineOwner {
     this.resume();
   }
 
-  /** Runs a connection command, and returns any error as its reply. */
-  call(local: ConnectionCommand<Connection>, args: CommandArgs): Reply | typeof LATER {
+  /** Runs a connection command. `done` gets its encoded reply or error once, now or later. */
+  call(
+    local: ConnectionCommand<Connection>,
+    args: CommandArgs,
+    done: (reply: Bytes) => void,
+  ): void {
+    let result: Reply | Later;
     try {
-      return local.run(this, args);
+      result = local.run(this, args);
     } catch (error) {
-      if (error instanceof CommandError) return errorReply(error.message);
-      this.port.log.error('a Redis command failed', { name: local.name, error: errorText(error) });
-      return errorReply('ERR internal error: see the log of this node');
+      result = this.#errorReply(local.name, error);
     }
+    if (typeof result === 'function') this.#start(local.name, result, done);
+    else done(encodeReply(result, this.protocol));
+  }
+
+  /** Wraps a callback, so that an exception in it closes this connection and reaches no caller. */
+  guarded<Value>(callback: (value: Value) => void): (value: Value) => void {
+    return (value) => {
+      try {
+        callback(value);
+      } catch (error) {
+        this.crash(error);
+      }
+    };
+  }
+
+  /** Handles a bug, which must not stop the node. The connection's state is unknown, so it ends. */
+  crash(error: unknown): void {
+    this.#logBug(this.lastCommand, error);
+    this.#state = 'closed';
+    this.socket.destroy();
   }
 
   /** Makes all the progress that is possible now. Callbacks may call it while it runs. */
@@ -211,11 +223,7 @@ export class Connection implements Client, PipelineOwner {
         if (this.#state !== 'closed') this.#settle(isStarved);
       }
     } catch (error) {
-      // A bug that a client's input triggers must not stop the node.
-      const fields = { name: this.lastCommand, error: errorText(error) };
-      this.port.log.error('a Redis command failed', fields);
-      this.#state = 'closed';
-      this.socket.destroy();
+      this.crash(error);
     } finally {
       this.#isRunning = false;
     }
@@ -326,8 +334,44 @@ export class Connection implements Client, PipelineOwner {
   #runLocal(local: ConnectionCommand<Connection>, args: CommandArgs): void {
     if (!local.isImmediate) this.#work += 1;
     this.#isWaiting = true;
-    const reply = this.call(local, args);
-    if (reply !== LATER) this.reply(reply);
+    this.call(local, args, this.#onLocalReply);
+  }
+
+  readonly #onLocalReply = (replies: Bytes): void => {
+    this.#isWaiting = false;
+    this.#work += replies.length / WORK_BYTES;
+    this.pipeline.append(replies);
+    this.resume();
+  };
+
+  #start(name: string, later: Later, done: (reply: Bytes) => void): void {
+    let hasReplied = false;
+    const replyEncoded = this.guarded((replies: Bytes) => {
+      if (hasReplied) return;
+      hasReplied = true;
+      done(replies);
+    });
+    const reply = this.guarded((one: Reply) => replyEncoded(encodeReply(one, this.protocol)));
+    const responder: Responder = {
+      reply,
+      replyEncoded,
+      fail: (error) => reply(this.#errorReply(name, error)),
+    };
+    try {
+      later(responder);
+    } catch (error) {
+      responder.fail(error);
+    }
+  }
+
+  #errorReply(name: string, error: unknown): Reply {
+    if (error instanceof CommandError) return errorReply(error.message);
+    this.#logBug(name, error);
+    return errorReply('ERR internal error: see the log of this node');
+  }
+
+  #logBug(name: string, error: unknown): void {
+    this.port.log.error('a Redis command failed', { name, error: errorText(error) });
   }
 
   #reject(text: Bytes): void {

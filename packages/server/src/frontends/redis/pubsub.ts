@@ -15,7 +15,7 @@ import {
   type SubscriptionKind,
   subscriptionKinds,
 } from '../../wire/pubsub.js';
-import { type Client, type ConnectionCommand, LATER } from './client.js';
+import type { Client, ConnectionCommand, Later, Responder } from './client.js';
 
 /** The prefix of command and message names for each kind of subscription, as in PSUBSCRIBE. */
 const LETTERS: Record<SubscriptionKind, string> = { channel: '', pattern: 'p', shard: 's' };
@@ -65,7 +65,7 @@ class ClientSubscriber implements Subscriber {
     else this.expel('ERR too many messages arrived before the subscription was confirmed');
   }
 
-  subscribe(kind: SubscriptionKind, names: readonly Bytes[]): void {
+  subscribe(kind: SubscriptionKind, names: readonly Bytes[], responder: Responder): void {
     const pubsub = this.#pubsub;
     if (this.#client.subscriptions === 0) this.origin = this.#client.origin;
     if (this.origin.principal !== this.#client.origin.principal) {
@@ -86,11 +86,11 @@ class ClientSubscriber implements Subscriber {
     pubsub.confirm(() => {
       const held = this.#held ?? '';
       this.#held = undefined;
-      this.#client.replyEncoded(replies + held);
+      responder.replyEncoded(replies + held);
     });
   }
 
-  unsubscribe(kind: SubscriptionKind, given: readonly Bytes[]): void {
+  unsubscribe(kind: SubscriptionKind, given: readonly Bytes[], responder: Responder): void {
     const type = `${LETTERS[kind]}unsubscribe`;
     const names = given.length > 0 ? given : [...this.#pubsub.namesOf(this, kind)];
     let replies = names.length === 0 ? this.#encode([type, null, this.#countFor(kind)]) : '';
@@ -101,7 +101,7 @@ class ClientSubscriber implements Subscriber {
     this.#updateMode();
     // Reply only once the other nodes know of the change, so that their subscriber counts are
     // exact.
-    this.#pubsub.confirm(() => this.#client.replyEncoded(replies));
+    this.#pubsub.confirm(() => responder.replyEncoded(replies));
   }
 
   /** Redis counts shard channels apart from channels and patterns. */
@@ -163,10 +163,8 @@ function subscriptionCommands(
       syntax: `${noun} [${noun} ...]`,
       arity: -2,
       isAllowedSubscribed: true,
-      run: (client, args) => {
-        subscriberOf(client).subscribe(kind, args.slice(1));
-        return LATER;
-      },
+      run: (client, args) => (responder) =>
+        subscriberOf(client).subscribe(kind, args.slice(1), responder),
     },
     {
       name: `${LETTERS[kind]}unsubscribe`,
@@ -175,10 +173,8 @@ function subscriptionCommands(
       syntax: `[${noun} ...]`,
       arity: -1,
       isAllowedSubscribed: true,
-      run: (client, args) => {
-        subscriberOf(client).unsubscribe(kind, args.slice(1));
-        return LATER;
-      },
+      run: (client, args) => (responder) =>
+        subscriberOf(client).unsubscribe(kind, args.slice(1), responder),
     },
   ];
 }
@@ -192,10 +188,9 @@ function publishCommand(pubsub: PubSub, kind: 'channel' | 'shard'): ConnectionCo
     summary: `Sends a message to the subscribers of a ${isSharded ? 'shard ' : ''}channel.`,
     syntax: `${NOUNS[kind]} message`,
     arity: 3,
-    run: (client, args) => {
+    run: (client, args) => (responder) => {
       const message = { channel: args[1]!, message: args[2]!, isSharded, key: undefined };
-      pubsub.publishAs(client.origin, message, (result) => client.reply(replyOf(result)));
-      return LATER;
+      pubsub.publishAs(client.origin, message, (result) => responder.reply(replyOf(result)));
     },
   };
 }
@@ -204,7 +199,7 @@ function replyOf(result: Bytes | number | readonly Reply[]): Reply {
   return typeof result === 'string' ? errorReply(result) : result;
 }
 
-function inspect(pubsub: PubSub, client: Client, args: CommandArgs): Reply | typeof LATER {
+function inspect(pubsub: PubSub, client: Client, args: CommandArgs): Reply | Later {
   const subcommand = args[1]!.toLowerCase();
   const rest = args.slice(2);
   const kind = subcommand.startsWith('shard') ? 'shard' : 'channel';
@@ -215,19 +210,18 @@ function inspect(pubsub: PubSub, client: Client, args: CommandArgs): Reply | typ
     case 'channels':
     case 'shardchannels':
       allow(1);
-      pubsub.channels(client.origin, kind, rest[0], (result) => client.reply(replyOf(result)));
-      return LATER;
+      return (responder) =>
+        pubsub.channels(client.origin, kind, rest[0], (result) => responder.reply(replyOf(result)));
     case 'numsub':
     case 'shardnumsub':
-      pubsub.counts(client.origin, kind, rest, (counts) => {
-        if (typeof counts === 'string') client.reply(errorReply(counts));
-        else client.reply(rest.flatMap((name, at) => [name, counts[at]!]));
-      });
-      return LATER;
+      return (responder) =>
+        pubsub.counts(client.origin, kind, rest, (counts) => {
+          if (typeof counts === 'string') responder.reply(errorReply(counts));
+          else responder.reply(rest.flatMap((name, at) => [name, counts[at]!]));
+        });
     case 'numpat':
       allow(0);
-      pubsub.patternCount((result) => client.reply(replyOf(result)));
-      return LATER;
+      return (responder) => pubsub.patternCount((result) => responder.reply(replyOf(result)));
     case 'help':
       return HELP.map(statusReply);
     default:

@@ -1,6 +1,5 @@
 // The connection's ordering, retries and limits, with the leader's results scripted.
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { LATER } from '../../../src/frontends/redis/client.js';
 import { encodeCommand } from '../../support/resp-client.js';
 import { until } from '../../support/until.js';
 import { scriptedLeader } from './scripted-leader.js';
@@ -257,7 +256,7 @@ describe('limits', () => {
     const run = (subscriber) => {
       subscriber.onClose(() => hookCalls++);
       for (let count = 0; count < 3; count++) subscriber.push(`+${'m'.repeat(900)}\r\n`);
-      return LATER;
+      return () => undefined;
     };
     const commands = [{ name: 'flood', arity: 1, run }];
     const client = await start({ limits: { pushBytesMax: 1000 }, commands });

@@ -11,7 +11,7 @@ import {
 import { CommandError, globMatches, wrongArity } from '@cashe/commands';
 import { errorText } from '../../../net/errors.js';
 import { failureOf } from '../../shared/failure.js';
-import { type Client, LATER } from '../client.js';
+import { type Client, whenSettled } from '../client.js';
 import { failureText } from '../error-replies.js';
 import type { PortState } from '../port-state.js';
 import { evictionPolicy } from './info.js';
@@ -60,11 +60,12 @@ export function configCommand(port: PortState, more: readonly ConfigParameter[])
         arity: -4,
         run: (client, args) => {
           if (args.length % 2 !== 0) throw new CommandError(wrongArity('config|set'));
-          set(client, parameters(), args.slice(2)).then(
-            () => client.reply(OK_REPLY),
-            (error: unknown) => client.reply(errorReply(rejectionText(error))),
+          return whenSettled(
+            set(client, parameters(), args.slice(2)).then(
+              () => OK_REPLY,
+              (error: unknown) => errorReply(rejectionText(error)),
+            ),
           );
-          return LATER;
         },
       },
     }),

@@ -1,7 +1,7 @@
 /** SCRIPT. The node's cache decides which scripts exist; the leader compiles them. */
 import type { CommandArgs } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
-import { LATER } from '../client.js';
+import type { Later } from '../client.js';
 import type { Connection } from '../connection.js';
 import { type PortCommand, withSubcommands } from './subcommands.js';
 
@@ -31,10 +31,10 @@ export const scriptCommand: PortCommand = {
   }),
 };
 
-function onLeader(client: Connection, args: CommandArgs, onSuccess: () => void): typeof LATER {
-  client.execute([args], (reply) => {
-    if (!reply.startsWith('-')) onSuccess();
-    client.replyEncoded(reply);
-  });
-  return LATER;
+function onLeader(client: Connection, args: CommandArgs, onSuccess: () => void): Later {
+  return (responder) =>
+    client.execute([args], (reply) => {
+      if (!reply.startsWith('-')) onSuccess();
+      responder.replyEncoded(reply);
+    });
 }

@@ -3,7 +3,7 @@
  * the leader as the primary if it can reach the leader, or else itself.
  */
 import { type Bytes, mapReply, type Reply } from '@cashe/codec';
-import { LATER } from '../client.js';
+import { whenSettled } from '../client.js';
 import { runIdOf } from './info.js';
 import { type PortCommand, type Subcommand, withSubcommands } from './subcommands.js';
 
@@ -28,10 +28,8 @@ export function sentinelCommand({ sentinelName, members }: SentinelParts): PortC
     reply: (live: readonly RedisMember[], name: Bytes) => Reply,
   ): Subcommand => ({
     arity,
-    run: (client, args) => {
-      void members().then((live) => client.reply(reply(live, args[2] ?? sentinelName)));
-      return LATER;
-    },
+    run: (_client, args) =>
+      whenSettled(members().then((live) => reply(live, args[2] ?? sentinelName))),
   });
   const noReplicas: Subcommand = { arity: 3, run: () => [] };
   return {

@@ -1,7 +1,7 @@
 /** Dispatch for commands such as CLIENT, whose first argument names a subcommand. */
 import { type Bytes, type CommandArgs, type Reply, statusReply } from '@cashe/codec';
 import { CommandError, wrongArity } from '@cashe/commands';
-import type { ConnectionCommand, LATER } from '../client.js';
+import type { ConnectionCommand, Later } from '../client.js';
 import type { Connection } from '../connection.js';
 
 export type PortCommand = ConnectionCommand<Connection>;
@@ -9,7 +9,7 @@ export type PortCommand = ConnectionCommand<Connection>;
 export interface Subcommand {
   /** The length of `args`, including the command and subcommand names. -n means at least n. */
   readonly arity: number;
-  run(client: Connection, args: CommandArgs): Reply | typeof LATER;
+  run(client: Connection, args: CommandArgs): Reply | Later;
 }
 
 /** Builds a command that dispatches to `subcommands`, and adds a HELP that lists them. */

@@ -3,7 +3,6 @@ import {
   type Bytes,
   type CommandArgs,
   decodeReply,
-  encodeReply,
   isArrayReply,
   NULL_ARRAY,
   OK_REPLY,
@@ -11,7 +10,7 @@ import {
   type Reply,
 } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
-import { LATER } from '../client.js';
+import type { Later, Responder } from '../client.js';
 import type { Connection } from '../connection.js';
 import { encodeError, tooLarge } from '../error-replies.js';
 import { detached } from '../parser.js';
@@ -74,32 +73,32 @@ export const transactionCommands: readonly PortCommand[] = [
   },
 ];
 
-function watch(client: Connection, args: CommandArgs): typeof LATER {
+function watch(client: Connection, args: CommandArgs): Later {
   if (client.transaction !== undefined) {
     throw new CommandError('ERR WATCH inside MULTI is not allowed');
   }
   client.watches ??= new Watches();
   const { watches, database, port } = client;
-  client.execute([args], (reply) => {
-    const tokens = decodeReply(reply);
-    const isFull = watches.bytes + reply.length > port.requestBytesMax;
-    if (!isArrayReply(tokens) || isFull) {
-      // WATCH failed, but the client may already have pipelined MULTI and EXEC. Make that EXEC
-      // fail, so that the transaction does not run with its keys unwatched.
-      watches.isBroken = true;
-      const error = encodeError(tooLarge('set of watched keys', port.requestBytesMax));
-      client.replyEncoded(isArrayReply(tokens) ? error : reply);
-      return;
-    }
-    for (const [at, token] of tokens.entries()) {
-      watches.add(database, detached(args[at + 1]!), detached(token as Bytes));
-    }
-    client.reply(OK_REPLY);
-  });
-  return LATER;
+  return (responder) =>
+    client.execute([args], (reply) => {
+      const tokens = decodeReply(reply);
+      const isFull = watches.bytes + reply.length > port.requestBytesMax;
+      if (!isArrayReply(tokens) || isFull) {
+        // WATCH failed, but the client may already have pipelined MULTI and EXEC. Make that EXEC
+        // fail, so that the transaction does not run with its keys unwatched.
+        watches.isBroken = true;
+        const error = encodeError(tooLarge('set of watched keys', port.requestBytesMax));
+        responder.replyEncoded(isArrayReply(tokens) ? error : reply);
+        return;
+      }
+      for (const [at, token] of tokens.entries()) {
+        watches.add(database, detached(args[at + 1]!), detached(token as Bytes));
+      }
+      responder.reply(OK_REPLY);
+    });
 }
 
-function exec(client: Connection): Reply | typeof LATER {
+function exec(client: Connection): Reply | Later {
   const { transaction, watches } = client;
   if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
   client.transaction = undefined;
@@ -110,23 +109,21 @@ function exec(client: Connection): Reply | typeof LATER {
   }
   if (watches?.isBroken) return NULL_ARRAY;
   if (watches !== undefined) unit.watch(watches.tokens, watches.firstKey);
-  client.pipeline.add(unit);
-  if (locals.length === 0 && !hasSelect) client.replyEncoded('');
-  else unit.done = (reply) => client.replyEncoded(completed(client, unit, locals, reply));
-  return LATER;
+  return (responder) => {
+    client.pipeline.add(unit);
+    if (locals.length === 0 && !hasSelect) {
+      responder.replyEncoded('');
+      return;
+    }
+    unit.done = client.guarded((reply) => {
+      if (/^\*\d/.test(reply)) runLocals(client, locals, repliesOf(client, unit, reply), responder);
+      else responder.replyEncoded(reply);
+    });
+  };
 }
 
-/**
- * Completes the leader's reply to EXEC: applies any SELECT in the transaction to the connection,
- * then runs the queued commands that this node handles itself and inserts their replies.
- */
-function completed(
-  client: Connection,
-  unit: PendingUnit,
-  locals: readonly QueuedLocal[],
-  reply: Bytes,
-): Bytes {
-  if (!/^\*\d/.test(reply)) return reply;
+/** Splits the leader's reply to EXEC, and applies any SELECT among them to the connection. */
+function repliesOf(client: Connection, unit: PendingUnit, reply: Bytes): Bytes[] {
   const replies: Bytes[] = [];
   let start = reply.indexOf('\n') + 1;
   for (const [name, index] of unit.commands) {
@@ -135,9 +132,22 @@ function completed(
     replies.push(reply.slice(start, end));
     start = end;
   }
-  for (const { index, args } of locals) {
-    const local = client.call(client.routes.named(args[0]!)!.local!, args);
-    replies.splice(index, 0, encodeReply(local as Reply, client.protocol));
+  return replies;
+}
+
+/** Runs the queued commands that this node handles itself, in turn, and inserts their replies. */
+function runLocals(
+  client: Connection,
+  [next, ...rest]: readonly QueuedLocal[],
+  replies: Bytes[],
+  responder: Responder,
+): void {
+  if (next === undefined) {
+    responder.replyEncoded(`*${replies.length}\r\n${replies.join('')}`);
+    return;
   }
-  return `*${replies.length}\r\n${replies.join('')}`;
+  client.call(client.routes.named(next.args[0]!)!.local!, next.args, (reply) => {
+    replies.splice(next.index, 0, reply);
+    runLocals(client, rest, replies, responder);
+  });
 }
