@@ -58,6 +58,7 @@ export interface Command {
 
 type CommandGroup =
   | ('string' | 'bitmap' | 'generic' | 'hash' | 'set' | 'sorted-set' | 'list' | 'stream')
+  | ('hyperloglog' | 'geo')
   | ('scripting' | 'pubsub' | 'transactions' | 'connection' | 'server');
 
 /** `string` is a bulk string, `strings` an array of them, and `?` allows null. */
@@ -123,6 +124,8 @@ export interface CommandContext {
   readonly nowMs: number;
   readonly valueBytesMax: number;
   readonly scripts: ScriptEngine | undefined;
+  /** Whether the keys are divided among shards, so that a command can use only one slot. */
+  readonly isSharded: boolean;
   database(index: number): Keyspace;
   /** Selects a database for the rest of the transaction or script. */
   select(index: number): void;
@@ -149,6 +152,13 @@ export interface CommandContext {
   notify(eventClass: EventClass, event: string, key: Bytes, database?: number): void;
   /** Publishes after the commit. Returns the number of subscribers. */
   publish(channel: Bytes, message: Bytes, isSharded: boolean): number;
+  /**
+   * Must precede a write that releases before this log format would misread. Throws a CommandError
+   * that names `feature` while a member runs such a release.
+   */
+  requireFormat(format: number, feature: string): void;
+  /** Whether the caller may read a key that the command has not declared. */
+  mayRead(key: Bytes): boolean;
   /** Throws a NOPERM error unless the caller may write every key. */
   authorizeGlobalWrite(): void;
   /** Starts watching a key, and returns the token for `CommandUnit.watches`. */

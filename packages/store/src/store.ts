@@ -11,6 +11,7 @@
 import {
   type AccessPolicy,
   allowsAutoSplit,
+  COMMANDS_FORMAT,
   Code,
   type CountPage,
   DATABASE_COUNT,
@@ -87,6 +88,11 @@ export function createStore(genesis: StoreGenesis): StateMachine {
 
 export class Store implements StateMachine {
   appliedIndex = 0;
+  /**
+   * The newest format, beyond COMMANDS_FORMAT, that a round has declared. The store does not
+   * interpret what commands write, so all later snapshots declare that format too.
+   */
+  roundFormat = 1;
   readonly genesis: StoreGenesis;
   readonly engine: Engine;
   readonly sessions: SessionTable;
@@ -125,6 +131,7 @@ export class Store implements StateMachine {
     // The leader evaluated the entry's Redis commands against exactly this state, so their writes
     // are applied before anything expires or is evicted.
     const round = decoded.outcomes && this.applyRound(index, payload, decoded.outcomes);
+    if (round !== undefined) this.keepRoundFormat(header.formatVersion);
     if (header.restartLeases) engine.restartLeases();
     engine.maintain();
     engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
@@ -333,6 +340,10 @@ export class Store implements StateMachine {
     this.sealedScan = undefined;
     this.engine.list.unseal();
     this.sessions.list.unseal();
+  }
+
+  keepRoundFormat(format: number): void {
+    if (format > COMMANDS_FORMAT) this.roundFormat = Math.max(this.roundFormat, format);
   }
 
   /** Called by the restorer once the state is complete as of `index`. */

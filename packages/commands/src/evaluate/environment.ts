@@ -22,6 +22,8 @@ export interface Environment {
   readonly watches: WatchedKeys;
   /** Whether keyspace events are collected. */
   readonly wantsEvents: boolean;
+  /** Returns the id of a member that cannot apply the log format, if there is one. */
+  readonly outdatedMember?: (format: number) => string | undefined;
   /** Counts the subscriptions that a message to the channel would reach. */
   subscribers(channel: Bytes, isSharded: boolean): number;
   random(): number;

@@ -5,6 +5,7 @@
 import {
   type Bytes,
   binaryOfText,
+  COMMANDS_FORMAT,
   type CommandArgs,
   type CommandUnit,
   DATABASE_COUNT,
@@ -61,6 +62,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   protocol: Protocol = 2;
   /** The work of all commands evaluated so far, in steps of about 0.2 µs. */
   stepsUsed = 0;
+  /** The oldest log format that supports the writes so far. */
+  format: number = COMMANDS_FORMAT;
   readonly #databases: (Keyspace | undefined)[] = [];
   #caller: Caller = { authorizer: undefined, isReadOnly: true };
   #stepsLimit = 0;
@@ -91,6 +94,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** Whether the last command or transaction was atomic across several slots. */
   get spansSlots(): boolean {
     return this.#spansSlots;
+  }
+
+  get isSharded(): boolean {
+    return this.environment.ownsSlot !== undefined;
   }
 
   get unit(): object {
@@ -219,7 +226,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const isWrite = command.access === 'write';
     if (isWrite && isReadOnly) return `READONLY '${command.name}' writes, so it cannot be a query`;
     const { authorizer } = this.#caller;
-    const isSharded = this.environment.ownsSlot !== undefined;
+    const { isSharded } = this;
     if (authorizer === undefined && !isSharded) return undefined;
     if (isSharded && command.isGlobal && !this.#isPerShard && command.group !== 'scripting') {
       throw new LimitError(`CROSSSLOT '${command.name}' covers all shards, so it cannot be atomic`);
@@ -319,6 +326,17 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#authorizeWrite(channel);
     this.overlay.publish({ kind: 'message', channel, message, isSharded });
     return this.environment.subscribers(channel, isSharded);
+  }
+
+  requireFormat(format: number, feature: string): void {
+    if (format <= this.format) return;
+    const member = this.environment.outdatedMember?.(format);
+    if (member !== undefined) {
+      throw new CommandError(
+        `ERR node ${binaryOfText(member)} runs a release without ${feature}: upgrade it first`,
+      );
+    }
+    this.format = format;
   }
 
   authorizeGlobalWrite(): void {

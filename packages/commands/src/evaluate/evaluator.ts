@@ -86,6 +86,11 @@ export class Evaluator {
     return this.#environment.view.metUnloggedExpiry;
   }
 
+  /** The log format that the entry with the writes must declare. */
+  get format(): number {
+    return this.#evaluation.format;
+  }
+
   /** What to publish once all evaluated requests have committed. */
   get publications(): readonly Publication[] {
     return this.#overlay.publications;

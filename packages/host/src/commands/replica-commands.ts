@@ -102,6 +102,7 @@ export class ReplicaCommands {
       scripts,
       watches: this.#watches,
       wantsEvents: pubsub?.wantsEvents === true,
+      outdatedMember: this.#outdatedMember,
       subscribers: this.#subscribers,
       random: this.#context.random,
       looked: this.#looked,
@@ -154,6 +155,9 @@ export class ReplicaCommands {
   }
 
   readonly #holdSplits = (): void => this.#context.holdSplits(SplitHold.SPANNED_SLOTS);
+
+  readonly #outdatedMember = (format: number): string | undefined =>
+    this.#context.members().find((node) => node.formatVersionMax < format)?.nodeId;
 
   readonly #looked = (found: boolean): void => this.#replica.countLookup(found);
 

@@ -5,7 +5,6 @@
 import {
   type BatchEnvelope,
   type Bytes,
-  COMMANDS_FORMAT,
   Code,
   type DecodedOp,
   type DerivedLimits,
@@ -116,7 +115,7 @@ export class Round {
     const { recencyHints, digest } = stamp(limits.entryBytesMax - this.#bytes);
     const payload: EntryPayload = {
       header: {
-        formatVersion: COMMANDS_FORMAT,
+        formatVersion: this.#evaluator.format,
         clusterTimeMs: this.#clusterTimeMs,
         restartLeases: false,
         envelopes: this.#envelopes,

@@ -166,6 +166,7 @@ class SnapshotRestorer implements Restorer {
     }
     const store = new Store(genesis);
     const { accessTable, engine, sessions, settingsTable } = store;
+    store.keepRoundFormat(header.formatVersion);
     accessTable.revision = header.accessRevision;
     settingsTable.revision = header.settingsRevision;
     engine.nowMs = header.nowMs;

@@ -43,6 +43,7 @@ const FRAMING_BYTES = 4096;
 interface SealSource {
   readonly genesis: StoreGenesis;
   readonly appliedIndex: number;
+  readonly roundFormat: number;
   readonly engine: Engine;
   readonly sessions: SessionTable;
   nodes(): readonly NodeRecord[];
@@ -170,6 +171,7 @@ function headerOf(source: SealSource): SnapshotHeader {
       formatOfNodes(source.nodes()),
       sessions.format,
       engine.format,
+      source.roundFormat,
     ),
     groupId: genesis.groupId,
     hashSeed: genesis.hashSeed,
