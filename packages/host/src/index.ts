@@ -13,6 +13,7 @@ export { ANONYMOUS, callerName, originAt, Quotas } from './access/quotas.js';
 export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export { memoryBudgetError, type Room } from './admin/memory-budget.js';
 export type { CommandPorts, PubSubPort } from './commands/command-ports.js';
+export type { ChangedKey, FeedPage, FeedPosition } from './commands/key-feed.js';
 export { type HostConfig, hostConfig } from './loop/host-config.js';
 export { DecodedEntries, type ReceivedEntry, takeDecoded } from './loop/received-entries.js';
 export { Cluster } from './node/cluster.js';

@@ -199,6 +199,10 @@ export class Store implements StateMachine {
     return createKeyView(this.engine, Math.max(this.engine.nowMs, clusterTimeMs), hints);
   }
 
+  get revision(): number {
+    return this.engine.revision;
+  }
+
   listenToKeys(listener: KeyListener | undefined): void {
     this.engine.keyListener = listener;
   }

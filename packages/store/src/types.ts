@@ -223,6 +223,8 @@ export interface StateMachine {
    * is valid until the next entry is applied.
    */
   keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView;
+  /** The revision of the latest change. A key listener may read it. */
+  readonly revision: number;
   /** Reports all future changes of keys to the listener. Undefined unsubscribes. */
   listenToKeys(listener: KeyListener | undefined): void;
   /**

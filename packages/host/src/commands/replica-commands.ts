@@ -17,6 +17,7 @@ import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
+import { KeyFeed } from './key-feed.js';
 import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';
 
@@ -42,6 +43,7 @@ interface CommandsOwner extends ReplicaView {
 
 export class ReplicaCommands {
   readonly keyChanges: KeyChanges;
+  readonly keyFeed: KeyFeed;
   readonly waiters: Waiters;
   /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
   staleStepsLeft: number = STALE_STEPS_PER_TICK;
@@ -54,6 +56,7 @@ export class ReplicaCommands {
     this.#replica = replica;
     this.#context = context;
     this.keyChanges = new KeyChanges(() => replica.store);
+    this.keyFeed = new KeyFeed(replica, this.keyChanges);
     this.#watches = new WatchRegistry(replica, this.keyChanges);
     const wake: KeyChangeListener = (_kind, key) => this.waiters.keyChanged(key);
     this.waiters = new Waiters({
@@ -139,11 +142,13 @@ export class ReplicaCommands {
     this.staleStepsLeft = STALE_STEPS_PER_TICK;
     this.#watches.tick(nowMs);
     this.waiters.tick(nowMs);
+    this.keyFeed.tick(nowMs);
     this.keyChanges.listen(this.#notify, this.#replica.isSettled && pubsub?.wantsEvents === true);
   }
 
   stepDown(): void {
     this.#watches.clear();
+    this.keyFeed.end();
     this.keyChanges.listen(this.#notify, false);
   }
 

@@ -67,6 +67,8 @@ export class Round {
   readonly #batches: Uint8Array[] = [];
   #bytes = HEADER_BYTES;
   #ops = 0;
+  /** The revisions that the commands evaluated so far will create. */
+  #revisions = 0;
 
   /**
    * The leader must have applied its whole log, so that the commands see every earlier write. It
@@ -78,6 +80,7 @@ export class Round {
     this.#startedMs = leader.commands.nowMs();
     this.#evaluator = leader.commands.evaluator(clusterTimeMs, hints);
     this.#admission = leader.store.admitRound();
+    leader.commands.keyFeed.beginRound();
   }
 
   /**
@@ -170,10 +173,17 @@ export class Round {
     if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
     const evaluated = this.#evaluator.evaluate(request, caller, budget);
     this.#leader.commands.evaluated(request, evaluated.replies.length);
+    this.#attribute(request.writer, evaluated.changes.length);
     const result = encodeCommandResult(evaluated);
     budget.bytesLeft -= evaluated.bytes;
     budget.replyBytesLeft -= result.length;
     return { code: Code.OK, group: 0, result, changes: evaluated.changes };
+  }
+
+  #attribute(writer: number | undefined, revisions: number): void {
+    const { commands, store } = this.#leader;
+    if (writer) commands.keyFeed.attribute(writer, store.revision + this.#revisions + 1, revisions);
+    this.#revisions += revisions;
   }
 }
 

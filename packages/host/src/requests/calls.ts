@@ -20,6 +20,7 @@ import type { RaftStatus } from '@cashe/raft';
 import type { StoreStats } from '@cashe/store';
 import type { AccessRejection } from '../access/access-guard.js';
 import type { Changes } from '../access/audited-changes.js';
+import type { KeyFeed } from '../commands/key-feed.js';
 import type {
   AdminCall,
   AdminResponse,
@@ -108,6 +109,8 @@ export interface Calls {
   /** The groups that may currently own `key`, or any key if it is undefined. */
   groupsWith(key: string | undefined): readonly number[];
   lineageOf(group: number): Lineage;
+  /** The feed of a group's changed keys, or undefined unless this node leads the group. */
+  keyFeed(group: number): Pick<KeyFeed, 'read' | 'wait'> | undefined;
   /**
    * Reports that a client too old to handle shard splits may have connected. This blocks automatic
    * splits.

@@ -26,6 +26,7 @@ import { GroupQuotas } from '../access/group-quotas.js';
 import { originAt } from '../access/quotas.js';
 import type { Admin } from '../admin/admin.js';
 import { RETRYABLE, retryAdminCall } from '../admin/admin-retry.js';
+import type { KeyFeed } from '../commands/key-feed.js';
 import { outdatedLeader, upgradeFirst } from '../node/version-gate.js';
 import type {
   AdminCall,
@@ -102,6 +103,10 @@ export class NodeCalls implements Calls {
   lineageOf(group: number): Lineage {
     const groups = this.#cluster?.replicas.get(0)?.store.groups();
     return groups === undefined ? { sources: [], isReceiving: false } : lineageOf(groups, group);
+  }
+  keyFeed(group: number): KeyFeed | undefined {
+    const replica = this.#cluster?.replicas.get(group);
+    return replica?.leads ? replica.commands.keyFeed : undefined;
   }
   oldClientConnected(origin: Origin): void {
     // A caller without any permission must not be able to block automatic splits.

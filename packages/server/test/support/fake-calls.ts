@@ -161,6 +161,9 @@ export class FakeCalls implements Calls {
   holdSplits(holds: number): void {
     this.holds |= holds;
   }
+  keyFeed(): undefined {
+    return undefined;
+  }
   oldClientConnected(): void {
     this.oldClients += 1;
   }

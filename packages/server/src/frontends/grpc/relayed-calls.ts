@@ -3,6 +3,7 @@ import type { Origin } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
 import { throwRejection } from '../shared/admin-calls.js';
+import { serveChangedKeys } from '../shared/changed-keys/poll.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { CallError, failureOf } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
@@ -65,6 +66,8 @@ export function relayHandler(
         const value = overview?.report(origin, call.value);
         if (value === undefined) sink.end();
         else sink.write({ $case: 'report', value }, () => sink.end());
+      } else if (call.$case === 'changedKeys') {
+        serveChangedKeys(calls, nodeId, call.value, sink);
       } else if (backups === backupsMax) {
         const message = `the leader already serves ${backupsMax} relayed backups`;
         sink.end(toStatus({ code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message }));

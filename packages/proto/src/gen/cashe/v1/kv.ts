@@ -1319,7 +1319,11 @@ export interface CommandRequest {
    * Makes a query a long poll. It must be the request's only field, and the op the only one in its
    * batch.
    */
-  wait: CommandWait | undefined;
+  wait:
+    | CommandWait
+    | undefined;
+  /** Identifies a Redis connection that wants no invalidations for its own writes (NOLOOP). */
+  writer: number;
 }
 
 /**
@@ -8678,7 +8682,7 @@ export const CommandOp: MessageFns<CommandOp> = {
 };
 
 function createBaseCommandRequest(): CommandRequest {
-  return { database: 0, resp3: false, units: [], scripts: [], suppliesScripts: false, wait: undefined };
+  return { database: 0, resp3: false, units: [], scripts: [], suppliesScripts: false, wait: undefined, writer: 0 };
 }
 
 export const CommandRequest: MessageFns<CommandRequest> = {
@@ -8700,6 +8704,9 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     }
     if (message.wait !== undefined) {
       CommandWait.encode(message.wait, writer.uint32(50).fork()).join();
+    }
+    if (message.writer !== 0) {
+      writer.uint32(120).uint64(message.writer);
     }
     return writer;
   },
@@ -8765,6 +8772,14 @@ export const CommandRequest: MessageFns<CommandRequest> = {
             message.wait = CommandWait.decode(reader, reader.uint32());
             continue;
           }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.writer = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8789,6 +8804,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
         ? globalThis.Boolean(object.supplies_scripts)
         : false,
       wait: isSet(object.wait) ? CommandWait.fromJSON(object.wait) : undefined,
+      writer: isSet(object.writer) ? globalThis.Number(object.writer) : 0,
     };
   },
 
@@ -8812,6 +8828,9 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     if (message.wait !== undefined) {
       obj.wait = CommandWait.toJSON(message.wait);
     }
+    if (message.writer !== 0) {
+      obj.writer = Math.round(message.writer);
+    }
     return obj;
   },
 
@@ -8828,6 +8847,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     message.wait = (object.wait !== undefined && object.wait !== null)
       ? CommandWait.fromPartial(object.wait)
       : undefined;
+    message.writer = object.writer ?? 0;
     return message;
   },
 };

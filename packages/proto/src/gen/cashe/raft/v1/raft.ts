@@ -746,6 +746,9 @@ export interface RelayRequest {
     | //
     /** Has one response. */
     { $case: "report"; value: GetOverviewRequest }
+    | //
+    /** Has one response, or none if the node does not lead the group. */
+    { $case: "changedKeys"; value: ChangedKeysRequest }
     | undefined;
 }
 
@@ -762,7 +765,44 @@ export interface RelayResponse {
     | //
     /** The node's part of an overview. */
     { $case: "report"; value: NodeReport }
+    | //
+    /** One page of changed keys. */
+    { $case: "changedKeys"; value: ChangedKeysResponse }
     | undefined;
+}
+
+/**
+ * ChangedKeysRequest polls a group's leader for the keys that changed after a position. Nodes use
+ * it to invalidate the caches of Redis clients.
+ */
+export interface ChangedKeysRequest {
+  group: number;
+  /** The position, from the previous response. Empty in the first request. */
+  epoch: string;
+  offset: number;
+  /** How long the leader may wait for a change. */
+  waitMs: number;
+}
+
+/** ChangedKeysResponse lists changed keys in the order of their changes. */
+export interface ChangedKeysResponse {
+  /** The leader does not know the changes after the position, so any key may have changed. */
+  hasGap: boolean;
+  changes: ChangedKey[];
+  /** The position after these changes. */
+  epoch: string;
+  offset: number;
+  /** More changes are waiting. */
+  hasMore: boolean;
+}
+
+/** ChangedKey is one write, TTL change, expiry, eviction or flush. */
+export interface ChangedKey {
+  /** Without its database. Empty for a flush. */
+  key: Uint8Array;
+  isFlush: boolean;
+  /** The cashe.v1.CommandRequest.writer that made the change, or 0. */
+  writer: number;
 }
 
 /** NodeReport is one node's part of a cashe.v1.GetOverviewResponse. */
@@ -6913,6 +6953,9 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       case "report":
         GetOverviewRequest.encode(message.call.value, writer.uint32(50).fork()).join();
         break;
+      case "changedKeys":
+        ChangedKeysRequest.encode(message.call.value, writer.uint32(58).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6978,6 +7021,14 @@ export const RelayRequest: MessageFns<RelayRequest> = {
             message.call = { $case: "report", value: GetOverviewRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.call = { $case: "changedKeys", value: ChangedKeysRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7001,6 +7052,10 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         ? { $case: "backup", value: BackupRequest.fromJSON(object.backup) }
         : isSet(object.report)
         ? { $case: "report", value: GetOverviewRequest.fromJSON(object.report) }
+        : isSet(object.changedKeys)
+        ? { $case: "changedKeys", value: ChangedKeysRequest.fromJSON(object.changedKeys) }
+        : isSet(object.changed_keys)
+        ? { $case: "changedKeys", value: ChangedKeysRequest.fromJSON(object.changed_keys) }
         : undefined,
     };
   },
@@ -7022,6 +7077,8 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       obj.backup = BackupRequest.toJSON(message.call.value);
     } else if (message.call?.$case === "report") {
       obj.report = GetOverviewRequest.toJSON(message.call.value);
+    } else if (message.call?.$case === "changedKeys") {
+      obj.changedKeys = ChangedKeysRequest.toJSON(message.call.value);
     }
     return obj;
   },
@@ -7055,6 +7112,12 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         }
         break;
       }
+      case "changedKeys": {
+        if (object.call?.value !== undefined && object.call?.value !== null) {
+          message.call = { $case: "changedKeys", value: ChangedKeysRequest.fromPartial(object.call.value) };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -7075,6 +7138,9 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         break;
       case "report":
         NodeReport.encode(message.response.value, writer.uint32(26).fork()).join();
+        break;
+      case "changedKeys":
+        ChangedKeysResponse.encode(message.response.value, writer.uint32(34).fork()).join();
         break;
     }
     return writer;
@@ -7117,6 +7183,14 @@ export const RelayResponse: MessageFns<RelayResponse> = {
             message.response = { $case: "report", value: NodeReport.decode(reader, reader.uint32()) };
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.response = { $case: "changedKeys", value: ChangedKeysResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7137,6 +7211,10 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         ? { $case: "backup", value: BackupResponse.fromJSON(object.backup) }
         : isSet(object.report)
         ? { $case: "report", value: NodeReport.fromJSON(object.report) }
+        : isSet(object.changedKeys)
+        ? { $case: "changedKeys", value: ChangedKeysResponse.fromJSON(object.changedKeys) }
+        : isSet(object.changed_keys)
+        ? { $case: "changedKeys", value: ChangedKeysResponse.fromJSON(object.changed_keys) }
         : undefined,
     };
   },
@@ -7149,6 +7227,8 @@ export const RelayResponse: MessageFns<RelayResponse> = {
       obj.backup = BackupResponse.toJSON(message.response.value);
     } else if (message.response?.$case === "report") {
       obj.report = NodeReport.toJSON(message.response.value);
+    } else if (message.response?.$case === "changedKeys") {
+      obj.changedKeys = ChangedKeysResponse.toJSON(message.response.value);
     }
     return obj;
   },
@@ -7177,7 +7257,380 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         }
         break;
       }
+      case "changedKeys": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = { $case: "changedKeys", value: ChangedKeysResponse.fromPartial(object.response.value) };
+        }
+        break;
+      }
     }
+    return message;
+  },
+};
+
+function createBaseChangedKeysRequest(): ChangedKeysRequest {
+  return { group: 0, epoch: "", offset: 0, waitMs: 0 };
+}
+
+export const ChangedKeysRequest: MessageFns<ChangedKeysRequest> = {
+  encode(message: ChangedKeysRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    if (message.epoch !== "") {
+      writer.uint32(18).string(message.epoch);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(24).uint64(message.offset);
+    }
+    if (message.waitMs !== 0) {
+      writer.uint32(32).uint32(message.waitMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangedKeysRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangedKeysRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.epoch = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.offset = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ChangedKeysRequest {
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      epoch: isSet(object.epoch) ? globalThis.String(object.epoch) : "",
+      offset: isSet(object.offset) ? globalThis.Number(object.offset) : 0,
+      waitMs: isSet(object.waitMs)
+        ? globalThis.Number(object.waitMs)
+        : isSet(object.wait_ms)
+        ? globalThis.Number(object.wait_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: ChangedKeysRequest): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    if (message.epoch !== "") {
+      obj.epoch = message.epoch;
+    }
+    if (message.offset !== 0) {
+      obj.offset = Math.round(message.offset);
+    }
+    if (message.waitMs !== 0) {
+      obj.waitMs = Math.round(message.waitMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ChangedKeysRequest>): ChangedKeysRequest {
+    return ChangedKeysRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChangedKeysRequest>): ChangedKeysRequest {
+    const message = createBaseChangedKeysRequest();
+    message.group = object.group ?? 0;
+    message.epoch = object.epoch ?? "";
+    message.offset = object.offset ?? 0;
+    message.waitMs = object.waitMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseChangedKeysResponse(): ChangedKeysResponse {
+  return { hasGap: false, changes: [], epoch: "", offset: 0, hasMore: false };
+}
+
+export const ChangedKeysResponse: MessageFns<ChangedKeysResponse> = {
+  encode(message: ChangedKeysResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hasGap !== false) {
+      writer.uint32(8).bool(message.hasGap);
+    }
+    for (const v of message.changes) {
+      ChangedKey.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.epoch !== "") {
+      writer.uint32(26).string(message.epoch);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(32).uint64(message.offset);
+    }
+    if (message.hasMore !== false) {
+      writer.uint32(40).bool(message.hasMore);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangedKeysResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangedKeysResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.hasGap = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.changes.push(ChangedKey.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.epoch = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.offset = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.hasMore = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ChangedKeysResponse {
+    return {
+      hasGap: isSet(object.hasGap)
+        ? globalThis.Boolean(object.hasGap)
+        : isSet(object.has_gap)
+        ? globalThis.Boolean(object.has_gap)
+        : false,
+      changes: globalThis.Array.isArray(object?.changes) ? object.changes.map((e: any) => ChangedKey.fromJSON(e)) : [],
+      epoch: isSet(object.epoch) ? globalThis.String(object.epoch) : "",
+      offset: isSet(object.offset) ? globalThis.Number(object.offset) : 0,
+      hasMore: isSet(object.hasMore)
+        ? globalThis.Boolean(object.hasMore)
+        : isSet(object.has_more)
+        ? globalThis.Boolean(object.has_more)
+        : false,
+    };
+  },
+
+  toJSON(message: ChangedKeysResponse): unknown {
+    const obj: any = {};
+    if (message.hasGap !== false) {
+      obj.hasGap = message.hasGap;
+    }
+    if (message.changes?.length) {
+      obj.changes = message.changes.map((e) => ChangedKey.toJSON(e));
+    }
+    if (message.epoch !== "") {
+      obj.epoch = message.epoch;
+    }
+    if (message.offset !== 0) {
+      obj.offset = Math.round(message.offset);
+    }
+    if (message.hasMore !== false) {
+      obj.hasMore = message.hasMore;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ChangedKeysResponse>): ChangedKeysResponse {
+    return ChangedKeysResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChangedKeysResponse>): ChangedKeysResponse {
+    const message = createBaseChangedKeysResponse();
+    message.hasGap = object.hasGap ?? false;
+    message.changes = object.changes?.map((e) => ChangedKey.fromPartial(e)) || [];
+    message.epoch = object.epoch ?? "";
+    message.offset = object.offset ?? 0;
+    message.hasMore = object.hasMore ?? false;
+    return message;
+  },
+};
+
+function createBaseChangedKey(): ChangedKey {
+  return { key: new Uint8Array(0), isFlush: false, writer: 0 };
+}
+
+export const ChangedKey: MessageFns<ChangedKey> = {
+  encode(message: ChangedKey, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.isFlush !== false) {
+      writer.uint32(16).bool(message.isFlush);
+    }
+    if (message.writer !== 0) {
+      writer.uint32(24).uint64(message.writer);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangedKey {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangedKey();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isFlush = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.writer = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ChangedKey {
+    return {
+      key: isSet(object.key) ? bytesFromBase64(object.key) : new Uint8Array(0),
+      isFlush: isSet(object.isFlush)
+        ? globalThis.Boolean(object.isFlush)
+        : isSet(object.is_flush)
+        ? globalThis.Boolean(object.is_flush)
+        : false,
+      writer: isSet(object.writer) ? globalThis.Number(object.writer) : 0,
+    };
+  },
+
+  toJSON(message: ChangedKey): unknown {
+    const obj: any = {};
+    if (message.key.length !== 0) {
+      obj.key = base64FromBytes(message.key);
+    }
+    if (message.isFlush !== false) {
+      obj.isFlush = message.isFlush;
+    }
+    if (message.writer !== 0) {
+      obj.writer = Math.round(message.writer);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ChangedKey>): ChangedKey {
+    return ChangedKey.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChangedKey>): ChangedKey {
+    const message = createBaseChangedKey();
+    message.key = object.key ?? new Uint8Array(0);
+    message.isFlush = object.isFlush ?? false;
+    message.writer = object.writer ?? 0;
     return message;
   },
 };
