@@ -41,6 +41,7 @@ export type {
   MemberPart,
   MemberView,
   MoveProgress,
+  PauseMessage,
   PeerIdentity,
   PeerIntroduction,
   PeerMessage,

@@ -95,7 +95,31 @@ export interface EntryTrace {
 export interface TracedAppend extends AppendEntriesRequest {
   readonly traces: readonly EntryTrace[];
 }
-export type PeerMessage = Message | TracedAppend | DigestReport | DigestVerdict | GroupNotice;
+export type PeerMessage =
+  | Message
+  | TracedAppend
+  | DigestReport
+  | DigestVerdict
+  | GroupNotice
+  | PauseMessage;
+
+/**
+ * Announces that the sender's node will not respond for at most `ms`. With `ms` 0, it ends that
+ * pause. Like its response, it is addressed between meta group replicas and has no term.
+ */
+export interface PauseNotice {
+  readonly kind: 'pauseNotice';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly term: number;
+  /** Counts the sender's pauses. */
+  readonly number: number;
+  readonly ms: number;
+}
+export interface PauseResponse extends Omit<PauseNotice, 'kind' | 'ms'> {
+  readonly kind: 'pauseResponse';
+}
+export type PauseMessage = PauseNotice | PauseResponse;
 
 /**
  * A shard leader's heartbeat to every node, for request routing and placement planning. It is

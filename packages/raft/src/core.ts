@@ -99,6 +99,12 @@ export interface RaftCore {
   setMayCampaign(may: boolean): void;
   /** Sets the replicas that should lead only if no other replica can. May include this replica. */
   setCordoned(replicas: ReadonlySet<ReplicaId>): void;
+  /**
+   * Sets the peers that have announced a pause. Their silence does not count towards the election
+   * timeout, CheckQuorum or the adaptive timeout. The host must end every pause after a bounded
+   * time.
+   */
+  setPaused(replicas: ReadonlySet<ReplicaId>): void;
   status(): RaftStatus;
   /**
    * Leader only: the responsive members that could serve requests immediately as leader, longest

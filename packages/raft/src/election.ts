@@ -28,6 +28,7 @@ import type { ReplicaId, RequestVoteRequest, RequestVoteResponse, Term } from '.
 
 /** Advances the election timer of a follower or candidate by one tick. */
 export function tickElection(state: RaftState): void {
+  if (state.paused.has(state.leaderId)) return;
   state.leaderSilentTicks += 1;
   // Pause the timer until the vote is durable. The vote does not count before then, and a new term
   // would only restart the wait for the disk.

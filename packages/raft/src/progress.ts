@@ -181,15 +181,16 @@ export class Progress {
     return Math.min(appendBytesMax, Math.ceil(bytesMax / LEARNER_MESSAGES));
   }
 
-  tick(config: RaftConfig): void {
+  tick(config: RaftConfig, isPaused: boolean = false): void {
     if (this.state !== 'snapshot') this.ticks += 1;
     this.#markTicks += 1;
     if (!this.hasVote) this.updateInflightLimit(config);
+    this.appendsInTick = 0;
+    this.roundsInTick = 0;
+    if (isPaused) return;
     this.silentTicks += 1;
     this.appendSilentTicks += 1;
     this.probeTicks += 1;
-    this.appendsInTick = 0;
-    this.roundsInTick = 0;
   }
 
   /**

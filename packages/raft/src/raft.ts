@@ -191,6 +191,10 @@ export class Raft implements RaftCore {
     this.#state.cordoned = replicas;
   }
 
+  setPaused(replicas: ReadonlySet<ReplicaId>): void {
+    this.#state.paused = replicas;
+  }
+
   status(): RaftStatus {
     return status(this.#state);
   }
@@ -223,7 +227,9 @@ export class Raft implements RaftCore {
 
 /** One tick of the leader: CheckQuorum, transfer, heartbeats. */
 function tickLeader(state: RaftState, isBeat: boolean): void {
-  for (const progress of state.progress.values()) progress.tick(state.config);
+  for (const progress of state.progress.values()) {
+    progress.tick(state.config, state.paused.has(progress.replicaId));
+  }
   // CheckQuorum (thesis section 6.2), evaluated on every tick. The limit is the longest election
   // timeout: by then any replica that can reach a quorum has campaigned, and a short follower stall
   // causes no election.

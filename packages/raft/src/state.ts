@@ -155,6 +155,8 @@ export interface RaftState {
   readonly votes: Map<ReplicaId, boolean>;
   mayCampaign: boolean;
   cordoned: ReadonlySet<ReplicaId>;
+  /** The peers that have announced a pause, and whose silence is therefore no failure. */
+  paused: ReadonlySet<ReplicaId>;
   /** A member reported that this replica was removed. Invariant: never becomes false again. */
   gone: boolean;
 
@@ -253,6 +255,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     votes: new Map(),
     mayCampaign: true,
     cordoned: new Set(),
+    paused: new Set(),
     gone: false,
     verifiedIndex: 0,
     heldIndexes: [],

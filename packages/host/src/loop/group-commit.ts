@@ -66,6 +66,11 @@ export class GroupCommit {
     return this.#inFlight.length === 0 ? 0 : this.#nowMs() - this.#sinceMs;
   }
 
+  /** Leaves out time in which the event loop was blocked, and so could not see a write complete. */
+  excuse(ms: number): void {
+    this.#sinceMs = Math.min(this.#sinceMs + ms, this.#nowMs());
+  }
+
   get idle(): boolean {
     return this.#inFlight.length === 0 && this.#pending.length === 0;
   }

@@ -4,7 +4,7 @@
  * starts one WAL write and fsync for all groups, then applies committed entries and responds to
  * clients.
  */
-import type { InstallSnapshotRequest, SoftState } from '@cashe/raft';
+import type { InstallSnapshotRequest, ReplicaId, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { CommandPorts } from '../commands/command-ports.js';
@@ -13,6 +13,7 @@ import type {
   Clock,
   GroupNotice,
   Logger,
+  PeerIdentity,
   PeerMessage,
   ReplicaAddress,
   Scheduler,
@@ -28,6 +29,7 @@ import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 import { GroupCommit } from './group-commit.js';
 import { type HostConfig, STALL_TICKS } from './host-config.js';
+import { Pauses } from './pauses.js';
 import { TermFilter } from './term-filter.js';
 
 interface HostPorts {
@@ -43,6 +45,10 @@ interface HostPorts {
   readonly holdSplits: ReplicaContext['holdSplits'];
   /** The member records that this node has applied. */
   readonly members: () => readonly NodeRecord[];
+  /** The id of this node's meta group replica. */
+  readonly replicaId: ReplicaId;
+  /** All other nodes. */
+  readonly peers: () => readonly PeerIdentity[];
   /** Whether the replica belongs to a current or recent member. */
   readonly isKnown: (replica: ReplicaAddress) => boolean;
   readonly delaysNewReplicas: ReplicaContext['delaysNewReplicas'];
@@ -69,6 +75,7 @@ const QUIET_TURNS = 2;
 
 export class Host {
   readonly commit: GroupCommit;
+  readonly pauses: Pauses;
   readonly context: ReplicaContext;
   readonly #ports: HostPorts;
   readonly #replicas: RunningReplicas;
@@ -105,12 +112,24 @@ export class Host {
       fatal: (error) => this.fatal(error),
       forget: (replica) => this.commit.forget(replica),
     });
+    this.pauses = new Pauses({
+      config: ports.config,
+      clock: ports.clock,
+      transport: ports.transport,
+      self: ports.replicaId,
+      peers: ports.peers,
+      runIn: (group, work) => this.#replicas.one(group, work),
+      onPausedPeers: (peers) => this.#setPaused(peers.flatMap(({ replicas }) => replicas)),
+      onEnded: (pause) => this.commit.excuse(pause.durationMs),
+      wake: () => this.wake(),
+    });
     this.context = {
       config: ports.config,
       clock: ports.clock,
       log: ports.log,
       transport: ports.transport,
       commit: this.commit,
+      pauses: this.pauses,
       access: ports.access,
       commands: ports.commands ?? {},
       random: ports.random,
@@ -201,6 +220,10 @@ export class Host {
       if (group === 0) this.#ports.onNotice(message);
       return;
     }
+    if (message.kind === 'pauseNotice' || message.kind === 'pauseResponse') {
+      if (group === 0) this.pauses.receive(message);
+      return;
+    }
     this.#receiver(group, message)?.receive(message);
   }
 
@@ -239,8 +262,16 @@ export class Host {
    * start an election early.
    */
   refused({ group, replicaId }: ReplicaAddress): void {
+    if (group === 0) this.pauses.died(replicaId);
     this.#replicas.one(group, ({ raft }) => raft.forgetLeader(replicaId));
     this.wake();
+  }
+
+  #setPaused(paused: readonly ReplicaAddress[]): void {
+    for (const { group, raft } of this.replicas.values()) {
+      const peers = paused.filter((one) => one.group === group);
+      raft.setPaused(new Set(peers.map(({ replicaId }) => replicaId)));
+    }
   }
 
   // ---- one loop iteration ----
@@ -265,7 +296,8 @@ export class Host {
   #run(isImmediate: boolean): void {
     this.commit.deliver((group, step) => this.#replicas.one(group, step));
     const hasReceived = this.#replicas.each((replica) => replica.stepInbox());
-    const more = (!isImmediate && this.#maybeTick()) || hasReceived;
+    const isTickDue = !isImmediate && this.#maybeTick();
+    const more = this.pauses.step() || isTickDue || hasReceived;
     const sentEntries = this.#replicas.each((replica) => {
       replica.propose(this.#stalled);
       return replica.takeReady();
@@ -310,6 +342,7 @@ export class Host {
       this.#quietTurns = QUIET_TURNS;
       this.#setMayCampaign();
     }
+    this.pauses.tick();
     this.#watchDisk();
     this.#ticks += 1;
     const isBeat = this.replicas.size > 1 && this.#ticks % this.#ports.config.heartbeatTicks === 0;

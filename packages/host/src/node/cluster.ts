@@ -145,6 +145,8 @@ export class Cluster {
     const host: Host = new Host({
       ...ports,
       members: () => metaOf(host).store.nodes(),
+      replicaId: identity.replicaId,
+      peers: () => (cluster === undefined ? [] : cluster.#peers.others()),
       isKnown: (replica) => cluster?.knows(replica) === true,
       delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
       holdSplits: (holds) => ports.calls.holdSplits(holds),
@@ -285,9 +287,9 @@ export class Cluster {
     const { clock, transport } = this.#ports;
     const isReachable =
       reported.from === this.#identity.replicaId || transport.isConnected(address);
-    return isReachable && clock.nowMs() - reported.receivedMs <= LEADER_SILENCE_MS_MAX
-      ? leaderId
-      : 0;
+    const nowMs = clock.nowMs();
+    const isHeard = nowMs - reported.receivedMs <= LEADER_SILENCE_MS_MAX;
+    return isReachable && (isHeard || this.host.pauses.extendsDeadlines(nowMs)) ? leaderId : 0;
   }
 
   leaders(): GroupLeader[] {

@@ -12,6 +12,7 @@ import type { AccessPorts } from '../access/access-guard.js';
 import type { CommandPorts } from '../commands/command-ports.js';
 import type { GroupCommit } from '../loop/group-commit.js';
 import type { HostConfig } from '../loop/host-config.js';
+import type { Pauses } from '../loop/pauses.js';
 import type { Clock, Logger, PeerMessage, Transport } from '../ports.js';
 import type { SnapshotMarker } from '../storage-ports.js';
 import type { ActivityObserver } from '../telemetry/activity.js';
@@ -53,6 +54,7 @@ export interface ReplicaContext {
   readonly log: Logger;
   readonly transport: Pick<Transport, 'sendSnapshot' | 'forward'>;
   readonly commit: GroupCommit;
+  readonly pauses: Pick<Pauses, 'run' | 'extendsDeadlines'>;
   readonly access: AccessPorts;
   readonly commands: CommandPorts;
   readonly random: () => number;

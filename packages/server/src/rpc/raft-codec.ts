@@ -18,6 +18,7 @@ import type {
   DigestVerdict,
   EntryTrace,
   GroupNotice,
+  PauseMessage,
   ReceivedEntry,
   TracedAppend,
 } from '@cashe/host';
@@ -35,6 +36,7 @@ import { decodeForApply } from '@cashe/store';
 import { errorText } from '../net/errors.js';
 import { checkMembers, configurationCodec } from './configuration-codec.js';
 import { encodeGroupState, readGroupNotice } from './group-state-codec.js';
+import { isPauseMessage, readPauseMessage, writePauseMessage } from './pause-codec.js';
 
 /** The messages sent on the AppendEntries stream. Votes and snapshots use separate RPCs. */
 export type StreamMessage =
@@ -46,7 +48,8 @@ export type StreamMessage =
   | GoneNotice
   | DigestReport
   | DigestVerdict
-  | GroupNotice;
+  | GroupNotice
+  | PauseMessage;
 
 export interface GroupedMessage {
   readonly group: number;
@@ -82,6 +85,8 @@ const fieldOf = {
   digestReport: 10,
   digestVerdict: 11,
   groupNotice: 12,
+  pauseNotice: 20,
+  pauseResponse: 21,
 } as const satisfies Record<StreamMessage['kind'], number>;
 
 const kindNumber = { normal: 1, configuration: 2, noop: 3 } as const satisfies Record<
@@ -136,7 +141,7 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   let hello: PeerHello | undefined;
   const messages: GroupedMessage[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 18) messages.push(readGroupMessage(reader));
+    if (tag === 18 || tag === 26) messages.push(readGroupMessage(reader));
     else if (tag === 10) hello = decodeHello(reader.view());
     else reader.skip(tag);
   }
@@ -158,7 +163,9 @@ function decodeHello(bytes: Uint8Array): PeerHello {
 
 function writeGroupMessage(writer: WireWriter, group: number, message: StreamMessage): void {
   const bytesHint = frameBytesOf(message);
-  writer.begin(2, bytesHint);
+  // Pause messages have their own field, which older releases skip. An unknown kind of message in
+  // field 2 would make them close the stream.
+  writer.begin(isPauseMessage(message) ? 3 : 2, bytesHint);
   writer.uint(1, group);
   writer.uint(2, message.from);
   writer.uint(3, message.to);
@@ -205,6 +212,10 @@ function writeBody(writer: WireWriter, message: StreamMessage): void {
     case 'digestVerdict':
       writeDigest(writer, message.digest);
       writer.bool(2, message.agreed);
+      return;
+    case 'pauseNotice':
+    case 'pauseResponse':
+      writePauseMessage(writer, message);
       return;
     case 'groupNotice':
       writer.bytesAlways(1, encodeGroupState(message.about));
@@ -306,6 +317,10 @@ function readBody(reader: WireReader, tag: number, head: Head): StreamMessage {
       return readDigestMessage(reader, head, true);
     case 98:
       return { kind: 'groupNotice', ...head, about: readGroupNotice(reader) };
+    case 162:
+      return readPauseMessage(reader, 'pauseNotice', head);
+    case 170:
+      return readPauseMessage(reader, 'pauseResponse', head);
     default:
       throw new CodecError(`unknown message kind (tag ${tag})`);
   }

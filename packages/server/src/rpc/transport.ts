@@ -211,11 +211,13 @@ export class PeerTransport implements Transport {
       case 'heartbeatRequest':
       case 'digestVerdict':
       case 'groupNotice':
+      case 'pauseNotice':
         this.#request(group, message);
         return;
       case 'appendEntriesResponse':
       case 'heartbeatResponse':
       case 'digestReport':
+      case 'pauseResponse':
         this.#respond(group, message);
         return;
       case 'goneNotice':

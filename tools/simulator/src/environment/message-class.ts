@@ -44,6 +44,8 @@ export function classOf(message: PeerMessage): MessageClass {
     case 'digestVerdict':
     case 'goneNotice':
     case 'groupNotice':
+    case 'pauseNotice':
+    case 'pauseResponse':
       return 'other';
   }
 }

@@ -45,6 +45,8 @@ export class DurableStateCheck {
       case 'digestReport':
       case 'digestVerdict':
       case 'groupNotice':
+      case 'pauseNotice':
+      case 'pauseResponse':
         // These messages may be sent before their term is durable. A candidate's vote for itself is
         // checked only once it becomes leader.
         return;

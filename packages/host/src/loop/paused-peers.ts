@@ -1,0 +1,60 @@
+/** The peers that have announced a pause, by the id of their meta group replica. */
+import type { ReplicaId } from '@cashe/raft';
+import type { PeerIdentity } from '../ports.js';
+
+/** A notice counts for at most this long, whatever it says. */
+export const PAUSE_MS_MAX = 150_000;
+
+interface PausedPeer {
+  readonly peer: PeerIdentity;
+  readonly untilMs: number;
+}
+
+export class PausedPeers {
+  readonly #members: () => readonly PeerIdentity[];
+  readonly #onChange: (paused: readonly PeerIdentity[]) => void;
+  readonly #paused = new Map<ReplicaId, PausedPeer>();
+
+  constructor(
+    members: () => readonly PeerIdentity[],
+    onChange: (paused: readonly PeerIdentity[]) => void,
+  ) {
+    this.#members = members;
+    this.#onChange = onChange;
+  }
+
+  get isEmpty(): boolean {
+    return this.#paused.size === 0;
+  }
+
+  has(id: ReplicaId): boolean {
+    return this.#paused.has(id);
+  }
+
+  hasNode(nodeId: string): boolean {
+    return [...this.#paused.values()].some(({ peer }) => peer.nodeId === nodeId);
+  }
+
+  /** Ignores a node that is not a member. */
+  begin(id: ReplicaId, ms: number, nowMs: number): void {
+    const peer = this.#members().find(({ replicas }) => {
+      return replicas.some(({ group, replicaId }) => group === 0 && replicaId === id);
+    });
+    if (peer === undefined) return;
+    this.#paused.set(id, { peer, untilMs: nowMs + Math.min(ms, PAUSE_MS_MAX) });
+    this.#changed();
+  }
+
+  end(id: ReplicaId): void {
+    if (this.#paused.delete(id)) this.#changed();
+  }
+
+  expire(nowMs: number): void {
+    if (this.isEmpty) return;
+    for (const [id, { untilMs }] of this.#paused) if (untilMs <= nowMs) this.end(id);
+  }
+
+  #changed(): void {
+    this.#onChange([...this.#paused.values()].map(({ peer }) => peer));
+  }
+}
