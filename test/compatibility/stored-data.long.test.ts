@@ -1,5 +1,6 @@
 // The data directories and backups that earlier releases wrote must keep opening. Each fixture's
 // README describes how it was made. Runs on dist: build first.
+import { execFileSync } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -8,8 +9,12 @@ import { freePorts } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/cli/test/support/command.js';
-import { repositoryRoot, ServerProcess } from '../processes/support/server-process.js';
-import { expectRounds, writeRound } from './collection-rounds.js';
+import {
+  casheCommand,
+  repositoryRoot,
+  ServerProcess,
+} from '../processes/support/server-process.js';
+import { expectBulk, expectRounds, writeBulk, writeRound } from './collection-rounds.js';
 
 const fixtures = join(repositoryRoot, 'test/fixtures');
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000;
@@ -111,22 +116,8 @@ it('restores the backup, with its counters and TTLs', async () => {
   });
 });
 
-/** Writes a new fixture with the current code. */
-async function recordCollections(fixture) {
-  const recorded = join(directory, 'recorded');
-  await withNode(join(recorded, 'node'), async (cashe, endpoint, node) => {
-    await writeRound(cashe, 'early');
-    expect((await command(['backup', join(recorded, 'backup'), endpoint])).code).toBe(0);
-    await writeRound(cashe, 'tail');
-    await cashe.close();
-    await node.kill();
-  });
-  await pack(recorded, fixture);
-}
-
 it('opens a data directory and restores a backup with every type of collection', async () => {
   const fixture = 'log-format-16';
-  if (process.env['RECORD_FIXTURE'] === fixture) await recordCollections(fixture);
   const unpacked = join(directory, fixture);
   await unpack(fixture, unpacked);
   await withNode(join(unpacked, 'node'), async (cashe, endpoint) => {
@@ -135,5 +126,42 @@ it('opens a data directory and restores a backup with every type of collection',
     const restored = await command(['restore', join(unpacked, 'backup'), endpoint]);
     expect(restored).toEqual({ code: 0, text: '13 entries restored\n' });
     await expectRounds(cashe, ['early']);
+  });
+});
+
+/** Writes a new fixture with the server and the CLI that TEST_CASHE_COMMAND names. */
+async function record(fixture) {
+  const recorded = join(directory, 'recorded');
+  await withNode(join(recorded, 'node'), async (cashe, endpoint, node) => {
+    const run = (...args) => execFileSync(process.execPath, [casheCommand, ...args, endpoint]);
+    await writeRound(cashe, 'unsplit');
+    await writeBulk(cashe, 'early');
+    run('split', '0', '--into=3');
+    await writeRound(cashe, '{late}');
+    run('backup', join(recorded, 'backup'));
+    await writeRound(cashe, '{tail}');
+    await writeBulk(cashe, 'tail');
+    await cashe.close();
+    await node.kill();
+  });
+  await pack(recorded, fixture);
+}
+
+it('opens the sharded collections of 0.3.0, and restores its backup', async () => {
+  if (process.env['RECORD_FIXTURE']) await record(process.env['RECORD_FIXTURE']);
+  const unpacked = join(directory, 'release-305a2dc');
+  await unpack('release-305a2dc', unpacked);
+  expect((await command(['verify', join(unpacked, 'node')])).code).toBe(0);
+  await withNode(join(unpacked, 'node'), async (cashe, endpoint) => {
+    const { text } = await command(['groups', endpoint]);
+    expect(text).toMatch(/ 1 +0-340 .* 2 +341-681 .* 3 +682-1023 /s);
+    await expectBulk(cashe, 'early');
+    await expectBulk(cashe, 'tail');
+    await expectRounds(cashe, ['{late}', '{tail}', 'unsplit']);
+    await cashe.commands.execute(['FLUSHALL']);
+    const restored = await command(['restore', join(unpacked, 'backup'), endpoint]);
+    expect(restored).toEqual({ code: 0, text: '48 entries restored\n' });
+    await expectBulk(cashe, 'early');
+    await expectRounds(cashe, ['{late}', 'unsplit']);
   });
 });
