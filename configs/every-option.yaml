@@ -93,8 +93,9 @@ cache:
   # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 8MiB;
   # cannot be changed after bootstrap; cluster-wide, read only at bootstrap.
   max_value_bytes: 1MiB
-  # --eviction, CASHE_CACHE_EVICTION: when full: lru (evict the least recently used keys) or
-  # noeviction (reject writes); cluster-wide, read only at bootstrap.
+  # --eviction, CASHE_CACHE_EVICTION: when full: lru or allkeys-lru (evict the least recently used
+  # keys), volatile-lru (only those with a TTL) or noeviction (reject writes); cluster-wide, read
+  # only at bootstrap.
   eviction: lru
   # --default-ttl, CASHE_CACHE_DEFAULT_TTL_MS: time to live of entries that are set without one; 0
   # or none: they do not expire; cluster-wide, read only at bootstrap.

@@ -21,6 +21,7 @@ import {
   exceptionOf,
   noExceptions,
   noRoomForPrevious,
+  noRoomIn,
   notACount,
   wrongType,
 } from './sessions/results.js';
@@ -128,8 +129,10 @@ function previousRejected(index: number): OpException {
 function exceptionFor(engine: Engine, op: DecodedOp, index: number, code: Code): OpException {
   const revision = code === Code.CONDITION_FAILED ? revisionOf(engine, op) : 0;
   const exception = exceptionOf(index, code, revision);
-  const lockError = code === Code.RESOURCE_EXHAUSTED && op.lock && engine.lockError(op);
-  if (lockError) return { ...exception, message: lockError };
+  if (code === Code.RESOURCE_EXHAUSTED) {
+    const lockError = op.lock ? engine.lockError(op) : undefined;
+    return { ...exception, message: lockError ?? noRoomIn(engine.capacity.settings) };
+  }
   const isNoCount = code === Code.INVALID_ARGUMENT && op.kind === 'increment';
   return isNoCount ? { ...exception, message: notACount } : exception;
 }

@@ -61,12 +61,15 @@ function checkRecords(engine: Engine, hashSeed: number): void {
   const live = liveRecords(engine);
   const sum = new DigestSum();
   const pageBytes = new Map<number, number>();
-  let [dataBytes, heaped, ttls] = [0, 0, 0];
+  let [dataBytes, heaped, ttls, ttlDataBytes] = [0, 0, 0, 0];
   for (const record of live) {
     checkRecord(engine, record, hashSeed);
     sum.add(engine.digests.of(record));
     dataBytes += pages.dataBytes(record);
-    if (records.ttlIdOf(record) !== NONE) ttls++;
+    if (records.ttlIdOf(record) !== NONE) {
+      ttls++;
+      ttlDataBytes += engine.dataBytesOf(record);
+    }
     const page = records.pageOf(record);
     pageBytes.set(page, (pageBytes.get(page) ?? 0) + pages.itemBytes(record));
     if (ttlTable.has(records.ttlIdOf(record))) heaped++;
@@ -79,6 +82,7 @@ function checkRecords(engine: Engine, hashSeed: number): void {
   equal('charged entries', engine.capacity.entries, live.length);
   equal('bytes of keys and values', engine.capacity.dataBytes, dataBytes);
   equal('times to live', engine.capacity.ttls, ttls);
+  equal('bytes of entries with a TTL', engine.capacity.ttlDataBytes, ttlDataBytes);
   equal('TTLs in the heap', ttlTable.size, heaped);
   checkTags(engine, live);
   checkLocks(engine, live);
@@ -196,7 +200,7 @@ function checkOrder({ order, pages }: Engine, live: readonly number[]): void {
  * Returns the live records, least recently used first, after checking the LRU list's links and
  * order.
  */
-function liveRecords({ list, locks, records }: Engine): number[] {
+function liveRecords({ capacity, list, locks, records }: Engine): number[] {
   const live: number[] = [];
   let preImages = 0;
   let before = NONE;
@@ -214,8 +218,11 @@ function liveRecords({ list, locks, records }: Engine): number[] {
     before = record;
   }
   equal('pre-images', list.preImageCount, preImages);
-  const evictable = live.find((record) => !locks.has(record));
-  equal('the eviction cursor is at the first evictable record', list.coldest(), evictable ?? NONE);
+  const needsTtl = capacity.evictsOnlyTtls;
+  const victim = live.find(
+    (one) => !locks.has(one) && (!needsTtl || records.ttlIdOf(one) !== NONE),
+  );
+  equal('the eviction cursor is at the first victim', list.coldest(needsTtl), victim ?? NONE);
   return live;
 }
 

@@ -291,6 +291,7 @@ export class Store implements StateMachine {
       entries: engine.entries,
       bytes: engine.capacity.bytes,
       evictions: engine.evictions,
+      evictedCollections: engine.evictedCollections,
       expiries: engine.expiries,
       sessions: sessions.size,
       sessionBytes: sessions.bytes,

@@ -98,6 +98,8 @@ export interface StoreStats {
   readonly entries: number;
   readonly bytes: number;
   readonly evictions: number;
+  /** Evictions of collections without a TTL, since this replica was started or restored. */
+  readonly evictedCollections: number;
   readonly expiries: number;
   readonly sessions: number;
   readonly sessionBytes: number;

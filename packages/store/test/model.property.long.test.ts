@@ -96,6 +96,8 @@ describe('against a naive model', () => {
     ['with legacy entry accounting', { bytesMax: 500, entryBytes: 0 }],
     ['with noeviction and a limit of bytes', { bytesMax: 500, eviction: 'noeviction' }],
     ['with noeviction and a limit of entries', { entriesMax: 4, eviction: 'noeviction' }],
+    ['with volatile-lru and a limit of bytes', { bytesMax: 500, eviction: 'volatile-lru' }],
+    ['with volatile-lru and a limit of entries', { entriesMax: 4, eviction: 'volatile-lru' }],
   ])('%s', (_name, settings) => {
     holds(
       fc.property(steps, (log) => compare(settings, log)),

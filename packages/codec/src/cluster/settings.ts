@@ -53,6 +53,10 @@ export interface ChoiceRule<Choice extends string = string, Key = string> extend
   readonly kind: 'choice';
   readonly initial: Choice;
   readonly choices: readonly Choice[];
+  /** The log format of each choice that was added later than the setting. */
+  readonly choiceFormats?: Readonly<Record<string, number>>;
+  /** Other names that users may give for choices. */
+  readonly aliases?: Readonly<Record<string, Choice>>;
 }
 
 export interface SettingRules {
@@ -64,7 +68,7 @@ export interface SettingRules {
   readonly sessionWindow: NumberRule<'sessions.window'>;
   readonly sessionBytesMax: NumberRule<'sessions.bytes_max'>;
   readonly sessionIdleMs: NumberRule<'sessions.idle_ms'>;
-  readonly eviction: ChoiceRule<'lru' | 'noeviction', 'cache.eviction'>;
+  readonly eviction: ChoiceRule<'lru' | 'noeviction' | 'volatile-lru', 'cache.eviction'>;
   readonly defaultTtlMs: NumberRule<'cache.default_ttl_ms'>;
   readonly entryBytes: NumberRule<'cache.entry_bytes'>;
   readonly reads: ChoiceRule<'quorum' | 'lease', 'cache.reads'>;
@@ -178,7 +182,9 @@ export const settingRules: SettingRules = {
     snapshotField: 30,
     kind: 'choice',
     initial: 'lru',
-    choices: ['lru', 'noeviction'],
+    choices: ['lru', 'noeviction', 'volatile-lru'],
+    choiceFormats: { 'volatile-lru': 17 },
+    aliases: { 'allkeys-lru': 'lru' },
     about: 'What happens when the cache is full.',
   },
   defaultTtlMs: {
@@ -350,6 +356,23 @@ export function settingsFrom(numbers: Readonly<Record<SettingName, number>>): Se
 /** Returns the oldest log format that supports all of these settings. */
 export function formatOfSettings(names: readonly SettingName[]): number {
   return Math.max(1, ...names.map((name) => settingRules[name].format ?? 1));
+}
+
+/** Like `formatOfSettings`, but also considers the format that each chosen value needs. */
+export function formatOfValues(
+  names: readonly SettingName[],
+  values: { readonly [Name in SettingName]?: SettingValue | undefined },
+): number {
+  const formats = names.map((name) => {
+    const rule: SettingRule = settingRules[name];
+    return rule.kind === 'choice' ? (rule.choiceFormats?.[String(values[name])] ?? 1) : 1;
+  });
+  return Math.max(formatOfSettings(names), ...formats);
+}
+
+/** Returns the choice that `text` is another name for, or else `text` itself. */
+export function resolveAlias({ aliases = {} }: ChoiceRule, text: string): string {
+  return Object.hasOwn(aliases, text) ? aliases[text]! : text;
 }
 
 /** Returns the values of all changeable settings that the given log format supports. */

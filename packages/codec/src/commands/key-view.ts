@@ -88,7 +88,9 @@ export interface KeyView {
   chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number;
   /** The most bytes that a single key may count against `cache.max_bytes`. */
   readonly chargeMax: number;
-  /** The room that is left under `noeviction`, possibly negative. Infinity if keys are evicted. */
+  /** Whether the policy is `volatile-lru`, under which keys with a TTL take up no room. */
+  readonly evictsOnlyTtls: boolean;
+  /** The room beside the keys that cannot be evicted, possibly negative. Infinity under `lru`. */
   readonly bytesLeft: number;
   readonly entriesLeft: number;
 }

@@ -3,7 +3,12 @@
  * docs/internals.md#format-versions.
  */
 
-import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
+import {
+  changeableSettings,
+  formatOfSettings,
+  formatOfValues,
+  settingNames,
+} from '../cluster/settings.js';
 import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
 import { COMMANDS_FORMAT } from '../commands/effects.js';
 import { LARGE_FORMAT } from '../limits.js';
@@ -66,7 +71,8 @@ export function formatVersionOf(command: EntryCommand | undefined): number {
   if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
   if (command?.kind !== 'changeSettings') return 1;
   const { changes } = command;
-  return formatOfSettings(changeableSettings.filter((name) => changes[name] !== undefined));
+  const changed = changeableSettings.filter((name) => changes[name] !== undefined);
+  return formatOfValues(changed, changes);
 }
 
 const splitCommands: ReadonlySet<EntryCommand['kind']> = new Set([

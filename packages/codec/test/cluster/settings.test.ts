@@ -37,8 +37,8 @@ describe('a settings change', () => {
   });
 
   it('to an unknown choice is rejected, naming the setting', () => {
-    const unknown = Buffer.from(written.replace('1802', '1803'), 'hex');
-    expect(() => decodeEntry(unknown)).toThrow('SettingsChanges: eviction is 3');
+    const unknown = Buffer.from(written.replace('1802', '1804'), 'hex');
+    expect(() => decodeEntry(unknown)).toThrow('SettingsChanges: eviction is 4');
   });
 });
 
@@ -71,8 +71,8 @@ describe('the settings table', () => {
   });
 
   it('rejects an unknown choice', () => {
-    const numbers = { ...initialSettings, eviction: 3, reads: 1, autoSplit: 1, ttlAfterRestart: 1 };
-    expect(() => settingsFrom(numbers)).toThrow('eviction is 3, a choice that this release does');
+    const numbers = { ...initialSettings, eviction: 4, reads: 1, autoSplit: 1, ttlAfterRestart: 1 };
+    expect(() => settingsFrom(numbers)).toThrow('eviction is 4, a choice that this release does');
     expect(settingsFrom({ ...numbers, eviction: 0 }).eviction).toBe('lru');
   });
 });

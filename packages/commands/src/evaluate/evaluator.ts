@@ -16,6 +16,7 @@ import { LOGGED_READ_BYTES_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
 import type { Environment, Publication } from './environment.js';
 import { type Caller, Evaluation, ForeignSlot } from './evaluation.js';
+import { MemoryRoom } from './memory-room.js';
 import { Overlay, type Savepoint } from './overlay.js';
 
 export interface RequestBudget {
@@ -48,7 +49,6 @@ const FRAMING_BYTES = 12;
  * still succeed when there is little room for replies.
  */
 const SMALL_REPLY_BYTES = 256;
-const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 const MISROUTED =
   "CROSSSLOT the keys are in another shard than the command: list all of a script's keys in KEYS";
 /** A result lists at most this many missing scripts. */
@@ -63,15 +63,13 @@ export class Evaluator {
   readonly #environment: Environment;
   readonly #overlay: Overlay;
   readonly #evaluation: Evaluation;
-  #bytesLeft: number;
-  #entriesLeft: number;
+  readonly #memory: MemoryRoom;
 
   constructor(environment: Environment) {
     this.#environment = environment;
     this.#overlay = new Overlay(environment.view);
     this.#evaluation = new Evaluation(environment, this.#overlay);
-    this.#bytesLeft = environment.view.bytesLeft;
-    this.#entriesLeft = environment.view.entriesLeft;
+    this.#memory = new MemoryRoom(this.#overlay);
   }
 
   /** The work done so far, in steps of about 0.2 µs. */
@@ -136,9 +134,10 @@ export class Evaluator {
         overlay.rollBack(savepoint);
         break;
       }
-      if (!this.#hasMemory(savepoint)) {
+      const outOfMemory = this.#memory.reserve(savepoint);
+      if (outOfMemory !== undefined) {
         overlay.rollBack(savepoint);
-        reply = encodeReply(errorReply(OUT_OF_MEMORY), protocol);
+        reply = encodeReply(errorReply(outOfMemory), protocol);
       }
       if (this.#evaluation.spansSlots) this.#environment.onSpannedSlots?.();
       bytes += Math.max(unitBytes, FRAMING_BYTES + reply.length);
@@ -191,21 +190,6 @@ export class Evaluator {
     return effects.length === effectCount + 1
       ? effects[effectCount]!
       : effects.slice(effectCount).join('');
-  }
-
-  /**
-   * Under `noeviction`, reserves the memory for the writes since the savepoint. Returns false if
-   * too little is left.
-   */
-  #hasMemory(savepoint: Savepoint): boolean {
-    if (this.#bytesLeft === Number.POSITIVE_INFINITY) return true;
-    if (this.#overlay.effects.length === savepoint.effectCount) return true;
-    const { bytes, entries } = this.#overlay.growthSince(savepoint);
-    if (bytes > 0 && bytes > this.#bytesLeft) return false;
-    if (entries > 0 && entries > this.#entriesLeft) return false;
-    this.#bytesLeft -= bytes;
-    this.#entriesLeft -= entries;
-    return true;
   }
 
   /** Caches a script source. If it cannot be loaded, the command that needs it gets NOSCRIPT. */

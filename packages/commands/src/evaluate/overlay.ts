@@ -162,29 +162,26 @@ export class Overlay {
   }
 
   /**
-   * Returns how much the writes since the savepoint add to the cache. The memory that a flush frees
-   * is not counted, because the store reclaims it gradually.
+   * Visits each key that was written since the savepoint, with its value then and now. Returns the
+   * memory for the tags that those writes add.
    */
-  growthSince(savepoint: Savepoint): { readonly bytes: number; readonly entries: number } {
+  forEachChange(
+    savepoint: Savepoint,
+    visit: (key: Bytes, before: StoredValue | undefined, after: StoredValue | undefined) => void,
+  ): number {
     const seen = new Set<Bytes>();
-    let bytes = 0;
-    let entries = 0;
+    let tagBytes = 0;
     for (let at = savepoint.undoCount; at < this.#undo.length; at++) {
       const undo = this.#undo[at]!;
       if (undo.key === undefined) continue;
-      bytes += undo.tagBytes;
+      tagBytes += undo.tagBytes;
       if (seen.has(undo.key)) continue;
       const { key, previous } = undo;
       seen.add(key);
       const before = previous === undefined ? this.view.lookup(key, false) : previous;
-      const after = this.#written.get(key);
-      // Count the memory overhead of a TTL only for a new key, so that EXPIRE works in a full
-      // cache, as the `touch` op does.
-      if (before) bytes -= this.view.chargeOf(key, before.dataBytes, false);
-      if (after) bytes += this.view.chargeOf(key, after.dataBytes, !before && after.expireAtMs > 0);
-      entries += (after ? 1 : 0) - (before ? 1 : 0);
+      visit(key, before ?? undefined, this.#written.get(key) ?? undefined);
     }
-    return { bytes, entries };
+    return tagBytes;
   }
 
   #isFlushed(database: number): boolean {

@@ -339,6 +339,23 @@ describe('without eviction', () => {
   });
 });
 
+describe('under volatile-lru', () => {
+  const full = errorWith(/^OOM.*without a TTL/);
+  const view = { bytesLeft: 150, evictsOnlyTtls: true };
+
+  it('keys with a TTL take no room, but each must fit beside those without one', () => {
+    const large = `SET c ${'x'.repeat(100)} EX 9`;
+    const writes = ['SET a 1 EX 9', 'SET b 1 EX 9', large, 'SET p 1', 'SET d 1 EX 9'];
+    const replies = round(serverWith({ view }), ...writes);
+    expect(replies).toEqual([OK_REPLY, OK_REPLY, full, OK_REPLY, full]);
+  });
+
+  it('EXPIRE frees the room of a key, and PERSIST takes it', () => {
+    const server = serverWith({ view: { ...view, bytesLeft: 0 } }, 'SET a 1', 'SET b 1 EX 9');
+    expect(round(server, 'PERSIST b', 'EXPIRE a 9', 'PERSIST b')).toEqual([full, 1, 1]);
+  });
+});
+
 describe('a key larger than its shard', () => {
   it('is rejected', () => {
     const server = serverWith({ view: { chargeMax: 100 } });

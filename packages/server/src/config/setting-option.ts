@@ -5,12 +5,14 @@ import {
   type ChangeableSetting,
   type ChoiceRule,
   type NumberRule,
+  resolveAlias,
   type SettingName,
   type SettingRule,
   type SettingRules,
   type Settings,
   settingRules,
 } from '@cashe/codec';
+import { z } from 'zod';
 import type { OptionSpec } from './option.js';
 import { bytes, bytesText, integer, keyspaceEvents, keyspaceEventsText, oneOf } from './values.js';
 
@@ -37,8 +39,12 @@ export function settingOption<Name extends SettingName>(name: Name): SettingOpti
   return option as SettingOption<Settings[Name]>;
 }
 
-function choiceOption({ choices, initial }: ChoiceRule): SettingOption<string> {
-  return { schema: oneOf(choices), fallback: initial, replicated: true };
+function choiceOption(rule: ChoiceRule): SettingOption<string> {
+  const schema = z.preprocess(
+    (word) => (typeof word === 'string' ? resolveAlias(rule, word) : word),
+    oneOf(rule.choices),
+  );
+  return { schema, fallback: rule.initial, replicated: true };
 }
 
 function numberOption({ kind, initial, none, ...range }: NumberRule): SettingOption<number> {

@@ -191,7 +191,13 @@ export class NodeRuntime implements RunningNode {
     const tls = portTls(options.tls, material);
     const relay: Relay = (...args) => this.#transport.relay(...args);
     const cluster = (): Cluster | undefined => this.#cluster;
-    const { activity, overview } = createOverview({ calls: this.#calls, sources, relay, cluster });
+    const { activity, overview } = createOverview({
+      calls: this.#calls,
+      sources,
+      relay,
+      cluster,
+      log,
+    });
     this.#activity = activity;
     this.#overview = overview;
     const dispatcher = this.#dispatcher;

@@ -73,7 +73,9 @@ export function changesOf(message: ChangesMessage): SettingsChanges {
     if (value !== undefined) return [[name, value]];
     const choices = rule.kind === 'choice' ? rule.choices : [];
     const prefix = name.replace(/[A-Z]/g, '_$&');
-    const known = choices.map((choice) => `${prefix}_${choice}`.toUpperCase()).join(' and ');
+    const known = choices
+      .map((choice) => `${prefix}_${choice.replace('-', '_')}`.toUpperCase())
+      .join(' and ');
     throw new CodecError(`${name} is ${number}; ${known} are allowed`);
   });
   return Object.fromEntries(provided);

@@ -107,7 +107,10 @@ describe('an invalid file is rejected with a one-line error', () => {
       /^x\.yaml:2: cache\.capacity: must be an integer from 0 .*not -3$/,
     ],
     ['cache:\n  capacity: 1.5\n', /not 1\.5$/],
-    ['cache:\n  eviction: LRU\n', /cache\.eviction: must be one of lru, noeviction, not "LRU"$/],
+    [
+      'cache:\n  eviction: LRU\n',
+      /cache\.eviction: must be one of lru, noeviction, volatile-lru, not "LRU"$/,
+    ],
     ['cache:\n  eviction:\n', /not null$/],
     ['cache:\n  max_bytes: 1MB\n', /256MiB \(KiB, MiB, GiB\), not "1MB"$/],
     ['listen:\n  client: 3000\n', /^x\.yaml:2: listen\.client: must be HOST:PORT, not 3000$/],

@@ -478,6 +478,7 @@ const groupView: GroupView = {
     expiries: 5,
     sessions: 6,
     sessionBytes: 7,
+    evictedCollections: 0,
     revision: 8,
     clusterTimeMs: 9,
   },

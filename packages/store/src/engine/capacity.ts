@@ -18,6 +18,8 @@ export class Capacity {
   dataBytes = 0;
   /** Number of entries with a TTL. */
   ttls = 0;
+  /** Bytes of the keys, values and elements of the entries with a TTL. */
+  ttlDataBytes = 0;
   /** Bytes that invalidation tags and their links to records count against `bytesMax`. */
   tagBytes = 0;
   /** Bytes that the elements of large collections count against `bytesMax`. */
@@ -70,11 +72,11 @@ export class Capacity {
   }
 
   /**
-   * The limit on all locks together: half of the cache, and at most LOCKS_MAX. Under `noeviction`,
-   * locks cannot displace other entries, so only LOCKS_MAX applies.
+   * The limit on all locks together: half of the cache, and at most LOCKS_MAX. Under the other
+   * policies than `lru`, any key can stay in the cache like a lock, so only LOCKS_MAX applies.
    */
   get lockQuota(): { readonly entries: number; readonly bytes: number } {
-    if (!this.isEvicting) return { entries: LOCKS_MAX, bytes: Number.POSITIVE_INFINITY };
+    if (!this.evictsAnyKey) return { entries: LOCKS_MAX, bytes: Number.POSITIVE_INFINITY };
     const entries = Math.min(LOCKS_MAX, Math.max(1, half(entriesMaxOf(this.current))));
     return { entries, bytes: half(this.current.bytesMax) };
   }
@@ -90,7 +92,7 @@ export class Capacity {
   }
 
   private reserveForLocks(): void {
-    const { entries, dataBytes } = this.isEvicting ? this.locks : { entries: 0, dataBytes: 0 };
+    const { entries, dataBytes } = this.evictsAnyKey ? this.locks : { entries: 0, dataBytes: 0 };
     const bytes = countedBytes(this.current, dataBytes, entries, entries);
     this.reservedEntries = Math.min(entries, half(entriesMaxOf(this.current)));
     this.reservedBytes = Math.min(bytes, half(this.current.bytesMax));
@@ -106,7 +108,7 @@ export class Capacity {
 
   /** Whether a limit was lowered and eviction has not yet caught up with it. */
   get isShrinking(): boolean {
-    return this.isEvicting && !this.isWithin;
+    return this.canEvict && !this.isWithin;
   }
 
   get isWithin(): boolean {
@@ -116,7 +118,7 @@ export class Capacity {
 
   /** Whether an op has to evict. */
   get isExceeded(): boolean {
-    if (this.current.eviction !== 'lru') return false;
+    if (!this.canEvict) return false;
     return this.chargedBytes > this.bytesLimit || this.chargedEntries > this.entriesLimit;
   }
 
@@ -129,42 +131,76 @@ export class Capacity {
     this.bytesLimit = Math.max(this.current.bytesMax, this.chargedBytes);
   }
 
-  add(dataBytes: number, hasTtl: boolean): void {
+  /** `treeBytes` matters only with a TTL: `Collections` keeps the total of all trees. */
+  add(dataBytes: number, hasTtl: boolean, treeBytes: number): void {
     this.entries++;
     this.dataBytes += dataBytes;
-    if (hasTtl) this.ttls++;
+    if (!hasTtl) return;
+    this.ttls++;
+    this.ttlDataBytes += dataBytes + treeBytes;
   }
 
-  remove(dataBytes: number, hasTtl: boolean): void {
+  remove(dataBytes: number, hasTtl: boolean, treeBytes: number): void {
     this.entries--;
     this.dataBytes -= dataBytes;
-    if (hasTtl) this.ttls--;
+    if (!hasTtl) return;
+    this.ttls--;
+    this.ttlDataBytes -= dataBytes + treeBytes;
   }
 
-  get isEvicting(): boolean {
+  /** Whether the policy is `lru`. */
+  get evictsAnyKey(): boolean {
     return this.current.eviction === 'lru';
   }
 
-  /**
-   * Whether the entry would fit if everything except locks were evicted. Always true under
-   * `noeviction`.
-   */
-  keeps(dataBytes: number, hasTtl: boolean): boolean {
-    const roomBytes = this.current.bytesMax - this.reservedBytes;
-    return !this.isEvicting || recordBytes(this.current, dataBytes, hasTtl) <= roomBytes;
+  /** Whether the policy is `volatile-lru`. */
+  get evictsOnlyTtls(): boolean {
+    return this.current.eviction === 'volatile-lru';
+  }
+
+  private get canEvict(): boolean {
+    return this.evictsAnyKey || (this.evictsOnlyTtls && this.ttls > this.locks.entries);
+  }
+
+  /** The entries that eviction cannot free. */
+  get pinnedEntries(): number {
+    if (this.evictsAnyKey) return this.reservedEntries;
+    return this.evictsOnlyTtls ? this.entries - this.ttls + this.locks.entries : this.entries;
   }
 
   /**
-   * Whether a write fits under `noeviction`, where an expired record counts until it is removed.
-   * `oldBytes` is the size of the overwritten entry, or 0 for a new key.
+   * The bytes that eviction cannot free. Under `volatile-lru` they include all tags, because keys
+   * with and without a TTL may share one.
    */
-  admits(dataBytes: number, hasTtl: boolean, oldBytes: number): boolean {
+  get pinnedBytes(): number {
+    if (this.evictsAnyKey) return this.reservedBytes;
+    if (!this.evictsOnlyTtls) return this.bytes;
+    const count = this.ttls - this.locks.entries;
+    const dataBytes = this.ttlDataBytes - this.locks.dataBytes;
+    return this.bytes - countedBytes(this.current, dataBytes, count, count);
+  }
+
+  /**
+   * Whether the entry would fit under `lru` if everything except locks were evicted. Always true
+   * under the other policies.
+   */
+  keeps(dataBytes: number, hasTtl: boolean): boolean {
+    const roomBytes = this.current.bytesMax - this.reservedBytes;
+    return !this.evictsAnyKey || recordBytes(this.current, dataBytes, hasTtl) <= roomBytes;
+  }
+
+  /**
+   * Whether a write fits beside the pinned entries, under another policy than `lru`. An expired
+   * record counts until it is removed. `oldBytes` is the size of the overwritten entry, or 0 for a
+   * new key, and `oldPinnedBytes` is its part of `pinnedBytes`.
+   */
+  admits(dataBytes: number, hasTtl: boolean, oldBytes: number, oldPinnedBytes: number): boolean {
     const { bytesMax, entriesMax } = this.current;
     const bytes = recordBytes(this.current, dataBytes, hasTtl);
     if (bytes > bytesMax) return false;
-    if (this.isEvicting || bytes <= oldBytes) return true;
-    if (this.bytes - oldBytes + bytes > bytesMax) return false;
-    return oldBytes > 0 || entriesMax === 0 || this.entries < entriesMax;
+    if (bytes <= oldBytes) return true;
+    if (this.pinnedBytes - oldPinnedBytes + bytes > bytesMax) return false;
+    return oldBytes > 0 || entriesMax === 0 || this.pinnedEntries < entriesMax;
   }
 }
 

@@ -22,6 +22,7 @@ import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import {
   FLUSH_VISITS_PER_ENTRY_MAX,
+  PINNED_SKIPS_PER_ENTRY_MAX,
   PRE_IMAGES_PER_ENTRY_MAX,
   VALUES_MOVED_PER_ENTRY_MAX,
 } from '../limits.js';
@@ -59,6 +60,8 @@ export class Engine {
   revision = 0;
   evictions = 0;
   expiries = 0;
+  /** Evicted collections that had no TTL. Only for monitoring: snapshots do not include it. */
+  evictedCollections = 0;
   readonly capacity: Capacity;
   readonly records: Records = new Records();
   readonly pages: Pages = new Pages(this.records);
@@ -224,10 +227,12 @@ export class Engine {
     const hasTtl = this.willExpire(isDue ? NONE : old, write);
     const countedBytes = dataBytes + this.tagBytes(isDue ? NONE : old, write);
     if (write.lock && this.lockError(write) !== undefined) return Code.RESOURCE_EXHAUSTED;
-    const isAdmitted = capacity.isEvicting
-      ? write.lock || capacity.keeps(countedBytes, hasTtl)
-      : capacity.admits(countedBytes, hasTtl, old === NONE ? 0 : this.bytesOf(old));
-    if (!isAdmitted && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
+    if (!this.inTransaction) {
+      const isAdmitted = capacity.evictsAnyKey
+        ? write.lock || capacity.keeps(countedBytes, hasTtl)
+        : capacity.admits(countedBytes, hasTtl, this.bytesOf(old), this.pinnedBytesOf(old));
+      if (!isAdmitted) return Code.RESOURCE_EXHAUSTED;
+    }
     this.beginChange();
     if (isDue) {
       this.expire(old);
@@ -245,7 +250,7 @@ export class Engine {
     } else {
       this.overwrite(old, write, content);
     }
-    capacity.add(dataBytes, hasTtl);
+    capacity.add(dataBytes, hasTtl, content?.tree?.bytes ?? 0);
     this.keyListener?.('set', write, this.inEffects);
     this.makeRoom();
     return Code.OK;
@@ -419,11 +424,12 @@ export class Engine {
   }
 
   /**
-   * Does a bounded amount of housekeeping per log entry: resetting TTLs after a restart, freeing
-   * what snapshots retained, and compacting pages.
+   * Does a bounded amount of housekeeping per log entry: resetting TTLs after a restart, finding
+   * the next eviction victim ahead of need, freeing what snapshots retained, and compacting pages.
    */
   maintain(): void {
     if (this.restart.isInProgress) this.restart.walk();
+    if (this.capacity.evictsOnlyTtls) this.list.coldest(true, PINNED_SKIPS_PER_ENTRY_MAX);
     this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
     if (this.isHolding && !this.list.isSealed && this.list.preImageCount === 0) {
       this.isHolding = false;
@@ -463,7 +469,7 @@ export class Engine {
     if (!this.databases.isFlushed(record)) this.slotCounts.change(restored, 1);
     records.renew(record, restored.revision, this.hash.high, this.hash.low);
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
-    this.capacity.add(dataBytes, restored.expireAtMs !== 0);
+    this.capacity.add(dataBytes, restored.expireAtMs !== 0, content?.tree?.bytes ?? 0);
     if (restored.expireAtMs !== 0) {
       const ttlId = ttlTable.create(record, restored.ttlMs, restored.expireAtMs);
       records.setTtlId(record, ttlId);
@@ -488,7 +494,7 @@ export class Engine {
       // Without a TTL the key stops being a lock, or it would occupy the lock quota forever.
       if (ttlMs === 0) this.locks.remove(record);
       this.setTtl(record, ttlMs, 0);
-      this.capacity.add(this.pages.dataBytes(record), ttlMs > 0);
+      this.capacity.add(this.pages.dataBytes(record), ttlMs > 0, this.collections.bytesOf(record));
     } else if (awaited) this.restart.settle(record);
     this.digests.add(record);
   }
@@ -599,8 +605,8 @@ export class Engine {
 
   /**
    * Reclaims an expired record if there is one, otherwise evicts the least recently used record
-   * that is not a lock. The record just written is never evicted: it is the newest, and
-   * `Capacity.keeps` has checked that it fits. An op evicts only to make room for what it adds, so
+   * that the policy allows. The record just written is not evicted: it is the newest, and
+   * `Capacity` has checked that it fits. An op evicts only to make room for what it adds, so
    * the size limit of a log entry also bounds this work.
    */
   private evictOne(): void {
@@ -609,7 +615,7 @@ export class Engine {
       this.expire(gone);
       return;
     }
-    const victim = this.list.coldest();
+    const victim = this.list.coldest(this.capacity.evictsOnlyTtls);
     if (victim === NONE)
       throw new StateMachineError('the cache exceeds its limits but has no key to evict');
     if (this.databases.isFlushed(victim)) {
@@ -617,6 +623,9 @@ export class Engine {
       return;
     }
     this.evictions++;
+    if (this.records.typeOf(victim) !== STRING_TYPE && !this.hasTtl(victim)) {
+      this.evictedCollections++;
+    }
     this.removeAt(victim, this.victims.hashOf(victim), 'evict');
   }
 
@@ -646,6 +655,7 @@ export class Engine {
     this.list.detach(record);
     const { arePlain } = this.records;
     const ttlId = arePlain ? NONE : this.records.ttlIdOf(record);
+    const treeBytes = ttlId === NONE ? 0 : this.collections.bytesOf(record);
     if (ttlId !== NONE) this.ttlTable.release(ttlId);
     if (ttlId !== NONE) this.locks.remove(record);
     if (!arePlain) {
@@ -653,7 +663,7 @@ export class Engine {
       this.collections.replace(record, undefined);
       this.databases.removed(record);
     }
-    this.capacity.remove(this.pages.release(record), ttlId !== NONE);
+    this.capacity.remove(this.pages.release(record), ttlId !== NONE, treeBytes);
     this.records.release(record);
   }
 
@@ -685,13 +695,25 @@ export class Engine {
     if (content !== undefined) hashContent(this.hash, content);
   }
 
-  private bytesOf(record: number): number {
+  /** Returns the record's part of `Capacity.pinnedBytes`, under another policy than `lru`. */
+  pinnedBytesOf(record: number): number {
+    if (record === NONE) return 0;
+    if (!this.capacity.evictsOnlyTtls || this.locks.has(record)) return this.bytesOf(record);
+    if (this.hasTtl(record)) return 0;
+    return recordBytes(this.capacity.settings, this.dataBytesOf(record), false);
+  }
+
+  /** Returns the bytes that the record counts against the cache limit; 0 for NONE. */
+  bytesOf(record: number): number {
+    if (record === NONE) return 0;
     const { settings } = this.capacity;
     const tagBytes = this.tags.bytesOfRecord(record);
     return recordBytes(settings, this.dataBytesOf(record) + tagBytes, this.hasTtl(record));
   }
 
   private discount(record: number): void {
-    this.capacity.remove(this.pages.dataBytes(record), this.hasTtl(record));
+    const hasTtl = this.hasTtl(record);
+    const treeBytes = hasTtl ? this.collections.bytesOf(record) : 0;
+    this.capacity.remove(this.pages.dataBytes(record), hasTtl, treeBytes);
   }
 }

@@ -75,14 +75,19 @@ class EngineView implements KeyView {
     return settings.bytesMax - reservedBytes;
   }
 
+  get evictsOnlyTtls(): boolean {
+    return this.engine.capacity.evictsOnlyTtls;
+  }
+
   get bytesLeft(): number {
-    const { capacity } = this.engine;
-    return capacity.isEvicting ? Infinity : capacity.settings.bytesMax - capacity.bytes;
+    const { evictsAnyKey, pinnedBytes, settings } = this.engine.capacity;
+    return evictsAnyKey ? Infinity : settings.bytesMax - pinnedBytes;
   }
 
   get entriesLeft(): number {
-    const { entries, isEvicting, settings } = this.engine.capacity;
-    return isEvicting || settings.entriesMax === 0 ? Infinity : settings.entriesMax - entries;
+    const { evictsAnyKey, pinnedEntries, settings } = this.engine.capacity;
+    const { entriesMax } = settings;
+    return evictsAnyKey || entriesMax === 0 ? Infinity : entriesMax - pinnedEntries;
   }
 
   private isLive(record: number): boolean {

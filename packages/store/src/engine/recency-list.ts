@@ -36,11 +36,12 @@ export class RecencyList {
   private head: number = NONE;
   private tail: number = NONE;
   /**
-   * Where the search for an eviction victim starts. Every live record before it is a lock. A record
-   * stops being a lock only when it moves to the most recently used end, so no lock is skipped
-   * twice.
+   * Where the search for an eviction victim starts. Every live record before it is pinned: it is a
+   * lock or, if `needsTtl`, has no TTL. That changes only when a record moves to the most recently
+   * used end, so no record is skipped twice.
    */
   private coldestCursor: number = NONE;
+  private needsTtl = false;
   private sealing = false;
   /** Identifies the current snapshot. Restarts at 1 whenever no pre-images remain. */
   private sealNumber = 0;
@@ -87,13 +88,23 @@ export class RecencyList {
     return this.records.word(record, NEXT);
   }
 
-  /** The least recently used live record that is not a lock. */
-  coldest(): number {
+  /**
+   * Returns the least recently used live record that is not a lock and, with `needsTtl`, has a TTL.
+   * With `skipsMax`, the search may stop at a pinned record, and the next call resumes there.
+   */
+  coldest(needsTtl: boolean, skipsMax: number = Number.POSITIVE_INFINITY): number {
+    if (this.needsTtl && !needsTtl) this.coldestCursor = this.head;
+    this.needsTtl = needsTtl;
     if (this.preImageCount > 0) this.coldestCursor = this.liveFrom(this.coldestCursor);
-    while (this.locks.has(this.coldestCursor)) {
+    for (let skips = 0; this.isPinned(this.coldestCursor) && skips < skipsMax; skips++) {
       this.coldestCursor = this.liveFrom(this.next(this.coldestCursor));
     }
     return this.coldestCursor;
+  }
+
+  private isPinned(record: number): boolean {
+    if (this.needsTtl && record !== NONE && this.records.ttlIdOf(record) === NONE) return true;
+    return this.locks.has(record);
   }
 
   /** Links a record at the most recently used end, with a new sequence number (stamp). */

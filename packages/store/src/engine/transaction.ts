@@ -19,7 +19,7 @@ import {
 } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
 import { recordBytes } from '../record-bytes.js';
-import { noRoom, notACount, wrongType } from '../sessions/results.js';
+import { noRoomIn, notACount, wrongType } from '../sessions/results.js';
 import type { Engine } from './engine.js';
 import { countedBy, countWrite, executeWrite, serveRead, sumOf } from './ops.js';
 import { Counter, NONE, STRING_TYPE } from './records.js';
@@ -106,51 +106,55 @@ interface Change {
   readonly index: number;
   readonly before: number;
   readonly after: number;
+  /** The part of `before` that `Capacity.pinnedBytes` includes and that the write replaces. */
+  readonly pinned: number;
 }
 
 function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'index'> {
-  const { capacity, records, tags } = engine;
+  const { capacity, tags } = engine;
   const record = engine.find(write, engine.nowMs);
   // An expired record still occupies memory, which overwriting it frees.
   const old = kind === 'set' || kind === 'increment' ? engine.stored(write) : record;
   const sizeOf = (dataBytes: number, hasTtl: boolean): number =>
     recordBytes(capacity.settings, dataBytes, hasTtl);
-  const oldBytes = old === NONE ? 0 : engine.dataBytesOf(old) + tags.bytesOfRecord(old);
-  const before = old === NONE ? 0 : sizeOf(oldBytes, records.ttlIdOf(old) !== NONE);
-  if (kind === 'delete' || old === NONE) {
-    if (kind === 'delete' || kind === 'touch') return { before, after: 0 };
-  } else if (kind === 'touch') {
-    // Under `noeviction` a touch is never rejected for lack of space.
-    return { before, after: capacity.isEvicting ? sizeOf(oldBytes, write.ttlMs > 0) : before };
+  const before = engine.bytesOf(old);
+  const pinned = capacity.evictsAnyKey ? 0 : engine.pinnedBytesOf(old);
+  if (kind === 'delete' || (kind === 'touch' && old === NONE)) return { before, pinned, after: 0 };
+  if (kind === 'touch') {
+    // Only `lru` rejects a touch for lack of space.
+    const oldBytes = engine.dataBytesOf(old) + tags.bytesOfRecord(old);
+    const after = capacity.evictsAnyKey ? sizeOf(oldBytes, write.ttlMs > 0) : before;
+    return { before, pinned, after };
   }
   const { keyStart, keyEnd, valueStart, valueEnd } = write;
   const bytes = keyEnd - keyStart + valueEnd - valueStart + engine.tagBytes(record, write);
-  return { before, after: sizeOf(bytes, engine.willExpire(record, write)) };
+  return { before, pinned, after: sizeOf(bytes, engine.willExpire(record, write)) };
 }
 
 /**
- * Checks that the writes fit. With eviction, they must all fit in addition to the locks. Without
- * it, they must fit in addition to all other keys, unless they do not increase usage.
+ * Checks that all writes fit beside the keys that cannot be evicted. Under other policies than
+ * `lru`, writes that do not increase usage always fit.
  */
 function capacityRejection({ capacity }: Engine, changes: readonly Change[]): Refusal | undefined {
   const { bytesMax, entriesMax } = capacity.settings;
   const [before, after] = [tallyOf(changes, 'before'), tallyOf(changes, 'after')];
   const grows = after.entries > before.entries || after.bytes > before.bytes;
-  if (!capacity.isEvicting && !grows) return undefined;
-  let bytes = capacity.isEvicting ? capacity.reservedBytes : capacity.bytes - before.bytes;
-  let entries = capacity.isEvicting ? capacity.reservedEntries : capacity.entries - before.entries;
+  if (!capacity.evictsAnyKey && !grows) return undefined;
+  const replaced = tallyOf(changes, 'pinned');
+  let bytes = capacity.pinnedBytes - replaced.bytes;
+  let entries = capacity.pinnedEntries - replaced.entries;
   const last = changes.find((change) => {
     bytes += change.after;
     if (change.after > 0) entries++;
     return bytes > bytesMax || (entriesMax > 0 && entries > entriesMax);
   });
   if (last === undefined) return undefined;
-  return { index: last.index, code: Code.RESOURCE_EXHAUSTED, why: noRoom };
+  return { index: last.index, code: Code.RESOURCE_EXHAUSTED, why: noRoomIn(capacity.settings) };
 }
 
 function tallyOf(
   changes: readonly Change[],
-  when: 'before' | 'after',
+  when: 'before' | 'after' | 'pinned',
 ): { readonly bytes: number; readonly entries: number } {
   const sizes = changes.map((change) => change[when]).filter((size) => size > 0);
   return { bytes: sizes.reduce((sum, size) => sum + size, 0), entries: sizes.length };

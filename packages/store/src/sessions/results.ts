@@ -1,4 +1,4 @@
-import { Code, type OpException } from '@cashe/codec';
+import { Code, type OpException, type Settings } from '@cashe/codec';
 import type { BatchResponse } from '../types.js';
 
 /**
@@ -6,7 +6,13 @@ import type { BatchResponse } from '../types.js';
  */
 export const noExceptions: readonly OpException[] = Object.freeze([]);
 
-export const noRoom = 'the cache has no room for it';
+const noRoom = 'the cache has no room for it';
+
+/** Says why a write does not fit. */
+export function noRoomIn({ eviction }: Settings): string {
+  if (eviction !== 'volatile-lru') return noRoom;
+  return `${noRoom}, and volatile-lru evicts only keys with a TTL: raise its limits or delete keys`;
+}
 
 /**
  * The messages in this file are cached in sessions and hashed into the state digest. Changing one

@@ -79,13 +79,14 @@ function abortImport({ engine, slots }: Importer): void {
 
 /**
  * Imports a collection, or an edit of one that was imported earlier. Returns false if the
- * collection to edit is missing, which means that it expired. A group that evicts cannot tell the
- * difference, and counts it as evicted.
+ * collection to edit is missing, which means that it expired. A group that may evict the key cannot
+ * tell the difference, and counts it as evicted.
  */
 function takeCollection(engine: Engine, key: MovedKey, sourceMs: number): boolean {
   const record = key.isEdit ? engine.stored(key) : NONE;
   if (key.isEdit && (record === NONE || engine.records.typeOf(record) === STRING_TYPE)) {
-    return engine.capacity.isEvicting && engine.evictions > 0;
+    const { evictsAnyKey, evictsOnlyTtls } = engine.capacity;
+    return (evictsAnyKey || (evictsOnlyTtls && key.ttlMs > 0)) && engine.evictions > 0;
   }
   const elements = key.isEdit ? engine.editable(record).toStored() : ElementTree.stored();
   const { deleted } = key;

@@ -4,7 +4,7 @@ import {
   createWriter,
   formatOfGroups,
   formatOfNodes,
-  formatOfSettings,
+  formatOfValues,
   type Settings,
   SLOTS_FORMAT,
   settingsInUse,
@@ -164,7 +164,7 @@ function headerOf(source: SealSource): SnapshotHeader {
     // Declare the oldest sufficient format, so that nodes on an older release can read it too.
     formatVersion: Math.max(
       source.barred().length > 0 ? 2 : 1,
-      formatOfSettings(settingsInUse(settings)),
+      formatOfValues(settingsInUse(settings), settings),
       formatOfGroups(genesis.groupCount),
       isInitial(source) ? 1 : SLOTS_FORMAT,
       source.slots.state.grant === undefined ? 1 : COMMANDS_FORMAT,

@@ -65,8 +65,8 @@ describe('settings of earlier releases', () => {
     expect(snapshot).toContain(`${inHeader}20f00101`);
     const restored = restore([Buffer.from(snapshot, 'hex')], 0);
     expect(restored.settings()).toEqual(driver.machine.settings());
-    const third = snapshot.replace(`${inHeader}20f00101`, `${inHeader}20f00102`);
-    expect(() => restore([Buffer.from(third, 'hex')], 0)).toThrow('eviction is 3, a choice that');
+    const unknown = snapshot.replace(`${inHeader}20f00101`, `${inHeader}20f00103`);
+    expect(() => restore([Buffer.from(unknown, 'hex')], 0)).toThrow('eviction is 4, a choice that');
   });
 });
 

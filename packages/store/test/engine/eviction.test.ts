@@ -1,9 +1,18 @@
 /** Capacity limits, eviction and LRU order. */
-import { Code, DecodedOp, keySpanOf, keyText, opFor, RECENCY_HINTS_MAX } from '@cashe/codec';
+import {
+  Code,
+  DecodedOp,
+  formatVersionOf,
+  keySpanOf,
+  keyText,
+  opFor,
+  RECENCY_HINTS_MAX,
+  type SettingsChanges,
+} from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { checkInvariants, EXPIRE_PER_ENTRY_MAX, RecencyHints } from '../../src/index.js';
-import { counted, Driver, setOp } from '../support/driver.js';
+import { counted, Driver, restore, sealed, setOp } from '../support/driver.js';
 import { holds } from '../support/holds.js';
 
 const getOp = (key: string): DecodedOp => DecodedOp.of(opFor.get(key));
@@ -89,6 +98,54 @@ describe('lru', () => {
     expect(exceptions).toMatchObject([{ index: 0, code: Code.RESOURCE_EXHAUSTED }]);
     expect(driver.machine.stats()).toEqual({ ...before, sessionBytes: expect.any(Number) });
     expect(driver.get('a')).toBe('old');
+  });
+});
+
+describe('volatile-lru', () => {
+  const HOUR_MS = 3_600_000;
+  const held = (driver: Driver, keys: string): string =>
+    [...keys].filter((key) => driver.get(key) !== undefined).join('');
+  const change = (driver: Driver, changes: SettingsChanges) =>
+    driver.command({ kind: 'changeSettings', changes, revision: 0 });
+
+  it('evicts the coldest key with a TTL, and names the cause when none is left', () => {
+    const driver = new Driver({ eviction: 'volatile-lru', entriesMax: 3 });
+    driver.write([setOp('p', '1'), setOp('a', '1', HOUR_MS), setOp('b', '1', HOUR_MS)]);
+    driver.write([setOp('q', '1')], { recencyHints: [keySpanOf('a')] });
+    expect(held(driver, 'pqab')).toBe('pqa');
+    driver.set('r', '1');
+    expect(driver.set('c', '1', HOUR_MS).exceptions).toMatchObject([
+      { code: Code.RESOURCE_EXHAUSTED, message: expect.stringContaining('only keys with a TTL') },
+    ]);
+    driver.write([opFor.touch('p', HOUR_MS), setOp('c', '1', HOUR_MS)]);
+    expect(held(driver, 'pqrac')).toBe('qrc');
+    checkInvariants(driver.machine);
+  });
+
+  it('comes to rest above a lowered limit, and lru then evicts the keys that it passed', () => {
+    const driver = new Driver({ eviction: 'volatile-lru' });
+    driver.write([...'pqar'].map((key) => setOp(key, '1', key === 'a' ? HOUR_MS : 0)));
+    change(driver, { entriesMax: 2 });
+    driver.clock(1);
+    expect(held(driver, 'pqar')).toBe('pqr');
+    expect(driver.machine.nextExpiryMs()).toBe(Infinity);
+    change(driver, { eviction: 'lru' });
+    driver.clock(2);
+    expect(held(driver, 'pqar')).toBe('qr');
+    checkInvariants(driver.machine);
+  });
+
+  it('evicts the same keys after a restore, and needs format 17', () => {
+    const driver = new Driver({ entriesMax: 3 });
+    const changes = { eviction: 'volatile-lru' } as const;
+    expect(formatVersionOf({ kind: 'changeSettings', changes, revision: 0 })).toBe(17);
+    change(driver, changes);
+    driver.write([...'pab'].map((key) => setOp(key, '1', key === 'p' ? 0 : HOUR_MS)));
+    const copy = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    driver.set('c', '1', HOUR_MS);
+    copy.apply(copy.appliedIndex + 1, driver.log.at(-1)!, undefined);
+    expect(held(driver, 'pabc')).toBe('pbc');
+    expect(copy.digest()).toEqual(driver.machine.digest());
   });
 });
 

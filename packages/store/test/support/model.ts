@@ -44,6 +44,7 @@ interface Telling {
   readonly condition?: Pick<ProvidedFields, 'ifAbsent' | 'ifPresent' | 'ifRevision'> | undefined;
 }
 
+const keyOf = ({ key }: ModelStep): string => key;
 const linkBytes = 24;
 const tagBytes = (tag: string): number => 150 + tag.length;
 
@@ -93,7 +94,7 @@ export class Model {
     if (op.kind === 'delete') return Code.OK;
     const { ttlMs } = op;
     this.records.set(op.key, { ...record, ttlMs, expireAtMs: this.nowMs + ttlMs });
-    if (this.settings.eviction === 'lru') this.evict();
+    this.evict();
     return Code.OK;
   }
 
@@ -137,9 +138,10 @@ export class Model {
     if (bytes > bytesMax) return Code.RESOURCE_EXHAUSTED;
     const physical = this.records.get(op.key);
     const before = physical && this.bytesOf(op.key, physical);
-    if (eviction === 'noeviction' && bytes > (before ?? 0)) {
-      if (this.bytes() - (before ?? 0) + bytes > bytesMax) return Code.RESOURCE_EXHAUSTED;
-      const isFull = entriesMax > 0 && this.records.size >= entriesMax;
+    if (eviction !== 'lru' && bytes > (before ?? 0)) {
+      const staying = this.staying([op.key]);
+      if (staying.bytes + bytes > bytesMax) return Code.RESOURCE_EXHAUSTED;
+      const isFull = entriesMax > 0 && staying.entries >= entriesMax;
       if (before === undefined && isFull) return Code.RESOURCE_EXHAUSTED;
     }
     this.revision++;
@@ -152,7 +154,7 @@ export class Model {
       expireAtMs: statedMs > 0 ? this.nowMs + statedMs : (kept?.expireAtMs ?? 0),
       tags,
     });
-    if (eviction === 'lru') this.evict();
+    this.evict();
     return Code.OK;
   }
 
@@ -205,28 +207,52 @@ export class Model {
       const isWritten = kind === 'set' || kind === 'increment';
       if (isWritten && record !== undefined) record.revision = this.revision;
     }
-    if (this.settings.eviction === 'lru') this.evict();
+    this.evict();
     return Code.OK;
   }
 
   private hasRoom(list: readonly ModelStep[], after: Model): boolean {
     const { bytesMax, entriesMax, eviction } = this.settings;
-    const kinds =
-      eviction === 'lru' ? ['set', 'increment', 'touch'] : ['set', 'increment', 'delete'];
-    const keys = list.filter(({ kind }) => kinds.includes(kind)).map(({ key }) => key);
-    const [old, now] = [this, after].map((model) =>
-      keys.flatMap((key) => {
-        // Expired records need no space under lru, but still occupy it under noeviction.
-        const record = eviction === 'lru' ? model.find(key) : model.records.get(key);
+    const isLru = eviction === 'lru';
+    const touched = list.filter(({ kind, key }) => kind === 'touch' && this.find(key));
+    const kinds = isLru ? ['set', 'increment', 'touch'] : ['set', 'increment', 'delete'];
+    const written = list.filter(({ kind }) => kinds.includes(kind));
+    // Deleting an expired key frees nothing.
+    const keys = written.filter((op) => op.kind !== 'delete' || this.find(op.key)).map(keyOf);
+    const sizesIn = (model: Model, names: readonly string[]): number[] =>
+      names.flatMap((key) => {
+        // Expired records need no space under lru, but still occupy it under the other policies.
+        const record = isLru ? model.find(key) : model.records.get(key);
         return record === undefined ? [] : [this.bytesOf(key, record)];
-      }),
-    ) as [number[], number[]];
+      });
+    const [old, now] = [sizesIn(this, keys), sizesIn(after, keys)];
     const sum = (sizes: readonly number[]): number => sizes.reduce((all, one) => all + one, 0);
     const grows = sum(now) > sum(old) || now.length > old.length;
-    if (eviction !== 'lru' && !grows) return true;
-    const bytes = eviction === 'lru' ? sum(now) : this.bytes() - sum(old) + sum(now);
-    const entries = eviction === 'lru' ? now.length : this.records.size - old.length + now.length;
-    return bytes <= bytesMax && (entriesMax === 0 || entries <= entriesMax);
+    if (!isLru && !grows) return true;
+    // A touched key stays, at its old size.
+    if (!isLru) now.push(...sizesIn(this, touched.map(keyOf)));
+    const staying = isLru
+      ? { bytes: 0, entries: 0 }
+      : this.staying([...keys, ...touched.map(keyOf)]);
+    const entries = staying.entries + now.length;
+    return staying.bytes + sum(now) <= bytesMax && (entriesMax === 0 || entries <= entriesMax);
+  }
+
+  private isEvictable({ ttlMs }: ModelRecord): boolean {
+    const { eviction } = this.settings;
+    return eviction === 'lru' || (eviction === 'volatile-lru' && ttlMs > 0);
+  }
+
+  /** The usage without the evictable and the replaced keys. Under volatile-lru, all tags stay. */
+  private staying(replaced: readonly string[]): { bytes: number; entries: number } {
+    const staying = { bytes: this.bytes(), entries: this.records.size };
+    for (const [key, record] of this.records) {
+      if (!replaced.includes(key) && !this.isEvictable(record)) continue;
+      const tags = this.settings.eviction === 'volatile-lru' ? [] : record.tags;
+      staying.bytes -= this.bytesOf(key, { ...record, tags });
+      staying.entries--;
+    }
+    return staying;
   }
 
   private keeps({ key, ttlMs }: Extract<ModelOp, { kind: 'touch' }>, old: ModelRecord): boolean {
@@ -237,8 +263,9 @@ export class Model {
   private evict(): void {
     const { bytesMax, entriesMax } = this.settings;
     while (this.bytes() > bytesMax || (entriesMax > 0 && this.records.size > entriesMax)) {
-      const victim = this.dueKeys()[0] ?? this.records.keys().next().value!;
-      this.records.delete(victim);
+      const coldest = [...this.records].find(([, record]) => this.isEvictable(record));
+      if (coldest === undefined) return;
+      this.records.delete(this.dueKeys()[0] ?? coldest[0]);
     }
   }
 

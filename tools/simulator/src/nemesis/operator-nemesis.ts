@@ -108,7 +108,7 @@ export class OperatorNemesis {
       entriesMax: some(random.pick([0, room])),
       bytesMax: some(random.pick([256 * 1024 * 1024, roomBytes])),
       defaultTtlMs: random.chance(0.2) ? random.pick([0, 50, 2000]) : undefined,
-      eviction: some(random.pick(['lru', 'lru', 'noeviction'] as const)),
+      eviction: some(random.pick(['lru', 'volatile-lru', 'noeviction'] as const)),
       reads: reads.length > 1 ? some(random.pick(reads)) : undefined,
       // Change the replication factor only in runs with membership faults.
       replicationFactor: membershipFaults.length > 0 ? some(random.pick([1, 3, 5])) : undefined,

@@ -160,9 +160,32 @@ export class ReferenceCache {
     };
   }
 
-  #isAbove(entriesLimit: number, bytesLimit: number): boolean {
+  #mustEvict(entriesLimit: number, bytesLimit: number): boolean {
     const { bytes, entries } = this.#charged();
-    return bytes > bytesLimit || entries > entriesLimit;
+    if (bytes <= bytesLimit && entries <= entriesLimit) return false;
+    return this.settings.eviction === 'lru' || this.#coldestEvictable() !== undefined;
+  }
+
+  #isEvictable({ lockHolder, ttlMs }: ReferenceRecord): boolean {
+    const { eviction } = this.settings;
+    if (eviction === 'noeviction' || lockHolder !== undefined) return false;
+    return eviction === 'lru' || ttlMs > 0;
+  }
+
+  /**
+   * The usage that stays beside new versions of the records `replaced`, under other policies than
+   * `lru`. Under `volatile-lru` all tags stay, and those of locks count once more.
+   */
+  #staying(replaced: readonly (ReferenceRecord | undefined)[]): Size {
+    if (this.settings.eviction === 'noeviction') {
+      const { bytes, entries } = this.#sizeOf(replaced.filter((record) => record !== undefined));
+      return { bytes: this.bytes - bytes, entries: this.entries - entries };
+    }
+    const staying = [...this.#records.values()]
+      .filter((record) => !this.#isEvictable(record) && !replaced.includes(record))
+      .map((record) => (record.lockHolder === undefined ? { ...record, tags: [] } : record));
+    const { bytes, entries } = this.#sizeOf(staying);
+    return { bytes: bytes + this.#tagBytes, entries };
   }
 
   /**
@@ -221,10 +244,10 @@ export class ReferenceCache {
 
   /** Runs before each entry's ops. Evicts a bounded number of keys if the limits were lowered. */
   shrink(): void {
-    const { bytesMax, entriesMax, eviction } = this.settings;
+    const { bytesMax, entriesMax } = this.settings;
     const most = entriesMax === 0 ? Number.POSITIVE_INFINITY : entriesMax;
-    const isAbove = (): boolean => this.#isAbove(most, bytesMax);
-    if (eviction === 'lru' && isAbove()) {
+    const isAbove = (): boolean => this.#mustEvict(most, bytesMax);
+    if (isAbove()) {
       this.revision += 1;
       for (let gone = 0; gone < EVICTIONS_PER_ENTRY_MAX && isAbove(); gone += 1) this.#evictOne();
     }
@@ -317,7 +340,7 @@ export class ReferenceCache {
    * keys first, in order of expiry, and then evicts.
    */
   evictAfterRound(): void {
-    if (this.settings.eviction !== 'lru') return;
+    if (this.settings.eviction === 'noeviction') return;
     const due = this.#due().sort((one, other) => {
       const [a, b] = [one, other].map((key) => this.#records.get(key)) as [
         ReferenceRecord,
@@ -326,31 +349,32 @@ export class ReferenceCache {
       return a.expireAtMs - b.expireAtMs || a.revision - b.revision || (one < other ? -1 : 1);
     });
     for (const key of due) {
-      if (this.#isAbove(this.#entriesLimit, this.#bytesLimit)) this.#letGo(key);
+      if (this.#mustEvict(this.#entriesLimit, this.#bytesLimit)) this.#letGo(key);
     }
     this.#evict();
   }
 
   /**
    * Whether a transaction's writes fit. With `lru`, they must fit alongside the locks, which cannot
-   * be evicted. Without eviction, any growth must fit alongside all existing keys.
+   * be evicted. Otherwise, any growth must fit alongside the keys that cannot be evicted.
    */
   #hasRoomFor(ops: readonly Op[]): boolean {
     const { bytesMax, entriesMax, eviction } = this.settings;
     const writes = ops.filter(({ kind }) => kind !== 'get');
     const sizes = (records: readonly (ReferenceRecord | undefined)[]): readonly number[] =>
       records.flatMap((record) => (record === undefined ? [] : [this.#bytesOf(record)]));
-    const before = sizes(
-      writes.map(({ key, kind }) => (kind === 'set' ? this.#records.get(key) : this.recordOf(key))),
+    const replaced = writes.map(({ key, kind }) =>
+      kind === 'set' ? this.#records.get(key) : this.recordOf(key),
     );
+    const before = sizes(replaced);
     const after = sizes(writes.map((op) => (op.kind === 'set' ? this.#written(op) : undefined)));
     const sum = (list: readonly number[]): number => list.reduce((all, one) => all + one, 0);
     const isEvicting = eviction === 'lru';
     const grows = after.length > before.length || sum(after) > sum(before);
     if (!isEvicting && !grows) return true;
-    const reserved = this.#reserved();
-    const bytes = sum(after) + (isEvicting ? reserved.bytes : this.bytes - sum(before));
-    const entries = after.length + (isEvicting ? reserved.entries : this.entries - before.length);
+    const staying = isEvicting ? this.#reserved() : this.#staying(replaced);
+    const bytes = sum(after) + staying.bytes;
+    const entries = after.length + staying.entries;
     return bytes <= bytesMax && (entriesMax === 0 || entries <= entriesMax);
   }
 
@@ -552,13 +576,14 @@ export class ReferenceCache {
     if (bytes > bytesMax) return false;
     const oldBytes = old === undefined ? 0 : this.#bytesOf(old);
     if (bytes <= oldBytes) return true;
-    if (this.bytes - oldBytes + bytes > bytesMax) return false;
-    return old !== undefined || entriesMax === 0 || this.entries < entriesMax;
+    const staying = this.#staying([old]);
+    if (staying.bytes + bytes > bytesMax) return false;
+    return old !== undefined || entriesMax === 0 || staying.entries < entriesMax;
   }
 
   #evict(): void {
-    if (this.#isAtomic || this.settings.eviction !== 'lru') return;
-    while (this.#isAbove(this.#entriesLimit, this.#bytesLimit)) this.#evictOne();
+    if (this.#isAtomic) return;
+    while (this.#mustEvict(this.#entriesLimit, this.#bytesLimit)) this.#evictOne();
   }
 
   /** Reclaims an invalidated key, or else evicts the LRU key. Expired keys were already removed. */
@@ -572,7 +597,7 @@ export class ReferenceCache {
   }
 
   #coldestEvictable(): string | undefined {
-    for (const [key, { lockHolder }] of this.#records) if (lockHolder === undefined) return key;
+    for (const [key, record] of this.#records) if (this.#isEvictable(record)) return key;
     return undefined;
   }
 

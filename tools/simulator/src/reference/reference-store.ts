@@ -324,7 +324,9 @@ export class ReferenceStore {
       // This chunk edits a collection that an earlier chunk copied, but the copy is gone. In a
       // group that evicts, the key counts as evicted. Otherwise no key may be lost, so the import
       // fails.
-      const isEvicting = this.#settings.eviction === 'lru' && cache.evictions > 0;
+      const { eviction } = this.#settings;
+      const isEvictable = eviction === 'lru' || (eviction === 'volatile-lru' && ttlMs > 0);
+      const isEvicting = isEvictable && cache.evictions > 0;
       if (copy === undefined && isEvicting) continue;
       if (copy === undefined) {
         this.slots.dropImport();

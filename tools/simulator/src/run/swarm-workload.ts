@@ -106,7 +106,11 @@ function limitsOf(
   const roomBytes =
     room * recordBytes(initialSettings, KEY_BYTES + Math.max(valueBytes, KEY_BYTES * 4), false);
   const bytesMax = random.pick([BYTES_MAX_DEFAULT, BYTES_MAX_DEFAULT, roomBytes]);
-  return { entriesMax, bytesMax, eviction: random.pick(['lru', 'lru', 'lru', 'noeviction']) };
+  return {
+    entriesMax,
+    bytesMax,
+    eviction: random.pick(['lru', 'lru', 'volatile-lru', 'noeviction']),
+  };
 }
 
 /** The cluster's initial settings. */

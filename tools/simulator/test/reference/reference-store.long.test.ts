@@ -62,7 +62,7 @@ const changes: fc.Arbitrary<SettingsChanges> = fc.record(
   {
     entriesMax: fc.nat(8),
     bytesMax: fc.integer({ min: 100, max: 1500 }),
-    eviction: fc.constantFrom('lru' as const, 'noeviction' as const),
+    eviction: fc.constantFrom('lru' as const, 'noeviction' as const, 'volatile-lru' as const),
     sessionsMax: fc.integer({ min: 1, max: 4 }),
     sessionWindow: fc.integer({ min: 1, max: 8 }),
     sessionIdleMs: fc.integer({ min: 1, max: 60 }),
@@ -224,6 +224,8 @@ describe('the reference state machine', () => {
   it.each([
     ['lru', 0],
     ['noeviction', 0],
+    ['volatile-lru', 0],
+    ['volatile-lru', 2],
     ['lru', 2],
   ] as const)('matches the real one: %s, last group %i', (eviction, group) => {
     fc.assert(

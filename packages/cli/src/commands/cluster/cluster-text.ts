@@ -164,7 +164,7 @@ export function leaderOf(
 function settingsText({ cache }: StatusResponse): string {
   if (cache === undefined) return 'settings not known yet';
   const capacity = cache.entriesMax === 0 ? 'none' : String(cache.entriesMax);
-  const eviction = word(evictionToJSON(cache.eviction), 'EVICTION_');
+  const eviction = word(evictionToJSON(cache.eviction), 'EVICTION_').replace(' ', '-');
   const reads = cache.reads === Reads.LEASE ? ', reads by lease' : '';
   return (
     `capacity ${capacity}, max bytes ${cache.bytesMax}, eviction ${eviction}, ` +

@@ -97,7 +97,7 @@ describe('ChangeSettings', () => {
     ]);
     expect(await refusal(change({ eviction: 9 }))).toEqual([
       'INVALID_ARGUMENT',
-      'eviction is 9; EVICTION_LRU and EVICTION_NOEVICTION are allowed',
+      'eviction is 9; EVICTION_LRU and EVICTION_NOEVICTION and EVICTION_VOLATILE_LRU are allowed',
     ]);
     expect(await refusal(change({}))).toEqual([
       'INVALID_ARGUMENT',

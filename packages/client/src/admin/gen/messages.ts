@@ -31,6 +31,11 @@ export const Eviction = {
   LRU: 1,
   /** Writes that need more space are rejected with RESOURCE_EXHAUSTED. */
   NOEVICTION: 2,
+  /**
+   * The least recently used keys that have a TTL are evicted. Once there are none, writes that need
+   * more space are rejected with RESOURCE_EXHAUSTED.
+   */
+  VOLATILE_LRU: 3,
 } as const;
 export type Eviction = (typeof Eviction)[keyof typeof Eviction];
 

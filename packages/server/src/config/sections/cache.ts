@@ -32,7 +32,9 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   'cache.eviction': {
     ...settingOption('eviction'),
     flag: { name: '--eviction', argument: 'POLICY' },
-    help: 'when full: lru (evict the least recently used keys) or noeviction (reject writes)',
+    help:
+      'when full: lru or allkeys-lru (evict the least recently used keys), volatile-lru (only ' +
+      'those with a TTL) or noeviction (reject writes)',
   },
   'cache.default_ttl_ms': {
     ...settingOption('defaultTtlMs'),

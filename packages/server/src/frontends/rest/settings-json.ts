@@ -2,6 +2,7 @@
 import {
   type ChangeableSetting,
   changeableSettings,
+  resolveAlias,
   type SettingName,
   type SettingRule,
   type Settings,
@@ -28,7 +29,13 @@ export function settingsJson(
 
 /** Converts a JSON body, which must already have passed schema validation, to settings changes. */
 export function changesOf(body: Json): SettingsChanges {
-  return Object.fromEntries(changeableSettings.map((name) => [name, body[jsonName(name)]]));
+  const changes = changeableSettings.map((name) => {
+    const rule: SettingRule = settingRules[name];
+    const value = body[jsonName(name)];
+    const isChoice = rule.kind === 'choice' && typeof value === 'string';
+    return [name, isChoice ? resolveAlias(rule, value) : value];
+  });
+  return Object.fromEntries(changes);
 }
 
 export function settingSchemas(names: readonly SettingName[]): Record<string, Schema> {
@@ -37,7 +44,10 @@ export function settingSchemas(names: readonly SettingName[]): Record<string, Sc
 
 function schemaOf(rule: SettingRule): Schema {
   const { about: description } = rule;
-  if (rule.kind === 'choice') return { type: 'string', enum: [...rule.choices], description };
+  if (rule.kind === 'choice') {
+    const names = [...rule.choices, ...Object.keys(rule.aliases ?? {})];
+    return { type: 'string', enum: names, description };
+  }
   // Enforce only the wire type (uint32 for smaller settings), so that the value can be forwarded.
   // The leader checks the real range and returns a setting-specific error.
   const maximum = rule.max > UINT32_MAX ? Number.MAX_SAFE_INTEGER : UINT32_MAX;

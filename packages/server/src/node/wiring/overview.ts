@@ -1,5 +1,5 @@
 /** Connects a node's activity statistics to its replicas, and builds the cluster overview. */
-import type { Calls, Cluster } from '@cashe/host';
+import type { Calls, Cluster, Logger } from '@cashe/host';
 import { Overview } from '../../frontends/shared/overview/overview.js';
 import { realClock, realScheduler } from '../../real-time.js';
 import { Activity } from '../../telemetry/activity/activity.js';
@@ -12,12 +12,13 @@ interface OverviewWiring {
   readonly calls: Calls;
   readonly sources: NodeSources;
   readonly relay: Relay;
+  readonly log: Logger;
   /** Undefined until the node belongs to a cluster. */
   cluster(): Cluster | undefined;
 }
 
 /** The caller starts and stops `activity`. */
-export function createOverview({ calls, cluster, relay, sources }: OverviewWiring): {
+export function createOverview({ calls, cluster, log, relay, sources }: OverviewWiring): {
   readonly activity: Activity;
   readonly overview: Overview;
 } {
@@ -25,6 +26,7 @@ export function createOverview({ calls, cluster, relay, sources }: OverviewWirin
     clock: realClock,
     scheduler: realScheduler,
     random: Math.random,
+    warn: (message) => log.warn(message),
     groups: () => cluster()?.groups() ?? [],
     ledShards: () => {
       const led = [...(cluster()?.host.replicas.values() ?? [])].filter(({ leads }) => leads);

@@ -4,12 +4,12 @@ import type { Logger } from '@cashe/host';
 import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { NodeOptions } from '../../config/options.js';
 import { blockingCommands } from '../../frontends/redis/blocking.js';
-import { keyspaceEventsParameter } from '../../frontends/redis/keyspace-events.js';
 import type { RedisLimits } from '../../frontends/redis/limits.js';
 import { defaultRedisLimits, type PortLimits } from '../../frontends/redis/limits.js';
 import { RedisMembers } from '../../frontends/redis/members.js';
 import { pubsubCommands } from '../../frontends/redis/pubsub.js';
 import { RedisServer } from '../../frontends/redis/redis-server.js';
+import { settingParameters } from '../../frontends/redis/setting-parameters.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
@@ -52,7 +52,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     sentinelName,
     members: () => members.live(),
     commands: [...pubsubCommands(wiring.pubsub), ...blockingCommands(dispatcher.blocking)],
-    parameters: [keyspaceEventsParameter(dispatcher.calls)],
+    parameters: settingParameters(dispatcher.calls),
   });
   const plan = bindPlan(listen, options.insecure || material !== undefined, thisMachine());
   try {

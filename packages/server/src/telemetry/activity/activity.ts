@@ -1,6 +1,7 @@
 /** A node's recent activity: five minutes of statistics, and its notable keys and requests. */
 import type { Clock, GroupView, Scheduler, TimerHandle } from '@cashe/host';
 import type { ActivityPoint } from '@cashe/proto';
+import { EvictionWarning } from './eviction-warning.js';
 import type { KeyRate } from './hot-keys.js';
 import { type KeySize, LargestKeys, type ShardViews } from './largest-keys.js';
 import { Traffic } from './traffic.js';
@@ -11,6 +12,7 @@ interface ActivityPorts {
   random(): number;
   groups(): readonly GroupView[];
   ledShards(): ShardViews;
+  warn(message: string): void;
 }
 
 interface Counters {
@@ -30,6 +32,7 @@ const WALK_WANTED_MS = 60_000;
 
 export class Activity {
   readonly traffic: Traffic;
+  readonly evictionWarning: EvictionWarning;
   /** Oldest first, one point per second. */
   history: readonly ActivityPoint[] = [];
   hotKeys: readonly KeyRate[] = [];
@@ -43,6 +46,7 @@ export class Activity {
 
   constructor(ports: ActivityPorts) {
     this.#ports = ports;
+    this.evictionWarning = new EvictionWarning(ports.clock, ports.warn);
     this.traffic = new Traffic({ wallMs: () => ports.clock.wallMs(), random: ports.random });
   }
 
@@ -86,7 +90,9 @@ export class Activity {
     const { traffic } = this;
     const point = { ...traffic.tick(), hits: 0, misses: 0, evictions: 0, bytes: 0 };
     const counters = new Map<number, Counters>();
-    for (const { group, hits, misses, raft, stats } of this.#ports.groups()) {
+    const groups = this.#ports.groups();
+    this.evictionWarning.observe(groups);
+    for (const { group, hits, misses, raft, stats } of groups) {
       const { evictions } = stats;
       const before = this.#counters.get(group) ?? { hits: 0, misses: 0, evictions };
       counters.set(group, { hits, misses, evictions });

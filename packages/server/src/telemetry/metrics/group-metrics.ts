@@ -102,6 +102,11 @@ const counters: readonly GroupSeries[] = [
     read: ({ stats }) => stats.evictions,
   },
   {
+    name: 'cashe_evicted_collections_total',
+    help: 'Evicted collections that had no TTL; the policy volatile-lru would keep them',
+    read: ({ stats }) => stats.evictedCollections,
+  },
+  {
     name: 'cashe_expiries_total',
     help: 'Keys removed because their time to live ended; equal on all replicas',
     read: ({ stats }) => stats.expiries,

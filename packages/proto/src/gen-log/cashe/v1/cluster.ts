@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-export const Eviction = { UNSPECIFIED: 0, LRU: 1, NOEVICTION: 2 } as const;
+export const Eviction = { UNSPECIFIED: 0, LRU: 1, NOEVICTION: 2, VOLATILE_LRU: 3 } as const;
 
 export type Eviction = typeof Eviction[keyof typeof Eviction];
 
@@ -12,6 +12,7 @@ export namespace Eviction {
   export type UNSPECIFIED = typeof Eviction.UNSPECIFIED;
   export type LRU = typeof Eviction.LRU;
   export type NOEVICTION = typeof Eviction.NOEVICTION;
+  export type VOLATILE_LRU = typeof Eviction.VOLATILE_LRU;
 }
 
 export const Reads = { UNSPECIFIED: 0, QUORUM: 1, LEASE: 2 } as const;

@@ -136,6 +136,11 @@ export const Eviction = {
   LRU: 1,
   /** NOEVICTION - Writes that need more space are rejected with RESOURCE_EXHAUSTED. */
   NOEVICTION: 2,
+  /**
+   * VOLATILE_LRU - The least recently used keys that have a TTL are evicted. Once there are none, writes that need
+   * more space are rejected with RESOURCE_EXHAUSTED.
+   */
+  VOLATILE_LRU: 3,
 } as const;
 
 export type Eviction = typeof Eviction[keyof typeof Eviction];
@@ -144,6 +149,7 @@ export namespace Eviction {
   export type UNSPECIFIED = typeof Eviction.UNSPECIFIED;
   export type LRU = typeof Eviction.LRU;
   export type NOEVICTION = typeof Eviction.NOEVICTION;
+  export type VOLATILE_LRU = typeof Eviction.VOLATILE_LRU;
 }
 
 export function evictionFromJSON(object: any): Eviction {
@@ -157,6 +163,9 @@ export function evictionFromJSON(object: any): Eviction {
     case 2:
     case "EVICTION_NOEVICTION":
       return Eviction.NOEVICTION;
+    case 3:
+    case "EVICTION_VOLATILE_LRU":
+      return Eviction.VOLATILE_LRU;
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Eviction");
   }
@@ -170,6 +179,8 @@ export function evictionToJSON(object: Eviction): string {
       return "EVICTION_LRU";
     case Eviction.NOEVICTION:
       return "EVICTION_NOEVICTION";
+    case Eviction.VOLATILE_LRU:
+      return "EVICTION_VOLATILE_LRU";
     default:
       throw new globalThis.Error("Unrecognized enum value " + object + " for enum Eviction");
   }

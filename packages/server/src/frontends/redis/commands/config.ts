@@ -14,7 +14,6 @@ import { failureOf } from '../../shared/failure.js';
 import { type Client, whenSettled } from '../client.js';
 import { failureText } from '../error-replies.js';
 import type { PortState } from '../port-state.js';
-import { evictionPolicy } from './info.js';
 import { type PortCommand, quoted, withSubcommands } from './subcommands.js';
 
 export interface ConfigParameter {
@@ -35,7 +34,6 @@ function fixedParameters(port: PortState): readonly ConfigParameter[] {
   const settings = () => dispatcher.calls.status().settings;
   return [
     { name: 'maxmemory', get: () => `${settings()?.bytesMax ?? 0}`, setting: 'cache.max_bytes' },
-    { name: 'maxmemory-policy', get: () => evictionPolicy(settings()), setting: 'cache.eviction' },
     { name: 'maxclients', get: () => `${portLimits.connectionsMax}` },
     { name: 'databases', get: () => `${DATABASE_COUNT}` },
     { name: 'proto-max-bulk-len', get: () => `${settings()?.valueBytesMax ?? 0}` },
@@ -53,7 +51,7 @@ export function configCommand(port: PortState, more: readonly ConfigParameter[])
   const parameters = (): readonly ConfigParameter[] => [...fixedParameters(port), ...more];
   return {
     group: 'server',
-    summary: 'Reads the parameters that libraries ask for, and sets `notify-keyspace-events`.',
+    summary: 'Reads parameters, and sets `maxmemory-policy` and `notify-keyspace-events`.',
     ...withSubcommands('config', {
       get: { arity: -3, run: (_client, args) => get(parameters(), args.slice(2)) },
       set: {

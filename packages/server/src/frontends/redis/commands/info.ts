@@ -1,18 +1,15 @@
 /** INFO, ROLE and WAIT. Every node presents itself as a standalone Redis primary. */
-import type { Bytes, Settings } from '@cashe/codec';
+import type { Bytes } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
 import type { NodeView } from '@cashe/host';
 import type { Connection } from '../connection.js';
 import type { PortState } from '../port-state.js';
+import { redisPolicyName } from '../setting-parameters.js';
 import { textReply } from './clients.js';
 import type { PortCommand } from './subcommands.js';
 
 /** The release of Redis whose replies the port follows. */
 export const REDIS_VERSION = '7.0.15';
-
-export function evictionPolicy(settings: Settings | undefined): string {
-  return settings?.eviction === 'noeviction' ? 'noeviction' : 'allkeys-lru';
-}
 
 export interface InfoParts {
   readonly port: PortState;
@@ -110,7 +107,7 @@ function sections(parts: InfoParts, client: Connection): Readonly<Record<string,
       used_memory_rss: process.memoryUsage.rss(),
       number_of_cached_scripts: port.scripts.size,
       maxmemory: settings?.bytesMax ?? 0,
-      maxmemory_policy: evictionPolicy(settings),
+      maxmemory_policy: redisPolicyName(settings?.eviction ?? 'lru'),
     },
     Persistence: { loading: settings === undefined ? 1 : 0, aof_enabled: 1 },
     Stats: {

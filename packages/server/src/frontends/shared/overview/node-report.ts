@@ -29,6 +29,7 @@ export function nodeReport(
     uptimeMs,
     residentBytes: process.memoryUsage.rss(),
     problems: [...sources.problems()],
+    evictsCollections: activity.evictionWarning.isActive,
     replicas: groups.map(({ group, raft, stats }) => ({
       group,
       leader: raft.role === 'leader',

@@ -11,6 +11,7 @@ import type {
   Samples,
   ShardOverview,
 } from '@cashe/proto';
+import { EVICTION_WARNING } from '../../../telemetry/activity/eviction-warning.js';
 import { LISTED_MAX } from './node-report.js';
 
 /** The report of each member, by node id; undefined if the member did not respond. */
@@ -36,10 +37,13 @@ export function summarize(
   const full = nodes.filter(
     ({ bytes }) => settings?.eviction === 'noeviction' && bytes >= FULL_SHARE * settings.bytesMax,
   );
+  const isLosingCollections =
+    settings?.eviction === 'lru' && responses.some((report) => report.evictsCollections);
   const problems = [
     ...outages(shards, reports),
     ...nodes.flatMap(({ nodeId }) => nodeProblems(nodeId, reports.get(nodeId))),
     ...full.map(({ nodeId }) => `The cache on ${nodeId} is nearly full, and eviction is off.`),
+    ...(isLosingCollections ? [EVICTION_WARNING] : []),
   ];
   return { problems, nodes, shards, history: historyOf(responses), samples: samplesOf(responses) };
 }

@@ -49,6 +49,12 @@ it('says what is wrong, the outage first', () => {
   ]);
 });
 
+it('warns of evicted collections until the policy is changed', () => {
+  const reports = [report({ leader: true }, { evictsCollections: true }), report({}), report({})];
+  expect(summaryOf(reports).problems).toEqual([expect.stringContaining('eviction volatile-lru')]);
+  expect(summaryOf(reports, { ...lru, eviction: 'volatile-lru' }).problems).toEqual([]);
+});
+
 it('lines up histories by age, and merges the rates of a key', () => {
   const hot = (name: string, readsPerMinute: number) => ({ key: { name }, readsPerMinute });
   const { history, samples } = summaryOf([

@@ -816,7 +816,11 @@ export interface NodeReport {
   /** Oldest first. */
   history: ActivityPoint[];
   /** Present if requested. It names only keys that the client may read. */
-  samples: Samples | undefined;
+  samples:
+    | Samples
+    | undefined;
+  /** Whether it has recently evicted a collection that had no TTL. */
+  evictsCollections: boolean;
 }
 
 /** ReplicaReport describes one of the node's replicas. */
@@ -7636,7 +7640,16 @@ export const ChangedKey: MessageFns<ChangedKey> = {
 };
 
 function createBaseNodeReport(): NodeReport {
-  return { version: "", uptimeMs: 0, residentBytes: 0, problems: [], replicas: [], history: [], samples: undefined };
+  return {
+    version: "",
+    uptimeMs: 0,
+    residentBytes: 0,
+    problems: [],
+    replicas: [],
+    history: [],
+    samples: undefined,
+    evictsCollections: false,
+  };
 }
 
 export const NodeReport: MessageFns<NodeReport> = {
@@ -7661,6 +7674,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.samples !== undefined) {
       Samples.encode(message.samples, writer.uint32(58).fork()).join();
+    }
+    if (message.evictsCollections !== false) {
+      writer.uint32(64).bool(message.evictsCollections);
     }
     return writer;
   },
@@ -7734,6 +7750,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             message.samples = Samples.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.evictsCollections = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7767,6 +7791,11 @@ export const NodeReport: MessageFns<NodeReport> = {
         ? object.history.map((e: any) => ActivityPoint.fromJSON(e))
         : [],
       samples: isSet(object.samples) ? Samples.fromJSON(object.samples) : undefined,
+      evictsCollections: isSet(object.evictsCollections)
+        ? globalThis.Boolean(object.evictsCollections)
+        : isSet(object.evicts_collections)
+        ? globalThis.Boolean(object.evicts_collections)
+        : false,
     };
   },
 
@@ -7793,6 +7822,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     if (message.samples !== undefined) {
       obj.samples = Samples.toJSON(message.samples);
     }
+    if (message.evictsCollections !== false) {
+      obj.evictsCollections = message.evictsCollections;
+    }
     return obj;
   },
 
@@ -7810,6 +7842,7 @@ export const NodeReport: MessageFns<NodeReport> = {
     message.samples = (object.samples !== undefined && object.samples !== null)
       ? Samples.fromPartial(object.samples)
       : undefined;
+    message.evictsCollections = object.evictsCollections ?? false;
     return message;
   },
 };
