@@ -354,6 +354,7 @@ export class Store implements StateMachine {
   /** Called by the restorer once the state is complete as of `index`. */
   finishRestore(index: number): void {
     this.appliedIndex = index;
+    this.engine.finishRestore();
     this.hashOfNodes = this.nodeTable.hash();
     this.digests.put(index, this.sum());
   }

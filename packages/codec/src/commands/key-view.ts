@@ -76,8 +76,8 @@ export interface KeyView {
    */
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined;
   /**
-   * Examines about `count` keys, starting at cursor 0, and returns the database's live keys among
-   * them. A cursor is at most 2^32 and is valid on every replica. A key that exists throughout a
+   * Examines about `count` of the database's keys, starting at cursor 0, and returns the live
+   * ones. A cursor is at most 2^32 and is valid on every replica. A key that exists throughout a
    * scan is returned at least once.
    */
   scan(database: number, cursor: number, count: number): KeyPage;

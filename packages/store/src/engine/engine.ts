@@ -81,7 +81,10 @@ export class Engine {
   changes: Changes | undefined = undefined;
   /** Local to this replica. It is not called for keys in slots that another group owns. */
   keyListener: KeyListener | undefined = undefined;
-  readonly index: KeyIndex = new KeyIndex(this.pages);
+  /** The index of database 0. */
+  private readonly index: KeyIndex = new KeyIndex(this.pages);
+  /** Each database has its own index, so that a scan does not pass the keys of the others. */
+  private readonly indexes: (KeyIndex | undefined)[] = [this.index];
   private readonly hashes: KeyHashes;
   private readonly victims: Victims;
   private readonly hash: Hash64 = new Hash64();
@@ -123,7 +126,7 @@ export class Engine {
   }
 
   get entries(): number {
-    return this.index.size;
+    return this.capacity.entries;
   }
 
   get sum(): DigestSum {
@@ -161,7 +164,8 @@ export class Engine {
 
   /** Returns the key's record even if it has expired, or NONE. */
   stored(key: KeySpan): number {
-    return this.index.find(this.hashes.of(key), key.bytes, key.keyStart, key.keyEnd);
+    const { bytes, keyStart, keyEnd } = key;
+    return this.indexAt(bytes, keyStart).find(this.hashes.of(key), bytes, keyStart, keyEnd);
   }
 
   /** Returns the record of a key given as a binary string, even if it has expired, or NONE. */
@@ -169,7 +173,17 @@ export class Engine {
     const { keyBuffer } = this;
     if (key.length > keyBuffer.length) return NONE;
     const end = writeBinary(key, keyBuffer, 0);
-    return this.index.find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
+    return this.indexAt(keyBuffer, 0).find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
+  }
+
+  indexOf(database: number): KeyIndex {
+    this.indexes[database] ??= new KeyIndex(this.pages);
+    return this.indexes[database];
+  }
+
+  /** Returns the index for the key that starts at `keyStart`. */
+  private indexAt(bytes: Uint8Array, keyStart: number): KeyIndex {
+    return bytes[keyStart] === EXTENDED_KEY_MARK ? this.indexOf(bytes[keyStart + 1]!) : this.index;
   }
 
   /** Whether the key is live and is not a string. */
@@ -221,7 +235,8 @@ export class Engine {
     const { capacity } = this;
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = write;
     const keyHash = this.hashes.of(write);
-    let old = this.index.find(keyHash, bytes, keyStart, keyEnd);
+    const index = this.indexAt(bytes, keyStart);
+    let old = index.find(keyHash, bytes, keyStart, keyEnd);
     const isDue = old !== NONE && this.isExpired(old, this.nowMs);
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
     const hasTtl = this.willExpire(isDue ? NONE : old, write);
@@ -241,7 +256,7 @@ export class Engine {
     this.changes?.set(write, content?.type ?? STRING_TYPE, old, this.ttlAfter(old, write));
     if (old === NONE) {
       const record = this.records.create();
-      this.index.insert(keyHash, record);
+      index.insert(keyHash, record);
       if (this.inEffects) this.setDatabase(record, write);
       this.write(record, write, content, this.ttlOf(write), 0);
       if (this.inEffects) this.databases.added(record);
@@ -449,6 +464,11 @@ export class Engine {
     return this.index.reserve(records);
   }
 
+  /** Ends a restore, in which the keys may have gone to other databases than `prepare` assumed. */
+  finishRestore(): void {
+    this.index.fit();
+  }
+
   /**
    * Adds a record from a snapshot or a slot migration. Returns false if its key already exists or
    * its LRU sequence number (stamp) is out of order.
@@ -456,12 +476,13 @@ export class Engine {
   restore(restored: RestoredRecord, content?: Content): boolean {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = restored;
     const keyHash = this.hashes.of(restored);
-    if (this.index.find(keyHash, bytes, keyStart, keyEnd) !== NONE) return false;
+    const index = this.indexAt(bytes, keyStart);
+    if (index.find(keyHash, bytes, keyStart, keyEnd) !== NONE) return false;
     const { records, ttlTable } = this;
     const record = records.create();
     records.setCounter(record, Counter.version, restored.version - 1);
     if (!this.list.appendRestored(record, restored.stamp)) return false;
-    this.index.insert(keyHash, record);
+    index.insert(keyHash, record);
     this.setDatabase(record, restored);
     this.place(record, restored, content);
     this.databases.added(record);
@@ -651,7 +672,7 @@ export class Engine {
     const key = this.pages.peek(record);
     if (!this.databases.isFlushed(record)) this.slotCounts.change(key, -1);
     this.walk?.removed(key);
-    this.index.remove(keyHash, record);
+    this.indexAt(key.bytes, key.keyStart).remove(keyHash, record);
     this.list.detach(record);
     const { arePlain } = this.records;
     const ttlId = arePlain ? NONE : this.records.ttlIdOf(record);

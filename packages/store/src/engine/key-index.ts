@@ -1,7 +1,7 @@
 /**
- * The hash index from keys to record numbers. It consists of many small tables that grow
- * independently and without rereading keys, so a rehash never causes a long pause. The layout is
- * not replicated state.
+ * The hash index from one database's keys to record numbers. It consists of many small tables that
+ * grow and shrink independently and without rereading keys, so a rehash never causes a long pause.
+ * The layout is not replicated state.
  *
  * A table is an array of buckets with eight positions each. Every position has a one-byte
  * fingerprint (its mark), so two word comparisons find all candidates in a bucket without a loop
@@ -49,6 +49,8 @@ const FILLED_PART_LAST = 0.8;
  */
 const SHELF_TABLES = 8;
 const SHELF_BUCKETS_MIN = 1024;
+/** A table shrinks once it has fewer keys than half its buckets, unless it is smaller than this. */
+const SHRUNK_BUCKETS_MIN = 4;
 /** Buckets that one `reserve` step allocates. The step's last table may exceed this. */
 const RESERVED_PER_STEP_MAX = 8192;
 
@@ -60,6 +62,8 @@ interface Table {
   readonly mask: number;
   /** Number of further keys that fit before the table grows. */
   room: number;
+  /** The table shrinks when its `room` exceeds this. */
+  readonly roomMax: number;
 }
 
 /** The shared empty table that is used until the first insert. */
@@ -68,6 +72,7 @@ const noTable: Table = {
   start: 0,
   mask: 0,
   room: 0,
+  roomMax: 0,
 };
 
 export class KeyIndex {
@@ -106,8 +111,8 @@ export class KeyIndex {
   /**
    * Appends about `count` records from the cursor on to `found`, and returns the next cursor, or 0
    * at the end. Keys are ordered by their table, and then by the hash bits that select their
-   * bucket, reversed as in Redis's SCAN. That order does not change when a table grows, and the
-   * keys of one bucket are adjacent in it.
+   * bucket, reversed as in Redis's SCAN. That order does not change when a table is resized, and
+   * the keys of one bucket are adjacent in it.
    */
   scan(cursor: number, count: number, found: number[]): number {
     const end = TABLES * HOMES_PER_TABLE;
@@ -164,6 +169,13 @@ export class KeyIndex {
     return this.reserved === TABLES;
   }
 
+  /** Shrinks the tables for which `reserve` has allocated far too much. */
+  fit(): void {
+    for (const [number, { room, roomMax }] of this.tables.entries()) {
+      if (room > roomMax) this.shrink(number);
+    }
+  }
+
   /** The key must be absent. */
   insert(hash: number, record: number): void {
     const number = hash >>> TABLE_SHIFT;
@@ -184,6 +196,7 @@ export class KeyIndex {
         const place = firstOf(left);
         if (shelf.getInt32(bucket + RECORDS + 4 * place, true) !== record) continue;
         shelf.setUint8(bucket + MARKS + place, 0);
+        if (table.room > table.roomMax) this.shrink(hash >>> TABLE_SHIFT);
         return;
       }
       shelf.setInt32(bucket + PASSED, shelf.getInt32(bucket + PASSED, true) - 1, true);
@@ -192,8 +205,21 @@ export class KeyIndex {
 
   private grow(number: number): Table {
     const old = this.tables[number]!;
-    const { mask, shelf, start } = old;
-    const table = this.begin(number, old === noTable ? 1 : 2 * (mask + 1));
+    return this.resize(number, old === noTable ? 1 : 2 * (old.mask + 1));
+  }
+
+  /** Leaves the table at most half as full as it may get. */
+  private shrink(number: number): void {
+    const { mask, room } = this.tables[number]!;
+    const keys = roomOf(number, mask + 1) - room;
+    let buckets = 1;
+    while (roomOf(number, buckets) < 2 * keys) buckets *= 2;
+    this.resize(number, buckets);
+  }
+
+  private resize(number: number, buckets: number): Table {
+    const { mask, shelf, start } = this.tables[number]!;
+    const table = this.begin(number, buckets);
     for (let bucket = start; bucket <= start + mask * BUCKET_BYTES; bucket += BUCKET_BYTES) {
       for (let place = 0; place < PLACES; place++) {
         const mark = shelf.getUint8(bucket + MARKS + place);
@@ -214,7 +240,9 @@ export class KeyIndex {
     // Zero the memory although it is already zero: a read before the first write would cause two
     // page faults instead of one.
     new Uint8Array(shelf.buffer, start, bytes).fill(0);
-    const table = { shelf, start, mask: buckets - 1, room: roomOf(number, buckets) };
+    const room = roomOf(number, buckets);
+    const roomMax = buckets < SHRUNK_BUCKETS_MIN ? room : room - buckets / 2;
+    const table = { shelf, start, mask: buckets - 1, room, roomMax };
     if (start + bytes < shelf.byteLength) this.open.set(buckets, table);
     else this.open.delete(buckets);
     this.tables[number] = table;

@@ -44,13 +44,13 @@ class EngineView implements KeyView {
   }
 
   scan(database: number, cursor: number, count: number): KeyPage {
-    const { databases, index, pages, records } = this.engine;
+    const { databases, pages } = this.engine;
     const keys: Bytes[] = [];
     if (databases.size(database) === 0) return { keys, cursor: 0 };
     const found: number[] = [];
-    const next = index.scan(cursor, count, found);
+    const next = this.engine.indexOf(database).scan(cursor, count, found);
     for (const record of found) {
-      if (records.databaseOf(record) !== database || !this.isLive(record)) continue;
+      if (!this.isLive(record)) continue;
       const item = pages.peek(record);
       if (this.engine.isForeign?.(item)) continue;
       keys.push(binaryOf(item.bytes, item.keyStart, item.keyEnd));

@@ -2,7 +2,7 @@
  * Software prefetching: loads the memory that a batch's ops will read into the CPU caches. With
  * millions of keys, nearly every lookup has several dependent cache misses. Doing each level of the
  * lookup for many keys in one tight loop lets those misses overlap. This changes no state, and a
- * wrong guess only costs time.
+ * wrong guess, as for any key outside database 0, only costs time.
  */
 import type { KeySpan } from '@cashe/codec';
 import { CACHED_MAX, type KeyHashes } from './key-hashes.js';

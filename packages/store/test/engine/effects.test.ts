@@ -137,6 +137,31 @@ describe('a scan of the key view', () => {
     expect([keys.length, new Set(keys).size]).toEqual([300, 300]);
     expect(view.scan(0, 2 ** 32, 10)).toEqual({ keys: [], cursor: 0 });
   });
+
+  it.each([0, 1])('takes one page for small database %i beside a large one', (small) => {
+    const driver = opened();
+    commit(driver, puts(1 - small, 30_000));
+    commit(driver, puts(small, 200));
+    const restored = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    for (const machine of [driver.machine, restored]) {
+      const { cursor, keys } = machine.keyView(0).scan(small, 0, 200);
+      expect([cursor, keys.length]).toEqual([0, 200]);
+    }
+  });
+
+  it('misses no key while the index shrinks, and then needs few pages', () => {
+    const driver = opened();
+    commit(driver, puts(0, 30_000));
+    const all = driver.machine.keyView(0).scan(0, 0, 30_000).keys;
+    const kept = all.filter((_, at) => at % 100 === 0);
+    const first = driver.machine.keyView(0).scan(0, 0, 100);
+    commit(driver, all.filter((_, at) => at % 100 !== 0).map(effectFor.delete));
+    const rest = driver.machine.keyView(0).scan(0, first.cursor, 300);
+    expect(rest.cursor).toBe(0);
+    expect(new Set([...first.keys.filter((key) => kept.includes(key)), ...rest.keys])).toEqual(
+      new Set(kept),
+    );
+  });
 });
 
 describe('a collection', () => {
