@@ -63,6 +63,7 @@ export {
   type Calls,
   type GroupView,
   type HelloView,
+  type LocalRead,
   type NodeView,
   type TopologyView,
 } from './requests/calls.js';

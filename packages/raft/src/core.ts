@@ -1,4 +1,5 @@
 import type {
+  ConfirmedIndex,
   Entry,
   LogIndex,
   MembershipChange,
@@ -38,6 +39,11 @@ export interface RaftCore {
    * is a fresh reading of the host's monotonic clock. Without it, leader leases are not used.
    */
   readIndex(context: number, nowMs?: number): ReadResult;
+  /**
+   * Returns the read index at once if this replica holds a lease at `nowMs` or is the only voter.
+   * Otherwise the read needs `readIndex`.
+   */
+  readIndexNow(nowMs: number): ConfirmedIndex | undefined;
   /**
    * Makes one attempt to transfer leadership (thesis section 3.10). `transferTarget` is set during
    * the attempt. Proposals are rejected as busy only while `handingOver` is true, which lasts at

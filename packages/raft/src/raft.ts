@@ -21,7 +21,7 @@ import { allowLeases, tickLeaseGrant, waitOutLeaseGrants } from './lease.js';
 import { changeMembership, tickChange } from './membership.js';
 import { type RaftOptions, withDefaults } from './options.js';
 import { propose } from './propose.js';
-import { broadcastHeartbeats, readIndex, releaseHeldRound } from './read-index.js';
+import { broadcastHeartbeats, readIndex, readIndexNow, releaseHeldRound } from './read-index.js';
 import { applied, hasReady, persisted, ready } from './ready.js';
 import {
   releaseHeldEntries,
@@ -36,6 +36,7 @@ import { step } from './step.js';
 import { fetched } from './stored-entries.js';
 import { tickTransfer, transferLeadership } from './transfer.js';
 import type {
+  ConfirmedIndex,
   Entry,
   LogIndex,
   MembershipChange,
@@ -106,6 +107,10 @@ export class Raft implements RaftCore {
 
   readIndex(context: number, nowMs: number = Number.POSITIVE_INFINITY): ReadResult {
     return readIndex(this.#state, context, nowMs);
+  }
+
+  readIndexNow(nowMs: number): ConfirmedIndex | undefined {
+    return readIndexNow(this.#state, nowMs);
   }
 
   transferLeadership(to: ReplicaId): TransferResult {

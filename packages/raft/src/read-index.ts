@@ -10,7 +10,13 @@ import { caughtUpIndexOf, confirmRepairs, refreshHeldIndexes } from './rollback.
 import { send } from './send.js';
 import { holdsRound } from './spare-followers.js';
 import { ownTermCommitted, type RaftState } from './state.js';
-import type { HeartbeatResponse, HeldIndex, ReadResult, ReplicaId } from './types.js';
+import type {
+  ConfirmedIndex,
+  HeartbeatResponse,
+  HeldIndex,
+  ReadResult,
+  ReplicaId,
+} from './types.js';
 
 /** Accepts a read at `nowMs`. A later Ready reports it in `readStates` or `readsAborted`. */
 export function readIndex(state: RaftState, context: number, nowMs: number): ReadResult {
@@ -22,6 +28,14 @@ export function readIndex(state: RaftState, context: number, nowMs: number): Rea
   if (ownTermCommitted(state)) acceptRead(state, context, holdsLease(state, nowMs));
   else waiting.push(context);
   return 'accepted';
+}
+
+/** Returns the read index if the leader can vouch for it at `nowMs` without a heartbeat round. */
+export function readIndexNow(state: RaftState, nowMs: number): ConfirmedIndex | undefined {
+  if (state.role !== 'leader' || !ownTermCommitted(state)) return undefined;
+  const { commitIndex: index, configuration } = state.log;
+  if (holdsLease(state, nowMs)) return { index, by: 'lease' };
+  return isLoneVoter(configuration, state.config.replicaId) ? { index, by: 'quorum' } : undefined;
 }
 
 /** Resumes the reads that were waiting for the first commit of this term. */

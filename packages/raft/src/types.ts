@@ -351,12 +351,16 @@ export type TransferResult =
   | 'silent'
   | 'behind';
 
-/** A confirmed read: serve it once the state machine has applied `index`. */
-export interface ReadState {
-  readonly context: number;
+/** A read index: a read may be served once the state machine has applied `index`. */
+export interface ConfirmedIndex {
   readonly index: LogIndex;
   /** How leadership was confirmed: by a heartbeat round or by the leader's lease. */
   readonly by: 'quorum' | 'lease';
+}
+
+/** The read index of the read that was started with `context`. */
+export interface ReadState extends ConfirmedIndex {
+  readonly context: number;
 }
 
 /** Volatile state whose changes the host must learn immediately. */

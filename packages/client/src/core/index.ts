@@ -34,6 +34,7 @@ export type {
   WatchStream,
 } from './ports.js';
 export { isFakeTimer, realTimers } from './real-timers.js';
+export { describeResponse, errorCodeOf } from './retry.js';
 export { soonOf } from './soon.js';
 export type {
   ClientStatus,

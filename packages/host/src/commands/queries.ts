@@ -1,10 +1,9 @@
-/**
- * Serves the `query` ops of one read batch. They carry read-only Redis commands, which need no log
- * entry.
- */
+/** Evaluates the read-only Redis commands of one read, which need no log entry. */
 import {
   bytesOfBinary,
   Code,
+  type CommandRequest,
+  type CommandResult,
   type DecodedOp,
   encodeCommandResult,
   type Origin,
@@ -31,6 +30,8 @@ export interface QueryView {
  * that of a request made of many tiny commands.
  */
 const DECODED_BYTES_PER_STEP = 8;
+/** The cost of one single-key read, in the work steps (about 0.2 µs) that Redis commands count. */
+export const STEPS_PER_OP = 3;
 const noValue: Uint8Array = new Uint8Array(0);
 
 export class Queries {
@@ -58,6 +59,13 @@ export class Queries {
     return this.#evaluator.metUnloggedExpiry;
   }
 
+  evaluate(request: CommandRequest): CommandResult {
+    const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
+    this.#commands.evaluated(request, evaluated.replies.length);
+    return evaluated;
+  }
+
+  /** Serves a `query` op, whose request and result are encoded. */
   serve(op: DecodedOp): ReadResult {
     const owner = this.#commands.otherOwnerOf(op);
     if (owner !== undefined) return resultOf(Code.WRONG_GROUP, '', noValue, owner);
@@ -69,9 +77,8 @@ export class Queries {
     if (request === undefined) {
       return resultOf(Code.INVALID_ARGUMENT, 'malformed command request', noValue, 0);
     }
-    const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
-    this.#commands.evaluated(request, evaluated.replies.length);
-    return resultOf(Code.UNSPECIFIED, '', bytesOfBinary(encodeCommandResult(evaluated)), 0);
+    const result = encodeCommandResult(this.evaluate(request));
+    return resultOf(Code.UNSPECIFIED, '', bytesOfBinary(result), 0);
   }
 }
 

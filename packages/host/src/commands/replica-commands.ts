@@ -121,6 +121,15 @@ export class ReplicaCommands {
     this.#context.activity?.evaluated(request, unitCount);
   }
 
+  /** Reports, for statistics, that a request that arrived at `sinceMs` has been served. */
+  served(request: CommandRequest, sinceMs: number): void {
+    this.#context.activity?.servedCommands(request, this.nowMs() - sinceMs);
+  }
+
+  ownsSlot(slot: number): boolean {
+    return this.#replica.store.slots.state.map[slot] === this.#replica.group;
+  }
+
   /** Returns the group that owns the op's routing key, or undefined if this one does. */
   otherOwnerOf({ bytes, keyStart, keyEnd }: DecodedOp): number | undefined {
     const { group, store } = this.#replica;

@@ -32,7 +32,7 @@ import { takeDecoded } from '../loop/received-entries.js';
 import { knownToAll } from '../node/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
 import { Pacing } from '../requests/pacing.js';
-import { type BarrierDone, barrierRead, type QueuedRead, Reads } from '../requests/reads.js';
+import { type BarrierDone, BatchRead, barrierRead, type QueuedRead } from '../requests/reads.js';
 import {
   type BuiltEntry,
   type CommandResult,
@@ -57,10 +57,10 @@ import { StoredReads } from './log-reads.js';
 import type { LogStamp } from './log-stamp.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 import { ReplicaDigests } from './replica-digests.js';
+import { ReplicaReads } from './replica-reads.js';
 
-/** Queued writes or reads of this size do not wait for earlier ones. */
+/** Queued writes of this size do not wait for earlier ones. */
 const PACED_WRITE_BYTES_MAX = 32 * 1024;
-const PACED_READ_OPS_MAX = 64;
 
 export class Replica implements ReplicaView {
   readonly group: number;
@@ -76,9 +76,9 @@ export class Replica implements ReplicaView {
   /** Serves watch queries. */
   readonly changes: ChangeReads;
   readonly commands: ReplicaCommands;
+  readonly reads: ReplicaReads;
   readonly #context: ReplicaContext;
   readonly #writes: Writes;
-  readonly #reads: Reads;
   readonly #outbox: Outbox;
   readonly #digests: ReplicaDigests;
   readonly snapshots: Snapshots;
@@ -93,7 +93,6 @@ export class Replica implements ReplicaView {
   readonly #committed = new CommittedEntries();
   readonly #catchUp = new CatchUp();
   readonly #writePacing = new Pacing(PACED_WRITE_BYTES_MAX);
-  readonly #readPacing = new Pacing(PACED_READ_OPS_MAX);
   #held: BuiltEntry[] = [];
   #role: Role = 'follower';
   #leaderId: ReplicaId = 0;
@@ -126,7 +125,6 @@ export class Replica implements ReplicaView {
     this.#reporter = new ReplicaReporter(options.group, options.context);
     this.#limits = deriveLimits(options.store.settings().valueBytesMax);
     this.#writes = new Writes(options.context.config);
-    this.#reads = new Reads(options.context.config);
     this.snapshots = new Snapshots(this, options.context, options.snapshotPorts, options.marker);
     this.#storedReads = new StoredReads(this, options.context, options.snapshotPorts.wal);
     this.#outbox = new Outbox(this, options.context, this.snapshots);
@@ -136,6 +134,10 @@ export class Replica implements ReplicaView {
     this.#term = options.raft.status().currentTerm;
     this.changes = new ChangeReads(this, options.context, options.history);
     this.commands = new ReplicaCommands(this, options.context);
+    this.reads = new ReplicaReads(this, options.context, {
+      hints: this.#leaderStamp.hints,
+      logTime: () => this.#maybeClock(true),
+    });
   }
 
   get store(): StateMachine {
@@ -190,9 +192,9 @@ export class Replica implements ReplicaView {
     return this.#reporter.write(write, this.#writes);
   }
 
-  read(read: QueuedRead): boolean {
-    this.#context.wake();
-    return this.#reporter.read(read, this.#reads);
+  read(read: QueuedRead): void {
+    const pending = new BatchRead(this.#reporter.traced(read));
+    if (!this.reads.submit(pending)) pending.fail(Code.BUSY, this.readQuotaMessage);
   }
 
   /**
@@ -200,12 +202,12 @@ export class Replica implements ReplicaView {
    * here.
    */
   barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean {
-    return this.read(barrierRead(deadlineMs, done, origin));
+    return this.reads.enqueue(barrierRead(deadlineMs, done, origin));
   }
 
   /** The error message for a read or barrier that was over quota. */
   get readQuotaMessage(): string {
-    return this.#reads.refusal;
+    return this.reads.quotaMessage;
   }
 
   command(
@@ -310,9 +312,8 @@ export class Replica implements ReplicaView {
   tick(isBeat: boolean = false, isNeeded: boolean = true): void {
     const nowMs = this.#context.clock.nowMs();
     this.#writes.expire(nowMs, this.#held);
-    this.#reads.expire(nowMs);
+    this.reads.tick(nowMs);
     this.#writePacing.tick();
-    this.#readPacing.tick();
     this.raft.tick(isBeat);
     this.#catchUp.tick(isNeeded && !this.raft.hasVote, this.#store.appliedIndex, this.#context);
     this.#maybeClock(false);
@@ -329,7 +330,7 @@ export class Replica implements ReplicaView {
     if (!this.leads) {
       if (this.#writes.hasQueued)
         this.#rejectWrites(Code.NOT_LEADER, 'this node is not the leader');
-      if (this.#reads.hasQueued) this.#reads.abandon();
+      this.reads.start();
       return;
     }
     if (stalled) {
@@ -344,7 +345,7 @@ export class Replica implements ReplicaView {
       if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
       else this.#proposePlain(takePlain);
     }
-    if (this.#reads.hasQueued) this.#startReads();
+    this.reads.start();
   }
 
   #proposePlain(take: () => BuiltEntry[]): void {
@@ -354,15 +355,6 @@ export class Replica implements ReplicaView {
     if (this.#writePacing.holds(inFlight, writes.queuedBytes, nowMs)) return;
     this.#append(take());
     this.#writePacing.started(writes.proposedCount - inFlight, nowMs);
-  }
-
-  #startReads(): void {
-    const reads = this.#reads;
-    const nowMs = this.#context.clock.nowMs();
-    const inFlight = reads.unconfirmedOps;
-    if (this.#readPacing.holds(inFlight, reads.queuedOps, nowMs)) return;
-    reads.startRound((id) => this.raft.readIndex(id, this.#context.clock.nowMs()));
-    this.#readPacing.started(reads.unconfirmedOps - inFlight, nowMs);
   }
 
   /** Processes one Ready. Returns true if this replica leads and is sending new entries. */
@@ -376,9 +368,7 @@ export class Replica implements ReplicaView {
     if (ready.snapshot !== undefined) this.#install(ready.snapshot);
     this.#reporter.committed(ready.committedEntries);
     this.#committed.add(ready.committedEntries);
-    for (const state of ready.readStates) this.#reporter.confirmed(state, this.#reads);
-    if (ready.readStates.length > 0 && this.#reads.hasQueued) this.#context.wake();
-    for (const context of ready.readsAborted) this.#reads.aborted(context);
+    this.reads.onReady(ready);
     return this.leads && ready.entries.length > 0 && ready.messages.length > 0;
   }
 
@@ -398,7 +388,7 @@ export class Replica implements ReplicaView {
       this.commands.waiters.applied();
     }
     this.#freshness.applied(this.#store.appliedIndex);
-    const more = this.#serveReads();
+    const more = this.reads.serve();
     return more || this.#catchUp.hasWork(this.#committed, this.#context) || this.raft.hasReady();
   }
 
@@ -488,7 +478,7 @@ export class Replica implements ReplicaView {
   abandonCalls(): void {
     this.#rejectWrites(Code.NOT_LEADER, 'this node no longer leads');
     this.#writes.abandon();
-    this.#reads.abandon();
+    this.reads.abandon();
     this.commands.waiters.abandon();
   }
 
@@ -518,22 +508,6 @@ export class Replica implements ReplicaView {
     this.#writes.applied(index, term, result);
     if (result?.metaChanged === true || kind === 'configuration') this.#context.onMembership(this);
     if (result !== undefined) this.#digests.applied(index, result.digest);
-  }
-
-  #serveReads(): boolean {
-    if (!this.#reads.hasWaiting) return false;
-    const nowMs = this.#context.clock.nowMs();
-    const { due, more } = this.#reads.serve({
-      store: this.#store,
-      access: this.access,
-      commands: this.commands,
-      clusterTimeMs: this.clusterClock.stamp(nowMs),
-      nowMs,
-      hints: this.#leaderStamp.hints,
-      looked: (found) => this.countLookup(found),
-    });
-    if (due) this.#maybeClock(true);
-    return more;
   }
 
   /** Switches to the state machine of the snapshot that the core has installed. */

@@ -4,13 +4,18 @@
  */
 import type {
   AccessPolicy,
+  Bytes,
   CloseSession,
+  CommandRequest,
+  CommandResult,
   GroupLeader,
   Limits,
+  Op,
   OpenSession,
   Origin,
   ReadAnswer,
   ReadBatch,
+  ReadResult,
   SessionAnswer,
   Settings,
   WriteAnswer,
@@ -104,6 +109,26 @@ export interface TopologyView {
   readonly slots: readonly number[];
 }
 
+/**
+ * A linearizable read by one of this node's own frontends. `done(undefined)` declines it: the
+ * frontend must then send it as a batch, which can be forwarded, redirected and retried.
+ */
+export type LocalRead = { readonly origin: Origin; readonly deadlineMs: number } & (
+  | {
+      readonly kind: 'commands';
+      /** The first key of the first command, which selects the shard. */
+      readonly key: Bytes | undefined;
+      readonly request: CommandRequest;
+      done(result: CommandResult | undefined): void;
+    }
+  | {
+      readonly kind: 'ops';
+      readonly ops: readonly Op[];
+      readonly traceparent: string | undefined;
+      done(results: readonly ReadResult[] | undefined): void;
+    }
+);
+
 export interface Calls {
   hello(): HelloView | undefined;
   /** The groups that may currently own `key`, or any key if it is undefined. */
@@ -124,6 +149,11 @@ export interface Calls {
   /** Executes locally if this node leads the group, and otherwise forwards to the leader once. */
   write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void;
   read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void;
+  /**
+   * Waits for a read barrier on the local replica, and evaluates the read against it. With a lease,
+   * `done` is called before this method returns.
+   */
+  readLocal(read: LocalRead): void;
   open(open: OpenSession, origin: Origin, done: (response: SessionAnswer) => void): void;
   close(close: CloseSession, origin: Origin, done: (response: SessionAnswer) => void): void;
   /** Aborting `signal` ends the wait, but a change that has already started continues. */

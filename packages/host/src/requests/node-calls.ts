@@ -44,9 +44,10 @@ import type {
 import type { Replica } from '../replica/replica.js';
 import { type BackupResult, openBackup } from '../snapshot/backup.js';
 import { type Lineage, lineageOf } from '../watch/group-lineage.js';
-import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
+import type { Calls, HelloView, LocalRead, NodeView, TopologyView } from './calls.js';
 import { notServed } from './forward-rejections.js';
 import type { Leaderless } from './leaderless.js';
+import { submitLocalRead } from './local-reads.js';
 import { rejectedRead } from './reads.js';
 import {
   type SubmitContext,
@@ -179,6 +180,12 @@ export class NodeCalls implements Calls {
 
   read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void {
     this.#read(batch, origin, 0, done);
+  }
+
+  readLocal(read: LocalRead): void {
+    const replicas = this.#isStopped ? undefined : this.#cluster?.replicas;
+    if (replicas && submitLocalRead(replicas, read, this.#ports.clock.nowMs())) return;
+    read.done(undefined);
   }
 
   #read(batch: ReadBatch, origin: Origin, hop: number, done: (response: ReadAnswer) => void): void {

@@ -179,7 +179,7 @@ export function submitRead(
     read.done(serveStale(replica, context, read));
     return;
   }
-  if (!replica.read(read)) done(rejectedRead(batch, Code.BUSY, replica.readQuotaMessage));
+  replica.read(read);
 }
 
 /** Opens a session. Its id is the index of its log entry. */
@@ -249,7 +249,6 @@ function serveStale(
     access: replica.access,
     commands: replica.commands,
     clusterTimeMs: replica.clusterClock.hiddenUntil(context.nowMs),
-    nowMs: context.nowMs,
     hints: undefined,
     looked: (found: boolean) => replica.countLookup(found),
   };

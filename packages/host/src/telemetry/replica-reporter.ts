@@ -3,10 +3,10 @@
  * traces.
  */
 import { Code, type ReadAnswer } from '@cashe/codec';
-import type { Entry, LogIndex, ReadState } from '@cashe/raft';
+import type { Entry, LogIndex } from '@cashe/raft';
 import type { PeerMessage } from '../ports.js';
 import type { ReplicaContext } from '../replica/replica-context.js';
-import { BARRIER, type QueuedRead, type Reads } from '../requests/reads.js';
+import type { QueuedRead } from '../requests/reads.js';
 import type { BuiltEntry, QueuedWrite, Writes } from '../requests/writes.js';
 import type { HostObserver } from './observer.js';
 import type { HostTracer, WriteTrace } from './tracer.js';
@@ -57,25 +57,17 @@ export class ReplicaReporter {
     return queued;
   }
 
-  read(read: QueuedRead, queue: Reads): boolean {
-    if (read.batch !== BARRIER) this.#observer?.batch('read', read.ops.length);
+  /** Returns the batch, with a callback that also ends its span if it is sampled. */
+  traced(read: QueuedRead): QueuedRead {
     const { traceparent } = read.batch;
-    if (traceparent === undefined) return queue.push(read);
+    if (traceparent === undefined) return read;
     const trace = this.#tracer?.read(this.#group, traceparent, read.ops.length);
-    if (trace === undefined) return queue.push(read);
+    if (trace === undefined) return read;
     const done = (response: ReadAnswer): void => {
       trace.answered(response.code);
       read.done(response);
     };
-    const queued = queue.push({ ...read, done });
-    if (!queued) trace.answered(Code.BUSY);
-    return queued;
-  }
-
-  /** Called when the Raft core has confirmed a ReadIndex request. */
-  confirmed({ context, index, by }: ReadState, queue: Reads): void {
-    const batchCount = queue.confirmed(context, index);
-    this.#observer?.confirmed(by, batchCount);
+    return { ...read, done };
   }
 
   appended(built: readonly BuiltEntry[], firstIndex: LogIndex): void {

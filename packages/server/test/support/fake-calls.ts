@@ -188,6 +188,10 @@ export class FakeCalls implements Calls {
     this.#later(() => done(this.#executeRead(batch)));
   }
 
+  readLocal(read): void {
+    read.done(undefined);
+  }
+
   backup(_group: number, _origin: Origin, _ms: number, done: (answer: BackupResult) => void) {
     done({ kind: 'refused', code: Code.UNAVAILABLE, message: 'there is nothing to save' });
     return () => undefined;

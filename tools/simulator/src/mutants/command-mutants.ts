@@ -74,8 +74,8 @@ export const commandMutants: readonly Mutant[] = [
     name: 'query-unlogged-expiry',
     breaks: 'a command reports an expiry that a later leader could undo',
     test: 'reports a key as expired only after the log has recorded that',
-    find: 'if (queries?.metUnloggedExpiry) {',
-    put: 'if (false) {',
+    find: "if (queries?.metUnloggedExpiry) return 'unloggedExpiry';",
+    put: '',
   },
   {
     name: 'watch-misses-round',

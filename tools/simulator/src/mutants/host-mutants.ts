@@ -46,8 +46,8 @@ export const hostMutants: readonly Mutant[] = [
     name: 'read-before-applied',
     breaks: 'a confirmed read is served before its index is applied',
     test: 'serves no read until it has applied them',
-    find: 'if (opsLeft <= 0 || read.index > view.store.appliedIndex) {',
-    put: 'if (opsLeft <= 0) {',
+    find: '|| index > this.#source.store.appliedIndex) return false;',
+    put: ') return false;',
   },
   {
     name: 'campaign-after-stall',

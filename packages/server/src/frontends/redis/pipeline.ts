@@ -1,11 +1,12 @@
 /**
- * Sends one connection's units (single commands or MULTI transactions) to the leader. To keep them
- * in order, only one request is in flight at a time, and it carries all the units that were
- * waiting. See docs/internals.md#commands.
+ * Runs one connection's units (single commands or MULTI transactions): reads on the local replica
+ * if possible, and all others on the leader. To keep them in order, only one request is in flight
+ * at a time, and it carries all the units that were waiting. See docs/internals.md#commands.
  */
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
   type Bytes,
+  type CommandRequest,
   type CommandResult,
   decodeCommandResult,
   encodeCommandRequest,
@@ -18,6 +19,7 @@ import {
   type ReadResult,
   type Reply,
 } from '@cashe/codec';
+import type { LocalRead } from '@cashe/host';
 import { errorText } from '../../net/errors.js';
 import { realClock } from '../../real-time.js';
 import { type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
@@ -68,6 +70,10 @@ export class Pipeline implements Caller {
   #startedMs = 0;
   #call: OpCall | undefined;
   #core: Core | undefined;
+  /** The request in flight, if the local replica has it. */
+  #localRead: LocalRead | undefined;
+  /** The local replica declined the oldest pending command, so it must be sent as an op. */
+  #wasDeclined = false;
   /** Callbacks that abort the per-shard ops of a command that runs on several shards. */
   #cancels: (() => void)[] | undefined;
   /**
@@ -137,6 +143,9 @@ export class Pipeline implements Caller {
   abort(reason: string): void {
     if (this.#call !== undefined) this.#core?.abort(this.#call, reason);
     for (const cancel of this.#cancels ?? []) cancel();
+    if (this.#localRead === undefined) return;
+    this.#localRead = undefined;
+    this.#fail({ code: 'ABORTED', outcome: 'notCommitted', message: reason });
   }
 
   /** Sends the waiting units, unless a request is in flight. */
@@ -164,6 +173,8 @@ export class Pipeline implements Caller {
       this.#fail(timedOut);
     } else if (this.#mustFanOut || this.#fansOut(units[0]!)) {
       void this.#fanOut(units[0]!);
+    } else if (this.#isQuery && !this.#wasDeclined) {
+      this.#readLocally(units);
     } else {
       this.#submit(units);
     }
@@ -208,7 +219,7 @@ export class Pipeline implements Caller {
     const onCancelled = (cancel: () => void): void => void cancels.push(cancel);
     const options = { deadlineMs: this.deadlineMs, isStale: false, onCancelled };
     const run = async (op: Op): Promise<SettledOp> =>
-      (await runOps(dispatcher.core(origin.principal), [op], options))[0]!;
+      (await runOps(dispatcher.core(origin.principal, unit.isReadOnly), [op], options))[0]!;
     let reply: Reply;
     try {
       reply = await fanOut.run(unit, { database, protocol, run });
@@ -221,25 +232,49 @@ export class Pipeline implements Caller {
     this.#finish([encodeReply(reply, protocol)]);
   }
 
+  #requestOf(units: readonly PendingUnit[]): CommandRequest {
+    const { database, protocol } = this.#owner;
+    const scripts = this.#sources;
+    return { database, protocol, units, scripts, suppliesScripts: this.#suppliesScripts };
+  }
+
+  #readLocally(units: readonly PendingUnit[]): void {
+    const read: LocalRead = {
+      kind: 'commands',
+      origin: this.#owner.origin,
+      deadlineMs: this.deadlineMs,
+      key: units[0]!.key,
+      // A copy, because more units may be added to the array while the read waits.
+      request: this.#requestOf(units.slice()),
+      done: (result) => {
+        if (this.#localRead !== read) return;
+        this.#localRead = undefined;
+        if (result !== undefined) {
+          this.#onResult(result);
+          return;
+        }
+        this.#wasDeclined = true;
+        this.#sentCount = 0;
+        this.#owner.resume();
+      },
+    };
+    this.#localRead = read;
+    this.#port.dispatcher.calls.readLocal(read);
+  }
+
   #submit(units: readonly PendingUnit[]): void {
-    const { origin, database, protocol } = this.#owner;
+    const { origin } = this.#owner;
     const { dispatcher, routingKeys } = this.#port;
     let core: Core;
     try {
-      core = dispatcher.core(origin.principal);
+      core = dispatcher.core(origin.principal, this.#isQuery);
     } catch (error) {
       const failure = failureOf(error);
       if (failure === undefined) throw error;
       this.#fail(failure);
       return;
     }
-    const request = encodeCommandRequest({
-      database,
-      protocol,
-      units,
-      scripts: this.#sources,
-      suppliesScripts: this.#suppliesScripts,
-    });
+    const request = encodeCommandRequest(this.#requestOf(units));
     // The margin covers the routing key and the op's framing.
     if (!core.hasRoom(request.length + 4096)) {
       this.#awaitRoom(core);
@@ -267,11 +302,11 @@ export class Pipeline implements Caller {
     _isApplied: boolean,
     payload: OpPayload | undefined,
   ): void {
-    this.#onResult(payload?.result);
+    this.#onEncoded(payload?.result);
   }
 
   onRead(_index: number, result: ReadResult): void {
-    this.#onResult(result.value);
+    this.#onEncoded(result.value);
   }
 
   onFailed(_index: number, error: CasheError): void {
@@ -288,7 +323,7 @@ export class Pipeline implements Caller {
     }
   }
 
-  #onResult(encoded: Uint8Array | undefined): void {
+  #onEncoded(encoded: Uint8Array | undefined): void {
     this.#call = undefined;
     let result: CommandResult;
     try {
@@ -299,6 +334,10 @@ export class Pipeline implements Caller {
       this.#fail({ code: 'UNKNOWN_OUTCOME', outcome: 'unknown', message });
       return;
     }
+    this.#onResult(result);
+  }
+
+  #onResult(result: CommandResult): void {
     const { missingScripts } = result;
     // A command that got CROSSSLOT changed nothing, so if it is the last one, it can be resent per
     // shard without breaking the order.
@@ -363,6 +402,7 @@ export class Pipeline implements Caller {
     this.#sentCount = 0;
     this.#cancels = undefined;
     this.deadlineMs = 0;
+    this.#wasDeclined = false;
     this.#wasCut = false;
     this.#mustFanOut = false;
     this.#singleCount = Math.max(0, this.#singleCount - count);

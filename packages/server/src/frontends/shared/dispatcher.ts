@@ -170,10 +170,11 @@ export class Dispatcher {
 
   /**
    * Returns the SDK core through which this node runs a principal's ops. Using it directly skips
-   * the dispatcher's quotas, so the frontend must enforce its own.
+   * the dispatcher's quotas, so the frontend must enforce its own. Reads that are submitted to the
+   * core for `isReadOnly` wait for no writes.
    */
-  core(principal: string): Core {
-    return this.#options.sessions.core(principal);
+  core(principal: string, isReadOnly: boolean): Core {
+    return this.#options.sessions.core(principal, isReadOnly);
   }
 
   /** Calls `listener` as soon as no call is in flight. */
@@ -237,8 +238,9 @@ export class CallContext {
   }
 
   /**
-   * Runs the ops in the session that this node keeps for the caller's principal. Resolves to one
-   * result per op, in order. May throw synchronously if the call is rejected.
+   * Runs the ops on the local replica, or in the session that this node keeps for the caller's
+   * principal. Resolves to one result per op, in order. May throw synchronously if the call is
+   * rejected.
    */
   run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
     const { onCancelled } = this.#received;

@@ -2,16 +2,27 @@
  * Proxy sessions: the node runs sessionless calls (unary gRPC and REST) in sessions of its own,
  * each driven by an SDK core, to execute them exactly once. A session has a single owner, so there
  * is one per principal, and different principals never share a batch, sequence or retry.
+ * Reads need no session, and use a core only if the local replica declines them.
  */
 import {
   type Caller,
   type CallTrace,
-  type CasheError,
+  CasheError,
   type Core,
   coreDefaults,
   createCore,
+  describeResponse,
+  errorCodeOf,
 } from '@cashe/client/core';
-import type { Op, OpPayload, Origin, ReadResult } from '@cashe/codec';
+import {
+  Code,
+  isWrite,
+  type Op,
+  type OpPayload,
+  type Origin,
+  opRule,
+  type ReadResult,
+} from '@cashe/codec';
 import { type Calls, Quotas } from '@cashe/host';
 import { realClock, realRandom, realScheduler } from '../../real-time.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
@@ -37,47 +48,61 @@ interface ProxySessionsOptions {
 
 export class ProxySessions {
   readonly #options: ProxySessionsOptions;
-  /** The SDK core of each principal, in LRU order with the most recent last. */
-  readonly #cores = new Map<string, Core>();
-  /** Evicted SDK cores that are still closing their sessions; at most ownSessionPrincipalsMax. */
-  readonly #closing = new Set<Core>();
+  readonly #writers: CorePool;
+  readonly #readers: CorePool;
   /**
    * Quota for the bytes of in-flight calls. It keeps one caller from filling the op queue that all
    * callers with the same principal share.
    */
   readonly #callBytes = new Quotas('callBytes', () => coreDefaults.waitingBytesMax);
-  #lastPrincipal = '';
-  #lastCore: Core | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(options: ProxySessionsOptions) {
     this.#options = options;
+    this.#writers = new CorePool(options);
+    this.#readers = new CorePool(options);
   }
 
   /**
    * Returns the principal's SDK core. Submit ops to it synchronously, because an idle core can be
    * evicted later. Throws CallError if the node is stopping or not in a cluster yet, or if all
    * `ownSessionPrincipalsMax` cores are busy.
+   *
+   * A core orders each read after its earlier writes, which here are those of unrelated clients. So
+   * requests that only read get a core of their own, which never opens a session.
    */
-  core(principal: string): Core {
+  core(principal: string, isReadOnly = false): Core {
+    this.#requireServing();
+    return (isReadOnly ? this.#readers : this.#writers).of(principal);
+  }
+
+  #requireServing(): void {
     const { calls } = this.#options;
     if (this.#closed !== undefined)
       throw refused('UNAVAILABLE', 'this node is stopping; use another one');
     if (calls.hello() === undefined) throw new CallError(notInCluster(calls));
-    if (this.#lastCore !== undefined && principal === this.#lastPrincipal) return this.#lastCore;
-    const core = this.#cores.get(principal) ?? this.#create(principal);
-    this.#cores.delete(principal);
-    this.#cores.set(principal, core);
-    this.#lastPrincipal = principal;
-    this.#lastCore = core;
-    return core;
   }
 
   /**
-   * Runs a call's ops in the caller's session. Throws like `core`, or if over the caller's quota.
+   * Runs a call's ops. If they only read, the local replica gets the first try. Throws like `core`,
+   * or if over the caller's quota.
    */
   run(origin: Origin, ops: readonly Op[], options: OpRunOptions): Promise<readonly SettledOp[]> {
-    const core = this.core(origin.principal);
+    const isReadOnly = ops.every(onlyReads);
+    if (!isReadOnly || options.isStale) return this.#submit(origin, ops, options, isReadOnly);
+    this.#requireServing();
+    return readLocally(this.#options.calls, origin, ops, options).then(
+      (settled) => settled ?? this.#submit(origin, ops, options, true),
+    );
+  }
+
+  #submit(
+    origin: Origin,
+    ops: readonly Op[],
+    options: OpRunOptions,
+    isReadOnly: boolean,
+  ): Promise<readonly SettledOp[]> {
+    const core = this.core(origin.principal, isReadOnly);
     const bytes = ops.reduce((sum, op) => sum + OP_BYTES + op.value.length, 0);
     if (!this.#callBytes.take(origin, bytes)) {
       this.#options.rejections?.refused('bytesInFlight');
@@ -93,6 +118,70 @@ export class ProxySessions {
   close(): Promise<void> {
     this.#closed ??= this.#closeAll();
     return this.#closed;
+  }
+
+  async #closeAll(): Promise<void> {
+    const cores = [...this.#writers.takeAll(), ...this.#readers.takeAll()];
+    await Promise.all(cores.map((core) => new Promise<void>((resolve) => core.close(resolve))));
+  }
+}
+
+/** A `clear` is sent as a read, but the SDK core then deletes the keys that it found. */
+function onlyReads({ kind }: Op): boolean {
+  return !isWrite(kind) && !opRule(kind).isRemoval;
+}
+
+/** Resolves to undefined if the local replica declines the read. */
+function readLocally(
+  calls: Calls,
+  origin: Origin,
+  ops: readonly Op[],
+  { deadlineMs, trace }: OpRunOptions,
+): Promise<readonly SettledOp[] | undefined> {
+  return new Promise((resolve) => {
+    const done = (results: readonly ReadResult[] | undefined): void =>
+      resolve(results?.map((result, at) => settledRead(result, ops[at]!.key)));
+    calls.readLocal({
+      kind: 'ops',
+      origin,
+      deadlineMs,
+      ops,
+      traceparent: trace?.traceparent,
+      done,
+    });
+  });
+}
+
+function settledRead(result: ReadResult, key: string): SettledOp {
+  const { code, message } = result;
+  if (code === Code.UNSPECIFIED || code === Code.OK) return { kind: 'read', result, ageMs: 0 };
+  const details = { outcome: 'notCommitted', key } as const;
+  const error = new CasheError(errorCodeOf(code), describeResponse(code, message), details);
+  return { kind: 'failed', error };
+}
+
+/** One SDK core per principal, for at most `ownSessionPrincipalsMax` of them. */
+class CorePool {
+  readonly #options: ProxySessionsOptions;
+  /** In LRU order, with the most recent last. */
+  readonly #cores = new Map<string, Core>();
+  /** Evicted SDK cores that are still closing their sessions; at most ownSessionPrincipalsMax. */
+  readonly #closing = new Set<Core>();
+  #lastPrincipal = '';
+  #lastCore: Core | undefined;
+
+  constructor(options: ProxySessionsOptions) {
+    this.#options = options;
+  }
+
+  of(principal: string): Core {
+    if (this.#lastCore !== undefined && principal === this.#lastPrincipal) return this.#lastCore;
+    const core = this.#cores.get(principal) ?? this.#create(principal);
+    this.#cores.delete(principal);
+    this.#cores.set(principal, core);
+    this.#lastPrincipal = principal;
+    this.#lastCore = core;
+    return core;
   }
 
   #create(principal: string): Core {
@@ -123,11 +212,12 @@ export class ProxySessions {
     return false;
   }
 
-  async #closeAll(): Promise<void> {
+  /** Empties the pool, and returns all its cores that have not closed yet. */
+  takeAll(): Core[] {
     const cores = [...this.#cores.values(), ...this.#closing];
     this.#cores.clear();
     this.#lastCore = undefined;
-    await Promise.all(cores.map((core) => new Promise<void>((resolve) => core.close(resolve))));
+    return cores;
   }
 }
 

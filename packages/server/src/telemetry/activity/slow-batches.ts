@@ -3,6 +3,7 @@ import {
   type Bytes,
   binaryOf,
   CodecError,
+  type CommandRequest,
   type DecodedOp,
   decodeCommandRequest,
   KEY_BYTES_MAX,
@@ -22,6 +23,9 @@ interface SlowBatch {
   readonly opCount: number;
 }
 
+/** An op, or commands that were not encoded as one. Undefined stands for a rejected op. */
+type BatchPart = DecodedOp | CommandRequest | undefined;
+
 const BATCHES_PER_MINUTE_MAX = 10;
 const MINUTES_MAX = 5;
 const NAMES_MAX = 4;
@@ -38,7 +42,7 @@ export class SlowBatches {
   #current: SlowBatch[] = [];
   #earlier: SlowBatch[][] = [];
 
-  add(ops: readonly (DecodedOp | undefined)[], ms: number, wallMs: number): void {
+  add(ops: readonly BatchPart[], ms: number, wallMs: number): void {
     const batch = { wallMs, ms, ...describe(ops) };
     if (batch.opCount === 0) return;
     this.#current = [...this.#current, batch].sort(slowestFirst).slice(0, BATCHES_PER_MINUTE_MAX);
@@ -60,19 +64,19 @@ function slowestFirst(a: SlowBatch, b: SlowBatch): number {
   return b.ms - a.ms;
 }
 
-function describe(ops: readonly (DecodedOp | undefined)[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
+function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
   const names = new Set<string>();
   let key: Bytes | undefined;
   let opCount = 0;
   for (const op of ops) {
     if (op === undefined) continue;
-    if (!opRule(op.kind).isEvaluated) {
+    if ('kind' in op && !opRule(op.kind).isEvaluated) {
       names.add(op.kind);
       key ??= binaryOf(op.bytes, op.keyStart, op.keyEnd);
       opCount += 1;
       continue;
     }
-    const { database, units } = commandsOf(op);
+    const { database, units } = 'kind' in op ? commandsOf(op) : op;
     for (const args of units.flatMap(({ commands }) => commands)) {
       const command = commandNamed(args[0] ?? '');
       if (command === undefined) continue;
@@ -86,9 +90,7 @@ function describe(ops: readonly (DecodedOp | undefined)[]): Omit<SlowBatch, 'wal
   return { names: [...names].slice(0, NAMES_MAX), key: key || undefined, opCount };
 }
 
-function commandsOf(
-  op: DecodedOp,
-): Pick<ReturnType<typeof decodeCommandRequest>, 'database' | 'units'> {
+function commandsOf(op: DecodedOp): Pick<CommandRequest, 'database' | 'units'> {
   try {
     return decodeCommandRequest(op.bytes, op.valueStart, op.valueEnd);
   } catch (error) {

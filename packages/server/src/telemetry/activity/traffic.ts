@@ -65,6 +65,12 @@ export class Traffic implements ActivityObserver {
     if (ms > this.slowBatches.thresholdMs) this.slowBatches.add(ops, ms, this.#ports.wallMs());
   }
 
+  servedCommands(request: CommandRequest, ms: number): void {
+    this.#latencies.add(ms);
+    if (ms > this.slowBatches.thresholdMs)
+      this.slowBatches.add([request], ms, this.#ports.wallMs());
+  }
+
   evaluated({ database, units }: CommandRequest, unitCount: number): void {
     for (let at = 0; at < unitCount; at++) {
       if (--this.#untilSample === 0) this.#sampleUnit(units[at]!, database);

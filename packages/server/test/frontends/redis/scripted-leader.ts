@@ -43,6 +43,7 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
     reporters: { calls: () => undefined, refused: (reason) => refusals.push(reason) },
     calls: {
       hello: () => undefined,
+      readLocal: (read) => read.done(undefined),
       access: () => openPolicy,
       topology: () => ({ groupCount: 1 }),
       onTopology: subscribe,

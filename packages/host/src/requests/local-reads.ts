@@ -1,0 +1,106 @@
+/**
+ * Reads that this node's own frontends pass as objects. They are served by the local replica of
+ * their shard, or declined. See docs/internals.md#linearizable-reads.
+ */
+import {
+  Code,
+  DecodedOp,
+  type Op,
+  type Origin,
+  opRule,
+  type ReadAnswer,
+  type ReadResult,
+  slotOfBinary,
+  slotOfKey,
+  validateKey,
+} from '@cashe/codec';
+import { Queries, STEPS_PER_OP } from '../commands/queries.js';
+import type { Replica } from '../replica/replica.js';
+import type { LocalRead } from './calls.js';
+import type { Attempt, PendingRead, ReadView } from './read-queue.js';
+import { BARRIER } from './reads.js';
+
+type LocalCommands = Extract<LocalRead, { readonly kind: 'commands' }>;
+
+/** Submits the read to the local replica of its shard. Returns false if that cannot serve it. */
+export function submitLocalRead(
+  replicas: ReadonlyMap<number, Replica>,
+  read: LocalRead,
+  nowMs: number,
+): boolean {
+  const slots = replicas.get(0)?.store.groups().slots;
+  if (slots === undefined) return false;
+  if (read.kind === 'commands') {
+    const slot = read.key === undefined ? 0 : slotOfBinary(read.key);
+    const replica = replicas.get(slots[slot]!);
+    return replica?.leads === true && replica.reads.submit(new CommandRead(read, slot, nowMs));
+  }
+  const group = groupOfOps(read.ops, slots);
+  const replica = group === undefined ? undefined : replicas.get(group);
+  if (replica?.leads !== true || read.ops.length > replica.limits.batchOpsMax) return false;
+  const { origin, deadlineMs, traceparent } = read;
+  const ops = read.ops.map(DecodedOp.of);
+  const batch = traceparent === undefined ? BARRIER : { ...BARRIER, traceparent };
+  const done = replica.observed(ops, (response: ReadAnswer) => read.done(finalResults(response)));
+  replica.read({ batch, origin, ops, verdicts: [], deadlineMs, done });
+  return true;
+}
+
+/** The group of all the ops' keys. Undefined unless all ops are valid reads of single keys in it. */
+function groupOfOps(ops: readonly Op[], slots: ArrayLike<number>): number | undefined {
+  let group: number | undefined;
+  for (const { kind, key } of ops) {
+    const { does, isRange } = opRule(kind);
+    if (does !== 'read' || isRange || validateKey(key) !== undefined) return undefined;
+    const owner = slots[slotOfKey(key)];
+    if (group !== undefined && owner !== group) return undefined;
+    group = owner;
+  }
+  return group;
+}
+
+/** The response's results, or undefined if any op must be sent again. */
+function finalResults({ code, results }: ReadAnswer): readonly ReadResult[] | undefined {
+  const isFinal = (result: ReadResult): boolean =>
+    result.code !== Code.RETRY && result.code !== Code.BUSY && result.code !== Code.WRONG_GROUP;
+  return code === Code.OK && results.every(isFinal) ? results : undefined;
+}
+
+/** Read-only Redis commands, whose request and replies are never encoded. */
+class CommandRead implements PendingRead {
+  readonly origin: Origin;
+  readonly deadlineMs: number;
+  readonly opCount = 1;
+  readonly #read: LocalCommands;
+  readonly #slot: number;
+  readonly #sinceMs: number;
+
+  constructor(read: LocalCommands, slot: number, nowMs: number) {
+    this.origin = read.origin;
+    this.deadlineMs = read.deadlineMs;
+    this.#read = read;
+    this.#slot = slot;
+    this.#sinceMs = nowMs;
+  }
+
+  serve(view: ReadView): Attempt {
+    const { access, commands } = view;
+    // Decline, so that the read gets its redirect or its permission error as a batch.
+    if (!commands.ownsSlot(this.#slot) || !access.mayUseKeys(this.origin)) {
+      this.fail();
+      return 'served';
+    }
+    const { request } = this.#read;
+    const queries = new Queries(view, this.origin);
+    const result = queries.evaluate(request);
+    view.budget.opsLeft -= 1 + queries.steps / STEPS_PER_OP;
+    if (queries.metUnloggedExpiry) return 'unloggedExpiry';
+    commands.served(request, this.#sinceMs);
+    this.#read.done(result);
+    return 'served';
+  }
+
+  fail(): void {
+    this.#read.done(undefined);
+  }
+}
