@@ -24,7 +24,7 @@ export const sharedLimits = {
   sessionCalls: 'sessions being opened or closed, per group',
   sessions: 'sessions per group',
   sessionBytes: 'bytes of sessions and their cached responses, per group',
-  untakenBytes: 'bytes of unsent watch events',
+  untakenBytes: 'bytes of unsent responses and watch events',
   changeBytes: 'bytes of watch history, per group',
   subscriptions: 'subscriptions to channels, per node',
   patterns: 'subscriptions to patterns, per node',

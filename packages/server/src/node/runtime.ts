@@ -185,6 +185,7 @@ export class NodeRuntime implements RunningNode {
       calls: this.#calls,
       limits,
       authenticator,
+      log,
       reporters,
       tracing,
     });
@@ -580,26 +581,26 @@ export class NodeRuntime implements RunningNode {
     // Every step runs even if an earlier step fails, so `closed` always resolves.
     this.#http?.stopAccepting();
     const leftMs = (): number => Math.max(0, deadlineMs - realClock.nowMs());
-    await this.#attempt('calls drained', async () => {
+    await this.#attempt('could not finish the calls in flight', async () => {
       // Drain Redis connections first. Their commands run in sessions that the node keeps on behalf
       // of clients, and draining gRPC closes those sessions.
       if (this.#redis !== undefined) await this.#redis.server.drain(leftMs());
       await this.#grpc.drain(leftMs());
     });
-    await this.#attempt('replicas stopped', () => this.#stopHost(reason));
-    await this.#attempt('ports closed', () => this.#closePorts(PEER_GRACE_MS));
-    await this.#attempt('storage closed', () => this.#storage.close());
+    await this.#attempt('could not stop the replicas', () => this.#stopHost(reason));
+    await this.#attempt('could not close the ports', () => this.#closePorts(PEER_GRACE_MS));
+    await this.#attempt('could not close the storage', () => this.#storage.close());
     this.#material?.close();
     this.#access.close();
     this.#log.info('stopped', { reason: reason.kind });
     this.#resolveClosed(reason);
   }
 
-  async #attempt(what: string, run: () => Promise<void>): Promise<void> {
+  async #attempt(failure: string, run: () => Promise<void>): Promise<void> {
     try {
       await run();
     } catch (error) {
-      this.#log.error(`not ${what}`, { error: (error as Error).message });
+      this.#log.error(failure, { error: (error as Error).message });
     }
   }
 

@@ -3,6 +3,7 @@
  */
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { type StatusObject, status } from '@grpc/grpc-js';
+import type { ResponseStream } from '../shared/call-output.js';
 
 /** Only the headers that gRPC requires: each extra one costs CPU time on both ends. */
 const head = {
@@ -14,6 +15,17 @@ const okTrailers = { 'grpc-status': status.OK };
 
 export function isGrpc(headers: IncomingHttpHeaders): boolean {
   return headers['content-type']?.startsWith('application/grpc') === true;
+}
+
+export function responseStreamOf(
+  stream: ServerHttp2Stream | undefined,
+): ResponseStream | undefined {
+  return (
+    stream && {
+      onEnded: (listener) => (stream.destroyed ? listener() : void stream.once('close', listener)),
+      drop: () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
+    }
+  );
 }
 
 /** Sends the response headers, unless they are sent. Returns false if the stream has ended. */

@@ -91,17 +91,34 @@ export class SessionService {
     const { dispatcher, limits, scheduler } = this.#options;
     const { calls, load, reporters } = dispatcher;
     const { origin } = opened.caller;
-    const sink = new GrpcSessionSink({
+    const onStalled = (): void => {
+      reporters?.refused('slowReader');
+      stream.closed();
+    };
+    const guarded = (callback: () => void): void => {
+      try {
+        callback();
+      } catch (error) {
+        stream.crash(error);
+      }
+    };
+    const onDrained = (): void => guarded(() => stream.drained());
+    const output = dispatcher.output.open(origin, {
+      onRoom: onDrained,
+      onDropped: () => {
+        onStalled();
+        sink.reset();
+      },
+    });
+    const sink: GrpcSessionSink = new GrpcSessionSink({
       stream: http2,
+      output,
       scheduler,
       pauseBytes: limits.outputPauseBytes,
       stallMs: limits.outputStallMs,
       messageBytesMax: () => messageBytesMax(calls),
-      onDrained: () => stream.drained(),
-      onStalled: () => {
-        reporters?.refused('slowReader');
-        stream.closed();
-      },
+      onDrained,
+      onStalled,
     });
     const stream: SessionStream = new SessionStream({
       calls,
@@ -110,6 +127,8 @@ export class SessionService {
       load,
       scheduler,
       sink,
+      output,
+      onBug: (error) => dispatcher.internalFailure('session', error),
       observer: this.#observer,
       rejections: reporters,
       isOldClient: mayBeOldClient(userAgent),
@@ -120,8 +139,8 @@ export class SessionService {
     });
     this.#streams.set(stream, opened);
     const reader = new FrameReader(this.#options.messageBytesMax);
-    http2.on('data', (chunk: Buffer) => this.#receive(stream, reader, chunk));
-    http2.on('end', () => stream.halfClosed());
+    http2.on('data', (chunk: Buffer) => guarded(() => this.#receive(stream, reader, chunk)));
+    http2.on('end', () => guarded(() => stream.halfClosed()));
     http2.on('close', () => {
       stream.closed();
       sink.closed();

@@ -9,6 +9,7 @@ import {
   type SessionResponse,
 } from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
+import type { OutputAccount } from '../shared/output-budget.js';
 import type { SessionSink } from '../shared/session-stream.js';
 import { beginResponse, fail, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
@@ -16,6 +17,7 @@ import { toStatus } from './status.js';
 interface GrpcSinkOptions {
   readonly stream: ServerHttp2Stream;
   readonly scheduler: Scheduler;
+  readonly output: Pick<OutputAccount, 'update' | 'close'>;
   /** Stop reading requests while more than this many response bytes are unsent. */
   readonly pauseBytes: number;
   /**
@@ -52,6 +54,8 @@ export class GrpcSessionSink implements SessionSink {
     const frame = framed(this.#encode(response));
     this.bufferedBytes += frame.length;
     this.#unsent.push(frame);
+    this.#options.output.update(this.bufferedBytes);
+    if (this.#isEnded) return;
     // Wait a tick, so that responses that are ready together share a packet.
     if (this.#unsent.length === 1 && this.#writingBytes === 0) process.nextTick(this.#write);
     if (this.#isPaused || this.bufferedBytes <= pauseBytes) return;
@@ -109,6 +113,7 @@ export class GrpcSessionSink implements SessionSink {
   closed(): void {
     this.#isEnded = true;
     this.#unsent.length = 0;
+    this.#options.output.close();
     this.#stopWatching();
   }
 
@@ -123,6 +128,7 @@ export class GrpcSessionSink implements SessionSink {
 
   #taken(bytes: number): void {
     this.bufferedBytes -= bytes;
+    this.#options.output.update(this.bufferedBytes);
     if (this.#stallTimer !== undefined) this.#watchForStall();
     if (this.#isEnded) return;
     const { stream, pauseBytes, onDrained } = this.#options;

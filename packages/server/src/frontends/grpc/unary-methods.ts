@@ -6,9 +6,12 @@ import type {
   ServerUnaryCall,
   StatusObject,
 } from '@grpc/grpc-js';
+import { streamOf } from '../../net/grpc-js/call-stream.js';
 import type { Authentication } from '../shared/authenticate.js';
+import type { ResponseStream } from '../shared/call-output.js';
 import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
 import { CallError, failureOf } from '../shared/failure.js';
+import { responseStreamOf } from './grpc-stream.js';
 import type { PrincipalOf } from './principal.js';
 import type { Received } from './received.js';
 import { toInternalStatus, toStatus } from './status.js';
@@ -26,6 +29,7 @@ export interface CallHead {
   /** W3C trace context from the call's metadata. */
   readonly traceparent: unknown;
   readonly onCancelled: (listener: () => void) => void;
+  readonly responseStream: () => ResponseStream | undefined;
 }
 
 /** Takes an encoded request; resolves to the encoded response or an error status. Never rejects. */
@@ -55,11 +59,14 @@ export class UnaryMethods {
         leftMs: leftMs(call),
         traceparent: call.metadata.get('traceparent')[0],
         onCancelled: (listener: () => void) => onCancelled(call, listener),
+        responseStream: () => responseStreamOf(streamOf(call)),
       };
-      this.#serve(verb, call.request, head, handler).then(
-        (response) => callback(null, response),
-        (error: unknown) => callback(this.#statusOf(error, verb)),
-      );
+      this.#serve(verb, call.request, head, handler)
+        .then(
+          (response) => callback(null, response),
+          (error: unknown) => callback(this.#statusOf(error, verb)),
+        )
+        .catch((error: unknown) => this.#options.dispatcher.internalFailure(verb, error));
     };
   }
 

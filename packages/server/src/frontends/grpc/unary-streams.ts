@@ -12,7 +12,7 @@ import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
 import type { Authenticator } from '../shared/authenticate.js';
 import { refused } from '../shared/failure.js';
-import { fail, isGrpc, succeed } from './grpc-stream.js';
+import { fail, isGrpc, responseStreamOf, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 import type { CallHead, ServeBytes } from './unary-methods.js';
 
@@ -72,6 +72,7 @@ export class UnaryStreams {
       caller: authenticator.authenticate(originOf(session), authorization),
       leftMs: deadlineMs === Number.POSITIVE_INFINITY ? undefined : deadlineMs - performance.now(),
       traceparent,
+      responseStream: () => responseStreamOf(stream),
       onCancelled: (listener: () => void): void => {
         if (stream.destroyed) listener();
         else stream.once('close', () => (hasResponded ? undefined : listener()));

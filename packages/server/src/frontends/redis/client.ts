@@ -58,6 +58,8 @@ export interface Client {
   unblock: ((withError: boolean) => boolean) | undefined;
   /** Closes the connection once the commands that it has parsed have their replies. */
   close(): void;
+  /** Handles a bug, which must not stop the node. The connection's state is unknown, so it ends. */
+  crash(error: unknown): void;
   /** Sends an encoded out-of-band message. A client that reads too slowly is disconnected. */
   push(message: Bytes): void;
   /**

@@ -83,20 +83,25 @@ export class Connection implements Client, PipelineOwner {
     this.caller = { ok: true, origin: peer, tokenSha256: undefined };
     this.pipeline = new Pipeline(this, port);
     this.#parser = new RequestParser(port.requestBytesMax);
-    this.#output = new SocketOutput(socket, port, peer);
+    this.#output = new SocketOutput(socket, port, peer, {
+      onRoom: () => this.resume(),
+      onDropped: () => this.#dropSlowReader(),
+    });
     // A client may send its commands, close its side and then read the replies.
     socket.allowHalfOpen = true;
-    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
+    socket.on(
+      'data',
+      this.guarded((chunk: Buffer) => this.#onData(chunk)),
+    );
     socket.on('end', () => {
       this.#hasInputEnded = true;
       this.resume();
     });
-    socket.on('drain', () => {
-      this.#output.release();
-      this.resume();
-    });
     socket.on('timeout', () => this.#dropSlowReader());
-    socket.on('close', () => this.#onClosed());
+    socket.on(
+      'close',
+      this.guarded(() => this.#onClosed()),
+    );
   }
 
   get origin(): Origin {
@@ -114,6 +119,19 @@ export class Connection implements Client, PipelineOwner {
 
   get outputBytes(): number {
     return this.#output.bytes;
+  }
+
+  /** How many bytes of replies may be built now. One more reply may always be tried. */
+  get replyRoom(): number {
+    return this.#output.room;
+  }
+
+  /**
+   * Whether the reply to a read may be written. If not, the caller drops it and keeps the command
+   * pending. The connection resumes once there is memory for the reply.
+   */
+  admit(replyBytes: number): boolean {
+    return this.#output.admit(replyBytes);
   }
 
   write(replies: Bytes): void {
@@ -202,7 +220,6 @@ export class Connection implements Client, PipelineOwner {
     };
   }
 
-  /** Handles a bug, which must not stop the node. The connection's state is unknown, so it ends. */
   crash(error: unknown): void {
     this.#logBug(this.lastCommand, error);
     this.#state = 'closed';
@@ -219,7 +236,8 @@ export class Connection implements Client, PipelineOwner {
         this.#mustRunAgain = false;
         const isStarved = this.#parse();
         this.#output.flush();
-        if (!this.#output.isFull || this.#state === 'closed') this.pipeline.send();
+        const mustWait = this.#output.isFull || this.#output.isWaiting;
+        if (!mustWait || this.#state === 'closed') this.pipeline.send();
         if (this.#state !== 'closed') this.#settle(isStarved);
       }
     } catch (error) {
@@ -455,7 +473,7 @@ export class Connection implements Client, PipelineOwner {
 
   #onClosed(): void {
     this.#state = 'closed';
-    this.#output.release();
+    this.#output.close();
     if (this.#chargedBytes > 0) this.port.input.give(this.peer, this.#chargedBytes);
     this.#chargedBytes = 0;
     this.runCloseHooks();

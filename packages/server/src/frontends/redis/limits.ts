@@ -22,7 +22,7 @@ export interface RedisLimits {
   readonly unparsedBytesMax: number;
   /** Maximum request bytes that one transaction may buffer, including script sources. */
   readonly transactionBytesMax: number;
-  /** A connection may buffer this much input, and as much output, without using the quotas. */
+  /** A connection may buffer this much input without using the quota. */
   readonly freeBytes: number;
   /**
    * With more unsent output, a connection parses no more. It is large because some clients send a

@@ -56,7 +56,15 @@ class ClientSubscriber implements Subscriber {
     this.#client.close();
   }
 
-  deliver(kind: SubscriptionKind, name: Bytes, { channel, message }: ChannelMessage): void {
+  deliver(kind: SubscriptionKind, name: Bytes, message: ChannelMessage): void {
+    try {
+      this.#deliver(kind, name, message);
+    } catch (error) {
+      this.#client.crash(error);
+    }
+  }
+
+  #deliver(kind: SubscriptionKind, name: Bytes, { channel, message }: ChannelMessage): void {
     const type = `${LETTERS[kind]}message`;
     const items = kind === 'pattern' ? [type, name, channel, message] : [type, channel, message];
     const push = this.#encode(items);

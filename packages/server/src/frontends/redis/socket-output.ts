@@ -1,6 +1,7 @@
 /** A connection's unsent replies: one socket write per batch, within the output limits. */
 import type { Socket } from 'node:net';
 import type { Bytes, Origin } from '@cashe/codec';
+import { FREE_BYTES, type OutputAccount, type OutputOwner } from '../shared/output-budget.js';
 import type { PortState } from './port-state.js';
 
 export class SocketOutput {
@@ -8,22 +9,38 @@ export class SocketOutput {
   isFull = false;
   readonly #socket: Socket;
   readonly #port: PortState;
-  /**
-   * The client's identity before any AUTH. It never changes, so output quota is always returned to
-   * the client that it was taken from.
-   */
-  readonly #origin: Origin;
+  readonly #account: OutputAccount;
+  readonly #owner: OutputOwner;
   #text: Bytes = '';
-  #chargedBytes = 0;
 
-  constructor(socket: Socket, port: PortState, origin: Origin) {
+  /** `origin` is the client's identity before any AUTH, which never changes. */
+  constructor(socket: Socket, port: PortState, origin: Origin, owner: OutputOwner) {
     this.#socket = socket;
     this.#port = port;
-    this.#origin = origin;
+    this.#owner = owner;
+    this.#account = port.dispatcher.output.open(origin, owner);
   }
 
   get bytes(): number {
     return this.#text.length + this.#socket.writableLength;
+  }
+
+  get room(): number {
+    return Math.max(0, this.#account.room - this.#text.length);
+  }
+
+  /** A dropped reply waits for memory, so repeating its read would not help yet. */
+  get isWaiting(): boolean {
+    return this.#account.isWaiting;
+  }
+
+  admit(bytes: number): boolean {
+    if (this.bytes + bytes <= FREE_BYTES) return true;
+    if (bytes <= this.room) return true;
+    this.flush();
+    if (this.#account.admit(bytes)) return true;
+    if (this.#account.unsentBytes > FREE_BYTES) this.#pause();
+    return false;
   }
 
   add(text: Bytes): void {
@@ -32,29 +49,43 @@ export class SocketOutput {
 
   flush(): void {
     const socket = this.#socket;
-    if (this.#text === '') return;
-    if (socket.writable) socket.write(this.#text, 'latin1');
+    const text = this.#text;
+    if (text === '') return;
     this.#text = '';
-    const { limits, portLimits, dispatcher } = this.#port;
-    const unsent = socket.writableLength;
-    // Count output against the quota only if the socket will emit 'drain', which releases it.
-    if (unsent <= limits.freeBytes || !socket.writableNeedDrain || socket.destroyed) return;
-    const growth = unsent - this.#chargedBytes;
-    if (growth <= 0) return;
-    this.#chargedBytes = unsent;
-    const isWithinQuota = dispatcher.untaken.take(this.#origin, growth);
-    if (!isWithinQuota) dispatcher.untaken.add(this.#origin, growth);
-    if (this.isFull || (isWithinQuota && unsent <= limits.outputPauseBytes)) return;
-    this.isFull = true;
-    socket.setTimeout(portLimits.outputStallMs);
+    if (!socket.writable) return;
+    const account = this.#account;
+    // Small writes finish unobserved, so the account may be out of date.
+    account.update(socket.writableLength);
+    account.update(socket.writableLength + text.length);
+    // A queued string would keep the larger one that it was sliced from in memory.
+    const isQueued = socket.writableLength > 0;
+    const isLarge = account.unsentBytes > FREE_BYTES;
+    socket.write(
+      isQueued ? Buffer.from(text, 'latin1') : text,
+      'latin1',
+      isLarge ? this.#onWritten : undefined,
+    );
+    if (socket.writableLength === 0) account.update(0);
+    if (account.unsentBytes <= FREE_BYTES) return;
+    if (account.room === 0 || account.unsentBytes > this.#port.limits.outputPauseBytes)
+      this.#pause();
   }
 
-  /** Call this when the socket has drained or closed. */
-  release(): void {
-    if (this.#chargedBytes > 0)
-      this.#port.dispatcher.untaken.give(this.#origin, this.#chargedBytes);
-    if (this.isFull) this.#socket.setTimeout(0);
-    this.#chargedBytes = 0;
-    this.isFull = false;
+  close(): void {
+    this.#account.close();
   }
+
+  #pause(): void {
+    if (!this.isFull) this.#socket.setTimeout(this.#port.portLimits.outputStallMs);
+    this.isFull = true;
+  }
+
+  readonly #onWritten = (): void => {
+    const socket = this.#socket;
+    this.#account.update(socket.writableLength);
+    if (!this.isFull || socket.writableLength > FREE_BYTES) return;
+    this.isFull = false;
+    socket.setTimeout(0);
+    this.#owner.onRoom();
+  };
 }

@@ -162,7 +162,7 @@ export class HttpPort {
 
   /**
    * Charges a response to the client's output quota until it is sent; returns false if the quota is
-   * exceeded. Small responses, including errors, always pass.
+   * exceeded. Small responses, including errors, always pass, and so do those to possible writes.
    */
   #mayHold(payload: unknown, response: ServerResponse): boolean {
     const bytes = Buffer.isBuffer(payload) || typeof payload === 'string' ? payload.length : 0;
@@ -170,7 +170,11 @@ export class HttpPort {
     const { socket } = response;
     if (socket === null) return true;
     const origin = originOfSocket(socket);
-    if (!this.#output.take(origin, bytes)) return false;
+    if (!this.#output.take(origin, bytes)) {
+      // An error would tell the client that its request had no effect.
+      if (response.req.method === 'GET') return false;
+      this.#output.add(origin, bytes);
+    }
     response.once('close', () => this.#output.give(origin, bytes));
     return true;
   }

@@ -2,6 +2,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import type { Authenticated } from '../shared/authenticate.js';
+import type { ResponseStream } from '../shared/call-output.js';
 import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
 import { CallError, invalidArgument } from '../shared/failure.js';
 
@@ -67,6 +68,7 @@ export class RouteHandlers {
             : caller.arrivedMs + requestedMs - performance.now(),
         traceparent: request.headers['traceparent'],
         onCancelled: (listener: () => void) => onCancelled(reply, listener),
+        responseStream: () => responseStreamOf(reply),
       };
       return this.#dispatcher.serve('rest', received, (call) => work(request, reply, call));
     };
@@ -81,6 +83,23 @@ function callerOf({ caller, url }: AuthenticatedRequest): Caller {
 function onCancelled({ raw }: FastifyReply, listener: () => void): void {
   if (raw.destroyed) listener();
   else raw.on('close', () => (raw.writableFinished ? undefined : listener()));
+}
+
+function responseStreamOf({ raw }: FastifyReply): ResponseStream {
+  const { socket } = raw.req;
+  return {
+    drop: () => socket.destroy(),
+    onEnded: (listener) => {
+      // A pipelined response that waits for its turn emits nothing when the socket closes.
+      const onClose = (): void => {
+        socket.off('close', onClose);
+        listener();
+      };
+      if (socket.destroyed || raw.destroyed) return listener();
+      socket.setMaxListeners(0).once('close', onClose);
+      raw.once('close', onClose);
+    },
+  };
 }
 
 const timeoutPattern = /^[1-9][0-9]{0,15}$/;

@@ -10,6 +10,7 @@ import {
   type AdminCall,
   type AdminResponse,
   type Calls,
+  type Logger,
   Quotas,
   type Requester,
 } from '@cashe/host';
@@ -18,11 +19,13 @@ import type { Frontend, Reporters } from '../../telemetry/metrics/reporters.js';
 import type { Tracing } from '../../telemetry/tracing/tracing.js';
 import { type AdminResponseOf, expectResponse, throwRejection } from './admin-calls.js';
 import type { Authenticator } from './authenticate.js';
+import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js';
 import { BlockingCommands } from './commands/blocking.js';
 import { CallError, type CallFailure, failureOf, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
 import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
+import { FREE_BYTES, OutputBudget } from './output-budget.js';
 import { createProxySessions, type OpRunOptions, type ProxySessions } from './proxy-sessions.js';
 
 /** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
@@ -72,6 +75,8 @@ interface ReceivedCall {
    * Registers a listener that runs once if the caller cancels or disconnects before the response.
    */
   readonly onCancelled: (listener: () => void) => void;
+  /** Called only for a large response. Without it, the response is not charged to the budget. */
+  readonly responseStream?: (() => ResponseStream | undefined) | undefined;
 }
 
 interface DispatcherOptions {
@@ -82,19 +87,24 @@ interface DispatcherOptions {
   readonly sessions: Pick<ProxySessions, 'run' | 'core' | 'close'>;
   /** Quota for in-flight op bytes across all Session streams, including the proxy sessions. */
   readonly load: Quotas;
+  readonly log?: Logger | undefined;
   readonly reporters?: Reporters | undefined;
   readonly tracing?: Tracing | undefined;
+}
+
+interface CallNode extends Pick<DispatcherOptions, 'calls' | 'sessions' | 'reporters'> {
+  readonly output: OutputBudget;
 }
 
 export class Dispatcher {
   readonly calls: Calls;
   readonly authenticator: Authenticator;
   readonly load: Quotas;
-  /** Quota for watch output that clients have not read yet. */
-  readonly untaken: Quotas;
+  readonly output: OutputBudget;
   readonly reporters: Reporters | undefined;
   readonly tracing: Tracing | undefined;
   readonly #options: DispatcherOptions;
+  readonly #node: CallNode;
   readonly #quotas: Quotas;
   readonly #open = new OpenCalls();
   #blocking: BlockingCommands | undefined;
@@ -107,7 +117,12 @@ export class Dispatcher {
     this.load = options.load;
     this.reporters = options.reporters;
     this.tracing = options.tracing;
-    this.untaken = new Quotas('untakenBytes', () => options.limits.untakenBytesMax);
+    this.output = new OutputBudget({
+      bytesMax: () => options.limits.untakenBytesMax,
+      clock: realClock,
+      scheduler: realScheduler,
+    });
+    this.#node = { ...options, output: this.output };
     this.#quotas = new Quotas('unaryCalls', () => options.limits.unaryCallsMax);
   }
 
@@ -120,6 +135,25 @@ export class Dispatcher {
       processId: randomUUID(),
     });
     return this.#blocking;
+  }
+
+  /**
+   * Logs an unexpected exception in a frontend's callback. The caller must end the connection or
+   * stream with the returned failure, and must not let the exception reach the host's loop.
+   */
+  internalFailure(where: string, error: unknown): CallFailure {
+    this.#options.log?.error('a call failed unexpectedly', { where, error });
+    const message = 'internal error: see the log of this node';
+    return { code: 'UNAVAILABLE', outcome: 'unknown', message };
+  }
+
+  /** Runs a callback whose failure leaves nothing else to do than to log it. */
+  contain(where: string, callback: () => void): void {
+    try {
+      callback();
+    } catch (error) {
+      this.internalFailure(where, error);
+    }
   }
 
   /** Number of in-flight calls. */
@@ -143,12 +177,11 @@ export class Dispatcher {
     }
     const startedMs = realClock.nowMs();
     const span = this.tracing?.received(`${surface}.${verb}`, traceparent, {});
-    const { calls, sessions } = this.#options;
     const remainingMs = this.#remainingMs(
       verb in kinds ? kinds[verb as keyof typeof kinds] : 'keys',
       leftMs,
     );
-    const call = new CallContext(received, remainingMs, span, { calls, sessions });
+    const call = new CallContext(received, remainingMs, span, this.#node);
     let open: OpenCall | undefined;
     let code = 'OK';
     try {
@@ -221,13 +254,14 @@ export class CallContext {
   readonly #remainingMs: number;
   readonly #deadlineMs: number;
   readonly #trace: CallTrace | undefined;
-  readonly #node: Pick<DispatcherOptions, 'calls' | 'sessions'>;
+  readonly #node: CallNode;
+  #output: CallOutput | undefined;
 
   constructor(
     received: ReceivedCall,
     remainingMs: number,
     trace: CallTrace | undefined,
-    node: Pick<DispatcherOptions, 'calls' | 'sessions'>,
+    node: CallNode,
   ) {
     this.origin = received.origin;
     this.#received = received;
@@ -246,8 +280,25 @@ export class CallContext {
     const { onCancelled } = this.#received;
     const options = { deadlineMs: this.#deadlineMs, isStale, trace: this.#trace, onCancelled };
     const runs = orderedRunsOf(ops);
-    if (runs.length === 1) return this.#node.sessions.run(this.origin, ops, options);
+    if (runs.length === 1) return this.#runCharged(ops, options);
     return this.#runInTurn(runs, options);
+  }
+
+  /** Runs the ops and charges their results. Reads run again if their results had no room. */
+  #runCharged(ops: readonly Op[], options: OpRunOptions): Promise<readonly SettledOp[]> {
+    return this.#node.sessions.run(this.origin, ops, options).then((settled) => {
+      if (this.#output === undefined && resultBytesOf(settled) <= FREE_BYTES) return settled;
+      this.#output ??= this.#openOutput();
+      if (this.#output === undefined || this.#output.take(settled)) return settled;
+      return this.#output.room(this.#deadlineMs).then(() => this.#runCharged(ops, options));
+    });
+  }
+
+  #openOutput(): CallOutput | undefined {
+    const { output, reporters } = this.#node;
+    const stream = this.#received.responseStream?.();
+    const onDrop = (): void => reporters?.refused('slowReader');
+    return stream && new CallOutput(output, this.origin, stream, onDrop);
   }
 
   async #runInTurn(
@@ -256,7 +307,7 @@ export class CallContext {
   ): Promise<readonly SettledOp[]> {
     const settled: SettledOp[] = [];
     for (const slice of runs) {
-      settled.push(...(await this.#node.sessions.run(this.origin, slice, options)));
+      settled.push(...(await this.#runCharged(slice, options)));
     }
     return settled;
   }
@@ -281,7 +332,7 @@ export class CallContext {
         inFlight.add(listener);
       };
       const options = { deadlineMs: this.#deadlineMs, isStale: false, trace: this.#trace };
-      const [settled] = await this.#node.sessions.run(this.origin, [op], {
+      const [settled] = await this.#runCharged([op], {
         ...options,
         onCancelled,
       });

@@ -29,7 +29,7 @@ export function watchKeys(
   query: WatchQuery,
   sink: KeyWatchSink,
 ): () => void {
-  const { authenticator, calls, reporters, untaken } = dispatcher;
+  const { authenticator, calls, reporters, output } = dispatcher;
   const hello = calls.hello();
   if (hello === undefined) {
     sink.end(notInCluster(calls));
@@ -54,22 +54,25 @@ export function watchKeys(
     groupsWith: calls.groupsWith.bind(calls),
     lineageOf: calls.lineageOf.bind(calls),
     onTopology: calls.onTopology.bind(calls),
-    untaken,
+    untaken: output.quotas,
     read: calls.read.bind(calls),
     onGap: (reason: GapReason) => reporters?.missed(reason),
   };
+  const end = (failure: CallFailure): void => dispatcher.contain('watch', () => sink.end(failure));
   const watch: Watch = new Watch(ports, { ...query, positions }, caller.origin, {
     send: (part, taken) => {
-      const revoked = authenticator.revocation(caller);
-      if (revoked === undefined) {
-        sink.send(part, taken);
-        return;
+      let failure = authenticator.revocation(caller);
+      try {
+        if (failure === undefined) sink.send(part, taken);
+      } catch (error) {
+        failure = dispatcher.internalFailure('watch', error);
       }
+      if (failure === undefined) return;
       taken();
       watch.stop();
-      sink.end(revoked);
+      end(failure);
     },
-    end: (code: Code, message) => sink.end(hostFailure(code, Outcome.NOT_COMMITTED, message)),
+    end: (code: Code, message) => end(hostFailure(code, Outcome.NOT_COMMITTED, message)),
   });
   watch.start();
   return () => watch.stop();

@@ -17,7 +17,7 @@ export interface CallLimits {
   /** Default deadline of cluster changes, which may have to wait for a replica to catch up. */
   readonly adminDeadlineMs: number;
   readonly adminDeadlineMsMax: number;
-  /** Quota for unsent watch output. Above it, further changes are delayed. */
+  /** The budget for unsent responses and watch events. Above it, reads and watches wait. */
   readonly untakenBytesMax: number;
   /** Respond this long before the caller's deadline, so that the caller learns the outcome. */
   readonly deadlineMarginMs: number;

@@ -11,6 +11,7 @@ import {
   Code,
   type Origin,
   Outcome,
+  type ReadAnswer,
   type ReadBatch,
   type SessionRequest,
   type SessionResponse,
@@ -52,6 +53,10 @@ interface SessionStreamOptions {
   readonly rejections?: RejectionReporter | undefined;
   /** True if the client may be an old SDK that cannot route keys after a shard split. */
   readonly isOldClient?: boolean;
+  /** The sink's OutputAccount. In-process streams have no output to charge. */
+  readonly output?: { admit(bytes: number): boolean; readonly isWaiting: boolean } | undefined;
+  /** Logs an exception and returns the failure that ends the stream. Without it, it is rethrown. */
+  readonly onBug?: ((error: unknown) => CallFailure) | undefined;
   /** Called once, when the stream ends for any reason. */
   readonly onClosed: () => void;
 }
@@ -141,7 +146,7 @@ export class SessionStream {
     this.#maybeEnd();
   }
 
-  /** Call this when the client has read some of the output. */
+  /** Call this when the client has read some of the output, or memory has become available. */
   drained(): void {
     this.#startReads();
   }
@@ -152,6 +157,15 @@ export class SessionStream {
     const failure = this.#failure(code, message);
     this.closed();
     this.#options.sink.end(failure);
+  }
+
+  /** Ends the stream after an unexpected exception, so that it does not reach the host's loop. */
+  crash(error: unknown): void {
+    const { onBug, sink } = this.#options;
+    if (onBug === undefined) throw error;
+    const failure = onBug(error);
+    this.closed();
+    sink.reset(failure);
   }
 
   /** Marks the stream as closed; responses that arrive later are dropped. */
@@ -247,8 +261,14 @@ export class SessionStream {
     const observed = observer?.begin(received);
     const batch = observed?.batch ?? received;
     const respond = (response: SessionResponse): void => {
-      observed?.ended(response);
-      this.#completed(response, bytes);
+      // Release the node-wide quota even if the stream has ended in the meantime.
+      this.#release(bytes);
+      try {
+        observed?.ended(response);
+        this.#completed(response, bytes);
+      } catch (error) {
+        this.crash(error);
+      }
     };
     if (batch.kind === 'write') {
       calls.write(this.#withinDeadline(batch), origin, respond);
@@ -271,8 +291,8 @@ export class SessionStream {
     // Return in that case, because the outer call's loop will start the next read.
     if (this.#isStartingReads) return;
     this.#isStartingReads = true;
-    const { calls, origin, limits, sink } = this.#options;
-    while (sink.bufferedBytes <= limits.outputPauseBytes) {
+    const { calls, origin, limits, sink, output } = this.#options;
+    while (sink.bufferedBytes <= limits.outputPauseBytes && output?.isWaiting !== true) {
       const read = this.#waitingReads[0];
       if (read === undefined || !this.#readConcurrency.hasRoom(bytesOf(read.batch))) break;
       this.#waitingReads.shift();
@@ -285,12 +305,20 @@ export class SessionStream {
     this.#isStartingReads = false;
   }
 
-  #serveRead({ batch, respond }: WaitingRead, response: SessionResponse): void {
-    const { limits, sink } = this.#options;
+  #serveRead(read: WaitingRead, response: ReadAnswer): void {
+    const { batch, respond } = read;
+    const { limits, sink, output } = this.#options;
     const before = sink.bufferedBytes;
     // If too much output is already unsent, replace the response with RETRY. Sending it could
     // overflow the output limit, which resets the stream.
     const isFull = before > limits.readAnswersBytesMax;
+    const valueBytes = output === undefined || isFull ? 0 : valueBytesOf(response);
+    if (valueBytes > 0 && this.#state !== 'closed' && !output?.admit(valueBytes)) {
+      // The node has no memory for the response now, so the read runs again when it has.
+      this.#readConcurrency.ended(bytesOf(batch), valueBytes);
+      this.#waitingReads.unshift(read);
+      return;
+    }
     respond(isFull ? refusal(batch, Code.RETRY, fullOutput) : response);
     this.#readConcurrency.ended(bytesOf(batch), sink.bufferedBytes - before);
   }
@@ -302,8 +330,6 @@ export class SessionStream {
   }
 
   #completed(response: SessionResponse, bytes: number): void {
-    // Release the node-wide quota even if the stream has ended in the meantime.
-    this.#release(bytes);
     if (this.#state === 'closed') return;
     this.#batchesInFlight -= 1;
     this.#bytesInFlight -= bytes;
@@ -318,7 +344,12 @@ export class SessionStream {
   #emit(response: SessionResponse): void {
     if (this.#state === 'closed') return;
     const { sink, limits } = this.#options;
-    sink.send(response);
+    try {
+      sink.send(response);
+    } catch (error) {
+      this.crash(error);
+      return;
+    }
     if (sink.bufferedBytes <= limits.outputBytesMax) return;
     const message = `more than ${limits.outputBytesMax} bytes of responses were left unread`;
     this.#refused('slowReader');
@@ -354,6 +385,12 @@ const versionsShownMax = 8;
 /** The bytes that a batch counts against the flow-control window. */
 function bytesOf(batch: Batch): number {
   return batch.kind === 'write' || batch.kind === 'read' ? batch.ops.length : 0;
+}
+
+function valueBytesOf({ results }: ReadAnswer): number {
+  let bytes = 0;
+  for (const { value } of results) bytes += value.length;
+  return bytes;
 }
 
 /** Builds the response for a batch that was not executed and is safe to resend to any node. */

@@ -33,20 +33,27 @@ export function watchTopology(
   const { calls } = dispatcher;
   let isSending = false;
   let isOutdated = false;
+  const end = (failure: CallFailure): void => {
+    stop();
+    dispatcher.contain('watchTopology', () => sink.end(failure));
+  };
   const send = (): void => {
     const denied = denial(dispatcher, caller);
     if (denied !== undefined) {
-      stop();
-      sink.end(denied);
+      end(denied);
       return;
     }
     isOutdated = isSending;
     if (isSending) return;
     isSending = true;
-    sink.send(calls.topology(), () => {
-      isSending = false;
-      if (isOutdated) send();
-    });
+    try {
+      sink.send(calls.topology(), () => {
+        isSending = false;
+        if (isOutdated) send();
+      });
+    } catch (error) {
+      end(dispatcher.internalFailure('watchTopology', error));
+    }
   };
   const stop = calls.onTopology(send);
   send();

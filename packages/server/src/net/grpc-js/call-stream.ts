@@ -2,19 +2,29 @@
  * Reaches into grpc-js internals for the HTTP/2 stream and session behind a server call. `call` is
  * the object passed to a handler. Every access is checked, since the internals may change.
  */
+import type { ServerHttp2Stream } from 'node:http2';
+import { Duplex } from 'node:stream';
 
-/**
- * Returns the call's HTTP/2 session, or undefined if this version of grpc-js stores it elsewhere.
- */
-export function connectionOf(call: object): object | undefined {
+/** Returns the call's HTTP/2 stream, or undefined if this version of grpc-js stores it elsewhere. */
+export function streamOf(call: object): ServerHttp2Stream | undefined {
   let inner = propertyOf(call, 'call');
   // Interceptors wrap the call object that holds the stream.
   for (let depth = 0; depth < DEPTH_MAX && inner !== undefined; depth++) {
-    const session = propertyOf(propertyOf(inner, 'stream'), 'session');
-    if (typeof session === 'object' && session !== null) return session;
+    const stream = propertyOf(inner, 'stream');
+    if (isServerStream(stream)) return stream;
     inner = propertyOf(inner, 'nextCall');
   }
   return undefined;
+}
+
+/** Returns the call's HTTP/2 session, or undefined if it is closed or cannot be found. */
+export function connectionOf(call: object): object | undefined {
+  return streamOf(call)?.session;
+}
+
+/** Node.js does not export the class. */
+function isServerStream(value: unknown): value is ServerHttp2Stream {
+  return value instanceof Duplex && 'respond' in value;
 }
 
 const DEPTH_MAX = 8;

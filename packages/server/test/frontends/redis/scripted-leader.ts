@@ -1,10 +1,11 @@
 /** A Redis port whose requests a test responds to, in place of the leader. */
 import { CasheError } from '@cashe/client/core';
 import { bytesOfBinary, decodeCommandRequest, encodeCommandResult, openPolicy } from '@cashe/codec';
-import { Quotas } from '@cashe/host';
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
 import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
+import { OutputBudget } from '../../../src/frontends/shared/output-budget.js';
+import { realClock, realScheduler } from '../../../src/real-time.js';
 import { fakeLogger } from '../../support/fake-logger.js';
 import { RespClient } from '../../support/resp-client.js';
 import { until } from '../../support/until.js';
@@ -36,10 +37,11 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
     },
   };
   const subscribe = () => () => undefined;
-  const untaken = new Quotas('untakenBytes', () => defaultGrpcLimits.untakenBytesMax);
+  const bytesMax = () => ({ ...defaultGrpcLimits, ...portLimits }).untakenBytesMax;
+  const output = new OutputBudget({ bytesMax, clock: realClock, scheduler: realScheduler });
   const dispatcher = {
     core: () => core,
-    untaken,
+    output,
     reporters: { calls: () => undefined, refused: (reason) => refusals.push(reason) },
     calls: {
       hello: () => undefined,
@@ -65,7 +67,7 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
     requests,
     refusals,
     log,
-    untaken,
+    untaken: output.quotas,
     connect: () => clients[clients.push(new RespClient(`127.0.0.1:${port}`)) - 1],
     next: async () => {
       await until(() => requests.length > 0, 'a request');

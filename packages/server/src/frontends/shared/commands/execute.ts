@@ -83,19 +83,22 @@ export class CommandExecutor {
         database: target.database,
         protocol: 3,
         execute: (unit, done) => {
-          this.#fanOut.run(unit, target).then(
-            (reply) => done(encodeReply(reply, 3)),
-            (error: unknown) => {
-              failure = error;
-              const { code = '', outcome } = failureOf(error) ?? {};
-              done(FAILED_ATTEMPT, outcome === 'notCommitted' && TRANSIENT.test(code));
-            },
-          );
+          this.#fanOut
+            .run(unit, target)
+            .then(
+              (reply) => done(encodeReply(reply, 3)),
+              (error: unknown) => {
+                failure = error;
+                const { code = '', outcome } = failureOf(error) ?? {};
+                done(FAILED_ATTEMPT, outcome === 'notCommitted' && TRANSIENT.test(code));
+              },
+            )
+            .catch(reject);
         },
         done: (reply) => {
           realScheduler.cancel(timer);
           if (reply === FAILED_ATTEMPT) reject(failure);
-          else resolve(decodeReply(reply));
+          else resolve(Promise.resolve(reply).then(decodeReply));
         },
       });
       const cancel = (): void => {

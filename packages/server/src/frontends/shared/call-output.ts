@@ -1,0 +1,72 @@
+/** Charges the response of one unary gRPC or REST call to the output budget until it is sent. */
+import type { Origin } from '@cashe/codec';
+import { realClock, realScheduler } from '../../real-time.js';
+import { refused } from './failure.js';
+import type { SettledOp } from './ops.js';
+import type { OutputAccount, OutputBudget } from './output-budget.js';
+
+/** The stream or socket on which a call's response is sent. */
+export interface ResponseStream {
+  /** Calls `listener` once the response is sent or the stream has closed, which may be at once. */
+  onEnded(listener: () => void): void;
+  /** Closes the stream because its client does not read. */
+  drop(): void;
+}
+
+export class CallOutput {
+  readonly #budget: OutputBudget;
+  readonly #account: OutputAccount;
+  #wake: (() => void) | undefined;
+
+  constructor(budget: OutputBudget, origin: Origin, stream: ResponseStream, onDrop: () => void) {
+    this.#budget = budget;
+    this.#account = budget.open(origin, {
+      onRoom: () => this.#wake?.(),
+      onDropped: () => {
+        onDrop();
+        stream.drop();
+      },
+    });
+    stream.onEnded(() => {
+      this.#account.close();
+      this.#wake?.();
+    });
+  }
+
+  /**
+   * Charges results, or returns false if they must be dropped and read again after `room`. A call
+   * that already holds results never waits, because it could deadlock with others.
+   */
+  take(settled: readonly SettledOp[]): boolean {
+    const account = this.#account;
+    const bytes = resultBytesOf(settled);
+    const mayWait = account.unsentBytes === 0 && settled.every(({ kind }) => kind !== 'written');
+    if (mayWait && !account.admit(bytes)) return false;
+    account.update(account.unsentBytes + bytes);
+    return true;
+  }
+
+  room(deadlineMs: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = realScheduler.after(Math.max(0, deadlineMs - realClock.nowMs()), () => {
+        this.#account.close();
+        const limit = `the ${this.#budget.options.bytesMax()} bytes that this node has for them`;
+        const message = `unread responses fill ${limit}: wait, or use another node`;
+        reject(refused('RESOURCE_EXHAUSTED', message));
+      });
+      this.#wake = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+}
+
+export function resultBytesOf(settled: readonly SettledOp[]): number {
+  let bytes = 0;
+  for (const op of settled) {
+    if (op.kind === 'read') bytes += op.result.value.length;
+    else if (op.kind === 'written') bytes += (op.previous?.value ?? op.result)?.length ?? 0;
+  }
+  return bytes;
+}

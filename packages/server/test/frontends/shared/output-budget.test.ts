@@ -1,0 +1,122 @@
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { FREE_BYTES, OutputBudget } from '../../../src/frontends/shared/output-budget.js';
+import { originOf } from '../../support/origins.js';
+
+const MIB = 1024 * 1024;
+const BUDGET = 16 * MIB;
+
+function start() {
+  let nowMs = 0;
+  const due: (() => void)[] = [];
+  const budget = new OutputBudget({
+    bytesMax: () => BUDGET,
+    clock: { nowMs: () => nowMs },
+    scheduler: { after: (_ms, run) => void due.push(run) ?? {}, defer: (run) => due.push(run) },
+  });
+  const pass = (ms) => {
+    nowMs += ms;
+    for (let round = 0; round < 2; round++) for (const run of due.splice(0)) run();
+  };
+  const open = (principal = 'app') => {
+    const events: string[] = [];
+    const account = budget.open(originOf(principal), {
+      onRoom: () => events.push('room'),
+      onDropped: () => events.push('dropped'),
+    });
+    const read = (bytes) => {
+      const isAdmitted = account.admit(bytes);
+      if (isAdmitted) account.update(account.unsentBytes + bytes);
+      return isAdmitted;
+    };
+    return { account, events, read };
+  };
+  const fill = () => Array.from({ length: 4 }, () => open()).filter(({ read }) => read(4 * MIB));
+  return { budget, pass, open, fill };
+}
+
+describe('the output budget', () => {
+  it('keeps a quarter for the clients that have read all their responses', () => {
+    const { open } = start();
+    const ahead = open();
+    while (ahead.read(MIB));
+    expect(ahead.account.unsentBytes).toBe(12 * MIB);
+    expect(open().read(3 * MIB)).toBe(true);
+  });
+
+  it('lets one response exceed it, and still passes small ones', () => {
+    const { open } = start();
+    expect([open().read(8 * BUDGET), open().read(MIB), open().read(100)]).toEqual([
+      true,
+      false,
+      true,
+    ]);
+  });
+
+  it('reserves freed memory for waiting reads in their order of arrival', () => {
+    const { open, fill, pass } = start();
+    const [reader] = fill();
+    const [first, second] = [open(), open()];
+    expect([first.read(4 * MIB), second.read(MIB)]).toEqual([false, false]);
+    reader.account.update(0);
+    pass(0);
+    expect([first.events, second.events]).toEqual([['room'], []]);
+    expect([open().read(MIB), first.read(4 * MIB)]).toEqual([false, true]);
+  });
+
+  it('serves another client while one has filled it', () => {
+    const { open, fill } = start();
+    fill();
+    expect([open().read(MIB), open('other').read(MIB)]).toEqual([false, true]);
+  });
+
+  it('drops a stalled reader only while another waits, and spares those that make progress', () => {
+    const { open, fill, pass } = start();
+    const readers = fill();
+    pass(60_000);
+    expect(readers.flatMap(({ events }) => events)).toEqual([]);
+    open().account.update(MIB);
+    readers[0].account.update(4 * MIB - 1);
+    const waiter = open();
+    waiter.read(MIB);
+    pass(250);
+    expect(readers.map(({ events }) => events)).toEqual([[], ['dropped'], [], []]);
+    expect(waiter.events).toEqual(['room']);
+  });
+
+  it('drops the slowest readers if responses to writes overrun it', () => {
+    const { budget, open, pass } = start();
+    const writers = Array.from({ length: 20 }, () => open());
+    for (const { account } of writers) {
+      account.update(4 * MIB);
+      pass(1);
+    }
+    expect(budget.quotas.total).toBe(28 * MIB);
+    expect([writers[1].events, writers[19].events]).toEqual([['dropped'], []]);
+  });
+
+  it('stays within its limit, wakes every waiter and leaks nothing', () => {
+    const step = fc.tuple(fc.nat(7), fc.nat(3), fc.integer({ min: 1, max: 6 * MIB }));
+    const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {
+      const { budget, open, pass } = start();
+      const clients = Array.from({ length: 8 }, (_, at) => open(`client${at % 3}`));
+      for (const [at, action, bytes] of steps) {
+        const { account, read } = clients[at];
+        if (action === 0) account.update(Math.max(0, account.unsentBytes - bytes));
+        else if (!account.isWaiting) read(bytes);
+        expect(budget.quotas.total).toBeLessThanOrEqual(BUDGET + 7 * MIB + 8 * FREE_BYTES);
+      }
+      for (const _ of clients) {
+        for (const { account } of clients) {
+          account.update(account.unsentBytes + 1);
+          account.update(0);
+        }
+        pass(250);
+      }
+      expect(clients.filter(({ account }) => account.isWaiting)).toEqual([]);
+      for (const { account } of clients) account.close();
+      expect([budget.quotas.total, budget.holders.size]).toEqual([0, 0]);
+    });
+    fc.assert(property, { seed: 38, numRuns: 60, endOnFailure: true });
+  });
+});
