@@ -8,7 +8,10 @@ function scripted() {
   const core = {
     status: () => ({}),
     onStatus: () => undefined,
-    submit: (caller, op) => sent.push({ caller, request: decodeCommandRequest(op.value) }),
+    submit: (caller, op) => {
+      sent.push({ caller, request: decodeCommandRequest(op.value) });
+      return {};
+    },
   };
   const ownWrites = new OwnWrites(() => undefined);
   const ports = { core, ownWrites, time: { nowMs: () => 0 }, timeoutMs: 1000 };

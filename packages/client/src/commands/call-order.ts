@@ -81,4 +81,4 @@ export class CallOrder {
   }
 }
 
-const allSlots: readonly number[] = Array.from({ length: SLOT_COUNT }, (_, slot) => slot);
+export const allSlots: readonly number[] = Array.from({ length: SLOT_COUNT }, (_, slot) => slot);

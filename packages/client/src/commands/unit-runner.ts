@@ -2,6 +2,7 @@
 import {
   type Bytes,
   type CommandUnit,
+  decodeCommandResult,
   errorReply,
   errorTextOf,
   type Op,
@@ -15,7 +16,7 @@ import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api
 import { type Caller, CasheError, type Core, type SlotRange } from '../core/index.js';
 import type { Time } from '../platform/time.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
-import { CallOrder, type Ticket } from './call-order.js';
+import { allSlots, CallOrder, type Ticket } from './call-order.js';
 import { infoOf } from './command-info.js';
 import { runOnAllShards } from './routing/all-shards.js';
 import { sendUnit } from './routing/send-unit.js';
@@ -47,6 +48,8 @@ const INLINE_SCRIPT_BYTES_MAX = 1024;
 const LOADED_SCRIPTS_MAX = 4096;
 /** The protobuf tag that starts an encoded CommandResult if it has a reply, so the command ran. */
 const REPLY_TAG = 0x0a;
+/** A larger result is not a CROSSSLOT error, so it need not be decoded to find out. */
+const CROSS_SLOT_RESULT_BYTES_MAX = 1024;
 
 export class UnitRunner {
   readonly #ports: CommandPorts;
@@ -88,11 +91,13 @@ export class UnitRunner {
     const ticket = this.#order.started(slots, isWrite);
     const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs);
     const trace = startSpan?.('execute', unit.commands.length);
-    const submit = (op: Op) => this.#submit(op, ticket, deadlineMs, trace, signal);
     const shards: Shards = {
       shardOf: (slot) => this.#shardOf(slot),
       run: (part, slot) => {
         const routingKey = this.#routingKeys.ofSlot(slot);
+        const used =
+          isGlobal && isWrite ? allSlots : severalOf(part === unit ? keySlots : slotsOf(part));
+        const submit = (op: Op) => this.#submit(op, used, ticket, deadlineMs, trace, signal);
         const request = { unit: part, routingKey, isReadOnly: !isWrite, database };
         if (script === undefined) return sendUnit({ ...request, protocol: 3 }, submit);
         return this.#withScript(script, slot, (scripts) => {
@@ -154,6 +159,7 @@ export class UnitRunner {
 
   #submit(
     op: Op,
+    slots: Caller['slots'],
     ticket: Ticket,
     deadlineMs: number,
     trace: CallSpan | undefined,
@@ -165,13 +171,19 @@ export class UnitRunner {
       if (signal?.aborted) throw abortedError(signal, undefined);
       if (!this.#order.maySend(ticket)) throw overtaken();
       const received = (bytes: Uint8Array | undefined): void => {
-        this.#order.settled(ticket, bytes?.[0] === REPLY_TAG);
+        const hasReply = bytes?.[0] === REPLY_TAG;
+        this.#order.settled(ticket, hasReply);
+        // The op succeeded even if its command did not run. The core orders calls by what has run.
+        if (!hasReply || (slots !== undefined && isRejectedAsCrossSlot(bytes))) {
+          call.outcome = 'notCommitted';
+        }
         // The received bytes are valid only during the callback.
         resolve(new Uint8Array(bytes ?? []));
       };
       const caller: Caller = {
         deadlineMs,
         isStale: false,
+        slots,
         trace,
         onWritten: (_index, _revision, _found, _isApplied, payload) => received(payload?.result),
         onRead: (_index, { value }) => received(value),
@@ -194,6 +206,20 @@ export class UnitRunner {
 function writesOf(keys: readonly Bytes[], isGlobal: boolean): Op[] {
   if (isGlobal) return [opFor.clear('')];
   return keys.flatMap((key) => textOfBinary(key) ?? []).map((key) => opFor.delete(key));
+}
+
+function slotsOf({ commands }: CommandUnit): number[] {
+  return commands.flatMap((args) => infoOf(args).keysOf(args)).map(slotOfBinary);
+}
+
+/** Returns the distinct slots if there is more than one. */
+function severalOf(slots: readonly number[]): readonly number[] | undefined {
+  return slots.every((slot) => slot === slots[0]) ? undefined : [...new Set(slots)];
+}
+
+function isRejectedAsCrossSlot(result: Uint8Array): boolean {
+  if (result.length > CROSS_SLOT_RESULT_BYTES_MAX) return false;
+  return /^-(EXECABORT .*)?CROSSSLOT/.test(decodeCommandResult(result).replies[0] ?? '');
 }
 
 function overtaken(): CasheError {

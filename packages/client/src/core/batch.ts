@@ -46,6 +46,10 @@ export class NumberedBatch {
   rejections = 0;
   /** The latest rejection, for error messages. */
   refusal = '';
+  /** The calls that the group did not execute, because it does not own their slots. */
+  redirected: ReadonlySet<OpCall> | undefined = undefined;
+  /** Reads that waited for this batch, and got their response while an earlier write had none. */
+  laterReads: (readonly OpCall[])[] | undefined = undefined;
 
   constructor(calls: readonly OpCall[], ops: Uint8Array) {
     this.calls = calls;
@@ -128,16 +132,6 @@ export function earliestDeadline(calls: readonly OpCall[]): number {
     if (!call.isSettled && deadlineMs < earliest) earliest = deadlineMs;
   }
   return earliest;
-}
-
-/** Returns the lowest `position` (submission order) of any unsettled call, or Infinity. */
-export function oldestIn(batches: Iterable<{ readonly calls: readonly OpCall[] }>): number {
-  let oldest = Infinity;
-  for (const { calls } of batches) {
-    const first = calls.find(({ isSettled }) => !isSettled);
-    if (first !== undefined && first.position < oldest) oldest = first.position;
-  }
-  return oldest;
 }
 
 /** Builds batches from queued calls, reusing one encoding buffer. */

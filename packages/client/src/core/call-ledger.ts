@@ -1,5 +1,5 @@
 import type { OpPayload, ReadResult } from '@cashe/codec';
-import { CasheError, type Failure } from './error.js';
+import { CasheError, type CasheOutcome, type Failure } from './error.js';
 import type { OpCall } from './op-call.js';
 
 /**
@@ -43,28 +43,29 @@ export class CallLedger {
     isApplied = true,
     told?: OpPayload,
   ): void {
-    if (!this.#settle(call)) return;
+    if (!this.#settle(call, 'committed')) return;
     call.circuit?.answered();
     call.caller.onWritten(call.index, revision, found, isApplied, told);
   }
 
   read(call: OpCall, result: ReadResult, ageMs: number): void {
-    if (!this.#settle(call)) return;
+    if (!this.#settle(call, 'committed')) return;
     call.circuit?.answered();
     call.caller.onRead(call.index, result, ageMs);
   }
 
   failed(call: OpCall, failure: Failure): void {
-    if (!this.#settle(call)) return;
+    if (!this.#settle(call, failure.outcome)) return;
     const { code, message, outcome } = failure;
     call.circuit?.failed(code);
     const error = new CasheError(code, message, { outcome, key: call.op.key });
     call.caller.onFailed(call.index, error);
   }
 
-  #settle(call: OpCall): boolean {
+  #settle(call: OpCall, outcome: CasheOutcome): boolean {
     if (call.isSettled) return false;
     call.isSettled = true;
+    call.outcome = outcome;
     this.openOps -= 1;
     if (call.isWaiting) this.#release(call);
     return true;

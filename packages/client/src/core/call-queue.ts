@@ -66,6 +66,10 @@ export class CallQueue {
     for (const call of all) this.push(call);
   }
 
+  remove(calls: ReadonlySet<OpCall>): void {
+    for (const call of this.takeAll()) if (!calls.has(call)) this.push(call);
+  }
+
   /** Passes each call whose deadline has passed to `expire`, and drops settled calls. */
   sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {
     if (nowMs < this.#earliestMs && !hasAborted) return;

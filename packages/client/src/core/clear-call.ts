@@ -96,7 +96,8 @@ class ClearCall implements Caller {
   #remove(): void {
     const pages = [...this.#pages].flatMap(([group, page]) => (page ? [{ group, ...page }] : []));
     const routes = this.#groups.routes();
-    const owners = routes?.ownersIn(new Map(pages.map(({ group, slots = [] }) => [group, slots])));
+    const told = new Map(pages.map(({ group, slots = [] }) => [group, slots]));
+    const owners = this.#groups.ownersIn(told);
     if (routes === undefined || owners === undefined) {
       this.ask();
       return;

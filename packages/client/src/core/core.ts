@@ -244,9 +244,11 @@ class ClientCore implements Core {
   }
 
   #spread(call: OpCall): void {
+    this.#lanes.spread(call);
     askGroups(call, this.#ledger, {
       routes: () => this.#lanes.routes,
       ask: (caller, op, group) => this.#lanes.push(this.#accept(caller, op, group)),
+      ownersIn: (told) => this.#lanes.ownersIn(call, told),
     });
   }
 
@@ -291,7 +293,7 @@ class ClientCore implements Core {
         const lane = this.#lanes.at(group);
         if (lane !== undefined) this.#wakeLane(lane);
       },
-      moved: (call, from, to) => this.#lanes.moved(call, from, to),
+      moved: (redirects, from) => this.#lanes.moved(redirects, from),
       blocked: (group) => {
         const lane = this.#lanes.at(group);
         if (lane === undefined || lane.isBlocked) return;
@@ -342,7 +344,7 @@ class ClientCore implements Core {
     this.#maybeFinishClose();
   }
 
-  /** Requeues calls whose slot has migrated, once no earlier call can still be redirected. */
+  /** Requeues the calls that were held back to keep their order while slots migrate. */
   #releaseMoved(nowMs: number): void {
     const pauseMs = this.#lanes.release(nowMs);
     if (pauseMs !== undefined) this.#ports.scheduler.schedule(pauseMs, () => this.#scheduleFlush());

@@ -1,4 +1,3 @@
-import { slotOfKey } from '@cashe/codec';
 import type { CasheErrorCode } from './error.js';
 import type { LaneContext } from './lane-context.js';
 import type { OpCall } from './op-call.js';
@@ -12,81 +11,60 @@ export class GroupLane {
   isWoken = false;
   /** True while this group's queued calls are waiting for capacity on their connection. */
   isBlocked = false;
-  readonly #writes: WriteLane;
-  readonly #reads: ReadLane;
+  readonly writes: WriteLane;
+  readonly reads: ReadLane;
   readonly #staleReads: ReadLane;
 
   constructor(context: LaneContext, group: number) {
     this.group = group;
-    this.#writes = new WriteLane(context, group);
-    this.#reads = new ReadLane(context, group, this.#writes);
+    this.writes = new WriteLane(context, group);
+    this.reads = new ReadLane(context, group, this.writes);
     this.#staleReads = new ReadLane(context, group, undefined);
   }
 
   push(call: OpCall): void {
-    if (call.isWrite) this.#writes.push(call);
+    if (call.isWrite) this.writes.push(call);
     else if (call.caller.isStale) this.#staleReads.push(call);
-    else this.#reads.push(call);
+    else this.reads.push(call);
   }
 
   /** Adds calls that another group redirected, keeping submission order. */
   insert(calls: readonly OpCall[]): void {
-    this.#writes.insert(calls.filter(({ isWrite }) => isWrite));
+    this.writes.insert(calls.filter(({ isWrite }) => isWrite));
     const reads = calls.filter(({ isWrite }) => !isWrite);
-    this.#reads.insert(reads.filter(({ caller }) => !caller.isStale));
+    this.reads.insert(reads.filter(({ caller }) => !caller.isStale));
     this.#staleReads.insert(reads.filter(({ caller }) => caller.isStale));
-  }
-
-  /**
-   * The submission-order position of the oldest unsettled call, or Infinity. Ignores stale reads.
-   */
-  oldest(): number {
-    return Math.min(this.#writes.oldest(), this.#reads.oldest());
-  }
-
-  /**
-   * Maps each hash slot to the submission-order position of its newest unsettled call. Ignores
-   * stale reads.
-   */
-  lastOfSlots(): ReadonlyMap<number, number> {
-    const last = new Map<number, number>();
-    for (const call of [...this.#writes.calls, ...this.#reads.calls]) {
-      if (call.isSettled || call.isForAll) continue;
-      const slot = slotOfKey(call.op.key);
-      last.set(slot, Math.max(last.get(slot) ?? 0, call.position));
-    }
-    return last;
   }
 
   /** Sends writes first, because a read must see the writes submitted before it. */
   pump(nowMs: number): void {
-    this.#writes.pump(nowMs);
-    this.#reads.pump(nowMs);
+    this.writes.pump(nowMs);
+    this.reads.pump(nowMs);
     this.#staleReads.pump(nowMs);
   }
 
   onLeader(term: number): void {
-    this.#writes.onLeader(term);
-    this.#reads.onLeader(term);
+    this.writes.onLeader(term);
+    this.reads.onLeader(term);
   }
 
   sweep(nowMs: number, hasAborted: boolean): void {
-    this.#writes.sweep(nowMs, hasAborted);
-    this.#reads.sweep(nowMs, hasAborted);
+    this.writes.sweep(nowMs, hasAborted);
+    this.reads.sweep(nowMs, hasAborted);
     this.#staleReads.sweep(nowMs, hasAborted);
   }
 
   beginClose(): void {
-    this.#writes.beginClose();
+    this.writes.beginClose();
   }
 
   get isClosed(): boolean {
-    return this.#writes.isClosed;
+    return this.writes.isClosed;
   }
 
   failAll(code: CasheErrorCode, message: string): void {
-    this.#writes.failAll(code, message);
-    this.#reads.failAll(code, message);
+    this.writes.failAll(code, message);
+    this.reads.failAll(code, message);
     this.#staleReads.failAll(code, message);
   }
 }

@@ -67,7 +67,7 @@ export class InvalidationCall implements Caller {
   #settled(): void {
     this.#awaited -= 1;
     if (this.#awaited > 0 || this.#call.isSettled) return;
-    const isWhole = this.#groups.routes()?.ownersIn(this.#done) !== undefined;
+    const isWhole = this.#groups.ownersIn(this.#done) !== undefined;
     if (this.#failure === undefined && !isWhole) {
       this.ask();
     } else if (this.#failure === undefined) {

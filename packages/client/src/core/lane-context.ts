@@ -6,6 +6,12 @@ import type { OpCall } from './op-call.js';
 import type { CoreOptions } from './options.js';
 import type { Clock, Random, Scheduler } from './ports.js';
 
+/** A call that a group did not serve, and the group that owns its slot instead. */
+export interface Redirect {
+  readonly call: OpCall;
+  readonly to: number;
+}
+
 /** The state and services shared by all lanes. A lane holds the queued calls of one Raft group. */
 export interface LaneContext {
   readonly clock: Clock;
@@ -26,8 +32,8 @@ export interface LaneContext {
   nextTransmission(): number;
   /** Schedules the group's queued calls to be sent in the next flush. */
   wake(group: number): void;
-  /** Reports that group `from` redirected the call, because group `to` owns its slot. */
-  moved(call: OpCall, from: number, to: number): void;
+  /** Hands back the calls of one response that must be routed again. */
+  moved(redirects: readonly Redirect[], from: number): void;
   /** Reports that the group's connection is full. Sending resumes when it has capacity again. */
   blocked(group: number): void;
 }

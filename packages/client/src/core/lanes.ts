@@ -1,11 +1,19 @@
-import { type ServerHello, slotOfKey } from '@cashe/codec';
+import type { ServerHello } from '@cashe/codec';
 import { CallQueue } from './call-queue.js';
-import type { CasheErrorCode } from './error.js';
+import type { CasheErrorCode, Failure } from './error.js';
 import { GroupLane } from './group-lane.js';
-import type { LaneContext } from './lane-context.js';
+import type { LaneContext, Redirect } from './lane-context.js';
 import { MovedCalls } from './moved-calls.js';
 import type { OpCall } from './op-call.js';
 import { SlotRoutes } from './slot-routes.js';
+
+const overtaken: Failure = {
+  code: 'UNAVAILABLE',
+  message:
+    'the key was moving to another shard, and the write was not resent because a later call of ' +
+    'this client on the same key may have run',
+  outcome: 'notCommitted',
+};
 
 /**
  * Holds one lane (a set of call queues) per Raft group, and routes each call to its group's lane.
@@ -19,11 +27,29 @@ export class Lanes {
   /** The map from slots to groups; undefined until the first handshake. */
   #routes: SlotRoutes | undefined;
   readonly #unrouted = new CallQueue();
-  readonly #moved = new MovedCalls();
+  readonly #moved: MovedCalls;
+  /** The calls on all groups. True if an earlier write was redirected since they last asked. */
+  readonly #spread = new Map<OpCall, boolean>();
+  /** The submission-order position of the newest tag invalidation that has run in all groups. */
+  #lastInvalidation = 0;
   #isClosing = false;
 
   constructor(context: LaneContext) {
     this.#context = context;
+    this.#moved = new MovedCalls({
+      groupOfSlot: (slot) => this.#routes?.groupOfSlot(slot) ?? 0,
+      confirmed: (slot, group) => this.#routes?.confirm(slot, group),
+      queuedWrites: () => this.#lanes.flatMap(({ writes }) => writes.queued),
+      unqueue: (calls) => {
+        for (const { group, writes } of this.#lanes) {
+          writes.unqueue(calls);
+          context.wake(group);
+        }
+      },
+      sentCalls: () => this.#lanes.flatMap(({ writes }) => writes.sent),
+      pendingReads: () => this.#lanes.flatMap(({ reads }) => reads.calls),
+      overtaken: (call) => context.ledger.failed(call, overtaken),
+    });
   }
 
   get all(): readonly GroupLane[] {
@@ -39,10 +65,11 @@ export class Lanes {
   }
 
   onHello({ groupCount, slots }: ServerHello): void {
-    const isFirst = this.#routes === undefined;
-    this.#routes ??= new SlotRoutes(groupCount);
-    this.#routes.told(slots);
-    if (!isFirst) return;
+    if (this.#routes !== undefined) {
+      this.#routes.told(slots);
+      return;
+    }
+    this.#routes = new SlotRoutes(groupCount, slots, (slot) => this.#moved.rerouted(slot));
     this.#laneOf(groupCount - 1);
     for (const call of this.#unrouted.takeAll()) if (!call.isSettled) this.push(call);
   }
@@ -57,18 +84,52 @@ export class Lanes {
       this.#unrouted.push(call);
       return;
     }
-    if (!this.#moved.isEmpty && !call.isForAll && this.#moved.joins(call)) return;
     const lane = this.#laneOf(this.groupFor(call));
-    lane.push(call);
+    if (!this.#moved.holds(call)) lane.push(call);
     this.#context.wake(lane.group);
   }
 
-  /** Handles a redirect: the call is queued again for the group that now owns its slot. */
-  moved(call: OpCall, from: number, to: number): void {
-    if (call.isSettled) return;
-    this.#context.ledger.unsealed(call);
-    this.#routes?.learn(slotOfKey(call.op.key), to);
-    this.#moved.refused(call, from, this.#context.clock.nowMs());
+  /** Registers a call that is about to ask every group. */
+  spread(call: OpCall): void {
+    if (!call.caller.isStale) this.#spread.set(call, false);
+  }
+
+  /** Implements `Groups.ownersIn` for a call that was registered with `spread`. */
+  ownersIn(
+    call: OpCall,
+    told: ReadonlyMap<number, readonly number[]>,
+  ): readonly number[] | undefined {
+    const owners = this.#routes?.ownersIn(told);
+    if (this.#spread.get(call) === true) {
+      this.#spread.set(call, false);
+      return undefined;
+    }
+    if (owners !== undefined && call.isWrite) {
+      this.#lastInvalidation = Math.max(this.#lastInvalidation, call.position);
+    }
+    return owners;
+  }
+
+  /** Handles redirects: the calls are queued again for the groups that now own their slots. */
+  moved(redirects: readonly Redirect[], from: number): void {
+    let oldestWrite = Infinity;
+    for (const { call, to } of redirects) {
+      // A late response must not undo what the client has learned since.
+      if (this.#routes?.groupOfSlot(call.slot) === from) this.#routes.learn(call.slot, to);
+      call.isEarly = false;
+      if (call.isSettled) continue;
+      this.#context.ledger.unsealed(call);
+      if (call.isWrite) oldestWrite = Math.min(oldestWrite, call.position);
+    }
+    for (const call of this.#spread.keys()) {
+      if (call.position > oldestWrite) this.#spread.set(call, true);
+    }
+    const calls = redirects.map(({ call }) => call);
+    this.#moved.returned(calls, this.#context.clock.nowMs());
+    for (const call of calls) {
+      const isOvertaken = call.isWrite && call.position < this.#lastInvalidation;
+      if (isOvertaken) this.#context.ledger.failed(call, overtaken);
+    }
   }
 
   /**
@@ -78,21 +139,28 @@ export class Lanes {
   release(nowMs: number): number | undefined {
     if (this.#moved.isEmpty) return undefined;
     const byLane = new Map<GroupLane, OpCall[]>();
-    for (const call of this.#moved.take(nowMs, (group) => this.#laneOf(group))) {
-      const lane = this.#laneOf(this.#routes?.groupOf(call.op.key) ?? 0);
-      byLane.set(lane, [...(byLane.get(lane) ?? []), call]);
+    const { calls: released, pauseMs } = this.#moved.take(nowMs);
+    for (const call of released) {
+      const lane = this.#laneOf(this.groupFor(call));
+      const calls = byLane.get(lane) ?? [];
+      calls.push(call);
+      byLane.set(lane, calls);
     }
     for (const [lane, calls] of byLane) {
       lane.insert(calls);
       this.#context.wake(lane.group);
     }
-    return this.#moved.pauseMs(nowMs);
+    return pauseMs;
   }
 
   sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {
     this.#unrouted.sweep(nowMs, hasAborted, expire);
-    this.#moved.sweep(nowMs, hasAborted, expire);
     for (const lane of this.#lanes) lane.sweep(nowMs, hasAborted);
+    for (const call of this.#spread.keys()) if (call.isSettled) this.#spread.delete(call);
+    if (this.#moved.isEmpty) return;
+    this.#moved.sweep(nowMs, hasAborted, expire);
+    // Expired calls may have held back others, which the next flush releases.
+    this.#context.wake(0);
   }
 
   beginClose(): void {

@@ -1,104 +1,263 @@
-import { slotOfKey } from '@cashe/codec';
+/**
+ * Keeps the order of one client's calls while slots migrate. The rules are explained in
+ * docs/internals.md#order-of-calls-during-a-migration.
+ */
+import { SLOT_COUNT } from '@cashe/codec';
 import { CallQueue } from './call-queue.js';
 import type { OpCall } from './op-call.js';
+import { Overtakers } from './overtakers.js';
 
-interface Hold {
-  /** The group that redirected the calls. */
-  readonly from: number;
-  /** Earliest retry time. A migrating slot briefly has no owner. */
-  readonly atMs: number;
-  readonly calls: CallQueue;
+/** The client's routes, and its calls that are queued for or sent to any group. */
+export interface MovedCallsPorts {
+  groupOfSlot(slot: number): number;
+  /** Records that the group has executed a write to the slot. */
+  confirmed(slot: number, group: number): void;
+  /** The writes that have not been put into a batch yet. */
+  queuedWrites(): readonly OpCall[];
+  /** Takes these writes out of their queues. */
+  unqueue(calls: ReadonlySet<OpCall>): void;
   /**
-   * Submission-order position of the slot's newest call that is still pending at group `from`;
-   * computed lazily.
+   * The writes in batches, and the calls that settled while an earlier batch of their session had
+   * no response.
    */
-  last: number | undefined;
-}
-
-/** The unsettled calls that are queued for, or sent to, one group. */
-interface AskedGroup {
-  /** The submission-order position of the oldest call, or Infinity. */
-  oldest(): number;
-  /** Maps each hash slot to the submission-order position of its newest call. */
-  lastOfSlots(): ReadonlyMap<number, number>;
+  sentCalls(): readonly OpCall[];
+  /** The linearizable reads that have no response yet. */
+  pendingReads(): readonly OpCall[];
+  /** Fails a write that cannot be resent, because a later call has run before it. */
+  overtaken(call: OpCall): void;
 }
 
 /** A call that has been redirected more often than this is retried only after a pause. */
 const IMMEDIATE_MOVES_MAX = 1;
 const PAUSE_MS = 5;
 
-/**
- * Preserves the order of calls whose slot has migrated. Earlier calls for the slot may still be
- * redirected by the old group, so all calls for the slot are held until none remains there.
- */
 export class MovedCalls {
-  /** The calls being held back, by hash slot. */
-  readonly #holds: Map<number, Hold> = new Map();
+  readonly #ports: MovedCallsPorts;
+  /** The calls being held back, in submission order. */
+  readonly #held = new CallQueue();
+  readonly #pausedUntilMs = new WeakMap<OpCall, number>();
+  /** The slots whose new calls are held back. */
+  #blocked = new Set<number>();
+  /** The blocked slots whose calls at the groups have not been added to `#sent` yet. */
+  #newlyBlocked = new Set<number>();
+  /** The calls on blocked slots that are at a group. A probe maps to the group that it tests. */
+  readonly #sent = new Map<OpCall, number | undefined>();
+  /** The slots whose new owner has not executed a write of this client yet. */
+  readonly #unconfirmed = new Set<number>();
+  /** The number of unsettled calls in `#sent` after the last `take`; -1 after any other change. */
+  #awaited = -1;
+  #pauseEndMs = Infinity;
+
+  constructor(ports: MovedCallsPorts) {
+    this.#ports = ports;
+  }
 
   get isEmpty(): boolean {
-    return this.#holds.size === 0;
+    return this.#blocked.size === 0 && this.#held.isEmpty;
+  }
+
+  /** Holds back a new call if sending it now could change the order. Returns true if it did. */
+  holds(call: OpCall): boolean {
+    const { isStale, slots: several } = call.caller;
+    const isQuiet = this.#blocked.size === 0 && this.#unconfirmed.size === 0;
+    if (isStale || (isQuiet && several === undefined)) return false;
+    if (call.isForAll) {
+      if (this.#blocked.size === 0) return false;
+    } else {
+      const { slots } = call;
+      if (!this.#isRouteInDoubt(call) && !slots.some((slot) => this.#blocked.has(slot)))
+        return false;
+      for (const slot of slots) this.#block(slot);
+    }
+    this.#held.push(call);
+    return true;
+  }
+
+  /** Must be called for every change of a slot's route. */
+  rerouted(slot: number): void {
+    this.#unconfirmed.add(slot);
+    this.#block(slot);
   }
 
   /**
-   * Holds back a new call if earlier calls for its slot are waiting to be rerouted. Returns true if
-   * it did.
+   * Takes back calls that a group did not serve. It must be called while the session still has the
+   * batches that followed theirs.
    */
-  joins(call: OpCall): boolean {
-    const hold = this.#holds.get(slotOfKey(call.op.key));
-    hold?.calls.push(call);
-    return hold !== undefined;
+  returned(calls: readonly OpCall[], nowMs: number): void {
+    for (const call of calls) {
+      call.moves += 1;
+      if (call.moves > IMMEDIATE_MOVES_MAX) this.#pausedUntilMs.set(call, nowMs + PAUSE_MS);
+      // Look again even if the slot is blocked already: reads may have been served since.
+      for (const slot of call.isWrite ? call.slots : []) {
+        this.#blocked.add(slot);
+        this.#newlyBlocked.add(slot);
+      }
+    }
+    this.#collect();
+    for (const call of calls) this.#sent.delete(call);
+    this.#holdAgain(calls.filter(({ isSettled }) => !isSettled));
   }
 
-  refused(call: OpCall, from: number, nowMs: number): void {
-    call.moves += 1;
-    const slot = slotOfKey(call.op.key);
-    const atMs = nowMs + (call.moves > IMMEDIATE_MOVES_MAX ? PAUSE_MS : 0);
-    const hold = this.#holds.get(slot) ?? { from, atMs, calls: new CallQueue(), last: undefined };
-    hold.calls.push(call);
-    this.#holds.set(slot, hold);
-  }
-
-  /** Removes and returns the calls that can be retried, in submission order. */
-  take(nowMs: number, asked: (group: number) => AskedGroup): OpCall[] {
+  /**
+   * Removes and returns the calls that can be sent now, in submission order. `pauseMs` is the time
+   * until a pause that has just begun ends.
+   */
+  take(nowMs: number): { readonly calls: OpCall[]; readonly pauseMs: number | undefined } {
+    this.#collect();
     const calls: OpCall[] = [];
-    this.#lookForLast(asked);
-    for (const [slot, { atMs, calls: held, from, last = 0 }] of this.#holds) {
-      if (nowMs < atMs || asked(from).oldest() <= last) continue;
-      this.#holds.delete(slot);
-      calls.push(...held.takeAll().filter(({ isSettled }) => !isSettled));
+    if (nowMs < this.#pauseEndMs && this.#unsettled().length === this.#awaited) {
+      return { calls, pauseMs: undefined };
     }
-    return calls.sort((a, b) => a.position - b.position);
-  }
-
-  /**
-   * For each held slot, finds its newest call that is still pending at the old group. This is done
-   * once per slot, because later calls are held here and never go to the old group.
-   */
-  #lookForLast(asked: (group: number) => AskedGroup): void {
-    const lastOf = new Map<number, ReadonlyMap<number, number>>();
-    for (const [slot, hold] of this.#holds) {
-      if (hold.last !== undefined) continue;
-      const { from } = hold;
-      const last = lastOf.get(from) ?? asked(from).lastOfSlots();
-      lastOf.set(from, last);
-      hold.last = last.get(slot) ?? 0;
+    const awaited = this.#unsettled();
+    const blocked = new Set(awaited.flatMap(({ slots }) => slots));
+    const overtakers = this.#takeSettled(blocked);
+    let oldestWrite = awaited.reduce((min, { position }) => Math.min(min, position), Infinity);
+    /** The slots of the released writes that later calls may follow at once. */
+    const released = new Set<number>();
+    const overtaken: OpCall[] = [];
+    let pauseEndMs = Infinity;
+    for (const call of this.#held.takeAll()) {
+      if (call.isSettled) continue;
+      if (call.isForAll) {
+        if (call.position < oldestWrite) calls.push(call);
+        else this.#held.push(call);
+        continue;
+      }
+      if (call.isWrite && overtakers.haveOvertaken(call)) {
+        overtaken.push(call);
+        continue;
+      }
+      const { slots, isWrite } = call;
+      const isInDoubt = this.#isRouteInDoubt(call);
+      const untilMs = this.#pausedUntilMs.get(call) ?? 0;
+      if (nowMs < untilMs) pauseEndMs = Math.min(pauseEndMs, untilMs);
+      const waits =
+        nowMs < untilMs ||
+        slots.some((slot) => blocked.has(slot) || (isInDoubt && released.has(slot)));
+      if (waits) this.#held.push(call);
+      else calls.push(call);
+      if (!waits && !(isWrite && isInDoubt)) {
+        if (isWrite) for (const slot of slots) released.add(slot);
+        continue;
+      }
+      if (isWrite || isInDoubt) for (const slot of slots) blocked.add(slot);
+      if (isWrite) oldestWrite = Math.min(oldestWrite, call.position);
+      if (!waits) this.#sent.set(call, this.#ports.groupOfSlot(call.slot));
     }
-  }
-
-  /** Time until the next pause ends, or undefined if there is no pause. */
-  pauseMs(nowMs: number): number | undefined {
-    const left = [...this.#holds.values()].map(({ atMs }) => atMs - nowMs);
-    const pauses = left.filter((ms) => ms > 0);
-    return pauses.length === 0 ? undefined : Math.min(...pauses);
+    this.#awaitReleased(calls, blocked);
+    this.#newlyBlocked = new Set([...blocked].filter((slot) => !this.#blocked.has(slot)));
+    this.#blocked = blocked;
+    this.#awaited = this.#newlyBlocked.size > 0 ? -1 : this.#unsettled().length;
+    const isNewPause = pauseEndMs < Infinity && pauseEndMs !== this.#pauseEndMs;
+    this.#pauseEndMs = pauseEndMs;
+    // Callers may submit calls from their callbacks, so notify them last.
+    for (const call of overtaken) this.#ports.overtaken(call);
+    return { calls, pauseMs: isNewPause ? pauseEndMs - nowMs : undefined };
   }
 
   sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {
-    for (const { calls } of this.#holds.values()) calls.sweep(nowMs, hasAborted, expire);
+    this.#held.sweep(nowMs, hasAborted, expire);
+    this.#awaited = -1;
+    this.#pauseEndMs = Infinity;
   }
 
   takeAll(): OpCall[] {
-    const calls = [...this.#holds.values()].flatMap((hold) => hold.calls.takeAll());
-    this.#holds.clear();
-    return calls;
+    this.#awaited = -1;
+    return this.#held.takeAll();
+  }
+
+  /**
+   * Whether the call could be redirected while a later one is not, or might reach another group
+   * than earlier writes to its slots did. A write on all slots is always in doubt, because a shard
+   * runs it even if it does not own them all.
+   */
+  #isRouteInDoubt({ isWrite, slots, slot: first }: OpCall): boolean {
+    if (isWrite && slots.some((slot) => this.#unconfirmed.has(slot))) return true;
+    if (slots.length === 1) return false;
+    if (isWrite && slots.length === SLOT_COUNT) return true;
+    const group = this.#ports.groupOfSlot(first);
+    return slots.some((slot) => this.#ports.groupOfSlot(slot) !== group);
+  }
+
+  #block(slot: number): void {
+    if (this.#blocked.has(slot)) return;
+    this.#blocked.add(slot);
+    this.#newlyBlocked.add(slot);
+    this.#awaited = -1;
+  }
+
+  /** Finds the calls on the newly blocked slots, and takes back the writes that are not sent yet. */
+  #collect(): void {
+    const unsent = new Set<OpCall>();
+    // A command on several slots blocks all of them, so repeat until no slot is added.
+    while (this.#newlyBlocked.size > 0) {
+      const slots = this.#newlyBlocked;
+      this.#newlyBlocked = new Set();
+      const isAffected = (call: OpCall): boolean => call.slots.some((slot) => slots.has(slot));
+      const sent = this.#ports.sentCalls().filter(isAffected);
+      const queued = this.#ports.queuedWrites().filter(isAffected);
+      for (const call of sent) if (!this.#sent.has(call)) this.#sent.set(call, undefined);
+      for (const call of queued) unsent.add(call);
+      for (const call of [...sent, ...queued]) {
+        if (!call.isSettled) for (const slot of call.slots) this.#block(slot);
+      }
+    }
+    if (unsent.size === 0) return;
+    this.#ports.unqueue(unsent);
+    for (const call of unsent) this.#sent.delete(call);
+    this.#holdAgain([...unsent]);
+  }
+
+  /** Holds back calls that were at a group. Later reads there would miss the writes among them. */
+  #holdAgain(calls: readonly OpCall[]): void {
+    this.#held.insert(calls);
+    this.#awaited = -1;
+    const oldest = new Map<number, number>();
+    for (const { isWrite, position, slots } of calls) {
+      if (!isWrite) continue;
+      for (const slot of slots) oldest.set(slot, Math.min(oldest.get(slot) ?? Infinity, position));
+    }
+    if (oldest.size === 0) return;
+    for (const read of this.#ports.pendingReads()) {
+      read.isEarly ||= read.slots.some((slot) => (oldest.get(slot) ?? Infinity) < read.position);
+    }
+  }
+
+  /** Adds the released writes to `#sent` if later calls are still held back on one of their slots. */
+  #awaitReleased(calls: readonly OpCall[], blocked: Set<number>): void {
+    for (let size = 0; size < blocked.size; ) {
+      size = blocked.size;
+      for (const call of calls) {
+        if (!call.isWrite || !call.slots.some((slot) => blocked.has(slot))) continue;
+        if (!this.#sent.has(call)) this.#sent.set(call, undefined);
+        for (const slot of call.slots) blocked.add(slot);
+      }
+    }
+  }
+
+  #unsettled(): OpCall[] {
+    return [...this.#sent.keys()].filter(({ isSettled }) => !isSettled);
+  }
+
+  /**
+   * Learns from the sent calls that have settled. A call is kept while one of its slots is still
+   * `awaited`, because an earlier write to that slot may yet be redirected.
+   */
+  #takeSettled(awaited: ReadonlySet<number>): Overtakers {
+    const overtakers = new Overtakers();
+    for (const [call, probed] of this.#sent) {
+      if (!call.isSettled) continue;
+      const { outcome, slots } = call;
+      if (outcome !== 'notCommitted') overtakers.add(call);
+      if (outcome === 'committed' && probed !== undefined && slots.length < SLOT_COUNT) {
+        for (const slot of slots) {
+          this.#unconfirmed.delete(slot);
+          this.#ports.confirmed(slot, probed);
+        }
+      }
+      if (slots.some((slot) => awaited.has(slot))) this.#sent.set(call, undefined);
+      else this.#sent.delete(call);
+    }
+    return overtakers;
   }
 }

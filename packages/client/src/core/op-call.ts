@@ -1,6 +1,6 @@
-import { type Op, type OpPayload, opRule, type ReadResult } from '@cashe/codec';
+import { type Op, type OpPayload, opRule, type ReadResult, slotOfKey } from '@cashe/codec';
 import type { CircuitBreaker } from './circuit-breaker.js';
-import type { CasheError } from './error.js';
+import type { CasheError, CasheOutcome } from './error.js';
 
 /** The sampled trace that a call belongs to. */
 export interface CallTrace {
@@ -23,6 +23,8 @@ export interface Caller {
   readonly deadlineMs: number;
   /** Lets the connected node serve reads from its own, possibly stale, state. */
   readonly isStale: boolean;
+  /** The distinct hash slots of a command that uses others besides the slot of its op's key. */
+  readonly slots?: readonly number[] | undefined;
   /** Undefined if the call is not traced. */
   readonly trace?: CallTrace | undefined;
   /**
@@ -66,6 +68,12 @@ export class OpCall {
   circuit: CircuitBreaker | undefined = undefined;
   /** Number of times that the op has been redirected to another group. */
   moves = 0;
+  /** Whether the op has run; undefined until it is settled. */
+  outcome: CasheOutcome | undefined = undefined;
+  /** True for a read that must be repeated, because an earlier write was sent elsewhere. */
+  isEarly = false;
+  #slot = -1;
+  #slots: readonly number[] | undefined = undefined;
 
   constructor(caller: Caller, op: Op, index: number, position: number) {
     this.caller = caller;
@@ -78,5 +86,17 @@ export class OpCall {
     this.isForAll = isForAll === true || isRange === true;
     // A UTF-16 unit takes at most 3 bytes in UTF-8. 32 bytes cover field tags, lengths and the TTL.
     this.bytes = op.value.length + op.key.length * 3 + 32;
+  }
+
+  /** The hash slot that routes the op. */
+  get slot(): number {
+    if (this.#slot < 0) this.#slot = slotOfKey(this.op.key);
+    return this.#slot;
+  }
+
+  /** The hash slots on which the op must keep its order. An op for every group has none. */
+  get slots(): readonly number[] {
+    this.#slots ??= this.isForAll ? [] : (this.caller.slots ?? [this.slot]);
+    return this.#slots;
   }
 }

@@ -1,9 +1,14 @@
 import { Code, Consistency, type ReadAnswer, type ReadBatch } from '@cashe/codec';
 import { ResendPause } from './backoff.js';
-import { earliestDeadline, oldestIn, ReadBatchCalls } from './batch.js';
+import { earliestDeadline, ReadBatchCalls } from './batch.js';
 import { CallQueue } from './call-queue.js';
 import type { CasheErrorCode } from './error.js';
-import { immediateResendsMax, type LaneContext, remainingMs } from './lane-context.js';
+import {
+  immediateResendsMax,
+  type LaneContext,
+  type Redirect,
+  remainingMs,
+} from './lane-context.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideRead, describeResponse, errorCodeOf } from './retry.js';
@@ -39,10 +44,6 @@ export class ReadLane implements TransmissionOwner {
 
   insert(calls: readonly OpCall[]): void {
     if (calls.length > 0) this.#queue.insert(calls);
-  }
-
-  oldest(): number {
-    return Math.min(this.#queue.peek()?.position ?? Infinity, oldestIn(this.#outstanding));
   }
 
   /** All queued and outstanding calls, possibly including settled ones. */
@@ -172,16 +173,21 @@ export class ReadLane implements TransmissionOwner {
     this.#outstanding.delete(batch);
     const { ledger } = this.#context;
     const again: OpCall[] = [];
+    const redirects: Redirect[] = [];
+    const served: OpCall[] = [];
     for (let index = 0; index < batch.calls.length; index++) {
       const call = batch.calls[index];
       const result = results[index];
       if (call === undefined || result === undefined || call.isSettled) continue;
-      if (result.code === Code.UNSPECIFIED || result.code === Code.OK) {
+      if (result.code === Code.WRONG_GROUP) {
+        redirects.push({ call, to: result.revision });
+      } else if (call.isEarly) {
+        redirects.push({ call, to: this.#group });
+      } else if (result.code === Code.UNSPECIFIED || result.code === Code.OK) {
+        served.push(call);
         ledger.read(call, result, ageMs);
       } else if (result.code === Code.RETRY || result.code === Code.BUSY) {
         again.push(call);
-      } else if (result.code === Code.WRONG_GROUP) {
-        this.#context.moved(call, this.#group, result.revision);
       } else {
         const message = describeResponse(result.code, result.message);
         ledger.failed(call, {
@@ -191,6 +197,8 @@ export class ReadLane implements TransmissionOwner {
         });
       }
     }
+    this.#writes?.served(served, batch);
+    if (redirects.length > 0) this.#context.moved(redirects, this.#group);
     if (again.length === 0) return;
     if (again.length === batch.calls.length) this.#pause.begin('');
     for (const call of again) ledger.unsealed(call);

@@ -13,6 +13,11 @@ export interface Groups {
    * Submits the op to one group. The caller's callbacks receive the group number as their index.
    */
   ask(caller: Caller, op: Op, group: number): void;
+  /**
+   * Checks the slot maps that the groups returned. Returns the combined map, or undefined if all
+   * groups must be asked again, because they have missed a slot or an earlier write of this client.
+   */
+  ownersIn(told: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined;
 }
 
 /**
@@ -66,7 +71,7 @@ export class ScanCall implements Caller {
     this.#awaited -= 1;
     if (this.#awaited > 0 || this.#call.isSettled) return;
     const maps = new Map([...this.#pages].map(([at, page]) => [at, slotsOf(page)]));
-    if (this.#groups.routes()?.ownersIn(maps) === undefined) {
+    if (this.#groups.ownersIn(maps) === undefined) {
       this.ask();
       return;
     }

@@ -28,10 +28,22 @@ export class SlotRoutes {
   readonly #groupCount: number;
   /** Undefined while the bootstrap map still applies; that map is computed from the group count. */
   #map: SlotMap | undefined;
+  readonly #onChange: (slot: number) => void;
 
-  /** `groupCount` is the number of groups at bootstrap. */
-  constructor(groupCount: number) {
+  /**
+   * `groupCount` is the number of groups at bootstrap, and `packed` the map from the first
+   * handshake. `onChange` is called for each slot that gets another route later.
+   */
+  constructor(groupCount: number, packed: readonly number[], onChange: (slot: number) => void) {
     this.#groupCount = groupCount;
+    this.#map = packed.length === 0 ? undefined : unpackSlots(packed);
+    this.#onChange = onChange;
+  }
+
+  groupOfSlot(slot: number): number {
+    if (this.#map === undefined && this.#groupCount === 1) return 0;
+    this.#map ??= this.founded;
+    return this.#map[slot] ?? 0;
   }
 
   groupOf(key: string): number {
@@ -61,7 +73,8 @@ export class SlotRoutes {
   told(packed: readonly number[]): void {
     if (packed.length === 0) return;
     const map = unpackSlots(packed);
-    if (Math.max(...map) > Math.max(...this.map)) this.#map = map;
+    if (Math.max(...map) <= Math.max(...this.map)) return;
+    for (const [slot, group] of map.entries()) this.learn(slot, group);
   }
 
   /**
@@ -88,8 +101,15 @@ export class SlotRoutes {
     return areWhole ? packSlots(found) : undefined;
   }
 
-  /** Records a slot's new owner after a redirect. */
+  /** Records a group that is said to own the slot. */
   learn(slot: number, group: number): void {
+    if (this.groupOfSlot(slot) === group) return;
+    this.confirm(slot, group);
+    this.#onChange(slot);
+  }
+
+  /** Records the group that has executed the only pending write to the slot. */
+  confirm(slot: number, group: number): void {
     this.#map ??= this.map;
     this.#map[slot] = group;
   }

@@ -1,9 +1,14 @@
 import type { SessionAnswer, WriteAnswer, WriteBatch } from '@cashe/codec';
 import { ResendPause } from './backoff.js';
-import { earliestDeadline, NumberedBatch, oldestIn } from './batch.js';
+import { earliestDeadline, NumberedBatch } from './batch.js';
 import { CallQueue } from './call-queue.js';
 import type { CasheErrorCode } from './error.js';
-import { immediateResendsMax, type LaneContext, remainingMs } from './lane-context.js';
+import {
+  immediateResendsMax,
+  type LaneContext,
+  type Redirect,
+  remainingMs,
+} from './lane-context.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep } from './retry.js';
@@ -53,16 +58,35 @@ export class WriteLane implements TransmissionOwner {
     if (calls.length > 0) this.#queue.insert(calls);
   }
 
-  oldest(): number {
-    const batches = [...this.#carried, ...(this.#session?.outstanding ?? [])];
-    const live = batches.filter(({ state }) => state === 'live');
-    return Math.min(this.#queue.peek()?.position ?? Infinity, oldestIn(live));
+  get queued(): readonly OpCall[] {
+    return this.#queue.all;
   }
 
-  /** All queued and outstanding calls, possibly including settled ones. */
-  get calls(): readonly OpCall[] {
-    const batches = [...this.#carried, ...(this.#session?.outstanding ?? [])];
-    return [...batches.flatMap(({ calls }) => calls), ...this.#queue.all];
+  unqueue(calls: ReadonlySet<OpCall>): void {
+    this.#queue.remove(calls);
+  }
+
+  /**
+   * The calls of all outstanding batches, and the reads that were served after them. Writes that
+   * were redirected are left out, because they are no longer at this group.
+   */
+  get sent(): readonly OpCall[] {
+    return [...this.#carried, ...(this.#session?.outstanding ?? [])].flatMap((batch) => {
+      const calls = batch.calls.filter((call) => batch.redirected?.has(call) !== true);
+      return [calls, ...(batch.laterReads ?? [])].flat();
+    });
+  }
+
+  /** Records reads that were served. `mark` is the result of `mark()` when they were batched. */
+  served(
+    reads: readonly OpCall[],
+    mark: { readonly session: number; readonly sequence: number },
+  ): void {
+    const bound = this.#session?.id === mark.session ? mark.sequence : Infinity;
+    const batch = this.#session?.outstanding.findLast(({ sequence }) => sequence <= bound);
+    if (batch === undefined) return;
+    batch.laterReads ??= [];
+    batch.laterReads.push(reads);
   }
 
   /**
@@ -258,9 +282,12 @@ export class WriteLane implements TransmissionOwner {
     if (batch.state === 'executed') return;
     if (fate === 'executed') {
       this.#pause.succeeded();
-      const payloadBytes = settleWritten(this.#context.ledger, batch, answer, (call, group) => {
-        this.#context.moved(call, this.#group, group);
-      });
+      const redirects: Redirect[] = [];
+      const payloadBytes = settleWritten(this.#context.ledger, batch, answer, redirects);
+      if (redirects.length > 0) {
+        batch.redirected = new Set(redirects.map(({ call }) => call));
+        this.#context.moved(redirects, this.#group);
+      }
       if (this.#session !== undefined) this.#session.payloadBytes += payloadBytes;
       batch.state = 'executed';
       this.#session?.advance();

@@ -1,7 +1,7 @@
 import { Code, type WriteAnswer } from '@cashe/codec';
 import type { NumberedBatch } from './batch.js';
 import type { CallLedger } from './call-ledger.js';
-import type { OpCall } from './op-call.js';
+import type { Redirect } from './lane-context.js';
 import { describeResponse, errorCodeOf } from './retry.js';
 
 const noBytes = new Uint8Array(0);
@@ -23,14 +23,14 @@ export function settleRejected(
 /**
  * Settles every call of an executed batch. The response lists only the ops that have a special
  * result; each other op succeeded with the next consecutive revision. Ops that another group owns
- * are passed to `moved`. Returns the size of the result payloads, which the server caches until the
+ * are added to `redirects`. Returns the size of the result payloads, which the server caches until the
  * client acknowledges them.
  */
 export function settleWritten(
   ledger: CallLedger,
   batch: NumberedBatch,
   answer: WriteAnswer,
-  moved: (call: OpCall, group: number) => void,
+  redirects: Redirect[],
 ): number {
   const { calls } = batch;
   const { exceptions } = answer;
@@ -54,7 +54,7 @@ export function settleWritten(
     } else if (exception.code === Code.NOT_FOUND) {
       ledger.written(call, 0, false);
     } else if (exception.code === Code.WRONG_GROUP) {
-      moved(call, exception.revision);
+      redirects.push({ call, to: exception.revision });
     } else if (exception.code === Code.CONDITION_FAILED && call.op.kind !== 'transaction') {
       const found = exception.revision > 0;
       ledger.written(call, exception.revision, found, false, exception);

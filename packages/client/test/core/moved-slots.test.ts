@@ -30,6 +30,22 @@ function redirect({ transmission }: Request<'write'>, indexes: readonly number[]
   harness.time.settle();
 }
 
+function succeed(batch: number, firstRevision = 1): void {
+  respondToWrite(node, node.of('write')[batch]!, Code.OK, { firstRevision });
+  harness.time.settle();
+}
+
+function respondToRead(batch: number, value: Uint8Array): void {
+  const result = { found: true, value, revision: 1, version: 1, ttlMs: undefined };
+  const results = [{ ...result, code: Code.UNSPECIFIED, message: '' }];
+  const { transmission } = node.of('read')[batch]!;
+  const response = { code: Code.OK, message: '', revision: 1, ageMs: 0, results };
+  node.reply({ kind: 'read', transmission, ...response });
+  harness.time.settle();
+}
+
+const allIn = (group: number) => packSlots(new Uint16Array(1024).fill(group));
+
 describe('a slot that migrated to another shard', () => {
   it('redirects the rejected ops and the ops called after them', () => {
     harness.start([node.address]);
@@ -47,11 +63,14 @@ describe('a slot that migrated to another shard', () => {
     harness.time.settle();
     expect(written(2)).toEqual(['0: 7/3 b']);
     redirect(node.of('write')[1]!, [0]);
-    expect(written(3)).toEqual(['1: 8/1 a,a,a']);
-    const values = decodedOps(node.of('write')[3]!.ops, 'write').map(({ value }) => String(value));
-    expect(values).toEqual(['1', '2', '3']);
-    expect(node.of('read')).toMatchObject([{ group: 1, session: 8, afterSequence: 1 }]);
-    respondToWrite(node, node.of('write')[3]!, Code.OK, { firstRevision: 5 });
+    // The new shard may not serve the slot yet, so the first write goes there alone.
+    expect(written(3)).toEqual(['1: 8/1 a']);
+    succeed(3, 5);
+    expect(written(4)).toEqual(['1: 8/2 a,a']);
+    const values = decodedOps(node.of('write')[4]!.ops, 'write').map(({ value }) => String(value));
+    expect(values).toEqual(['2', '3']);
+    expect(node.of('read')).toMatchObject([{ group: 1, session: 8, afterSequence: 2 }]);
+    succeed(4, 6);
     expect([first, second, third].map(({ summary }) => summary)).toEqual([
       'written 5',
       'written 6',
@@ -60,7 +79,7 @@ describe('a slot that migrated to another shard', () => {
     expect(read.summary).toBe('pending');
     harness.set('a', '4');
     harness.time.settle();
-    expect(written(4)).toEqual(['1: 8/2 a']);
+    expect(written(5)).toEqual(['1: 8/3 a']);
   });
 
   it("does not wait for the old shard's ops on other slots", () => {
@@ -96,6 +115,68 @@ describe('a slot that migrated to another shard', () => {
     harness.set('a', '1');
     harness.time.settle();
     expect(written()).toEqual(['2: 7/1 a']);
+  });
+});
+
+describe('a new route that does not come from a redirect', () => {
+  const sources = {
+    'the page of a scan': () => {
+      harness.submit(opFor.scan('', {}));
+      harness.time.settle();
+      respondToRead(0, encodeScanPage({ keys: [], cursor: undefined, slots: allIn(1) }));
+    },
+    'a later hello': () => {
+      node.hello = { ...node.hello, slots: allIn(1) };
+      node.down();
+      node.up();
+      harness.time.advance(500);
+    },
+  };
+
+  it.each(Object.entries(sources))('holds later writes behind pending ones: %s', (_, learn) => {
+    harness.start([node.address]);
+    harness.set('a', '1');
+    harness.time.settle();
+    learn();
+    harness.set('a', '2');
+    harness.set('b', '1');
+    harness.time.settle();
+    expect(new Set(written())).toEqual(new Set(['0: 7/1 a', '1: 8/1 b']));
+  });
+});
+
+describe('a migration that is aborted', () => {
+  it.each([
+    ['after', [0, 1]],
+    ['before', [1, 0]],
+  ])('does not resend a write if a later one succeeds %s its redirect', (_, order) => {
+    harness.start([node.address]);
+    const first = harness.set('{t}a', '1');
+    harness.set('{t}b', '1');
+    harness.time.settle();
+    const second = harness.set('{t}a', '2');
+    harness.time.settle();
+    for (const batch of order) {
+      if (batch === 0) redirect(node.of('write')[0]!, [0, 1]);
+      else succeed(1);
+    }
+    expect([first.summary, second.summary]).toEqual(['UNAVAILABLE notCommitted', 'written 1']);
+    expect(written(2)).toEqual(['1: 8/1 {t}b']);
+  });
+
+  it('repeats a read that was served without the redirected write', () => {
+    harness.start([node.address]);
+    harness.set('a', 'new');
+    const read = harness.get('a');
+    harness.time.settle();
+    redirect(node.of('write')[0]!, [0]);
+    respondToRead(0, Buffer.from('old'));
+    expect(read.summary).toBe('pending');
+    redirect(node.of('write')[1]!, [0], 0);
+    harness.time.advance(5);
+    succeed(2);
+    respondToRead(1, Buffer.from('new'));
+    expect(read.summary).toBe('read new');
   });
 });
 

@@ -33,6 +33,7 @@ export type Settled =
 export class Recorder implements Caller {
   readonly deadlineMs: number;
   readonly isStale: boolean;
+  slots: readonly number[] | undefined;
   readonly settled: Settled[] = [];
   settledAtMs = 0;
   call: OpCall | undefined;
@@ -79,6 +80,7 @@ export class Recorder implements Caller {
 interface SubmitOptions {
   readonly waitMs?: number;
   readonly isStale?: boolean;
+  readonly slots?: readonly number[] | undefined;
 }
 
 export class Harness {
@@ -109,8 +111,9 @@ export class Harness {
     return this.#core;
   }
 
-  submit(op: Op, { waitMs = timeoutMs, isStale = false }: SubmitOptions = {}): Recorder {
+  submit(op: Op, { waitMs = timeoutMs, isStale = false, slots }: SubmitOptions = {}): Recorder {
     const caller = new Recorder(this.time, waitMs, isStale);
+    caller.slots = slots;
     caller.call = this.core.submit(caller, op, 0);
     return caller;
   }
