@@ -139,15 +139,11 @@ export interface CommandContext {
   /** Returns a number in [0, 1). */
   random(): number;
   /**
-   * Counts work against the budget of the command, transaction or script, and throws a LimitError
+   * Counts work against the budget of the command, transaction or script, and throws
    * when the budget is used up. A step is about 0.2 µs of CPU time. Keyspace methods count their
    * own work.
    */
   charge(steps: number): void;
-  /** The work charged so far. Only differences between two readings have a meaning. */
-  readonly stepsUsed: number;
-  /** Identifies the command or transaction that is running, and with it the work budget. */
-  readonly unit: object;
   /** Records a keyspace event, which is published after the commit. */
   notify(eventClass: EventClass, event: string, key: Bytes, database?: number): void;
   /** Publishes after the commit. Returns the number of subscribers. */

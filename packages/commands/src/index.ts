@@ -18,6 +18,14 @@ export {
   isReadOnlyUnit,
   type RequestBudget,
 } from './evaluate/evaluator.js';
+export {
+  exceedsTime,
+  NeedsLongRun,
+  overShortBudget,
+  overTime,
+  type WorkLimit,
+} from './evaluate/work-limit.js';
 export { globMatches } from './glob.js';
+export { STEPS_MAX, STEPS_PER_MS } from './limits.js';
 export type { ScriptCall, ScriptContext, ScriptEngine } from './scripts/script-engine.js';
 export { commandNamed, commands, resolveCommand } from './table.js';

@@ -1,10 +1,15 @@
 /** The budgets of the command layer. */
 
+/** Work is counted in steps of about 0.2 µs. A fast machine may do up to STEPS_PER_MS_MAX. */
+export const STEPS_PER_MS = 5000;
+export const STEPS_PER_MS_MAX = 25_000;
 /**
- * The work budget of one command, transaction or script, in steps of about 0.2 µs. Evaluation
- * blocks the leader's event loop, so this must stay well below the election timeout.
+ * The short budget of one command, transaction or script. Evaluation blocks the event loop, so this
+ * must stay well below the election timeout. More work needs a long run, in an announced pause.
  */
 export const STEPS_MAX = 400_000;
+/** A unit's limits are checked after each time that it has done this much work. */
+export const STEPS_PER_CHECK = 2500;
 /** The fixed cost of a command, in steps of the work budget. */
 export const STEPS_PER_COMMAND = 10;
 /** The cost of looking up a key or an element, in steps of the work budget. */

@@ -15,6 +15,8 @@ export { memoryBudgetError, type Room } from './admin/memory-budget.js';
 export type { CommandPorts, PubSubPort } from './commands/command-ports.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './commands/key-feed.js';
 export { type HostConfig, hostConfig } from './loop/host-config.js';
+export { PAUSE_MS_MAX } from './loop/paused-peers.js';
+export type { Pause, PauseRequest } from './loop/pauses.js';
 export { DecodedEntries, type ReceivedEntry, takeDecoded } from './loop/received-entries.js';
 export { Cluster } from './node/cluster.js';
 export type { ClusterIdentity, ClusterPorts } from './node/cluster-ports.js';

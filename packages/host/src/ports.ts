@@ -115,8 +115,10 @@ export interface PauseNotice {
   /** Counts the sender's pauses. */
   readonly number: number;
   readonly ms: number;
+  /** Identifies a command that reached the time limit in the sender's last pause, or is 0. */
+  readonly overrun: number;
 }
-export interface PauseResponse extends Omit<PauseNotice, 'kind' | 'ms'> {
+export interface PauseResponse extends Omit<PauseNotice, 'kind' | 'ms' | 'overrun'> {
   readonly kind: 'pauseResponse';
 }
 export type PauseMessage = PauseNotice | PauseResponse;

@@ -9,7 +9,15 @@ import {
   decodeCommandRequest,
   encodeCommandResult,
 } from '@cashe/codec';
-import { type EvaluatedRequest, Evaluator, type WatchedKeys } from '@cashe/commands';
+import {
+  type EvaluatedRequest,
+  Evaluator,
+  exceedsTime,
+  LimitError,
+  overTime,
+  type WatchedKeys,
+  type WorkLimit,
+} from '@cashe/commands';
 import { encodeOutcomes, type RecencyHints, type StateMachine } from '@cashe/store';
 
 /** Bytes of a log entry that are reserved for everything but the commands' replies and writes. */
@@ -81,6 +89,7 @@ export class TestCommands {
         replyBytesLeft: bytesLeft,
         unitBytesMax: this.#bytesMax,
         isOverdue: () => false,
+        workLimit: timeLimit(this.#store.settings()),
       },
     );
   }
@@ -110,5 +119,18 @@ export class TestCommands {
       return stamp;
     },
     isUnchanged: (key, stamp) => this.#stamps.get(key) === stamp,
+  };
+}
+
+/**
+ * Gives every command the long budget at once. Only its counted work is limited, so that a test's
+ * result does not depend on the speed of the machine.
+ */
+function timeLimit(settings: object): WorkLimit {
+  const msMax = (settings as { commandMsMax?: number }).commandMsMax || 3000;
+  return {
+    check: (_unit, steps, pendingSteps) => {
+      if (exceedsTime(msMax, 0, steps, pendingSteps)) throw new LimitError(overTime(msMax));
+    },
   };
 }

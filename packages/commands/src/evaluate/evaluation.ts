@@ -28,12 +28,13 @@ import {
   keysOf,
 } from '../command.js';
 import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
-import { STEPS_MAX, STEPS_PER_COMMAND } from '../limits.js';
+import { STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import { commandNamed, resolveCommand } from '../table.js';
 import type { Authorizer, Environment } from './environment.js';
 import { type KeyspaceUser, type OpenCollection, OverlayKeyspace } from './keyspace.js';
 import type { Overlay } from './overlay.js';
+import { shortLimit, type WorkLimit } from './work-limit.js';
 
 export interface Caller {
   /** Undefined if the caller may do everything. */
@@ -48,9 +49,8 @@ export interface Caller {
  */
 export class ForeignSlot {}
 
-const OVER_BUDGET =
-  'ERR the command exceeds its work budget and has changed nothing: use SCAN, HSCAN, SSCAN, ' +
-  'ZSCAN, a COUNT, a smaller range or fewer arguments to work incrementally';
+/** Ends a unit whose writes are already more than it may have. */
+export class OutputTooLarge {}
 
 export class Evaluation implements CommandContext, KeyspaceUser {
   readonly environment: Environment;
@@ -62,12 +62,17 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   protocol: Protocol = 2;
   /** The work of all commands evaluated so far, in steps of about 0.2 µs. */
   stepsUsed = 0;
+  /** The size of the overlay's output above which the current unit cannot succeed. */
+  outputBytesMax: number = Number.POSITIVE_INFINITY;
   /** The oldest log format that supports the writes so far. */
   format: number = COMMANDS_FORMAT;
   readonly #databases: (Keyspace | undefined)[] = [];
   #caller: Caller = { authorizer: undefined, isReadOnly: true };
-  #stepsLimit = 0;
-  #unit: object | undefined;
+  #limit: WorkLimit = shortLimit;
+  #unit: CommandUnit | undefined;
+  /** `stepsUsed` when the current unit began, and the value at which it is checked next. */
+  #firstStep = 0;
+  #checkStep = 0;
   /** The first key that the current command or transaction used, and its slot (-1 until needed). */
   #firstKey: Bytes | undefined;
   #slot = -1;
@@ -100,24 +105,27 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.environment.ownsSlot !== undefined;
   }
 
-  get unit(): object {
-    this.#unit ??= {};
-    return this.#unit;
+  /** Whether the last command or transaction did enough work for its limit to be checked. */
+  get wasChecked(): boolean {
+    return this.#checkStep > this.#firstStep + STEPS_PER_CHECK;
   }
 
-  begin(caller: Caller, database: number, protocol: Protocol): void {
+  begin(caller: Caller, database: number, protocol: Protocol, limit: WorkLimit): void {
+    this.#limit = limit;
     this.#caller = caller;
     this.protocol = protocol;
     this.select(database);
   }
 
   /**
-   * Runs one command or transaction. If it throws a LimitError or ForeignSlot, the caller must roll
-   * back the writes in the overlay.
+   * Runs one command or transaction. If it throws, the caller must roll back the writes in the
+   * overlay.
    */
-  runUnit({ commands, isTransaction, watches }: CommandUnit): Reply {
-    this.#stepsLimit = ++this.stepsUsed + STEPS_MAX;
-    this.#unit = undefined;
+  runUnit(unit: CommandUnit): Reply {
+    const { commands, isTransaction, watches } = unit;
+    this.#unit = unit;
+    this.#firstStep = ++this.stepsUsed;
+    this.#checkStep = this.#firstStep + STEPS_PER_CHECK;
     this.#firstKey = undefined;
     this.#slot = -1;
     this.#spansSlots = false;
@@ -303,12 +311,15 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   charge(steps: number): void {
+    if (this.stepsUsed + steps > this.#checkStep) this.#check(steps);
     this.stepsUsed += steps;
-    if (this.stepsUsed <= this.#stepsLimit) return;
-    // Callers count work before doing it, and this work will now not run. So record only the steps
-    // up to the limit.
-    this.stepsUsed = this.#stepsLimit + 1;
-    throw new LimitError(OVER_BUDGET);
+  }
+
+  #check(pendingSteps: number): void {
+    const steps = this.stepsUsed + pendingSteps;
+    if (this.overlay.outputBytes > this.outputBytesMax) throw new OutputTooLarge();
+    this.#limit.check(this.#unit as CommandUnit, steps - this.#firstStep, pendingSteps);
+    this.#checkStep = steps + STEPS_PER_CHECK;
   }
 
   notify(

@@ -15,9 +15,10 @@ import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
 import type { Environment, Publication } from './environment.js';
-import { type Caller, Evaluation, ForeignSlot } from './evaluation.js';
+import { type Caller, Evaluation, ForeignSlot, OutputTooLarge } from './evaluation.js';
 import { MemoryRoom } from './memory-room.js';
 import { Overlay, type Savepoint } from './overlay.js';
+import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 
 export interface RequestBudget {
   /**
@@ -31,6 +32,8 @@ export interface RequestBudget {
   readonly unitBytesMax: number;
   /** The part of `bytesLeft` that replies may use. */
   readonly replyBytesLeft: number;
+  /** Limits the work of each command or transaction. The default is the short budget. */
+  readonly workLimit?: WorkLimit | undefined;
   /** Whether time is up. Checked between commands or transactions; the rest are not evaluated. */
   isOverdue(): boolean;
 }
@@ -40,6 +43,8 @@ export interface EvaluatedRequest extends CommandResult {
   readonly changes: readonly Bytes[];
   /** An upper bound on the encoded size of the replies and changes. */
   readonly bytes: number;
+  /** Evaluation stopped before a command or transaction that needs a long run. */
+  readonly needsLongRun: boolean;
 }
 
 /** An upper bound on the encoding overhead of one command's reply and writes in a log entry. */
@@ -106,8 +111,9 @@ export class Evaluator {
     let missingScripts = none;
     let bytes = 0;
     let replyBytes = 0;
+    let needsLongRun = false;
     for (const source of request.scripts) if (!budget.isOverdue()) this.#load(source);
-    this.#evaluation.begin(caller, request.database, protocol);
+    this.#evaluation.begin(caller, request.database, protocol, budget.workLimit ?? shortLimit);
     for (const unit of units) {
       if (replies.length > 0 && budget.isOverdue()) break;
       const mayList = bytes + MISSING_SCRIPTS_MAX * DIGEST_BYTES <= budget.bytesLeft;
@@ -117,7 +123,12 @@ export class Evaluator {
       // registered now, applying the earlier writes of this log entry would count as a change.
       if (missingScripts.length > 0 || (!caller.isReadOnly && isWatch(unit))) break;
       const savepoint = overlay.savepoint();
-      let reply = this.#run(unit, savepoint, budget.unitBytesMax);
+      let reply = this.#run(unit, savepoint, budget);
+      if (reply instanceof NeedsLongRun) {
+        // A read among writes is sent again as a query, because its reply is likely to be large.
+        needsLongRun = caller.isReadOnly || units.length === 1 || !isReadOnlyUnit(unit);
+        break;
+      }
       if (reply === undefined && replies.length > 0) break;
       reply ??= encodeReply(errorReply(MISROUTED), protocol);
       const isLarge = reply.length > SMALL_REPLY_BYTES;
@@ -153,26 +164,47 @@ export class Evaluator {
       missingScripts,
       changes,
       bytes: bytes + missingScripts.length * DIGEST_BYTES,
+      needsLongRun,
     };
+  }
+
+  savepoint(): Savepoint {
+    return this.#overlay.savepoint();
+  }
+
+  /** Discards the writes since the savepoint. Nothing more may be evaluated afterwards. */
+  rollBack(savepoint: Savepoint): void {
+    this.#overlay.rollBack(savepoint);
   }
 
   /**
    * Returns the encoded reply of a command or transaction, or undefined if its keys belong to
    * another group.
    */
-  #run(unit: CommandUnit, savepoint: Savepoint, bytesMax: number): Bytes | undefined {
+  #run(
+    unit: CommandUnit,
+    savepoint: Savepoint,
+    budget: RequestBudget,
+  ): Bytes | NeedsLongRun | undefined {
+    const bytesMax = budget.unitBytesMax;
     const evaluation = this.#evaluation;
     const { keyspace, protocol } = evaluation;
+    evaluation.outputBytesMax = savepoint.outputBytes + bytesMax;
     try {
       const reply = encodeReply(evaluation.runUnit(unit), protocol);
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
       if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax));
+      if (evaluation.wasChecked) budget.workLimit?.finished?.();
       return reply;
     } catch (error) {
       this.#overlay.rollBack(savepoint);
       if (error instanceof ForeignSlot) return undefined;
-      // A script that hit its CPU time limit has run longer than its step count shows.
+      if (error instanceof NeedsLongRun) return error;
+      if (error instanceof OutputTooLarge || isStringTooLong(error)) {
+        return encodeReply(errorReply(tooLarge(bytesMax)), protocol);
+      }
+      // Stopping a script resets the interpreter, which its step count does not show.
       if (error instanceof LimitError && error.message !== CROSS_SLOT) {
         evaluation.stepsUsed += ABORTED_STEPS;
       }
@@ -235,6 +267,11 @@ function tooLarge(bytesMax: number): Bytes {
     `ERR the reply and the changes exceed ${bytesMax} bytes, so nothing has changed: ` +
     'use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range to work incrementally'
   );
+}
+
+/** Checks the message, because `instanceof` fails for an error from another V8 context. */
+function isStringTooLong(error: unknown): boolean {
+  return (error as Partial<Error> | undefined)?.message === 'Invalid string length';
 }
 
 function describe(error: unknown): string {

@@ -18,7 +18,7 @@ const HELP: readonly Bytes[] = [
   'FLUSH [ASYNC|SYNC]',
   '    Empty the script cache.',
   'KILL',
-  '    Reply NOTBUSY. A script ends by itself when its work budget is used up.',
+  '    Reply NOTBUSY. A script ends by itself after cache.max_command_ms.',
   'HELP',
   '    Print this text.',
 ];

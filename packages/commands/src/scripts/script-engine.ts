@@ -4,10 +4,6 @@ import type { Bytes, CommandArgs, Protocol, Reply } from '@cashe/codec';
 /** The part of a CommandContext that a script uses. */
 export interface ScriptContext {
   readonly nowMs: number;
-  /** The work charged so far. Only differences between two readings have a meaning. */
-  readonly stepsUsed: number;
-  /** Identifies the command or transaction that is running, and with it the work budget. */
-  readonly unit: object;
   random(): number;
   charge(steps: number): void;
   call(args: CommandArgs, options: { protocol: Protocol; isReadOnly: boolean }): Reply;

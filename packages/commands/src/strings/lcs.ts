@@ -4,11 +4,10 @@ import { integerOf, SYNTAX_ERROR } from '../arguments.js';
 import { type Command, type Keyspace, TWO_KEYS } from '../command.js';
 import { CommandError } from '../errors.js';
 
-/**
- * This many cells of the LCS table cost one step of the work budget. That limits the table to 6.4
- * million cells, so every subsequence length fits in 16 bits.
- */
+/** This many cells of the LCS table cost one step of the work budget. */
 const CELLS_PER_STEP = 16;
+/** As in Redis, whose table may take 512 MiB. Here it takes one bit per cell. */
+const CELLS_MAX = 2 ** 27;
 
 export const lcsCommand: Command = {
   name: 'lcs',
@@ -22,7 +21,11 @@ export const lcsCommand: Command = {
   run(context, args) {
     const [a, b] = [stringAt(context.keyspace, args[1]!), stringAt(context.keyspace, args[2]!)];
     const { flags, lengthMin } = optionsOf(args);
-    context.charge(((a.length + 1) * (b.length + 1)) / CELLS_PER_STEP);
+    const cells = (a.length + 1) * (b.length + 1);
+    if (cells > CELLS_MAX) {
+      throw new CommandError(`ERR LCS is limited to lengths whose product is ${CELLS_MAX}`);
+    }
+    context.charge(cells / CELLS_PER_STEP);
     const runs = commonRuns(a, b);
     const total = runs.reduce((sum, run) => sum + run.length, 0);
     if (flags.has('len')) return total;
@@ -73,31 +76,42 @@ interface Run {
  */
 function commonRuns(a: Bytes, b: Bytes): Run[] {
   const width = b.length + 1;
-  const table = prefixLengths(a, b);
+  const shortensA = directions(a, b);
   const runs: Run[] = [];
   for (let inA = a.length, inB = b.length; inA > 0 && inB > 0; ) {
     let length = 0;
     for (; inA > 0 && inB > 0 && a[inA - 1] === b[inB - 1]; inA--, inB--) length++;
     const cell = inA * width + inB;
     if (length > 0) runs.push({ inA, inB, length });
-    else if (table[cell - width]! > table[cell - 1]!) inA--;
+    else if ((shortensA[cell >> 3]! >> (cell & 7)) & 1) inA--;
     else inB--;
   }
   return runs;
 }
 
-/** Row i, column j holds the result's length for the first i bytes of `a` and j bytes of `b`. */
-function prefixLengths(a: Bytes, b: Bytes): Uint16Array {
+/**
+ * Returns a bit for the first i bytes of `a` and j bytes of `b`, in row i and column j. It is set
+ * if dropping the last byte of `a` leaves a longer result than dropping that of `b`.
+ */
+function directions(a: Bytes, b: Bytes): Uint8Array {
   const width = b.length + 1;
-  const table = new Uint16Array((a.length + 1) * width);
+  const bits = new Uint8Array(Math.ceil(((a.length + 1) * width) / 8));
+  // The result's lengths in one row. CELLS_MAX keeps the shorter string, and so them, in 16 bits.
+  const lengths = new Uint16Array(width);
   for (let row = 1; row <= a.length; row++) {
     const byte = a.charCodeAt(row - 1);
+    let diagonal = 0;
+    let left = 0;
     for (let column = 1, cell = row * width + 1; column < width; column++, cell++) {
-      table[cell] =
-        byte === b.charCodeAt(column - 1)
-          ? table[cell - width - 1]! + 1
-          : Math.max(table[cell - width]!, table[cell - 1]!);
+      const above = lengths[column]!;
+      if (byte === b.charCodeAt(column - 1)) left = diagonal + 1;
+      else if (above > left) {
+        left = above;
+        bits[cell >> 3]! |= 1 << (cell & 7);
+      }
+      lengths[column] = left;
+      diagonal = above;
     }
   }
-  return table;
+  return bits;
 }

@@ -9,6 +9,8 @@ import type { KeyEvent } from '@cashe/store';
 export interface CommandPorts {
   readonly scripts?: ScriptEngine | undefined;
   readonly pubsub?: PubSubPort | undefined;
+  /** How much more memory the process can safely use. A long command stops when it is used up. */
+  readonly freeBytes?: (() => number) | undefined;
 }
 
 /**

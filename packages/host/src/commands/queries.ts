@@ -12,6 +12,7 @@ import {
 import type { Caller, Evaluator } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
+import type { LongRun } from './long-runs.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { BatchBudget } from './work-budget.js';
 
@@ -35,18 +36,29 @@ export const STEPS_PER_OP = 3;
 const noValue: Uint8Array = new Uint8Array(0);
 
 export class Queries {
+  /** The results must be discarded, and the read evaluated again with a long run. */
+  needsLongRun = false;
   readonly #commands: ReplicaCommands;
   readonly #evaluator: Evaluator;
   readonly #caller: Caller;
   readonly #budget: BatchBudget;
+  /** The long run that these commands may use. */
+  readonly #longRun: LongRun | undefined;
   #decodedBytes = 0;
 
-  constructor({ access, clusterTimeMs, commands, hints }: QueryView, origin: Origin) {
+  /** `stale` reads cannot wait, so they have only the short budget. */
+  constructor(
+    { access, clusterTimeMs, commands, hints }: QueryView,
+    origin: Origin,
+    run?: LongRun | 'stale',
+  ) {
     const { unitBytesMax } = commands;
     this.#commands = commands;
     this.#evaluator = commands.evaluator(clusterTimeMs, hints);
     this.#caller = { authorizer: access.authorizer(origin), isReadOnly: true };
-    this.#budget = new BatchBudget(this.#evaluator, commands, unitBytesMax, unitBytesMax);
+    this.#longRun = run !== 'stale' && run?.isFree === true ? run : undefined;
+    const limit = run === 'stale' ? undefined : commands.workLimit(origin, this.#longRun);
+    this.#budget = new BatchBudget(this.#evaluator, commands, unitBytesMax, unitBytesMax, limit);
   }
 
   /** The work so far, in steps of about 0.2 µs. */
@@ -61,6 +73,9 @@ export class Queries {
 
   evaluate(request: CommandRequest): CommandResult {
     const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
+    // After some replies, or after the long run was used, the client sends the rest again.
+    const isStuck = evaluated.needsLongRun && evaluated.replies.length === 0;
+    if (isStuck && this.#longRun === undefined) this.needsLongRun = true;
     this.#commands.evaluated(request, evaluated.replies.length);
     return evaluated;
   }
@@ -69,7 +84,7 @@ export class Queries {
   serve(op: DecodedOp): ReadResult {
     const owner = this.#commands.otherOwnerOf(op);
     if (owner !== undefined) return resultOf(Code.WRONG_GROUP, '', noValue, owner);
-    if (this.#budget.isOverdue()) {
+    if (this.needsLongRun || this.#budget.isOverdue()) {
       return resultOf(Code.RETRY, 'the batch has used its work budget: retry this op', noValue, 0);
     }
     this.#decodedBytes += op.valueEnd - op.valueStart;

@@ -8,16 +8,20 @@ import {
   type DecodedOp,
   type DerivedLimits,
   decodeCommandRequest,
+  type Origin,
   SplitHold,
   slotOfBinary,
   slotOfKeyAt,
 } from '@cashe/codec';
-import { type Environment, Evaluator, type Publication } from '@cashe/commands';
+import { type Environment, Evaluator, type Publication, type WorkLimit } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
 import { KeyFeed } from './key-feed.js';
+import { LongRead } from './long-read.js';
+import type { LongRun } from './long-runs.js';
+import { UnitLimit } from './unit-limit.js';
 import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';
 
@@ -80,6 +84,18 @@ export class ReplicaCommands {
   get unitBytesMax(): number {
     const { batchBytesMax, entryBytesMax } = this.#replica.limits;
     return Math.max(batchBytesMax, entryBytesMax - FRAMING_BYTES);
+  }
+
+  /** Returns the limit on the work of each command in one of the client's batches. */
+  workLimit(origin: Origin, longRun: LongRun | undefined): WorkLimit {
+    return new UnitLimit(this.#context, origin, longRun);
+  }
+
+  /** Queues a read of the client for a long run. */
+  longRead(origin: Origin): LongRead {
+    const read = new LongRead(this.#replica, this.#context, origin);
+    this.#context.longRuns.request(read);
+    return read;
   }
 
   nowMs(): number {

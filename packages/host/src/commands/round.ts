@@ -26,6 +26,8 @@ import {
 import type { AccessGuard } from '../access/access-guard.js';
 import type { HostConfig } from '../loop/host-config.js';
 import type { BuiltEntry, EntryStamp, QueuedWrite } from '../requests/writes.js';
+import type { LongRun } from './long-runs.js';
+import type { LongWrites } from './long-writes.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { BatchBudget } from './work-budget.js';
 
@@ -35,6 +37,7 @@ interface Leader {
   readonly store: StateMachine;
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
+  readonly longWrites: LongWrites;
   readonly limits: DerivedLimits;
   readonly config: HostConfig;
 }
@@ -69,6 +72,9 @@ export class Round {
   #ops = 0;
   /** The revisions that the commands evaluated so far will create. */
   #revisions = 0;
+  readonly #longRun: LongRun | undefined;
+  /** The batch being evaluated must wait for a long run, and the round ends before it. */
+  #isParked = false;
 
   /**
    * The leader must have applied its whole log, so that the commands see every earlier write. It
@@ -80,11 +86,13 @@ export class Round {
     this.#startedMs = leader.commands.nowMs();
     this.#evaluator = leader.commands.evaluator(clusterTimeMs, hints);
     this.#admission = leader.store.admitRound();
+    this.#longRun = leader.longWrites.takeRun();
     leader.commands.keyFeed.beginRound();
   }
 
   /**
-   * Evaluates the batch and adds it to the entry being built. Returns false if the entry is full.
+   * Evaluates the batch and adds it to the entry being built. Returns false if the entry is full,
+   * or the batch must wait for a long run. No batch may be added after that.
    */
   add(write: QueuedWrite): boolean {
     if (this.#writes.length > 0 && !this.#hasRoomFor(write)) return false;
@@ -102,6 +110,7 @@ export class Round {
     // A batch that the session table will not execute, such as a duplicate, is logged without being
     // evaluated. The state machine produces its response when it applies the entry.
     const outcomes = this.#admission.admits(envelope) ? this.#evaluate(write, envelope) : [];
+    if (this.#isParked) return false;
     const encoded = encodeOutcomes(outcomes);
     this.#writes.push(write);
     this.#envelopes.push(envelope);
@@ -142,6 +151,7 @@ export class Round {
   #hasRoomFor({ batch, ops }: QueuedWrite): boolean {
     const { commands, config, limits } = this.#leader;
     if (this.#evaluator.steps > ROUND_STEPS_MAX || this.#bytes > ROUND_BYTES_MAX) return false;
+    if (this.#longRun?.unit !== undefined) return false;
     if (this.#ops + ops.length > config.entryOpsMax) return false;
     // The logged writes of commands are usually smaller than their request, so with this much free
     // space in the entry the whole batch fits.
@@ -150,34 +160,52 @@ export class Round {
     return commands.nowMs() - this.#startedMs <= ROUND_MS_MAX;
   }
 
-  #evaluate({ ops, origin, verdicts }: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
+  #evaluate(write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
+    const { ops, origin, verdicts } = write;
     const { access, commands, limits } = this.#leader;
     const caller = { authorizer: access.authorizer(origin), isReadOnly: false };
     const room = limits.entryBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
     const replyBytes = this.#admission.replyBytesLeft(envelope);
-    const budget = new BatchBudget(this.#evaluator, commands, room, replyBytes);
+    const workLimit = commands.workLimit(origin, this.#longRun);
+    const budget = new BatchBudget(this.#evaluator, commands, room, replyBytes, workLimit);
+    const savepoint = this.#evaluator.savepoint();
     const outcomes = ops.map((op) => {
-      return op === undefined ? leftUndone : this.#evaluateOp(op, caller, budget);
+      return op === undefined || this.#isParked
+        ? leftUndone
+        : this.#evaluateOp(write, op, caller, budget);
     });
+    if (this.#isParked) {
+      this.#evaluator.rollBack(savepoint);
+      return [];
+    }
     for (const { index, code } of verdicts) outcomes[index] = rejected(code, 0);
     const cachedBytes = replyBytes - budget.replyBytesLeft + (ops.length + 1) * CACHED_OP_BYTES;
     this.#admission.executed(envelope, cachedBytes);
     return outcomes;
   }
 
-  #evaluateOp(op: DecodedOp, caller: Caller, budget: BatchBudget): Outcome {
+  #evaluateOp(write: QueuedWrite, op: DecodedOp, caller: Caller, budget: BatchBudget): Outcome {
     const owner = this.#leader.commands.otherOwnerOf(op);
     if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
     if (budget.isOverdue()) return leftUndone;
     const request = requestOf(op);
     if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
     const evaluated = this.#evaluator.evaluate(request, caller, budget);
+    if (evaluated.needsLongRun) this.#deferLongCommand(write, evaluated.replies.length);
+    if (this.#isParked) return leftUndone;
     this.#leader.commands.evaluated(request, evaluated.replies.length);
     this.#attribute(request.writer, evaluated.changes.length);
     const result = encodeCommandResult(evaluated);
     budget.bytesLeft -= evaluated.bytes;
     budget.replyBytesLeft -= result.length;
     return { code: Code.OK, group: 0, result, changes: evaluated.changes };
+  }
+
+  #deferLongCommand(write: QueuedWrite, replyCount: number): void {
+    // Parking would discard the result of this round's long run, if this batch has used it.
+    if (this.#longRun?.unit !== undefined) return;
+    const isAlone = write.ops.length === 1 && replyCount === 0;
+    this.#isParked = this.#leader.longWrites.parks(write, isAlone);
   }
 
   #attribute(writer: number | undefined, revisions: number): void {

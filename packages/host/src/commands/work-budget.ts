@@ -1,8 +1,8 @@
 /**
  * Bounds how long one batch of commands can block the event loop. A single command has its own
- * budget (`STEPS_MAX` in the command layer), which comes on top.
+ * budget (`workLimit`), which comes on top.
  */
-import type { Evaluator, RequestBudget } from '@cashe/commands';
+import type { Evaluator, RequestBudget, WorkLimit } from '@cashe/commands';
 import type { ReplicaCommands } from './replica-commands.js';
 
 /**
@@ -21,6 +21,7 @@ export class BatchBudget implements RequestBudget {
   bytesLeft: number;
   replyBytesLeft: number;
   readonly unitBytesMax: number;
+  readonly workLimit: WorkLimit | undefined;
   readonly #evaluator: Evaluator;
   readonly #commands: ReplicaCommands;
   readonly #firstStep: number;
@@ -28,7 +29,14 @@ export class BatchBudget implements RequestBudget {
   #clockStep: number;
   #isLate = false;
 
-  constructor(evaluator: Evaluator, commands: ReplicaCommands, bytes: number, replyBytes: number) {
+  constructor(
+    evaluator: Evaluator,
+    commands: ReplicaCommands,
+    bytes: number,
+    replyBytes: number,
+    workLimit?: WorkLimit,
+  ) {
+    this.workLimit = workLimit;
     this.#evaluator = evaluator;
     this.#commands = commands;
     this.bytesLeft = bytes;

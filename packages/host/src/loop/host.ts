@@ -8,6 +8,7 @@ import type { InstallSnapshotRequest, ReplicaId, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { CommandPorts } from '../commands/command-ports.js';
+import { LongRuns } from '../commands/long-runs.js';
 import { RunningReplicas } from '../node/running-replicas.js';
 import type {
   Clock,
@@ -29,7 +30,7 @@ import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 import { GroupCommit } from './group-commit.js';
 import { type HostConfig, STALL_TICKS } from './host-config.js';
-import { Pauses } from './pauses.js';
+import { type Pause, Pauses } from './pauses.js';
 import { TermFilter } from './term-filter.js';
 
 interface HostPorts {
@@ -47,6 +48,8 @@ interface HostPorts {
   readonly members: () => readonly NodeRecord[];
   /** The id of this node's meta group replica. */
   readonly replicaId: ReplicaId;
+  /** The time limit of one command, transaction or script. */
+  readonly commandMsMax: () => number;
   /** All other nodes. */
   readonly peers: () => readonly PeerIdentity[];
   /** Whether the replica belongs to a current or recent member. */
@@ -79,6 +82,7 @@ export class Host {
   readonly context: ReplicaContext;
   readonly #ports: HostPorts;
   readonly #replicas: RunningReplicas;
+  readonly #longRuns: LongRuns;
   readonly #terms: TermFilter;
   #scheduled = false;
   #isTurning = false;
@@ -120,8 +124,15 @@ export class Host {
       peers: ports.peers,
       runIn: (group, work) => this.#replicas.one(group, work),
       onPausedPeers: (peers) => this.#setPaused(peers.flatMap(({ replicas }) => replicas)),
-      onEnded: (pause) => this.commit.excuse(pause.durationMs),
+      onOverrun: (signature) => this.#longRuns.quota.ban(signature),
+      onEnded: (pause) => this.#pauseEnded(pause),
       wake: () => this.wake(),
+    });
+    this.#longRuns = new LongRuns({
+      clock: ports.clock,
+      pauses: this.pauses,
+      limitMs: ports.commandMsMax,
+      freeBytes: ports.commands?.freeBytes ?? (() => Number.POSITIVE_INFINITY),
     });
     this.context = {
       config: ports.config,
@@ -130,6 +141,7 @@ export class Host {
       transport: ports.transport,
       commit: this.commit,
       pauses: this.pauses,
+      longRuns: this.#longRuns,
       access: ports.access,
       commands: ports.commands ?? {},
       random: ports.random,
@@ -267,6 +279,11 @@ export class Host {
     this.wake();
   }
 
+  #pauseEnded(pause: Pause): void {
+    this.commit.excuse(pause.durationMs);
+    this.#longRuns.pauseEnded(pause);
+  }
+
   #setPaused(paused: readonly ReplicaAddress[]): void {
     for (const { group, raft } of this.replicas.values()) {
       const peers = paused.filter((one) => one.group === group);
@@ -316,6 +333,7 @@ export class Host {
   #finish(hasMore: boolean): void {
     this.commit.flush();
     const hasWork = this.#replicas.each((replica) => replica.applyAndServe());
+    this.#longRuns.step();
     const more = this.#ports.onTurn() || hasWork || hasMore;
     if (this.#quietTurns > 0) this.#endQuietTurn();
     if (more) this.wake();

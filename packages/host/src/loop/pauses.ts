@@ -6,7 +6,7 @@
 import type { ReplicaId } from '@cashe/raft';
 import type { Clock, PauseMessage, PeerIdentity, Transport } from '../ports.js';
 import type { HostConfig } from './host-config.js';
-import { PausedPeers } from './paused-peers.js';
+import { PAUSE_MS_MAX, PausedPeers } from './paused-peers.js';
 
 /** `command`: a long command or script. `apply` and `transfer`: a very large change or message. */
 export type PauseReason = 'command' | 'apply' | 'transfer';
@@ -38,6 +38,8 @@ interface PausePorts {
   /** Runs `work` so that an error in it stops only the group's replica. */
   runIn(group: number, work: () => void): void;
   onPausedPeers(peers: readonly PeerIdentity[]): void;
+  /** A command has reached the time limit on a peer. */
+  onOverrun(signature: number): void;
   onEnded(pause: Pause): void;
   wake(): void;
 }
@@ -62,13 +64,9 @@ type Phase =
 
 /** Loop iterations between a notice and its pause, in which the sockets send what they hold. */
 const FLUSH_TURNS = 2;
-/**
- * How fast `activeMs` advances during a pause. It does not stop, so that deadlines still pass in a
- * large cluster in which some node is always paused.
- */
-const PAUSED_CLOCK_RATE = 1 / 32;
-/** After a pause, queued requests are kept for as long as it lasted, up to this limit. */
-const GRACE_MS_MAX = 5_000;
+/** After a pause, deadlines stay suspended for as long as it lasted, plus a margin. */
+const GRACE_MARGIN_MS = 100;
+const GRACE_MS_MAX = 30_000;
 
 export class Pauses {
   readonly #ports: PausePorts;
@@ -79,10 +77,11 @@ export class Pauses {
   readonly #unresponsive = new Set<ReplicaId>();
   #phase: Phase = { name: 'idle' };
   #number = 0;
+  #overrun = 0;
   /** Since when this node or any peer has been paused. Undefined if none is. */
   #pausedSinceMs: number | undefined;
-  /** The total length of the earlier periods in which some node was paused. */
-  #pausedMs = 0;
+  /** When the current series of pauses and their grace periods began. */
+  #suspendedSinceMs = 0;
   #graceUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(ports: PausePorts) {
@@ -102,34 +101,38 @@ export class Pauses {
     this.#ports.wake();
   }
 
+  /** Makes the next notice tell the peers that a command has reached the time limit here. */
+  reportOverrun(signature: number): void {
+    this.#overrun = signature;
+  }
+
   /** Whether another node has announced a pause that has not ended. */
   isPaused(nodeId: string): boolean {
     return this.#peers.hasNode(nodeId);
   }
 
-  /** A monotonic clock for deadlines. It nearly stops while this node or a peer is paused. */
-  activeMs(): number {
+  /**
+   * The time against which to check deadlines. It stands still during a pause of any node, and
+   * afterwards while the delayed requests are served. It then jumps to the real time, which it
+   * never trails by more than the longest pause.
+   */
+  deadlineClockMs(): number {
     const nowMs = this.#ports.clock.nowMs();
-    const pausedMs = this.#pausedMs + nowMs - (this.#pausedSinceMs ?? nowMs);
-    return nowMs - pausedMs * (1 - PAUSED_CLOCK_RATE);
-  }
-
-  /** Whether queued requests should outlive their deadlines, because a pause has delayed them. */
-  extendsDeadlines(nowMs: number): boolean {
-    return this.#pausedSinceMs !== undefined || nowMs < this.#graceUntilMs;
+    if (this.#pausedSinceMs === undefined && nowMs >= this.#graceUntilMs) return nowMs;
+    return Math.max(this.#suspendedSinceMs, nowMs - PAUSE_MS_MAX);
   }
 
   receive(message: PauseMessage): void {
-    const { clock, self, transport, wake } = this.#ports;
+    const { clock, onOverrun, self, transport, wake } = this.#ports;
     const { from, number } = message;
     if (message.kind === 'pauseResponse') {
       this.#unresponsive.delete(from);
       const phase = this.#phase;
       if (phase.name === 'announced' && number === this.#number) phase.awaited.delete(from);
-    } else if (message.ms === 0) {
-      this.#peers.end(from);
     } else {
-      this.#peers.begin(from, message.ms, clock.nowMs());
+      if (message.overrun !== 0) onOverrun(message.overrun);
+      if (message.ms === 0) this.#peers.end(from);
+      else this.#peers.begin(from, message.ms, clock.nowMs());
       transport.send(0, { kind: 'pauseResponse', from: self, to: from, term: 0, number });
     }
     wake();
@@ -195,7 +198,14 @@ export class Pauses {
   /** Sends all peers a notice, and returns the ids of their meta group replicas. */
   #notify(ms: number): ReplicaId[] {
     const { peers, self, transport } = this.#ports;
-    const notice = { from: self, term: 0, number: this.#number, ms: Math.ceil(ms) };
+    const notice = {
+      from: self,
+      term: 0,
+      number: this.#number,
+      ms: Math.ceil(ms),
+      overrun: this.#overrun,
+    };
+    this.#overrun = 0;
     const others = peers().flatMap(({ replicas }) => replicas.filter(({ group }) => group === 0));
     for (const { replicaId } of others) {
       transport.send(0, { kind: 'pauseNotice', to: replicaId, ...notice });
@@ -207,12 +217,13 @@ export class Pauses {
   #account(): void {
     const nowMs = this.#ports.clock.nowMs();
     if (this.#phase.name === 'ran' || !this.#peers.isEmpty) {
-      this.#pausedSinceMs ??= nowMs;
+      if (this.#pausedSinceMs !== undefined) return;
+      this.#pausedSinceMs = nowMs;
+      if (nowMs >= this.#graceUntilMs) this.#suspendedSinceMs = nowMs;
     } else if (this.#pausedSinceMs !== undefined) {
-      const ms = nowMs - this.#pausedSinceMs;
-      this.#pausedMs += ms;
+      const graceMs = Math.min(GRACE_MARGIN_MS + nowMs - this.#pausedSinceMs, GRACE_MS_MAX);
       this.#pausedSinceMs = undefined;
-      this.#graceUntilMs = Math.max(this.#graceUntilMs, nowMs + Math.min(ms, GRACE_MS_MAX));
+      this.#graceUntilMs = Math.max(this.#graceUntilMs, nowMs + graceMs);
     }
   }
 }

@@ -145,6 +145,8 @@ export class Cluster {
     const host: Host = new Host({
       ...ports,
       members: () => metaOf(host).store.nodes(),
+      commandMsMax: () =>
+        (metaOf(host).store.settings() as { commandMsMax?: number }).commandMsMax || 3000,
       replicaId: identity.replicaId,
       peers: () => (cluster === undefined ? [] : cluster.#peers.others()),
       isKnown: (replica) => cluster?.knows(replica) === true,
@@ -284,12 +286,11 @@ export class Cluster {
     const { leaderId, address } = this.#leadership(group);
     const reported = this.#groupHeartbeats.of(group);
     if (reported === undefined || address.group === group) return leaderId;
-    const { clock, transport } = this.#ports;
+    const { transport } = this.#ports;
     const isReachable =
       reported.from === this.#identity.replicaId || transport.isConnected(address);
-    const nowMs = clock.nowMs();
-    const isHeard = nowMs - reported.receivedMs <= LEADER_SILENCE_MS_MAX;
-    return isReachable && (isHeard || this.host.pauses.extendsDeadlines(nowMs)) ? leaderId : 0;
+    const silentMs = this.host.pauses.deadlineClockMs() - reported.receivedMs;
+    return isReachable && silentMs <= LEADER_SILENCE_MS_MAX ? leaderId : 0;
   }
 
   leaders(): GroupLeader[] {

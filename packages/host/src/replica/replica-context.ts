@@ -10,6 +10,7 @@ import type {
 import type { AppliedEntry, NodeRecord, StateMachine } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
 import type { CommandPorts } from '../commands/command-ports.js';
+import type { LongRuns } from '../commands/long-runs.js';
 import type { GroupCommit } from '../loop/group-commit.js';
 import type { HostConfig } from '../loop/host-config.js';
 import type { Pauses } from '../loop/pauses.js';
@@ -54,7 +55,8 @@ export interface ReplicaContext {
   readonly log: Logger;
   readonly transport: Pick<Transport, 'sendSnapshot' | 'forward'>;
   readonly commit: GroupCommit;
-  readonly pauses: Pick<Pauses, 'run' | 'extendsDeadlines'>;
+  readonly pauses: Pick<Pauses, 'run' | 'deadlineClockMs'>;
+  readonly longRuns: LongRuns;
   readonly access: AccessPorts;
   readonly commands: CommandPorts;
   readonly random: () => number;

@@ -72,7 +72,7 @@ export class ReplicaReads {
   }
 
   tick(nowMs: number): void {
-    this.#queue.expire(nowMs);
+    this.#queue.expire(Math.min(nowMs, this.#context.pauses.deadlineClockMs()));
     this.#pacing.tick();
   }
 

@@ -24,6 +24,7 @@ import type {
 } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
 import { AccessGuard } from '../access/access-guard.js';
+import { LongWrites } from '../commands/long-writes.js';
 import { ReplicaCommands } from '../commands/replica-commands.js';
 import { Round } from '../commands/round.js';
 import { isForCore } from '../loop/message-delay.js';
@@ -77,6 +78,7 @@ export class Replica implements ReplicaView {
   readonly changes: ChangeReads;
   readonly commands: ReplicaCommands;
   readonly reads: ReplicaReads;
+  readonly longWrites: LongWrites;
   readonly #context: ReplicaContext;
   readonly #writes: Writes;
   readonly #outbox: Outbox;
@@ -138,6 +140,7 @@ export class Replica implements ReplicaView {
       hints: this.#leaderStamp.hints,
       logTime: () => this.#maybeClock(true),
     });
+    this.longWrites = new LongWrites(this, options.context, this.#writes);
   }
 
   get store(): StateMachine {
@@ -311,7 +314,7 @@ export class Replica implements ReplicaView {
    */
   tick(isBeat: boolean = false, isNeeded: boolean = true): void {
     const nowMs = this.#context.clock.nowMs();
-    this.#writes.expire(nowMs, this.#held);
+    this.#writes.expire(this.#context.pauses.deadlineClockMs(), this.#held);
     this.reads.tick(nowMs);
     this.#writePacing.tick();
     this.raft.tick(isBeat);
@@ -423,9 +426,11 @@ export class Replica implements ReplicaView {
       return;
     }
     if (this.raft.status().lastIndex > this.#store.appliedIndex) return;
+    if (this.longWrites.isHolding) return;
     const clusterTimeMs = this.clusterClock.stamp(this.#context.clock.nowMs());
     const round = new Round(this, clusterTimeMs, this.#leaderStamp.hints);
     this.#append(this.#writes.takeRound(round, stamp, takePlain));
+    this.longWrites.roundEnded();
   }
 
   #append(built: BuiltEntry[]): LogIndex {

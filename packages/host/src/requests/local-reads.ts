@@ -14,6 +14,7 @@ import {
   slotOfKey,
   validateKey,
 } from '@cashe/codec';
+import type { LongRead } from '../commands/long-read.js';
 import { Queries, STEPS_PER_OP } from '../commands/queries.js';
 import type { Replica } from '../replica/replica.js';
 import type { LocalRead } from './calls.js';
@@ -74,6 +75,7 @@ class CommandRead implements PendingRead {
   readonly #read: LocalCommands;
   readonly #slot: number;
   readonly #sinceMs: number;
+  #long: LongRead | undefined;
 
   constructor(read: LocalCommands, slot: number, nowMs: number) {
     this.origin = read.origin;
@@ -91,9 +93,15 @@ class CommandRead implements PendingRead {
       return 'served';
     }
     const { request } = this.#read;
-    const queries = new Queries(view, this.origin);
+    const waiting = this.#long?.wait();
+    if (waiting !== undefined) return waiting;
+    const queries = new Queries(view, this.origin, this.#long?.run);
     const result = queries.evaluate(request);
     view.budget.opsLeft -= 1 + queries.steps / STEPS_PER_OP;
+    if (queries.needsLongRun) {
+      this.#long = commands.longRead(this.origin);
+      return 'waiting';
+    }
     if (queries.metUnloggedExpiry) return 'unloggedExpiry';
     commands.served(request, this.#sinceMs);
     this.#read.done(result);
@@ -101,6 +109,7 @@ class CommandRead implements PendingRead {
   }
 
   fail(): void {
+    this.#long?.cancel();
     this.#read.done(undefined);
   }
 }

@@ -11,6 +11,8 @@ import {
   type RejectedOp,
 } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
+import type { LongRead } from '../commands/long-read.js';
+import type { LongRun } from '../commands/long-runs.js';
 import { Queries, type QueryView, STEPS_PER_OP } from '../commands/queries.js';
 import type { Attempt, PendingRead, ReadView } from './read-queue.js';
 
@@ -35,6 +37,7 @@ export class BatchRead implements PendingRead {
   readonly #scans: number;
   /** When the wait for the session's writes began; 0 until it did. */
   #sinceMs = 0;
+  #long: LongRead | undefined;
 
   constructor(read: QueuedRead) {
     this.origin = read.origin;
@@ -59,16 +62,23 @@ export class BatchRead implements PendingRead {
       if (budget.isIndexing) return 'waiting';
     }
     if (read.ops.some((op) => op && store.isDue(op, clusterTimeMs))) return 'unloggedExpiry';
-    const queries = queriesOf(read, view);
+    const waiting = this.#long?.wait();
+    if (waiting !== undefined) return waiting;
+    const queries = queriesOf(read, view, this.#long?.run);
     const response = serveRead(read, view, view.config.readAnswerBytesMax, queries);
     budget.opsLeft -=
       read.ops.length + this.#scans * OPS_PER_SCAN + (queries?.steps ?? 0) / STEPS_PER_OP;
+    if (queries?.needsLongRun) {
+      this.#long = view.commands.longRead(this.origin);
+      return 'waiting';
+    }
     if (queries?.metUnloggedExpiry) return 'unloggedExpiry';
     read.done(response);
     return 'served';
   }
 
   fail(code: Code, message: string): void {
+    this.#long?.cancel();
     this.#read.done(rejectedRead(this.#read.batch, code, message));
   }
 
@@ -107,8 +117,12 @@ function scansIn({ ops }: QueuedRead): number {
 }
 
 /** Returns the evaluator for the batch's commands, or undefined if it has none. */
-export function queriesOf({ ops, origin }: QueuedRead, view: QueryView): Queries | undefined {
-  return ops.some((op) => op?.kind === 'query') ? new Queries(view, origin) : undefined;
+export function queriesOf(
+  { ops, origin }: QueuedRead,
+  view: QueryView,
+  run: LongRun | 'stale' | undefined,
+): Queries | undefined {
+  return ops.some((op) => op?.kind === 'query') ? new Queries(view, origin, run) : undefined;
 }
 
 /** Executes the batch's ops against the currently applied state and access policy. */

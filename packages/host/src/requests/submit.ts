@@ -252,7 +252,7 @@ function serveStale(
     hints: undefined,
     looked: (found: boolean) => replica.countLookup(found),
   };
-  const queries = queriesOf(read, view);
+  const queries = queriesOf(read, view, 'stale');
   if (queries !== undefined && replica.commands.staleStepsLeft <= 0) {
     return rejectedRead(read.batch, Code.BUSY, 'stale commands have used their work budget: retry');
   }

@@ -112,6 +112,8 @@ export class Writes {
   /** How many of the queued batches hold Redis commands. */
   #evaluatedCount = 0;
   #commands: QueuedCommand[] = [];
+  /** Batches that wait for a long run, or behind one of their session that does. */
+  #parked: QueuedWrite[] = [];
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
   /** Requests that already got a timeout response, but whose entry may still commit. */
@@ -136,6 +138,7 @@ export class Writes {
 
   /** Returns false if the queue is full, in which case the caller responds BUSY. */
   push(write: QueuedWrite): boolean {
+    if (this.#parked.length > 0 && this.#parked.some(inSession(write.batch.session))) this.unpark();
     const queued = this.#queue.length - this.#head;
     const bytes = this.#queueBytes + write.batch.ops.length;
     if (queued >= this.#config.proposalsMax) return false;
@@ -145,6 +148,26 @@ export class Writes {
     if (write.isEvaluated) this.#evaluatedCount += 1;
     this.#deadlines.note(write.deadlineMs);
     return true;
+  }
+
+  /** Sets the session's queued batches aside, until `unpark` or until it sends another one. */
+  park(session: number): void {
+    const queue = this.#queue.slice(this.#head);
+    this.#parked.push(...queue.filter(inSession(session)));
+    this.#replaceQueue(queue.filter(({ batch }) => batch.session !== session));
+  }
+
+  /** Returns the parked batches to the front of the queue. Returns whether there were any. */
+  unpark(): boolean {
+    if (this.#parked.length === 0) return false;
+    this.#replaceQueue([...this.#parked, ...this.#queue.slice(this.#head)]);
+    this.#parked = [];
+    return true;
+  }
+
+  /** Whether another batch of its session is queued behind this one. */
+  hasLater(write: QueuedWrite): boolean {
+    return this.#queue.findLast(inSession(write.batch.session)) !== write;
   }
 
   pushCommand(
@@ -165,6 +188,7 @@ export class Writes {
    */
   expire(nowMs: number, held: readonly BuiltEntry[]): void {
     if (!this.#deadlines.areDue(nowMs)) return;
+    this.unpark();
     const isAwaited = (one: QueuedWrite | QueuedCommand): boolean =>
       this.#deadlines.awaits(one, nowMs);
     const queue = this.#queue.slice(this.#head);
@@ -328,6 +352,7 @@ export class Writes {
 
   /** Rejects everything that is queued and not yet proposed. */
   rejectQueued(code: Code, message: string): void {
+    this.unpark();
     const queued = this.#queue.slice(this.#head);
     const commands = this.#commands;
     this.#replaceQueue([]);
@@ -386,6 +411,10 @@ export class Writes {
       });
     }
   }
+}
+
+function inSession(session: number): (write: QueuedWrite) => boolean {
+  return ({ batch }) => batch.session === session;
 }
 
 const TOO_LATE = Code.DEADLINE_EXCEEDED;

@@ -37,6 +37,8 @@ export interface HostClusterOptions {
   readonly walBytesMax?: number;
   /** Makes the WAL's blocks large enough for a full chunk of a slot migration. */
   readonly hasLargeBlocks?: boolean;
+  /** Gives the nodes the script engine of spin-scripts.ts. */
+  readonly hasScripts?: boolean;
   /** The configuration a replica's log starts with; without it all nodes are voters. */
   readonly configurationOf?: (replicaId: ReplicaId) => Configuration;
 }
@@ -48,6 +50,7 @@ export class HostCluster {
   readonly config: HostConfig;
   readonly walBytesMax: number | undefined;
   readonly hasLargeBlocks: boolean;
+  readonly hasScripts: boolean;
   readonly #genesis: ReturnType<typeof readGenesis>;
   readonly #configurationOf: (replicaId: ReplicaId) => Configuration;
   readonly #cut = new Set<string>();
@@ -58,6 +61,7 @@ export class HostCluster {
     this.config = hostConfig(options.config);
     this.walBytesMax = options.walBytesMax;
     this.hasLargeBlocks = options.hasLargeBlocks ?? false;
+    this.hasScripts = options.hasScripts ?? false;
 
     const total = count + (options.joiners ?? 0);
     this.nodes = Array.from({ length: total }, (_, index) => {

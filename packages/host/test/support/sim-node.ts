@@ -22,6 +22,7 @@ import type {
 import { Replica } from '../../src/replica/replica.js';
 import { notServed } from '../../src/requests/forward-rejections.js';
 import type { SnapshotStore, Wal } from '../../src/storage-ports.js';
+import { spinScripts } from './spin-scripts.js';
 import type { AsyncTime } from './virtual-time.js';
 
 /** How long a message between two nodes takes. */
@@ -40,6 +41,7 @@ interface Surroundings {
   nodeOf(replica: ReplicaAddress): SimNode | undefined;
   identityOf(node: SimNode): Parameters<typeof Cluster.load>[0];
   readonly hasLargeBlocks: boolean;
+  readonly hasScripts: boolean;
   readonly walBytesMax: number | undefined;
   firstRecords(replicaId: number): Parameters<typeof append>[1][];
   deliver(from: SimNode, to: SimNode | undefined, run: () => void): void;
@@ -66,6 +68,9 @@ export class SimNode {
    * If false, calls that this node forwards fail with UNAVAILABLE. Raft messages are not affected.
    */
   reachesOthers = true;
+  /** The end of the synchronous work that `block` has simulated. */
+  blockedUntilMs = 0;
+  freeBytes: () => number = () => Number.POSITIVE_INFINITY;
   calls: NodeCalls | undefined;
   cluster: Cluster | undefined;
   failure: Error | undefined;
@@ -125,6 +130,10 @@ export class SimNode {
       configurationCodec,
       calls,
       access: { tlsOn: false, audit: noAudit },
+      commands: {
+        scripts: this.sim.hasScripts ? spinScripts((ms) => this.block(ms)) : undefined,
+        freeBytes: () => this.freeBytes(),
+      },
       random: this.sim.random,
       fatal: (error) => {
         this.failure = error;
@@ -148,6 +157,22 @@ export class SimNode {
     const waiting = this.#stopped ?? [];
     this.#stopped = undefined;
     for (const run of waiting) this.sim.time.at(this.sim.time.nowMs, run);
+  }
+
+  /**
+   * Simulates synchronous work. The node's clock jumps ahead, and it sends and handles nothing until
+   * the other nodes have reached that time.
+   */
+  block(ms: number): void {
+    const { time } = this.sim;
+    this.blockedUntilMs = Math.max(this.blockedUntilMs, time.nowMs) + ms;
+    if (this.#stopped !== undefined) return;
+    this.pause();
+    const end = (): void => {
+      if (time.nowMs < this.blockedUntilMs) time.at(this.blockedUntilMs, end);
+      else this.resume();
+    };
+    end();
   }
 
   /**
@@ -213,7 +238,7 @@ export class SimNode {
 
   #clock(): Clock {
     return {
-      nowMs: () => this.sim.time.nowMs,
+      nowMs: () => Math.max(this.sim.time.nowMs, this.blockedUntilMs),
       wallMs: () => WALL_START_MS + this.sim.time.nowMs + this.wallOffsetMs,
     };
   }
@@ -255,7 +280,8 @@ export class SimNode {
       flush: () => {
         for (const { group, message } of queue.splice(0)) {
           const target = this.sim.nodeOf({ group, replicaId: message.to });
-          this.sim.deliver(this, target, () => target?.cluster?.host.receive(group, message));
+          const receive = (): void => target?.cluster?.host.receive(group, message);
+          this.enter(() => alive() && this.sim.deliver(this, target, receive));
         }
       },
       sendSnapshot: (group, message, source, done) => {

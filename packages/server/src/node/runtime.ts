@@ -64,7 +64,7 @@ import { HttpPorts } from './wiring/http-ports.js';
 import { createOverview } from './wiring/overview.js';
 import { createPubSub } from './wiring/pubsub.js';
 import type { RedisPort } from './wiring/redis.js';
-import { createScriptEngine } from './wiring/scripts.js';
+import { createScriptEngine, freeMemoryIn } from './wiring/scripts.js';
 import type { Storage, StorageSizes } from './wiring/storage.js';
 import { Observation } from './wiring/telemetry.js';
 import { loadMaterial, openStorage, peerLimits, portTls } from './wiring/tls.js';
@@ -100,6 +100,7 @@ export class NodeRuntime implements RunningNode {
   readonly #options: NodeOptions;
   readonly #log: Logger;
   readonly #config: HostConfig;
+  readonly #memoryBytes: number;
   readonly #storage: Storage;
   /** Undefined without TLS. */
   readonly #material: TlsMaterial | undefined;
@@ -150,6 +151,7 @@ export class NodeRuntime implements RunningNode {
       this.#resolveReady = resolve;
     });
     const memory = tuning.memory ?? nodeMemory();
+    this.#memoryBytes = memory.bytes;
     this.#genesisTerms = genesisTerms(options, defaultBytesMax(memory, options.raft.tailBytesMax));
     this.#addresses = new AddressBook(options, storage.nodeUid, memory.bytes);
     this.#calls = new NodeCalls({
@@ -210,6 +212,7 @@ export class NodeRuntime implements RunningNode {
       tls: material,
       limits: { ...peerLimits(options.limits), ...tuning.transport },
       peerRoutes: options.peerRoutes,
+      isPaused: (nodeId) => this.#cluster?.host.pauses.isPaused(nodeId) === true,
       random: Math.random,
     });
     this.#transport.serveRelayed(this.#grpc.serveRelayed);
@@ -374,7 +377,11 @@ export class NodeRuntime implements RunningNode {
       configurationCodec,
       calls: this.#calls,
       access: this.#access.ports,
-      commands: { pubsub: this.#pubsub, scripts: createScriptEngine(this.#log) },
+      commands: {
+        pubsub: this.#pubsub,
+        scripts: createScriptEngine(this.#log, this.#memoryBytes),
+        freeBytes: () => freeMemoryIn(this.#memoryBytes),
+      },
       settingsError: requestedSettingsError,
       roomBytes: this.#addresses.roomBytes,
       random: Math.random,

@@ -4,8 +4,9 @@
  */
 import { lookup } from 'node:dns';
 import { connect, isIP } from 'node:net';
-import { type ChannelOptions, Client } from '@grpc/grpc-js';
+import type { ChannelOptions, Client } from '@grpc/grpc-js';
 import { plainReason } from '../net/plain-reason.js';
+import { KeepaliveClient } from './keepalive-client.js';
 import type { TransportOptions } from './options.js';
 import { dialCredentials, dialOptions } from './peer-tls.js';
 
@@ -106,7 +107,7 @@ interface Expected {
 /** Creates a gRPC client with a dedicated connection to `target`. The caller must close it. */
 export function createPeerClient(
   target: DialTarget,
-  { tls, limits }: Pick<TransportOptions, 'tls' | 'limits'>,
+  { tls, limits, scheduler, isPaused }: TransportOptions,
   { nodeId, onNode }: Expected,
 ): Client {
   const family = isIP(target.ip) === 6 ? 'ipv6' : 'ipv4';
@@ -117,9 +118,6 @@ export function createPeerClient(
     'grpc.enable_retries': 0,
     'grpc.enable_http_proxy': 0,
     'grpc.service_config_disable_resolution': 1,
-    'grpc.keepalive_time_ms': limits.keepaliveMs,
-    'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
-    'grpc.keepalive_permit_without_calls': 1,
     'grpc.initial_reconnect_backoff_ms': limits.reconnectDelayMsMin,
     'grpc.max_reconnect_backoff_ms': limits.reconnectDelayMsMax,
     'grpc.max_receive_message_length': limits.messageBytesMax,
@@ -130,5 +128,10 @@ export function createPeerClient(
     options['grpc.default_authority'] = `${target.host}:${target.port}`;
   }
   const credentials = dialCredentials(tls, nodeId, onNode);
-  return new Client(`${family}:${targetText(target)}`, credentials, options);
+  return new KeepaliveClient(`${family}:${targetText(target)}`, credentials, options, {
+    scheduler,
+    intervalMs: limits.keepaliveMs,
+    timeoutMs: limits.keepaliveTimeoutMs,
+    isPeerPaused: () => nodeId !== undefined && isPaused?.(nodeId) === true,
+  });
 }

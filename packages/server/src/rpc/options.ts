@@ -109,6 +109,8 @@ export interface TransportOptions {
   readonly limits: TransportLimits;
   /** Overrides of advertised peer addresses, as a map from node id to host:port. */
   readonly peerRoutes: ReadonlyMap<string, string>;
+  /** Whether the node has announced a pause, so that its silence is no failure. */
+  readonly isPaused?: (nodeId: string) => boolean;
   /** Returns a random number in [0, 1), for reconnect jitter. */
   readonly random: () => number;
 }

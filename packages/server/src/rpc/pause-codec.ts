@@ -8,7 +8,9 @@ export function isPauseMessage(message: PeerMessage): message is PauseMessage {
 
 export function writePauseMessage(writer: WireWriter, message: PauseMessage): void {
   writer.uint(1, message.number);
-  if (message.kind === 'pauseNotice') writer.uint(2, message.ms);
+  if (message.kind === 'pauseResponse') return;
+  writer.uint(2, message.ms);
+  writer.uint(3, message.overrun);
 }
 
 export function readPauseMessage(
@@ -19,12 +21,14 @@ export function readPauseMessage(
   const outer = reader.enter();
   let number = 0;
   let ms = 0;
+  let overrun = 0;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 8) number = reader.uint();
     else if (tag === 16) ms = reader.uint();
+    else if (tag === 24) overrun = reader.uint32();
     else reader.skip(tag);
   }
   reader.leave(outer);
   const common = { from, to, term, number };
-  return kind === 'pauseNotice' ? { kind, ...common, ms } : { kind, ...common };
+  return kind === 'pauseNotice' ? { kind, ...common, ms, overrun } : { kind, ...common };
 }

@@ -1,3 +1,4 @@
+import { PAUSE_MS_MAX } from '@cashe/host';
 import { Server } from '@grpc/grpc-js';
 import type { HostPort } from '../net/address.js';
 import { connectionOrigins } from '../net/connection-origins.js';
@@ -30,7 +31,9 @@ export class PeerServer {
       'grpc.max_send_message_length': -1,
       'grpc.max_concurrent_streams': limits.callsPerConnectionMax,
       'grpc.keepalive_time_ms': limits.keepaliveMs,
-      'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+      // This only frees the streams of vanished peers. The dialing node detects a broken connection
+      // sooner, and knows whether the silence is an announced pause.
+      'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs + PAUSE_MS_MAX,
       // Peers always keep a stream open, so this closes only connections that are not from peers.
       'grpc.max_connection_idle_ms': limits.connectionIdleMs,
     });

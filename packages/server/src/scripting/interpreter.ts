@@ -9,7 +9,7 @@ import {
 } from './limits.js';
 import { ScriptLru } from './lru.js';
 import { LuaType, REGISTRY, type State } from './lua/api.js';
-import { Lua } from './lua/lua.js';
+import type { Lua } from './lua/lua.js';
 import { oneLine, popReply, untilZero } from './replies.js';
 import { buildSandbox, REAL_GLOBALS } from './sandbox.js';
 import type { ScriptLog } from './script-log.js';
@@ -41,17 +41,21 @@ interface Compiled {
 }
 
 export class Interpreter {
-  readonly #lua = new Lua();
+  readonly #lua: Lua;
   readonly #compiled = new ScriptLru<Compiled>(COMPILED_SCRIPTS_MAX, COMPILED_BYTES_MAX);
   #run: ScriptRun | undefined;
   /** Where the script's uncaught error was raised. */
   #errorPosition: Bytes | undefined;
 
-  constructor(log: ScriptLog) {
-    const lua = this.#lua;
+  constructor(lua: Lua, log: ScriptLog) {
+    this.#lua = lua;
     buildSandbox(lua, () => this.#run!, log);
     lua.pushFunction(lua.state, (L) => this.#onError(L));
     lua.save();
+  }
+
+  get memoryBytes(): number {
+    return this.#lua.memoryBytes;
   }
 
   /** Throws a CommandError if the script is invalid. */

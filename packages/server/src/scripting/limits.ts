@@ -8,18 +8,9 @@ const MIB = 1024 * 1024;
  * equals one step (0.2 µs) of a script's work budget.
  */
 export const FUEL_PER_STEP = 48;
-/**
- * Maximum CPU time of a script, or of all scripts in a transaction, for when counted work
- * underestimates real time, as with CPU cache misses or on a slow machine. It is about half the
- * default election timeout.
- */
-export const CPU_MS_MAX = 110;
 /** Copying this many bytes within Lua's memory costs one step of a script's work budget. */
 export const COPIED_BYTES_PER_STEP = 256;
-/**
- * Moving this many bytes between Lua and JavaScript costs one step of a script's work budget. This
- * also bounds how much of the JavaScript heap a script can use.
- */
+/** Moving this many bytes between Lua and JavaScript costs one step of a script's work budget. */
 export const MOVED_BYTES_PER_STEP = 64;
 /**
  * The work charged for a Lua error, which throws a slow JavaScript exception through WebAssembly.
@@ -30,10 +21,20 @@ export const STEPS_PER_ERROR = 60;
  * converted to work and charged to the script.
  */
 export const UNWINDING_MS_FREE = 0.1;
-export const STEPS_PER_MS = 5000;
 
-/** The interpreter's whole memory, including its C stack and the compiled scripts. */
-export const MEMORY_BYTES_MAX: number = 64 * MIB;
+/**
+ * The interpreter's usual memory, including its C stack and the compiled scripts. It grows beyond
+ * this for one script at a time.
+ */
+export const KEPT_MEMORY_BYTES: number = 64 * MIB;
+const MEMORY_BYTES_MAX = 1024 * MIB;
+
+/** The limit on the interpreter's memory, on a node with `nodeBytes` of memory. */
+export function scriptMemoryIn(nodeBytes: number): number {
+  const bytes = Math.min(Math.max(nodeBytes / 4, KEPT_MEMORY_BYTES), MEMORY_BYTES_MAX);
+  return bytes - (bytes % MIB);
+}
+
 /** If Lua still uses more memory than this after a script, the interpreter is reset. */
 export const RETAINED_BYTES_MAX: number = 16 * MIB;
 
@@ -54,15 +55,19 @@ export const COMPILED_BYTES_MAX: number = 4 * MIB;
 export const LOG_LINES_PER_SECOND_MAX = 10;
 export const LOG_LINE_BYTES_MAX = 1024;
 
-type Budget = 'work' | 'memory' | 'stack' | 'reply';
-
-const budgets: Readonly<Record<Budget, string>> = {
-  work: 'work budget of about 80 ms of CPU time',
-  memory: `memory budget of ${MEMORY_BYTES_MAX / MIB} MiB`,
+const budgets = {
   stack: 'stack budget (20000 Lua calls, 200 calls through C, or the recursion of a pattern)',
   reply: `budget of ${REPLY_NESTING_MAX} nested tables in a reply`,
-};
+} as const;
 
-export function overBudget(budget: Budget): LimitError {
-  return new LimitError(`ERR the script exceeds its ${budgets[budget]} and has changed nothing`);
+export function overBudget(budget: 'stack' | 'reply'): LimitError {
+  return exceeds(budgets[budget]);
+}
+
+export function overMemory(bytesMax: number): LimitError {
+  return exceeds(`memory budget of ${bytesMax / MIB} MiB (a quarter of the node's, at most 1 GiB)`);
+}
+
+function exceeds(budget: string): LimitError {
+  return new LimitError(`ERR the script exceeds its ${budget} and has changed nothing`);
 }

@@ -1,8 +1,6 @@
 import { decodeReply, errorTextOf } from '@cashe/codec';
 import { CROSS_SLOT } from '@cashe/commands';
-import { CPU_MS_MAX } from '../../src/scripting/limits.js';
 import { CpuClock } from '../../src/scripting/lua/cpu-clock.js';
-import { CpuLimit } from '../../src/scripting/lua/cpu-limit.js';
 import { serversSharingAnEngine } from '../support/script-server.js';
 
 const newServer = serversSharingAnEngine();
@@ -15,7 +13,7 @@ const DOUBLING = 'local t = {} for _ = 1, 60 do t = {t, t} end';
 function expectOverBudget(source, budget) {
   const server = newServer();
   expect(server.errorOf(`${WRITE} ${source}`)).toMatch(
-    new RegExp(`^ERR the script exceeds its ${budget}.* and has changed nothing$`),
+    new RegExp(`^ERR the (script|command) exceeds its ${budget}.* and has changed nothing`),
   );
   expect(server.run('EXISTS', 'a')).toBe(0);
   expect(server.eval('return cjson.encode({pcall(error, ARGV[1])})', 'e')).toBe('[false,"e"]');
@@ -106,24 +104,6 @@ it.each(['redis.pcall("get", "b")', 'pcall(redis.call, "get", "b")'])(
     expect(server.eval('return redis.call("exists", "a")')).toBe(0);
   },
 );
-
-it('limits the CPU time of all scripts of a transaction together', () => {
-  let nowMs = 0;
-  const limit = new CpuLimit(
-    () => nowMs,
-    () => nowMs,
-  );
-  const runScript = (unit, startSteps) => {
-    limit.enter(unit, startSteps);
-    limit.isExceeded(startSteps + 10_000);
-    nowMs += 0.6 * CPU_MS_MAX;
-    return limit.isExceeded(startSteps + 20_000);
-  };
-  const transaction = {};
-  expect(runScript(transaction, 0)).toBe(false);
-  expect(runScript(transaction, 20_000)).toBe(true);
-  expect(runScript({}, 40_000)).toBe(false);
-});
 
 it('measures the CPU time that is used, however much wall time passes', () => {
   let cpuMs = 0;

@@ -41,13 +41,19 @@ interface Runtime {
  */
 const REFUEL_IMPORT = { index: 5, name: '_emscripten_get_now_is_monotonic' };
 
-export function instantiateLua(runtime: Runtime): LuaApi {
+/** The compiled interpreter, from which instances are made. */
+export type LuaModule = object;
+
+export function compileLua(): LuaModule {
   const path = createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm');
   const module = new WebAssembly.Module(metered(readFileSync(path), REFUEL_IMPORT.index, patched));
-  const wanted = WebAssembly.Module.imports(module);
-  if (wanted[REFUEL_IMPORT.index]?.name !== REFUEL_IMPORT.name) {
+  if (WebAssembly.Module.imports(module)[REFUEL_IMPORT.index]?.name !== REFUEL_IMPORT.name) {
     throw new Error(`${path} is not the build of Lua that Cashe depends on`);
   }
+  return module;
+}
+
+export function instantiateLua(module: LuaModule, runtime: Runtime): LuaApi {
   const provided: Record<string, unknown> = {
     [REFUEL_IMPORT.name]: runtime.refuel,
     invoke_vii: runtime.invoke,
@@ -58,7 +64,7 @@ export function instantiateLua(runtime: Runtime): LuaApi {
     environ_sizes_get: () => 1,
   };
   const imports: Imports = {};
-  for (const { module: group, name } of wanted) {
+  for (const { module: group, name } of WebAssembly.Module.imports(module)) {
     const unavailable = (): never => {
       throw new Error(`Lua called ${name}, which is not available`);
     };

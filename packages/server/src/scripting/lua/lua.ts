@@ -1,23 +1,22 @@
 /**
- * A metered Lua interpreter, and helpers for its C API. Any call into it can throw a LimitError,
- * which passes through Lua's `pcall` and leaves the memory inconsistent: call `reset` afterwards.
+ * A metered Lua interpreter, and helpers for its C API. Any call into it can throw at a limit, which
+ * passes through Lua's `pcall` and leaves the memory inconsistent: call `reset` afterwards.
  */
 import { type Bytes, binaryOf, writeBinary } from '@cashe/codec';
-import { LimitError, type ScriptContext } from '@cashe/commands';
+import { type ScriptContext, STEPS_PER_MS } from '@cashe/commands';
 import {
   COPIED_BYTES_PER_STEP,
   FUEL_PER_STEP,
-  MEMORY_BYTES_MAX,
+  KEPT_MEMORY_BYTES,
   MOVED_BYTES_PER_STEP,
   overBudget,
+  overMemory,
   STEPS_PER_ERROR,
-  STEPS_PER_MS,
   UNWINDING_MS_FREE,
 } from '../limits.js';
 import { type LuaApi, type LuaFunction, LuaType, type State } from './api.js';
-import { CpuClock, processCpuMs, threadCpuMs, wallMs } from './cpu-clock.js';
-import { CpuLimit } from './cpu-limit.js';
-import { functionLinker, instantiateLua } from './instantiate.js';
+import { CpuClock, processCpuMs } from './cpu-clock.js';
+import { functionLinker, instantiateLua, type LuaModule } from './instantiate.js';
 
 const PAGE_BYTES = 64 * 1024;
 const SCRATCH_BYTES = 16 * 1024;
@@ -37,7 +36,7 @@ class LongJump {
   readonly clock = new CpuClock(processCpuMs, UNWINDING_MS_FREE);
 }
 
-type Payer = Pick<ScriptContext, 'charge' | 'stepsUsed' | 'unit'>;
+type Payer = Pick<ScriptContext, 'charge'>;
 
 interface Frame {
   readonly isLua: boolean;
@@ -51,7 +50,7 @@ export class Lua {
   readonly state: State;
   /** The work budget that is charged. It is undefined while the interpreter is set up or reset. */
   #payer: Payer | undefined;
-  readonly #cpuLimit = new CpuLimit(threadCpuMs, wallMs);
+  readonly #memoryBytesMax: number;
   readonly #link: (callback: LuaFunction) => number;
   /** A cache of the function table, which is slow to read. */
   readonly #functions = new Map<number, (first: number, second?: number) => number>();
@@ -64,8 +63,9 @@ export class Lua {
   #words: Int32Array;
   #saved: { readonly statics: Uint8Array; readonly heap: Uint8Array } | undefined;
 
-  constructor() {
-    const api = instantiateLua({
+  constructor(module: LuaModule, memoryBytesMax: number) {
+    this.#memoryBytesMax = memoryBytesMax;
+    const api = instantiateLua(module, {
       refuel: () => this.#refuel(),
       invoke: (pointer, first, second) => this.#invoke(pointer, first, second),
       longjmp: () => {
@@ -88,6 +88,11 @@ export class Lua {
     this.#debugRecord = api.malloc(DebugRecord.BYTES);
     this.#scratch = api.malloc(SCRATCH_BYTES);
     this.state = api.luaL_newstate();
+  }
+
+  /** The size of the interpreter's memory, which never shrinks. */
+  get memoryBytes(): number {
+    return this.#bytes.length;
   }
 
   /**
@@ -113,18 +118,10 @@ export class Lua {
   /** Sets the work budget that pays for further execution; undefined stops the accounting. */
   chargeTo(payer: Payer | undefined): void {
     this.#payer = payer;
-    if (payer !== undefined) this.#cpuLimit.enter(payer.unit, payer.stepsUsed);
   }
 
   charge(steps: number): void {
-    const payer = this.#payer;
-    if (payer === undefined) return;
-    try {
-      payer.charge(steps);
-    } catch (error) {
-      throw error instanceof LimitError ? overBudget('work') : error;
-    }
-    if (this.#cpuLimit.isExceeded(payer.stepsUsed)) throw overBudget('work');
+    this.#payer?.charge(steps);
   }
 
   pop(L: State, count: number = 1): void {
@@ -241,7 +238,7 @@ export class Lua {
   #place(text: Bytes): number {
     this.charge(text.length / MOVED_BYTES_PER_STEP);
     const pointer = text.length <= SCRATCH_BYTES ? this.#scratch : this.api.malloc(text.length);
-    if (pointer === 0) throw overBudget('memory');
+    if (pointer === 0) throw overMemory(this.#memoryBytesMax);
     writeBinary(text, this.#bytes, pointer);
     return pointer;
   }
@@ -295,10 +292,12 @@ export class Lua {
   }
 
   #grow(bytes: number): number {
-    if (bytes > MEMORY_BYTES_MAX) throw overBudget('memory');
+    if (bytes > this.#memoryBytesMax) throw overMemory(this.#memoryBytesMax);
     const { memory } = this.api;
-    // Grow to the maximum at once: growing is slow, and unused pages take no physical memory.
-    memory.grow((MEMORY_BYTES_MAX - this.#bytes.length) / PAGE_BYTES);
+    // Grow in large steps: growing is slow, and unused pages take no physical memory.
+    let size = KEPT_MEMORY_BYTES;
+    while (size < bytes) size *= 2;
+    memory.grow((Math.min(size, this.#memoryBytesMax) - this.#bytes.length) / PAGE_BYTES);
     this.#bytes = new Uint8Array(memory.buffer);
     this.#words = new Int32Array(memory.buffer);
     return 1;

@@ -1,0 +1,122 @@
+/**
+ * Decides which commands may have a long run. A run that reaches the time limit has paused the node
+ * for nothing, so it is not repeated soon, and a client may waste only a share of the node's time.
+ * See docs/internals.md#long-commands.
+ */
+import type { Bytes, CommandUnit, Origin } from '@cashe/codec';
+import { commandNamed } from '@cashe/commands';
+import { callerName } from '../access/quotas.js';
+
+/** A command that reached the limit gets no long run for this many times the limit. */
+const BAN_FACTOR = 10;
+/** A client's debt grows by this many times the time that it wasted, and is paid off by waiting. */
+const DEBT_FACTOR = 5;
+/**
+ * Debts, in multiples of the limit. Above the first, which takes three endless scripts in a row, a
+ * client's scripts get no long run unless they have finished before. Above the second, nothing does.
+ */
+const NEW_SCRIPTS_DEBT_MAX = 10;
+const DEBT_MAX = 20;
+/** For this long after a command needed a long run, it is expected to need one again. */
+const EXPECTED_MS = 2_000;
+/** The limit on each table. The oldest row makes room. */
+const ROWS_MAX = 4096;
+const HASHED_COMMANDS_MAX = 8;
+const HASHED_BYTES_MAX = 64 * 1024;
+
+/** A unit, with its client. */
+export interface Claim {
+  readonly client: string;
+  /** The same for units of one principal that run the same script, or command on the same key. */
+  readonly signature: number;
+  readonly hasScript: boolean;
+}
+
+export function claimOf(origin: Origin, { commands }: CommandUnit): Claim {
+  let signature = hashed(0x811c9dc5, origin.principal);
+  for (const [name = '', first = ''] of commands.slice(0, HASHED_COMMANDS_MAX)) {
+    signature = hashed(hashed(signature, name.toLowerCase()), first);
+  }
+  const hasScript = commands.some(([name = '']) => commandNamed(name)?.group === 'scripting');
+  return { client: callerName(origin), signature: signature >>> 0 || 1, hasScript };
+}
+
+/** FNV-1a. */
+function hashed(seed: number, text: Bytes): number {
+  let hash = seed ^ text.length;
+  const end = Math.min(text.length, HASHED_BYTES_MAX);
+  for (let at = 0; at < end; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  return hash;
+}
+
+export class LongRunQuota {
+  readonly #nowMs: () => number;
+  readonly #limitMs: () => number;
+  /** By signature. A ban holds only while the limit is not raised. */
+  readonly #bans = new Map<number, { readonly untilMs: number; readonly limitMs: number }>();
+  readonly #expectedUntilMs = new Map<number, number>();
+  readonly #finishedScripts = new Map<number, true>();
+  /** By client: when its debt is paid off. */
+  readonly #paidAtMs = new Map<string, number>();
+
+  constructor(nowMs: () => number, limitMs: () => number) {
+    this.#nowMs = nowMs;
+    this.#limitMs = limitMs;
+  }
+
+  /** Returns the error reply for a unit that may not have a long run now. */
+  rejection({ client, signature, hasScript }: Claim): Bytes | undefined {
+    const nowMs = this.#nowMs();
+    const limitMs = this.#limitMs();
+    const ban = this.#bans.get(signature);
+    if (ban !== undefined && nowMs < ban.untilMs && limitMs <= ban.limitMs) {
+      return rejected('it', limitMs, ban.untilMs - nowMs);
+    }
+    const isNewScript = hasScript && !this.#finishedScripts.has(signature);
+    const debtMsMax = limitMs * (isNewScript ? NEW_SCRIPTS_DEBT_MAX : DEBT_MAX);
+    const waitMs = (this.#paidAtMs.get(client) ?? nowMs) - nowMs - debtMsMax;
+    return waitMs > 0 ? rejected('several commands of this client', limitMs, waitMs) : undefined;
+  }
+
+  /** Whether the unit needed a long run recently, so that a full short attempt would be wasted. */
+  isExpected({ signature }: Claim): boolean {
+    return this.#nowMs() < (this.#expectedUntilMs.get(signature) ?? Number.NEGATIVE_INFINITY);
+  }
+
+  setExpected({ signature }: Claim, isExpected: boolean): void {
+    if (isExpected) put(this.#expectedUntilMs, signature, this.#nowMs() + EXPECTED_MS);
+    else this.#expectedUntilMs.delete(signature);
+  }
+
+  finished({ signature, hasScript }: Claim): void {
+    if (hasScript) put(this.#finishedScripts, signature, true);
+  }
+
+  /** Records a long run that was rolled back after `wastedMs`. */
+  overran({ client, signature }: Claim, wastedMs: number): void {
+    const fromMs = Math.max(this.#nowMs(), this.#paidAtMs.get(client) ?? Number.NEGATIVE_INFINITY);
+    put(this.#paidAtMs, client, fromMs + wastedMs * DEBT_FACTOR);
+    this.ban(signature);
+  }
+
+  /** Also called for a unit that reached the limit on another node, whose client may retry here. */
+  ban(signature: number): void {
+    const limitMs = this.#limitMs();
+    put(this.#bans, signature, { untilMs: this.#nowMs() + limitMs * BAN_FACTOR, limitMs });
+    this.#finishedScripts.delete(signature);
+  }
+}
+
+function rejected(subject: string, limitMs: number, waitMs: number): Bytes {
+  return (
+    `ERR the command exceeds its work budget and has changed nothing: ${subject} recently ` +
+    `reached a limit (cache.max_command_ms is ${limitMs}), so it gets no long run for ` +
+    `another ${Math.ceil(waitMs / 1000)} s`
+  );
+}
+
+function put<Key, Value>(table: Map<Key, Value>, key: Key, value: Value): void {
+  table.delete(key);
+  table.set(key, value);
+  if (table.size > ROWS_MAX) table.delete(table.keys().next().value as Key);
+}

@@ -1,0 +1,140 @@
+import { describe, expect, it } from '@jest/globals';
+import { grouped, leaderOf } from '../support/groups.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+
+/** Blocks the node for `ms` in a pause that it announces as `msMax`. Resolves when it begins. */
+async function pause(sim, node, ms, msMax = ms) {
+  let hasBegun = false;
+  node.cluster.host.pauses.run({ reason: 'apply', msMax }, () => {
+    hasBegun = true;
+    node.block(ms);
+  });
+  await sim.time.until(() => hasBegun, 1000, 'the pause');
+}
+
+const termsOf = (sim) =>
+  sim.nodes.map(({ cluster }) => [...cluster.host.replicas.values()].map(({ term }) => term));
+
+async function started(options = {}) {
+  const sim = await HostCluster.start(options);
+  const leader = await sim.waitForLeader();
+  await sim.converge();
+  return { sim, leader, followers: sim.nodes.filter((node) => node !== leader) };
+}
+
+async function failoverMs(sim, leader) {
+  const sinceMs = sim.time.nowMs;
+  await sim.waitForLeader(leader);
+  return sim.time.nowMs - sinceMs;
+}
+
+describe('an announced pause', () => {
+  it('costs no election in any group, and does not lengthen later timeouts', async () => {
+    const { sim } = await grouped();
+    await sim.waitForLeader();
+    await sim.time.run(100);
+    const terms = termsOf(sim);
+    for (const node of sim.nodes) {
+      await pause(sim, node, 700);
+      await sim.time.run(900);
+    }
+    expect(termsOf(sim)).toEqual(terms);
+    const leader = await leaderOf(sim, 1);
+    const replicas = sim.nodes.flatMap(({ cluster }) => [...cluster.host.replicas.values()]);
+    expect(replicas.filter(({ raft }) => raft.status().patienceTicks > 0)).toEqual([]);
+    expect(leader.cluster.host.stalled).toBe(false);
+  });
+
+  it('of all followers keeps the leader in office, and extends its deadlines', async () => {
+    const { sim, leader, followers } = await started();
+    const client = new HostClient(sim);
+    await client.open(leader);
+    const terms = termsOf(sim);
+    for (const node of followers) await pause(sim, node, 1500);
+    const response = await client.write(leader, [set('k', 'v')], { remainingMs: 500 });
+    expect(response.message).toBe('');
+    expect(termsOf(sim)).toEqual(terms);
+  });
+
+  it('is not mistaken for a stalled disk', async () => {
+    const { sim, leader } = await started();
+    const client = new HostClient(sim);
+    await client.open(leader);
+    leader.syncMs = 1550;
+    client.send(leader, [set('k', 'v')], () => undefined);
+    await pause(sim, leader, 1500);
+    let wasStalled = false;
+    sim.time.after(1530, () => {
+      wasStalled = leader.cluster.host.stalled;
+    });
+    await sim.time.run(1600);
+    expect(wasStalled).toBe(false);
+  });
+
+  it('suspends deadlines for a while, on peers too', async () => {
+    const { sim, leader, followers } = await started();
+    const clocks = () => sim.nodes.map(({ cluster }) => cluster.host.pauses.deadlineClockMs());
+    await pause(sim, leader, 500);
+    const before = clocks();
+    expect(followers[0].cluster.host.pauses.isPaused(leader.nodeId)).toBe(true);
+    await sim.time.run(900);
+    expect(followers[0].cluster.host.pauses.isPaused(leader.nodeId)).toBe(false);
+    expect(clocks()).toEqual(before);
+    await sim.time.run(500);
+    expect(clocks()).toEqual(sim.nodes.map(() => sim.time.nowMs));
+  });
+
+  it('does not extend a lease', async () => {
+    const { sim, leader } = await started({ settings: { reads: 'lease' } });
+    const client = new HostClient(sim);
+    await client.open(leader);
+    await client.write(leader, [set('k', 'old')]);
+    expect(await client.text(leader, 'k')).toBe('old');
+    await pause(sim, leader, 1500, 10);
+    const successor = await sim.waitForLeader(leader);
+    await client.write(successor, [set('k', 'new')]);
+    sim.isolate(leader, true);
+    await sim.time.run(leader.blockedUntilMs - sim.time.nowMs);
+    await expect(client.text(leader, 'k')).rejects.toThrow('not read');
+  });
+});
+
+describe('a leader that stops responding', () => {
+  it('is replaced once the announced time has passed', async () => {
+    const { sim, leader } = await started();
+    await pause(sim, leader, 4000, 1000);
+    const ms = await failoverMs(sim, leader);
+    expect(ms).toBeGreaterThan(1000);
+    expect(ms).toBeLessThan(1700);
+  });
+
+  it('is replaced as quickly as ever after its pause has ended', async () => {
+    const { sim, leader } = await started();
+    await pause(sim, leader, 500, 60_000);
+    await sim.time.run(650);
+    leader.pause();
+    expect(await failoverMs(sim, leader)).toBeLessThan(400);
+  });
+
+  it('is replaced at once if it dies in a pause', async () => {
+    const { sim, leader, followers } = await started();
+    await pause(sim, leader, 4000);
+    leader.crash();
+    for (const { cluster } of followers) {
+      cluster.host.refused({ group: 0, replicaId: leader.replicaId });
+    }
+    expect(await failoverMs(sim, leader)).toBeLessThan(200);
+    expect(followers[0].cluster.host.pauses.isPaused(leader.nodeId)).toBe(false);
+  });
+});
+
+it('waits for a hung peer to acknowledge only once', async () => {
+  const { sim, leader, followers } = await started();
+  followers[0].pause();
+  await pause(sim, leader, 10);
+  await sim.time.run(200);
+  const sinceMs = sim.time.nowMs;
+  await pause(sim, leader, 10);
+  expect(sim.time.nowMs - sinceMs).toBeLessThan(10);
+});
