@@ -24,6 +24,7 @@ const programs: Readonly<Record<string, readonly [file: string, ...args: string[
   'ioredis with one sentinel, whose node dies,': ['ioredis-sentinel.js'],
   'node-redis 5': ['node-redis.js', 'redis5'],
   'node-redis 6': ['node-redis.js', 'redis'],
+  "node-redis's client-side cache": ['node-redis-cache.js'],
   'redis-py': ['redis-py.py'],
   '@keyv/redis': ['keyv.js'],
   'connect-redis': ['connect-redis.js'],

@@ -6,6 +6,7 @@ export {
   type AccessPorts,
   type AccessRejection,
   type AuditEvent,
+  grantedText,
   noAudit,
 } from './access/access-guard.js';
 export { type Changes, differences } from './access/audited-changes.js';

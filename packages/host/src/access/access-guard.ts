@@ -292,7 +292,7 @@ function firstKeyOf(op: DecodedOp): string {
  * Converts a key for matching against permission prefixes, which are text. A key that is not valid
  * UTF-8 is cut off at its first non-ASCII byte.
  */
-function grantedText(key: Bytes): string {
+export function grantedText(key: Bytes): string {
   return textOfBinary(key) ?? key.slice(0, key.search(/[\x80-\xff]/));
 }
 

@@ -134,6 +134,8 @@ export interface Calls {
   /** The groups that may currently own `key`, or any key if it is undefined. */
   groupsWith(key: string | undefined): readonly number[];
   lineageOf(group: number): Lineage;
+  /** The id of a member whose release is too old for this log format, if there is one. */
+  outdatedMember(format: number): string | undefined;
   /** The feed of a group's changed keys, or undefined unless this node leads the group. */
   keyFeed(group: number): Pick<KeyFeed, 'read' | 'wait'> | undefined;
   /**

@@ -105,6 +105,10 @@ export class NodeCalls implements Calls {
     const groups = this.#cluster?.replicas.get(0)?.store.groups();
     return groups === undefined ? { sources: [], isReceiving: false } : lineageOf(groups, group);
   }
+  outdatedMember(format: number): string | undefined {
+    const nodes = this.#cluster?.replicas.get(0)?.store.nodes();
+    return nodes?.find(({ formatVersionMax }) => formatVersionMax < format)?.nodeId;
+  }
   keyFeed(group: number): KeyFeed | undefined {
     const replica = this.#cluster?.replicas.get(group);
     return replica?.leads ? replica.commands.keyFeed : undefined;

@@ -161,6 +161,9 @@ export class FakeCalls implements Calls {
   holdSplits(holds: number): void {
     this.holds |= holds;
   }
+  outdatedMember(): undefined {
+    return undefined;
+  }
   keyFeed(): undefined {
     return undefined;
   }

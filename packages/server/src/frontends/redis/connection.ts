@@ -22,6 +22,7 @@ import { Pipeline, type PipelineOwner } from './pipeline.js';
 import type { PortState } from './port-state.js';
 import type { Route, Routes } from './routes.js';
 import { SocketOutput } from './socket-output.js';
+import type { ClientTracking } from './tracking/client-tracking.js';
 import type { Transaction, Watches } from './transaction.js';
 
 /**
@@ -52,6 +53,7 @@ export class Connection implements Client, PipelineOwner {
   activeMs: number = this.openedMs;
   transaction: Transaction | undefined = undefined;
   watches: Watches | undefined = undefined;
+  tracking: ClientTracking | undefined = undefined;
   readonly #parser: RequestParser;
   readonly #output: SocketOutput;
   /** A command that this node runs itself, held until all earlier commands have their replies. */
@@ -75,7 +77,7 @@ export class Connection implements Client, PipelineOwner {
   #mustRunAgain = false;
 
   constructor(socket: Socket, peer: Origin, port: PortState, routes: Routes<Connection>) {
-    this.id = ++port.connectionCount;
+    this.id = port.idBase + ++port.connectionCount;
     this.socket = socket;
     this.peer = peer;
     this.port = port;
@@ -110,6 +112,10 @@ export class Connection implements Client, PipelineOwner {
 
   get isAuthenticated(): boolean {
     return !this.port.needsAuthentication || this.origin.principal !== ANONYMOUS;
+  }
+
+  get isClosed(): boolean {
+    return this.#state === 'closed';
   }
 
   get inputBytes(): number {
@@ -307,6 +313,7 @@ export class Connection implements Client, PipelineOwner {
     const rejection = this.#rejection(route, args);
     const { local, command } = route;
     this.lastCommand = route.definition.name;
+    if (this.transaction === undefined) this.tracking?.startCommand(this.lastCommand);
     if (rejection !== undefined) {
       this.#reject(rejection);
     } else if (this.transaction !== undefined && local?.inTransaction !== 'run') {

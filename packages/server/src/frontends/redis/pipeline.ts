@@ -28,6 +28,7 @@ import { runOps } from '../shared/proxy-sessions.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
 import { bytesOf, type PendingUnit } from './pending-unit.js';
 import type { PortState } from './port-state.js';
+import type { ClientTracking } from './tracking/client-tracking.js';
 
 /** The connection. Its properties change only while the pipeline is empty. */
 export interface PipelineOwner {
@@ -35,6 +36,7 @@ export interface PipelineOwner {
   readonly database: number;
   readonly protocol: Protocol;
   readonly name: Bytes;
+  readonly tracking: ClientTracking | undefined;
   write(replies: Bytes): void;
   /** Called after a request has ended. The owner must call `send` again. */
   resume(): void;
@@ -112,6 +114,7 @@ export class Pipeline implements Caller {
   }
 
   add(unit: PendingUnit): void {
+    this.#owner.tracking?.queued(unit);
     this.#units.push(unit);
     this.publishesViaLeader ||= unit.mayPublish;
     this.heldBytes += unit.heldBytes;
@@ -229,13 +232,18 @@ export class Pipeline implements Caller {
       return;
     }
     this.#report('OK');
-    this.#finish([encodeReply(reply, protocol)]);
+    const { tracking } = this.#owner;
+    const finish = (): void => this.#finish([encodeReply(reply, protocol)]);
+    if (tracking === undefined || unit.isReadOnly) finish();
+    else tracking.afterWrite(finish);
   }
 
   #requestOf(units: readonly PendingUnit[]): CommandRequest {
-    const { database, protocol } = this.#owner;
+    const { database, protocol, tracking } = this.#owner;
     const scripts = this.#sources;
-    return { database, protocol, units, scripts, suppliesScripts: this.#suppliesScripts };
+    const suppliesScripts = this.#suppliesScripts;
+    const writer = tracking === undefined || this.#isQuery ? 0 : tracking.writer;
+    return { database, protocol, units, scripts, suppliesScripts, writer };
   }
 
   #readLocally(units: readonly PendingUnit[]): void {
@@ -302,7 +310,15 @@ export class Pipeline implements Caller {
     _isApplied: boolean,
     payload: OpPayload | undefined,
   ): void {
-    this.#onEncoded(payload?.result);
+    const { tracking } = this.#owner;
+    if (tracking === undefined) {
+      this.#onEncoded(payload?.result);
+      return;
+    }
+    this.#call = undefined;
+    // The received bytes are valid only during this callback.
+    const encoded = new Uint8Array(payload?.result ?? []);
+    tracking.afterWrite(() => this.#onEncoded(encoded));
   }
 
   onRead(_index: number, result: ReadResult): void {
@@ -419,7 +435,9 @@ export class Pipeline implements Caller {
       if (replies[at]!.charCodeAt(0) === MINUS) this.#noteError(units[at]!, replies[at]!);
       if (done === undefined) this.#owner.write(replies[at]! + after);
       else done(replies[at]!);
+      this.#owner.tracking?.replied(units[at]!);
     }
+    this.#owner.tracking?.flush();
     this.#owner.resume();
   }
 

@@ -1,21 +1,27 @@
 /** What the connections of one Redis port share. */
+import { randomInt } from 'node:crypto';
 import {
   AccessChecks,
+  type AccessPolicy,
+  type Bytes,
   deriveLimits,
   KEY_BYTES_MAX,
   type Permissions,
   RoutingKeys,
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
-import { ANONYMOUS, type Logger, Quotas } from '@cashe/host';
+import { ANONYMOUS, grantedText, type Logger, Quotas } from '@cashe/host';
 import { realClock } from '../../real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
+import { ClusterReader } from '../shared/changed-keys/cluster-reader.js';
+import type { ChangedKeysPoll } from '../shared/changed-keys/poll.js';
 import { FanOut } from '../shared/commands/fan-out.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
 import { ScriptCache } from './script-cache.js';
 import { SlowLog } from './slow-log.js';
+import { TrackingTable } from './tracking/tracking-table.js';
 
 export interface PortStateOptions {
   readonly dispatcher: Dispatcher;
@@ -23,10 +29,14 @@ export interface PortStateOptions {
   readonly portLimits: PortLimits;
   readonly limits: RedisLimits;
   readonly isTls: boolean;
+  readonly pollChangedKeys: ChangedKeysPoll;
 }
 
 /** Bytes reserved in a request for everything except its routing key and its commands. */
 const REQUEST_OVERHEAD_BYTES = 128;
+
+/** Tracked keys may use the limit on buffered requests divided by this. */
+const TRACKING_FRACTION = 8;
 
 export class PortState {
   readonly dispatcher: Dispatcher;
@@ -46,11 +56,18 @@ export class PortState {
   isSharded = false;
   /** Anonymous clients have no permission, so they must send AUTH first. */
   needsAuthentication = false;
+  readonly tracking: TrackingTable;
+  /**
+   * Connection ids start at a random number, so that an id from another node or an earlier process
+   * does not name an unrelated client in CLIENT KILL, UNBLOCK or TRACKING's REDIRECT.
+   */
+  readonly idBase: number = randomInt(2 ** 47);
   connectionCount = 0;
   commandCount = 0;
   readonly #checks: AccessChecks;
+  #policy: AccessPolicy | undefined;
 
-  constructor({ dispatcher, log, portLimits, limits, isTls }: PortStateOptions) {
+  constructor({ dispatcher, log, portLimits, limits, isTls, pollChangedKeys }: PortStateOptions) {
     this.dispatcher = dispatcher;
     this.log = log;
     this.portLimits = portLimits;
@@ -61,6 +78,10 @@ export class PortState {
     this.slowLog = new SlowLog(limits.slowEntriesMax);
     this.limitLog = new LimitLog(log, () => realClock.nowMs());
     this.input = new Quotas('portBytes', () => portLimits.traffic.totalBytesMax);
+    this.tracking = new TrackingTable(
+      (listener) => new ClusterReader(dispatcher.calls, pollChangedKeys, listener),
+      () => portLimits.traffic.totalBytesMax / TRACKING_FRACTION,
+    );
     this.#checks = new AccessChecks(isTls);
     this.refresh();
   }
@@ -71,6 +92,9 @@ export class PortState {
     const { opBytesMax } = calls.hello()?.limits ?? deriveLimits(VALUE_BYTES_MAX_DEFAULT);
     this.requestBytesMax = opBytesMax - KEY_BYTES_MAX - REQUEST_OVERHEAD_BYTES;
     this.isSharded = calls.topology().groupCount > 1;
+    // A client that has lost a permission hears no more of the keys that it has cached.
+    if (calls.access() !== this.#policy) this.tracking.missed();
+    this.#policy = calls.access();
     const anonymous = this.permissionsOf(ANONYMOUS);
     this.needsAuthentication =
       anonymous !== undefined && !anonymous.allowsSome('read') && !anonymous.allowsSome('write');
@@ -80,6 +104,10 @@ export class PortState {
   permissionsOf(principal: string): Permissions | undefined {
     const policy = this.dispatcher.calls.access();
     return policy && this.#checks.permissionsOf(policy, principal);
+  }
+
+  mayRead(principal: string, key: Bytes): boolean {
+    return this.permissionsOf(principal)?.allows('read', grantedText(key)) ?? false;
   }
 
   /** Whether `principal` may see and close the connections and slow requests of `owner`. */

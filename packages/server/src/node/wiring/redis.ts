@@ -10,6 +10,7 @@ import { RedisMembers } from '../../frontends/redis/members.js';
 import { pubsubCommands } from '../../frontends/redis/pubsub.js';
 import { RedisServer } from '../../frontends/redis/redis-server.js';
 import { settingParameters } from '../../frontends/redis/setting-parameters.js';
+import { changedKeysPoll } from '../../frontends/shared/changed-keys/poll.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
@@ -50,6 +51,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     tls: material && { material, clientAuth },
     version: packageVersion(),
     sentinelName,
+    pollChangedKeys: changedKeysPoll(dispatcher.calls, wiring.relay),
     members: () => members.live(),
     commands: [...pubsubCommands(wiring.pubsub), ...blockingCommands(dispatcher.blocking)],
     parameters: settingParameters(dispatcher.calls),

@@ -6,6 +6,7 @@ import { realClock } from '../../../real-time.js';
 import type { Connection } from '../connection.js';
 import { detached } from '../parser.js';
 import type { SlowEntry } from '../slow-log.js';
+import { redirectIdOf, trackingFlagsOf, trackingSubcommands } from '../tracking/commands.js';
 import { type PortCommand, quoted, type Subcommand, withSubcommands } from './subcommands.js';
 
 const NAME_BYTES_MAX = 512;
@@ -40,7 +41,7 @@ export function clientCommand(connections: ReadonlySet<Connection>): PortCommand
     [...connections].filter((other) => port.mayInspect(origin.principal, other.origin.principal));
   return {
     group: 'connection',
-    summary: 'Names, lists and closes the connections of this node.',
+    summary: 'Names, lists and closes the connections of this node, and tracks their keys.',
     inTransaction: 'queue',
     ...withSubcommands('client', {
       id: { arity: 2, run: (client) => client.id },
@@ -60,6 +61,7 @@ export function clientCommand(connections: ReadonlySet<Connection>): PortCommand
       },
       kill: { arity: -3, run: (client, args) => kill(client, visibleTo(client), args) },
       unblock: { arity: -3, run: (client, args) => unblock(visibleTo(client), args) },
+      ...trackingSubcommands((client, id) => visibleTo(client).find((other) => other.id === id)),
       'no-evict': ignoredSwitch,
       'no-touch': ignoredSwitch,
     }),
@@ -93,7 +95,7 @@ function describe(client: Connection): Bytes {
     name: client.name,
     age: Math.floor((nowMs - client.openedMs) / 1000),
     idle: Math.floor((nowMs - client.activeMs) / 1000),
-    flags: flags + (client.unblock === undefined ? '' : 'b') || 'N',
+    flags: flags + trackingFlagsOf(client) || 'N',
     db: client.database,
     sub: subscriptions,
     psub: 0,
@@ -109,7 +111,7 @@ function describe(client: Connection): Bytes {
     events: 'r',
     cmd: client.lastCommand,
     user: client.origin.principal,
-    redir: -1,
+    redir: redirectIdOf(client),
     resp: client.protocol,
     'lib-name': client.libraryName,
     'lib-ver': client.libraryVersion,

@@ -1,0 +1,42 @@
+/** Follows the changed keys of all shards, including those that later splits create. */
+import type { Calls } from '@cashe/host';
+import type { ChangedKeysPoll } from './poll.js';
+import { type ChangedKeysListener, ShardReader } from './shard-reader.js';
+
+export type ReaderCalls = Pick<Calls, 'groupsWith' | 'onLeader' | 'onTopology'>;
+
+export class ClusterReader {
+  readonly #shards = new Map<number, ShardReader>();
+  readonly #stops: readonly (() => void)[];
+
+  /** The first page of each shard is a gap, because earlier changes are unknown. */
+  constructor(calls: ReaderCalls, poll: ChangedKeysPoll, listener: ChangedKeysListener) {
+    const follow = (): void => {
+      for (const group of calls.groupsWith(undefined)) {
+        if (!this.#shards.has(group)) {
+          this.#shards.set(group, new ShardReader(group, poll, listener));
+        }
+      }
+    };
+    this.#stops = [
+      calls.onTopology(follow),
+      calls.onLeader(({ group }) => this.#shards.get(group)?.restart()),
+    ];
+    follow();
+  }
+
+  /** Like `ShardReader.catchUp`, for all shards. */
+  catchUp(done: () => void): void {
+    let awaited = this.#shards.size + 1;
+    const arrive = (): void => {
+      if (--awaited === 0) done();
+    };
+    for (const shard of this.#shards.values()) shard.catchUp(arrive);
+    arrive();
+  }
+
+  stop(): void {
+    for (const stop of this.#stops) stop();
+    for (const shard of this.#shards.values()) shard.stop();
+  }
+}

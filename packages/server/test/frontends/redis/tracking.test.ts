@@ -1,0 +1,128 @@
+import { decodeReply, unitOf } from '@cashe/codec';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { ClientTracking } from '../../../src/frontends/redis/tracking/client-tracking.js';
+import { TrackingTable } from '../../../src/frontends/redis/tracking/tracking-table.js';
+import { ShardReader } from '../../../src/frontends/shared/changed-keys/shard-reader.js';
+import { plain } from '../../support/resp-client.js';
+
+const change = (key) => ({ key, isFlush: false, writer: 0 });
+
+describe('tracking connections', () => {
+  const source = { catchUp: (done) => done(), stop: () => undefined };
+
+  function trackerOf(table, options = {}, mayRead = (_key) => true) {
+    const received = [];
+    const push = (message) => received.push(plain(decodeReply(message))[1]);
+    const client = { id: 1, protocol: 3, subscriptions: 0, push };
+    const defaults = { mode: 'default', prefixes: [], isNoLoop: false };
+    const tracking = new ClientTracking(client, table, { ...defaults, ...options }, mayRead, () => {
+      received.push('stopped');
+    });
+    tracking.start(() => undefined);
+    const read = (key) => {
+      const unit = unitOf(['GET', key]);
+      tracking.queued(unit);
+      return () => {
+        received.push(`reply ${key}`);
+        tracking.replied(unit);
+        tracking.flush();
+      };
+    };
+    return { tracking, received, read };
+  }
+
+  it.each([{}, { mode: 'bcast', prefixes: [''] }])(
+    'repeat an invalidation that overtook a reply: %j',
+    (options) => {
+      const table = new TrackingTable(
+        () => source,
+        () => 1e6,
+      );
+      const { read, received } = trackerOf(table, options);
+      const reply = read('k');
+      table.changed([change('k')]);
+      reply();
+      const second = read('k');
+      table.missed();
+      second();
+      read('k')();
+      expect(received).toEqual([['k'], 'reply k', ['k'], null, 'reply k', ['k'], 'reply k']);
+    },
+  );
+
+  it('hear nothing of keys that they may not read', () => {
+    const table = new TrackingTable(
+      () => source,
+      () => 1e6,
+    );
+    const mayRead = (key) => key.startsWith('app:');
+    const all = trackerOf(table, { mode: 'bcast', prefixes: [''] }, mayRead);
+    const one = trackerOf(table, {}, mayRead);
+    one.read('secret')();
+    table.changed([change('secret'), change('app:1')]);
+    expect(all.received).toEqual([['app:1']]);
+    expect(one.received).toEqual(['reply secret']);
+  });
+
+  it('lose their oldest keys at the limit only if they have the most', () => {
+    const table = new TrackingTable(
+      () => source,
+      () => 100_000,
+    );
+    const [modest, greedy] = [trackerOf(table), trackerOf(table)];
+    modest.read('kept')();
+    for (let at = 0; at < 5_000; at++) greedy.read(`k${at}`)();
+    const invalidated = greedy.received.filter(Array.isArray).flat();
+    expect(invalidated.slice(0, 2)).toEqual(['k0', 'k1']);
+    expect(table.stats.keys).toBeLessThan(400);
+    expect(table.stats.keys + invalidated.length).toBe(5_001);
+    expect(modest.received).toEqual(['reply kept']);
+    greedy.tracking.stop();
+    expect(table.stats).toEqual({ clients: 1, keys: 1, prefixes: 0 });
+  });
+});
+
+describe("the reader of a shard's changed keys", () => {
+  beforeEach(() => void jest.useFakeTimers());
+  afterEach(() => void jest.useRealTimers());
+
+  function readerOf() {
+    const [polls, events] = [[], []];
+    const reader = new ShardReader(1, (request, done) => polls.push({ ...request, done }), {
+      changed: (changes) => events.push(...changes.map(({ key }) => key)),
+      missed: () => events.push('gap'),
+    });
+    const respond = (poll, offset, keys, more = {}) => {
+      poll.done({ changes: keys.map(change), next: { epoch: 'e', offset }, ...more });
+      jest.advanceTimersByTime(5);
+    };
+    return { reader, polls, events, respond };
+  }
+
+  it('reports a gap again and again while the leader is silent', () => {
+    const { reader, polls, events, respond } = readerOf();
+    respond(polls[0], 1, ['a']);
+    jest.advanceTimersByTime(7_000);
+    expect(events).toEqual(['a', 'gap', 'gap', 'gap']);
+    respond(polls[1], 2, ['from an abandoned poll']);
+    expect(polls.at(-1)).toMatchObject({ epoch: 'e', offset: 1 });
+    expect(events).toHaveLength(4);
+    reader.stop();
+  });
+
+  it('catches up only through a poll that was sent afterwards and found no more', () => {
+    const { reader, polls, events, respond } = readerOf();
+    reader.catchUp(() => events.push('first'));
+    reader.catchUp(() => events.push('second'));
+    respond(polls[0], 1, ['abandoned']);
+    respond(polls[1], 1, ['a']);
+    respond(polls[2], 2, ['b'], { hasMore: true });
+    respond(polls[3], 3, ['c']);
+    expect(events).toEqual(['a', 'first', 'b', 'c', 'second']);
+    expect(polls.map(({ waitMs }) => waitMs > 0)).toEqual([true, false, false, false, true]);
+    reader.catchUp(() => events.push('third'));
+    polls.at(-1).done(undefined);
+    expect(events.slice(5)).toEqual(['gap', 'third']);
+    reader.stop();
+  });
+});
