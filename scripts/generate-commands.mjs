@@ -42,7 +42,11 @@ function parameterType(name) {
 const identifier = (word) => word.toLowerCase().replace(/\W+(\w?)/g, (_, c) => c.toUpperCase());
 
 /** Types the arguments up to the first optional one. The rest can be any arguments. */
-function parametersOf({ syntax }) {
+function parametersOf({ syntax, subcommands }) {
+  if (subcommands !== undefined) {
+    const names = Object.keys(subcommands).map((name) => `'${name.toUpperCase()}'`);
+    return [`subcommand: ${names.join(' | ')}`, '...rest: CommandArgument[]'];
+  }
   const optionalAt = syntax.includes('[') ? syntax.indexOf('[') : syntax.length;
   const required = syntax.slice(0, optionalAt).replaceAll(' | ', '|').split(' ').filter(Boolean);
   const optional = syntax.slice(optionalAt);

@@ -23,6 +23,8 @@ export interface Command {
   readonly syntax: string;
   /** The length of `args`, including the name. -n means at least n. */
   readonly arity: number;
+  /** The arity of each subcommand, by its name in lower case, which is `args[1]`. */
+  readonly subcommands?: Readonly<Record<string, number>>;
   /**
    * 'write' if the command can write or publish. The leader then evaluates it as part of a log
    * entry.
@@ -100,6 +102,8 @@ export interface Blocking {
   readonly timeoutMs: number;
   /** The command takes what it finds, so waiters are woken one at a time. */
   readonly consumes: boolean;
+  /** The consumer group from which XREADGROUP takes entries. */
+  readonly group?: Bytes;
   /** The reply when the wait times out. */
   readonly timeoutReply: Reply;
   /**

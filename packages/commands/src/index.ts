@@ -1,6 +1,7 @@
 export { integerOf } from './arguments.js';
 export { itemsOf } from './collections/items.js';
 export { formattingSteps } from './collections/shared/double.js';
+export { takeableCount } from './collections/takeable.js';
 export {
   type Blocking,
   type CallOptions,

@@ -1,12 +1,14 @@
 /** The table of all commands that the leader evaluates. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import { collectionCommands } from './collections/index.js';
+import { restoreGroupCommand } from './collections/stream/group-admin.js';
 import { ALL_KEYS, type Command, NO_KEYS, ONE_KEY } from './command.js';
 import { unknownCommand, wrongArity } from './errors.js';
 import { keyCommands } from './keys/index.js';
 import { scriptCommands } from './scripts/index.js';
 import { serverCommands } from './server/index.js';
 import { stringCommands } from './strings/index.js';
+import { fitsArity, subcommandError } from './subcommands.js';
 
 /** The leader's part of WATCH. The caller keeps the tokens and sends them with its transaction. */
 export const watchCommand: Command = {
@@ -60,7 +62,7 @@ export const commands: readonly Command[] = [
 ];
 
 const byName: ReadonlyMap<string, Command> = new Map(
-  [...commands, shardCommand, describeCommand].flatMap((command) => [
+  [...commands, shardCommand, describeCommand, restoreGroupCommand].flatMap((command) => [
     [command.name, command],
     [command.name.toUpperCase(), command],
   ]),
@@ -78,7 +80,6 @@ export function commandNamed(name: Bytes): Command | undefined {
 export function resolveCommand(args: CommandArgs): Command | Bytes {
   const command = commandNamed(args[0] ?? '');
   if (command === undefined) return unknownCommand(args);
-  const { arity } = command;
-  const fits = arity < 0 ? args.length >= -arity : args.length === arity;
-  return fits ? command : wrongArity(command.name);
+  if (!fitsArity(command.arity, args)) return wrongArity(command.name);
+  return subcommandError(command, args) ?? command;
 }

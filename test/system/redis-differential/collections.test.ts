@@ -1,5 +1,6 @@
 import { hashes, lists, sets } from './families/collections.js';
 import { lexicalSets, sortedSets } from './families/sorted-sets.js';
+import { streamGroups } from './families/stream-groups.js';
 import { cappedStreams, streams } from './families/streams.js';
 import { Coverage } from './harness/coverage.js';
 import { compareWithRedis } from './harness/differential.js';
@@ -9,7 +10,7 @@ const SEEDS = 24;
 const coverage = new Coverage();
 
 compareWithRedis(
-  [hashes, sets, lists, sortedSets, lexicalSets, streams, cappedStreams],
+  [hashes, sets, lists, sortedSets, lexicalSets, streams, cappedStreams, streamGroups],
   () => new StoreSubject({}, coverage),
   SEEDS,
 );

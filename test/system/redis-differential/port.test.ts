@@ -7,6 +7,7 @@ import { startNode } from '@cashe/server';
 import { hashes, lists, sets } from './families/collections.js';
 import { keys } from './families/keys.js';
 import { sortedSets } from './families/sorted-sets.js';
+import { streamGroups } from './families/stream-groups.js';
 import { streams } from './families/streams.js';
 import { bits, counters, strings } from './families/strings.js';
 import { compareWithRedis } from './harness/differential.js';
@@ -46,7 +47,7 @@ const portKeys: Family = {
 };
 
 compareWithRedis(
-  [strings, counters, bits, portKeys, hashes, sets, lists, sortedSets, streams],
+  [strings, counters, bits, portKeys, hashes, sets, lists, sortedSets, streams, streamGroups],
   openNode,
   SEEDS,
 );

@@ -6,8 +6,8 @@ interface CommandInfo {
   readonly isWrite: boolean;
   readonly fansOut: boolean;
   readonly isGlobal: boolean;
-  /** The position of a blocking command's timeout: 1, or -1 for the last argument. Otherwise 0. */
-  readonly timeoutAt: number;
+  /** Returns a blocking command's timeout in ms, or undefined if it does not wait. */
+  timeoutMsOf(args: CommandArgs): number | undefined;
   keysOf(args: CommandArgs): Bytes[];
 }
 
@@ -17,7 +17,7 @@ const infos: ReadonlyMap<string, CommandInfo> = new Map(
       isWrite: flags.includes('w'),
       fansOut: flags.includes('f'),
       isGlobal: flags.includes('g'),
-      timeoutAt: flags.includes('t') ? 1 : flags.includes('T') ? -1 : 0,
+      timeoutMsOf: (args) => timeoutMsOf(flags, args),
       keysOf: flags.includes('s')
         ? streamKeys
         : (args) => [...fixedKeys(args, first, last, step), ...countedKeys(args, countAt)],
@@ -34,7 +34,7 @@ const unknown: CommandInfo = {
   isWrite: true,
   fansOut: false,
   isGlobal: false,
-  timeoutAt: 0,
+  timeoutMsOf: () => undefined,
   keysOf: (args) => args.slice(1, 2),
 };
 
@@ -59,8 +59,28 @@ function countedKeys(args: CommandArgs, countAt: number): Bytes[] {
   return count > 0 ? args.slice(countAt + 1, countAt + 1 + count) : [];
 }
 
+function timeoutMsOf(flags: string, args: CommandArgs): number | undefined {
+  if (flags.includes('t')) return Number(args[1]) * 1000;
+  if (flags.includes('T')) return Number(args.at(-1)) * 1000;
+  // XREAD cannot be polled, because its `$` would skip the entries between two polls.
+  const blockAt = flags === 'ws' ? streamOptionAt(args, 'block') : 0;
+  return blockAt === 0 ? undefined : Number(args[blockAt + 1]);
+}
+
+/** Returns the position of an option of XREAD or XREADGROUP, or 0. */
+function streamOptionAt(args: CommandArgs, wanted: string): number {
+  for (let at = 1; at < args.length; at++) {
+    const option = args[at]!.toLowerCase();
+    if (option === wanted) return at;
+    if (option === 'streams') break;
+    // The group and the consumer may have the name of an option.
+    if (option === 'group') at += 2;
+  }
+  return 0;
+}
+
 /** Returns the keys of XREAD or XREADGROUP: the first half of the arguments after STREAMS. */
 function streamKeys(args: CommandArgs): Bytes[] {
-  const start = args.findIndex((arg) => arg.toLowerCase() === 'streams') + 1;
-  return start === 0 ? [] : args.slice(start, start + ((args.length - start) >> 1));
+  const start = streamOptionAt(args, 'streams') + 1;
+  return start === 1 ? [] : args.slice(start, start + ((args.length - start) >> 1));
 }

@@ -172,6 +172,6 @@ class CommandClient {
  * not validated here: the server rejects an invalid one on the first attempt.
  */
 function waitMsOf(args: CommandArgs): number {
-  const { timeoutAt } = infoOf(args);
-  return timeoutAt === 0 ? 0 : Number(args.at(timeoutAt)) * 1000 || Number.POSITIVE_INFINITY;
+  const timeoutMs = infoOf(args).timeoutMsOf(args);
+  return timeoutMs === undefined ? 0 : timeoutMs || Number.POSITIVE_INFINITY;
 }

@@ -22,12 +22,15 @@ export interface CommandWait {
    * waiter.
    */
   readonly consumes: boolean;
+  /** The consumer group from which XREADGROUP takes entries. */
+  readonly group?: Bytes | undefined;
   /** How long the leader may hold the poll. */
   readonly waitMs: number;
 }
 
 /** The limit on the keys of one wait. */
 export const WAIT_KEYS_MAX = 1024;
+const GROUP_BYTES_MAX = 64 * 1024;
 const ID_BYTES_MAX = 64;
 const WAIT_FIELD = 6;
 const WAIT_TAG = WAIT_FIELD * 8 + 2;
@@ -42,6 +45,7 @@ export function encodeCommandWait(wait: CommandWait): Uint8Array {
   for (const key of wait.keys) message += bytesField(3, key);
   message += uintField(4, valueTypes.indexOf(wait.type));
   message += uintField(5, wait.consumes ? 1 : 0) + uintField(6, wait.waitMs);
+  if (wait.group !== undefined) message += bytesField(7, wait.group);
   return bytesOfBinary(bytesField(WAIT_FIELD, message));
 }
 
@@ -55,6 +59,7 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
   let type: ValueType | undefined = valueTypes[0];
   let consumes = false;
   let waitMs = 0;
+  let group: Bytes | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) id = copyOf(reader.bytes());
@@ -63,6 +68,7 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
     else if (tag === 0x20) type = valueTypes[reader.uint()];
     else if (tag === 0x28) consumes = reader.uint() !== 0;
     else if (tag === 0x30) waitMs = reader.uint();
+    else if (tag === 0x3a) group = copyOf(reader.bytes());
     else throw new CodecError(`CommandWait: tag ${tag} is unknown`);
     if (keys.length > WAIT_KEYS_MAX) {
       throw new CodecError(`a blocking command may wait for at most ${WAIT_KEYS_MAX} keys`);
@@ -80,7 +86,10 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
     throw new CodecError(`a key has more than ${KEY_BYTES_MAX} bytes`);
   }
   if (type === undefined) throw new CodecError('a wait has an unknown type');
-  return { id, database, keys, type, consumes, waitMs };
+  if (group !== undefined && (type !== 'stream' || !consumes || group.length > GROUP_BYTES_MAX)) {
+    throw new CodecError('a wait has an invalid consumer group');
+  }
+  return { id, database, keys, type, consumes, group, waitMs };
 }
 
 /**

@@ -25,7 +25,13 @@ it('a wait survives encoding, and is not a request that could be evaluated', () 
   expect(() => decodeCommandRequest(bytes)).toThrow(CodecError);
 });
 
+it.each(['', 'workers'])('a wait keeps the name of the consumer group %j', (group) => {
+  const bytes = encodeCommandWait({ ...wait, type: 'stream', group });
+  expect(decodeCommandWait(bytes).group).toBe(group);
+});
+
 it.each([
+  [{ group: 'of a sorted set' }, /consumer group/],
   [{ id: '' }, /id of a wait/],
   [{ database: 16 }, /database/],
   [{ keys: new Array<string>(WAIT_KEYS_MAX + 1).fill('k') }, /at most 1024 keys/],

@@ -7,6 +7,10 @@ import { sortedSetAlgebraCommands } from './sorted-set/algebra.js';
 import { sortedSetMemberCommands } from './sorted-set/members.js';
 import { sortedSetPopCommands } from './sorted-set/pops.js';
 import { sortedSetRangeCommands } from './sorted-set/ranges.js';
+import { claimCommands } from './stream/claims.js';
+import { deliveryCommands } from './stream/deliveries.js';
+import { groupCommand } from './stream/group-admin.js';
+import { streamInfoCommand } from './stream/info.js';
 import { streamReadCommands } from './stream/reads.js';
 import { streamWriteCommands } from './stream/writes.js';
 
@@ -21,4 +25,8 @@ export const collectionCommands: readonly Command[] = [
   ...listItemCommands,
   ...streamWriteCommands,
   ...streamReadCommands,
+  groupCommand,
+  ...deliveryCommands,
+  ...claimCommands,
+  streamInfoCommand,
 ];

@@ -37,4 +37,14 @@ describe('the stored form', () => {
       ...['\x0212\x010', `\x01f\x82\x01${long}`],
     ]);
   });
+
+  it('of a stream ends with its groups, consumers and pending entries', () => {
+    const read = 'xreadgroup group g me streams k >';
+    expect(stored('xadd k 9-1 a b', 'xgroup create k g 0', read).slice(4)).toEqual([
+      ...['\x80g', '\x04\x019\x011\x011'],
+      ...['\x81\x01gme', '1800000001000'],
+      ...['\x82\x01g\x019\x011', '\x02me\x0d1800000001000\x011'],
+      ...['\x83\x01g\x02me\x019\x011', ''],
+    ]);
+  });
 });

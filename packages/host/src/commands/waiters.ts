@@ -17,6 +17,7 @@ import {
   storedKeyOf,
   type ValueType,
 } from '@cashe/codec';
+import { takeableCount } from '@cashe/commands';
 import { Quotas } from '../access/quotas.js';
 
 /** The long poll of a blocked client (BLPOP, XREAD and the like), which arrives as a read batch. */
@@ -41,8 +42,11 @@ interface WaiterPorts {
   readonly keysMax: number;
 }
 
+/** The clients that wait for the same thing: a key of one type, or one consumer group of a stream. */
 interface KeyQueue {
   readonly storedKey: Bytes;
+  readonly type: ValueType;
+  readonly group: Bytes | undefined;
   /** Waiters that take elements, in arrival order. */
   readonly consumers: Set<Waiter>;
   readonly readers: Set<Waiter>;
@@ -55,7 +59,6 @@ interface KeyQueue {
 interface Waiter {
   readonly name: string;
   readonly origin: Origin;
-  readonly type: ValueType;
   readonly consumes: boolean;
   readonly firstKey: Bytes;
   readonly queues: readonly KeyQueue[];
@@ -88,7 +91,8 @@ export class Waiters {
   readonly #ports: WaiterPorts;
   readonly #quotas: Quotas;
   readonly #waiters = new Map<string, Waiter>();
-  readonly #queues = new Map<Bytes, KeyQueue>();
+  /** By key, and then by `nameOf`. */
+  readonly #queues = new Map<Bytes, Map<string, KeyQueue>>();
   readonly #changed = new Set<KeyQueue>();
   #checkedMs = 0;
 
@@ -131,12 +135,13 @@ export class Waiters {
   }
 
   /**
-   * Notes a changed key. This is called in the middle of applying an entry, so waiters are woken
-   * later, in `applied`.
+   * Notes a changed key, or a flush if `storedKey` is empty. This is called in the middle of
+   * applying an entry, so waiters are woken later, in `applied`.
    */
   keyChanged(storedKey: Bytes): void {
-    const queue = this.#queues.get(storedKey);
-    if (queue !== undefined) this.#changed.add(queue);
+    if (storedKey === '') for (const key of this.#queues.keys()) this.keyChanged(key);
+    const queues = this.#queues.get(storedKey);
+    if (queues !== undefined) for (const queue of queues.values()) this.#changed.add(queue);
   }
 
   applied(): void {
@@ -145,8 +150,8 @@ export class Waiters {
     this.#changed.clear();
     for (const queue of changed) {
       this.#wakeConsumers(queue);
-      const type = queue.readers.size > 0 ? this.#ports.lookup(queue.storedKey)?.type : undefined;
-      for (const reader of [...queue.readers]) if (reader.type === type) this.#wakeReader(reader);
+      if (queue.readers.size === 0 || !this.#exists(queue)) continue;
+      for (const reader of [...queue.readers]) this.#wakeReader(reader);
     }
   }
 
@@ -169,7 +174,7 @@ export class Waiters {
   /** Ends all polls, because the replica no longer leads. The waiters go to the next leader. */
   abandon(): void {
     const waiters = [...this.#waiters.values()];
-    for (const { consumers } of this.#queues.values()) consumers.clear();
+    for (const { queues } of waiters) for (const { consumers } of queues) consumers.clear();
     for (const waiter of waiters) this.#fail(waiter, Code.NOT_LEADER, NOT_LEADER);
   }
 
@@ -183,14 +188,13 @@ export class Waiters {
   }
 
   #add(name: string, origin: Origin, wait: CommandWait): Waiter | undefined {
-    const { database, type, consumes } = wait;
+    const { database, consumes } = wait;
     const keys = [...new Set(wait.keys)];
     if (!this.#quotas.take(origin, keys.length)) return undefined;
-    const queues = keys.map((key) => this.#queueOf(storedKeyOf(database, key)));
+    const queues = keys.map((key) => this.#queueOf(storedKeyOf(database, key), wait));
     const waiter: Waiter = {
       name,
       origin,
-      type,
       consumes,
       firstKey: keys[0]!,
       queues,
@@ -201,8 +205,7 @@ export class Waiters {
       isAbsent: false,
       // The leader does not know which stream entries a new XREAD client has seen. So if the stream
       // exists, it wakes the client once to let it check.
-      isStale:
-        !consumes && queues.some(({ storedKey }) => this.#ports.lookup(storedKey)?.type === type),
+      isStale: !consumes && queues.some((queue) => this.#exists(queue)),
     };
     for (const queue of queues) (consumes ? queue.consumers : queue.readers).add(waiter);
     this.#waiters.set(name, waiter);
@@ -210,21 +213,36 @@ export class Waiters {
     return waiter;
   }
 
-  #queueOf(storedKey: Bytes): KeyQueue {
-    const known = this.#queues.get(storedKey);
-    if (known !== undefined) return known;
-    const queue: KeyQueue = { storedKey, consumers: new Set(), readers: new Set(), reserved: 0 };
-    this.#queues.set(storedKey, queue);
+  #queueOf(storedKey: Bytes, { type, group }: CommandWait): KeyQueue {
+    const queues = this.#queues.get(storedKey) ?? new Map<string, KeyQueue>();
+    const name = nameOf({ type, group });
+    const queue = queues.get(name) ?? {
+      storedKey,
+      type,
+      group,
+      consumers: new Set(),
+      readers: new Set(),
+      reserved: 0,
+    };
+    this.#queues.set(storedKey, queues.set(name, queue));
     return queue;
+  }
+
+  #exists({ storedKey, type }: KeyQueue): boolean {
+    return this.#ports.lookup(storedKey)?.type === type;
   }
 
   #remove(waiter: Waiter): void {
     if (!this.#waiters.delete(waiter.name)) return;
     this.#quotas.give(waiter.origin, waiter.queues.length);
-    for (const { storedKey, consumers, readers } of waiter.queues) {
+    for (const queue of waiter.queues) {
+      const { storedKey, consumers, readers } = queue;
       consumers.delete(waiter);
       readers.delete(waiter);
-      if (consumers.size + readers.size === 0) this.#queues.delete(storedKey);
+      if (consumers.size + readers.size > 0) continue;
+      const queues = this.#queues.get(storedKey);
+      queues?.delete(nameOf(queue));
+      if (queues?.size === 0) this.#queues.delete(storedKey);
     }
     if (this.#waiters.size === 0) this.#ports.listen(false);
     if (waiter.reservedIn !== undefined) this.#release(waiter);
@@ -243,13 +261,11 @@ export class Waiters {
   #wakeConsumers(queue: KeyQueue): void {
     if (queue.consumers.size === 0) return;
     const value = this.#ports.lookup(queue.storedKey);
-    if (value?.elements === undefined) return;
-    // A sorted set stores each member twice.
-    const count = value.type === 'zset' ? value.elements.size / 2 : value.elements.size;
+    // If a consumer group is gone, all its clients are woken to get their error.
+    const count = takeableCount(value, queue.type, queue.group) ?? Number.POSITIVE_INFINITY;
     for (const waiter of queue.consumers) {
       if (queue.reserved >= count) return;
-      if (waiter.type !== value.type || waiter.isAbsent || waiter.reservedIn !== undefined)
-        continue;
+      if (waiter.isAbsent || waiter.reservedIn !== undefined) continue;
       // An element is reserved even for a client that is between two polls, so that it keeps its
       // place in the queue.
       queue.reserved++;
@@ -278,6 +294,10 @@ export class Waiters {
     this.#remove(waiter);
     if (poll !== undefined) reject(poll, code, message);
   }
+}
+
+function nameOf({ type, group }: Pick<KeyQueue, 'type' | 'group'>): string {
+  return group === undefined ? type : `${type} ${group}`;
 }
 
 /** Decodes the blocked client's request from the batch, or returns an error message. */

@@ -124,6 +124,65 @@ it('readers of a stream all get the entry that follows `$`', async () => {
   }
 });
 
+describe('the consumers of a group', () => {
+  const read = (group: string, consumer: string, key = 's') =>
+    `xreadgroup group ${group} ${consumer} count 1 block 0 streams ${key} >`;
+  const delivery = (id: string, key = 's') => [[key, [[id, ['f', 'v']]]]];
+
+  it('are woken once per new entry and group, and not by acknowledgements', async () => {
+    const { sim, clients, leader, write } = await start();
+    await write('xgroup create s g $ mkstream', 'xgroup create s other $');
+    const all: Blocked[] = [];
+    for (const command of [read('g', 'a'), read('g', 'b'), read('other', 'c')]) {
+      all.push(await clients.block(leader, command));
+    }
+    await write('xadd s 1-0 f v');
+    await sim.time.run(100);
+    await write('xack s g 1-0');
+    await sim.time.run(2 * GRACE_MS);
+    expect(all.map(({ reply }) => reply)).toEqual([delivery('1-0'), undefined, delivery('1-0')]);
+    expect(all.map(({ attempts }) => attempts)).toEqual([2, 1, 2]);
+    await write('xgroup setid s g 0');
+    await sim.time.run(100);
+    expect(all[1]!.reply).toEqual(delivery('1-0'));
+  });
+
+  it.each(['xgroup destroy s g', 'del s', 'set s text', 'flushall'])(
+    'get an error after %s',
+    async (command) => {
+      const { clients, leader, write, served } = await start({ nodes: 1 });
+      await write('xgroup create s g $ mkstream');
+      const all = [];
+      for (const name of ['a', 'b']) all.push(await clients.block(leader, read('g', name)));
+      await write(command);
+      for (const blocked of all) {
+        await served(blocked);
+        expect(blocked.reply.text).toMatch(/^(NOGROUP|WRONGTYPE)/);
+      }
+    },
+  );
+
+  it('keep their pending entries and their wait through a split and a failover', async () => {
+    const { sim, clients, leader, followers, write, served, writeAt } = await start();
+    const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
+    const all: Blocked[] = [];
+    for (const key of keys) {
+      await write(`xgroup create ${key} g $ mkstream`, `xadd ${key} 1-0 f v`, read('g', 'me', key));
+      all.push(await clients.block(followers[0], read('g', 'me', key)));
+    }
+    await split(sim, leader, 0, 2);
+    await untilSplit(sim, 3);
+    sim.isolate(leader, true);
+    await sim.time.run(6000);
+    for (const [at, key] of keys.entries()) {
+      await writeAt(followers[1], `xadd ${key} 2-0 f v`);
+      await served(all[at]!, 1000);
+      expect(all[at]!.reply).toEqual(delivery('2-0', key));
+      expect(await writeAt(followers[1], `xack ${key} g 1-0 2-0`)).toBe(':2\r\n');
+    }
+  });
+});
+
 describe('waiters keep waiting', () => {
   it('when the leader is cut off', async () => {
     const { sim, clients, leader, followers, served, writeAt } = await start();

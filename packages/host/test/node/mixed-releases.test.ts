@@ -14,7 +14,7 @@ import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';
 import { byNode } from '../../src/requests/calls.js';
-import { execute, query, repliesOf } from '../support/command-client.js';
+import { execute, query, repliesOf, startCommands } from '../support/command-client.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -187,4 +187,24 @@ it('does not forward a cordon call to a leader too old to parse it', async () =>
   );
   const message = `node ${leader.nodeId} runs a release that does not know this: upgrade it first`;
   expect(answer).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
+});
+
+it('creates no consumer group while a member would take its state for entries', async () => {
+  const { sim, leader, client, write } = await startCommands();
+  const older = sim.nodes.find((node) => node !== leader) as SimNode;
+  await announce(client, leader, older, 16);
+  const newest = newestReceived(older);
+  expect(await write('xadd s 1-0 f v', 'xgroup create s g 0', 'xinfo groups s')).toEqual([
+    '1-0',
+    `ERR node ${older.nodeId} runs a release without consumer groups: upgrade it first`,
+    [],
+  ]);
+  expect(newest()).toBe(16);
+
+  await announce(client, leader, older, FORMAT_VERSION);
+  expect(await write('xgroup create s g 0')).toEqual(['OK']);
+  await sim.time.run(100);
+  expect(newest()).toBe(17);
+  // A node that is downgraded must stop at the snapshot too.
+  expect(older.replica.store.roundFormat).toBe(17);
 });

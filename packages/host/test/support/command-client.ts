@@ -8,6 +8,7 @@ import {
   opFor,
   unitOf,
 } from '@cashe/codec';
+import { commandNamed, keysOf } from '@cashe/commands';
 import { HostClient } from './host-client.js';
 import { HostCluster } from './host-cluster.js';
 
@@ -22,7 +23,9 @@ export function multi(commands, watches = []) {
 
 function request(commands) {
   const units = commands.map(unit);
-  const key = units[0].commands[0][1] ?? 'any';
+  const args = units[0].commands[0];
+  const command = commandNamed(args[0]);
+  const key = (command?.blocking ? keysOf(command, args)[0] : args[1]) ?? 'any';
   const fields = { database: 0, protocol: 2, units, scripts: [], suppliesScripts: false };
   return [key, encodeCommandRequest(fields)] as const;
 }

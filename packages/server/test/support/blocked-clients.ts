@@ -7,7 +7,7 @@ import {
   type Origin,
   type Reply,
 } from '@cashe/codec';
-import { isReadOnlyUnit } from '@cashe/commands';
+import { commandNamed, isReadOnlyUnit, keysOf } from '@cashe/commands';
 import { execute, query } from '../../../host/test/support/command-client.js';
 import { HostClient } from '../../../host/test/support/host-client.js';
 import type { HostCluster } from '../../../host/test/support/host-cluster.js';
@@ -68,7 +68,9 @@ export class BlockedClients {
 
   /** Runs the unit once, in a session of its own. */
   execute(node: SimNode, unit: CommandUnit, origin: Origin, done: (reply: string) => void): void {
-    const group = node.calls!.groupsWith(unit.commands[0]![1])[0];
+    const args = unit.commands[0]!;
+    const [key] = keysOf(commandNamed(args[0]!)!, args);
+    const group = node.calls!.groupsWith(key)[0];
     const client = new HostClient(this.#sim, origin, group);
     const finish = (result: Uint8Array | undefined): void =>
       done((result?.length && decodeCommandResult(result).replies[0]) || TRY_AGAIN);

@@ -20,6 +20,7 @@ const commandsByType: ReadonlyMap<string, string> = new Map([
   ['zset', 'ZADD'],
   ['list', 'RPUSH'],
   ['stream', 'XADD'],
+  ['stream-groups', 'CASHE.XRESTORE'],
 ]);
 
 /** Writes the parts of one key, in order. */
@@ -50,7 +51,7 @@ export class PartWriter {
     if (writer.hasExpired) return 'expired';
     try {
       await writer.write(pageOf(part));
-      if (part.isLast && part.type === 'stream') await this.#finishStream();
+      if (part.isLast && part.type.startsWith('stream')) await this.#finishStream();
       return 'written';
     } catch (error) {
       if (!(error instanceof Skip)) throw error;
@@ -75,5 +76,5 @@ function pageOf(part: BackupPart): Page {
   const name = commandsByType.get(part.type);
   if (name === undefined) throw new Skip('its type is from a newer release; upgrade cashe');
   const items = part.items.map(({ fields }) => fields.map((field) => binaryOf(field)));
-  return name === 'XADD' ? { name, items, isCommandPerItem: true } : { name, items };
+  return part.type.startsWith('stream') ? { name, items, isCommandPerItem: true } : { name, items };
 }

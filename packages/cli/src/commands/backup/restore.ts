@@ -242,7 +242,8 @@ async function countEntries(file: string): Promise<number> {
 
 function isSameKey(one: BackupPart, other: BackupPart): boolean {
   const isSameName = Buffer.compare(one.key, other.key) === 0;
-  return isSameName && one.database === other.database && one.type === other.type;
+  const typeOf = ({ type }: BackupPart) => (type === 'stream-groups' ? 'stream' : type);
+  return isSameName && one.database === other.database && typeOf(one) === typeOf(other);
 }
 
 function incomplete(file: string, start: BackupStart | undefined): CommandError {

@@ -187,6 +187,32 @@ it('restores collections, other databases and binary keys, but no flushed key', 
   await Promise.all([source, target].map(({ cashe }) => cashe.commands.execute(['FLUSHALL'])));
 });
 
+it('restores consumer groups with their times and the pending entries that were deleted', async () => {
+  const { commands } = source.cashe;
+  const entries = Array.from({ length: 3000 }, (_, n) => ['XADD', 'jobs', `${n + 1}-0`, 'n', n]);
+  await commands.transaction(entries);
+  await commands.xgroup('CREATE', 'jobs', 'workers', 0);
+  await commands.xgroup('CREATE', 'jobs', Uint8Array.of(0xff), '$', 'ENTRIESREAD', 3000);
+  await commands.xgroup('CREATE', 'empty', 'workers', '7-7', 'MKSTREAM');
+  await commands.xgroup('CREATECONSUMER', 'empty', 'workers', 'idle');
+  await commands.xreadgroup('GROUP', 'workers', 'a', 'COUNT', 2500, 'STREAMS', 'jobs', '>');
+  await commands.xclaim('jobs', 'workers', 'b', 0, '5-0', 'IDLE', HOUR_MS, 'RETRYCOUNT', 9);
+  await commands.xtrim('jobs', 'MINID', 100);
+  await command(source, 'backup', file);
+  await command(target, 'restore', file);
+  for (const stream of ['jobs', 'empty']) {
+    const [expected, found] = await Promise.all(
+      [source, target].map(({ cashe }) =>
+        cashe.commands.xinfo('STREAM', stream, 'FULL', 'COUNT', 0),
+      ),
+    );
+    expect(JSON.stringify(found)).toBe(JSON.stringify(expected));
+  }
+  const pending = await target.cashe.commands.xpending('jobs', 'workers');
+  expect(pending[0]).toBe(2500);
+  await Promise.all([source, target].map(({ cashe }) => cashe.commands.execute(['FLUSHALL'])));
+});
+
 it('rejects a backup by an older client only while it would omit keys', async () => {
   const { admin, commands } = source.cashe;
   const savedKeys = async (): Promise<string[]> => {

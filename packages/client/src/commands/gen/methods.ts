@@ -1029,6 +1029,81 @@ export interface CommandMethods<V, R> {
    */
   xread(...rest: CommandArgument[]): Promise<R>;
   /**
+   * Creates, changes or removes a consumer group or one of its consumers.
+   *
+   * `XGROUP CREATE | SETID | DESTROY | CREATECONSUMER | DELCONSUMER key group [id | $ | consumer]
+   * [MKSTREAM] [ENTRIESREAD count]`
+   */
+  xgroup(
+    subcommand: 'CREATE' | 'SETID' | 'DESTROY' | 'CREATECONSUMER' | 'DELCONSUMER' | 'HELP',
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Delivers new entries to a group's consumer, or returns its pending ones. May wait.
+   *
+   * `XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key
+   * ...] id [id ...]`
+   */
+  xreadgroup(
+    option1: 'GROUP',
+    group: CommandArgument,
+    consumer: CommandArgument,
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Acknowledges entries for a consumer group, and returns how many were pending.
+   *
+   * `XACK key group id [id ...]`
+   */
+  xack(
+    key: Text,
+    group: CommandArgument,
+    id: CommandArgument,
+    ...more: CommandArgument[]
+  ): Promise<number>;
+  /**
+   * Summarizes or lists the entries that a consumer group has not acknowledged.
+   *
+   * `XPENDING key group [[IDLE milliseconds] start end count [consumer]]`
+   */
+  xpending(key: Text, group: CommandArgument, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Hands the given pending entries to a consumer, and returns them.
+   *
+   * `XCLAIM key group consumer min-idle-time id [id ...] [IDLE milliseconds] [TIME time-ms]
+   * [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]`
+   */
+  xclaim(
+    key: Text,
+    group: CommandArgument,
+    consumer: CommandArgument,
+    minIdleTime: CommandArgument,
+    id: CommandArgument,
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Hands the next idle pending entries to a consumer, and returns them with a cursor.
+   *
+   * `XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]`
+   */
+  xautoclaim(
+    key: Text,
+    group: CommandArgument,
+    consumer: CommandArgument,
+    minIdleTime: CommandArgument,
+    start: CommandArgument,
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Describes a stream, its consumer groups or the consumers of a group.
+   *
+   * `XINFO STREAM | GROUPS | CONSUMERS key [FULL [COUNT count] | group]`
+   */
+  xinfo(
+    subcommand: 'STREAM' | 'GROUPS' | 'CONSUMERS' | 'HELP',
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
    * Runs a Lua script atomically.
    *
    * `EVAL script numkeys [key ...] [arg ...]`

@@ -55,6 +55,13 @@ export function entriesOf(items: readonly Bytes[]): Entry[] {
   return entries;
 }
 
+/** Returns the least string that is greater than all strings with the prefix. */
+export function afterPrefix(prefix: Bytes): Bytes {
+  let last = prefix.length - 1;
+  while (prefix.charCodeAt(last) === 0xff) last--;
+  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
+}
+
 export function compareBytes(a: Bytes, b: Bytes): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -6,7 +6,7 @@
 import type { Bytes, Reply } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';
 import { doubleReply, scoreSteps } from '../shared/double.js';
-import { elementOf } from '../shared/names.js';
+import { afterPrefix, elementOf } from '../shared/names.js';
 import type { Span } from '../shared/options.js';
 
 export interface Scored {
@@ -45,13 +45,6 @@ export function decodeScore(encoded: Bytes, start: number = 0): number {
   const mask = encoded.charCodeAt(start) < 0x80 ? 0xff : 0;
   for (let at = 0; at < SCORE_BYTES; at++) bits.setUint8(at, encoded.charCodeAt(start + at) ^ mask);
   return mask === 0 ? -bits.getFloat64(0) : bits.getFloat64(0);
-}
-
-/** Returns the least string that is greater than all strings with the prefix. */
-function afterPrefix(prefix: Bytes): Bytes {
-  let last = prefix.length - 1;
-  while (prefix.charCodeAt(last) === 0xff) last--;
-  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
 }
 
 /** Ranks are in the order of scores, from 0. */

@@ -50,6 +50,16 @@ export function parseId(text: Bytes, missingSequence: string = '0'): StreamId {
   return idOfParts(partOf(text.slice(0, dash)), partOf(text.slice(dash + 1)));
 }
 
+export function isId(text: Bytes): boolean {
+  try {
+    parseId(text);
+    return true;
+  } catch (error) {
+    if (error instanceof CommandError) return false;
+    throw error;
+  }
+}
+
 function plus(part: string, delta: number): string {
   return String(part.length <= EXACT_DIGITS ? Number(part) + delta : BigInt(part) + BigInt(delta));
 }

@@ -1,5 +1,6 @@
 /** Cluster.Backup: streams a shard's entries from a snapshot on disk, with backpressure. */
 import {
+  type Bytes,
   bytesOfBinary,
   Code,
   databaseOfStored,
@@ -95,19 +96,32 @@ function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry
   };
 }
 
-function backupPartOf({ content, isLast, storedKey, tags, ttlMs, type }: SavedPart): BackupPart {
-  const { items, streamState } =
-    type === 'string' ? { items: [content], streamState: [] } : itemsOf(type, content);
-  return {
+/**
+ * A stream's consumer groups go into parts of their own type. An older `cashe backup` then keeps
+ * them, and an older `cashe restore` rejects the file instead of leaving them out.
+ */
+function backupPartsOf({ content, isLast, storedKey, tags, ttlMs, type }: SavedPart): BackupPart[] {
+  const { items, streamState, groupItems } =
+    type === 'string'
+      ? { items: [content], streamState: [], groupItems: [] }
+      : itemsOf(type, content);
+  const encoded = (all: readonly (readonly Bytes[])[]) =>
+    all.map((fields) => ({ fields: fields.map(bytesOfBinary) }));
+  const part: BackupPart = {
     key: bytesOfBinary(keyOfStored(storedKey)),
     database: databaseOfStored(storedKey),
     type,
     ttlMs,
-    items: items.map((fields) => ({ fields: fields.map(bytesOfBinary) })),
+    items: encoded(items),
     streamState: streamState.map(bytesOfBinary),
     isLast,
     tags: [...tags],
   };
+  if (groupItems.length === 0) return [part];
+  return [
+    { ...part, isLast: false },
+    { ...part, type: 'stream-groups', items: encoded(groupItems), streamState: [] },
+  ];
 }
 
 function partsRequired(group: number): string {
@@ -151,7 +165,7 @@ function send(sink: RelaySink, backup: Backup, clusterId: string, acceptsParts: 
         sink.end(toStatus({ code: 'CONDITION_FAILED', outcome: 'notCommitted', message }));
       } else {
         const entries = saved.filter((one) => 'key' in one).map(backupEntryOf);
-        const parts = saved.filter((one) => 'storedKey' in one).map(backupPartOf);
+        const parts = saved.filter((one) => 'storedKey' in one).flatMap(backupPartsOf);
         sent += entries.length;
         sentParts += parts.length;
         // The callback runs once the chunk is flushed to the connection, so at most one is

@@ -97,7 +97,7 @@ const LASTING: ReadonlySet<Code> = new Set([
 export function mayBlock(args: CommandArgs): boolean {
   const command = resolveCommand(args);
   if (typeof command === 'string' || command.blocking === undefined) return false;
-  return command.access === 'write' || args.some((arg) => /^block$/i.test(arg));
+  return command.group !== 'stream' || args.some((arg) => /^block$/i.test(arg));
 }
 
 /** What the blocked calls of a node share. */
@@ -197,7 +197,7 @@ class Call implements BlockedCall {
   #block(command: Command, blocking: Blocking, startedMs: number): void {
     const { clock, scheduler, quotas, waiting, newId } = this.#shared;
     const { origin, database, protocol } = this.#request;
-    const { keys, consumes, timeoutMs, timeoutReply, pin } = blocking;
+    const { keys, consumes, group, timeoutMs, timeoutReply, pin } = blocking;
     this.#timeoutReply = encodeReply(timeoutReply, protocol);
     if (this.#hasEnded()) return;
     const bytes = this.#args.reduce((sum, arg) => sum + arg.length, 0);
@@ -211,7 +211,8 @@ class Call implements BlockedCall {
       return;
     }
     waiting.add(this);
-    this.#wait = { id: newId(), database, keys, type: typeOf(command), consumes, waitMs: WAIT_MS };
+    const type = typeOf(command);
+    this.#wait = { id: newId(), database, keys, type, consumes, group, waitMs: WAIT_MS };
     if (timeoutMs > 0) {
       const leftMs = Math.max(0, startedMs + timeoutMs - clock.nowMs());
       this.#timeout = scheduler.after(leftMs, () => this.unblock());

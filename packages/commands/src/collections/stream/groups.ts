@@ -1,0 +1,276 @@
+/**
+ * Consumer groups. They are stored in the stream's own collection, after its entries, so they go
+ * wherever the key goes. See docs/internals.md#encodings-of-the-collection-types.
+ */
+import type { Bytes, ReadonlyOrderedMap } from '@cashe/codec';
+import type { Collection } from '../../command.js';
+import { afterPrefix } from '../shared/names.js';
+import type { Span } from '../shared/options.js';
+import { deleteRanks, visitRange } from '../shared/runs.js';
+import { formatId, MIN_ID, type StreamId } from './ids.js';
+import { AFTER_ENTRIES, pack, type Stream, unpack } from './stream.js';
+
+/** Older releases would take the elements of a group for entries. */
+const GROUPS_FORMAT = 17;
+
+const GROUP = AFTER_ENTRIES;
+const CONSUMER = '\x81';
+const PENDING = '\x82';
+/** An index of the pending entries by consumer. */
+const OWNED = '\x83';
+const UNKNOWN = '-1';
+
+export interface GroupPosition {
+  /** The ID of the last entry that was delivered. */
+  readonly lastId: StreamId;
+  /** How many entries the stream has ever had up to `lastId`, if that is known. */
+  readonly entriesRead: bigint | undefined;
+}
+
+interface Consumer {
+  readonly name: Bytes;
+  /** The Unix time of its last read or claim. */
+  readonly seenMs: number;
+}
+
+/** An entry that was delivered and not acknowledged. The entry itself may have been deleted. */
+export interface PendingEntry {
+  readonly id: StreamId;
+  readonly consumer: Bytes;
+  /** A Unix time. */
+  readonly deliveredMs: number;
+  readonly deliveries: bigint;
+}
+
+export class ConsumerGroup {
+  readonly stream: Stream;
+  readonly name: Bytes;
+  readonly #elements: Collection;
+  /** The name after its length, so that no group's elements start with those of another. */
+  readonly #scope: Bytes;
+  #position: GroupPosition;
+
+  private constructor(stream: Stream, name: Bytes, position: GroupPosition) {
+    this.stream = stream;
+    this.name = name;
+    this.#elements = stream.elements;
+    this.#scope = pack([name], 0);
+    this.#position = position;
+  }
+
+  static open(stream: Stream, name: Bytes): ConsumerGroup | undefined {
+    const packed = stream.elements.get(GROUP + name);
+    return packed === undefined ? undefined : new ConsumerGroup(stream, name, positionOf(packed));
+  }
+
+  /** Also creates the stream if it does not exist. */
+  static create(stream: Stream, name: Bytes, position: GroupPosition): ConsumerGroup {
+    if (!stream.exists) stream.setMetadata(stream.metadata());
+    const group = new ConsumerGroup(stream, name, position);
+    group.moveTo(position);
+    return group;
+  }
+
+  static count({ elements }: Stream): number {
+    return sizeOf(spanOf(elements, GROUP));
+  }
+
+  /** Sorted by name. */
+  static all(stream: Stream): ConsumerGroup[] {
+    return named(stream.elements, GROUP, (name, packed) => {
+      return new ConsumerGroup(stream, name, positionOf(packed));
+    });
+  }
+
+  get position(): GroupPosition {
+    return this.#position;
+  }
+
+  moveTo(position: GroupPosition): void {
+    this.stream.context.requireFormat(GROUPS_FORMAT, 'consumer groups');
+    this.#position = position;
+    const { lastId, entriesRead = UNKNOWN } = position;
+    this.#elements.put(GROUP + this.name, pack([lastId, String(entriesRead)], 0));
+  }
+
+  destroy(): void {
+    for (const kind of [CONSUMER, PENDING, OWNED]) this.#deleteAll(kind + this.#scope);
+    this.#elements.delete(GROUP + this.name);
+  }
+
+  get consumerCount(): number {
+    return sizeOf(spanOf(this.#elements, CONSUMER + this.#scope));
+  }
+
+  /** Sorted by name. */
+  consumers(): Consumer[] {
+    return named(this.#elements, CONSUMER + this.#scope, (name, seenMs) => {
+      return { name, seenMs: Number(seenMs) };
+    });
+  }
+
+  hasConsumer(name: Bytes): boolean {
+    return this.#elements.get(CONSUMER + this.#scope + name) !== undefined;
+  }
+
+  /** Returns whether the consumer is new. */
+  putConsumer(name: Bytes, seenMs: number): boolean {
+    const element = CONSUMER + this.#scope + name;
+    const value = String(seenMs);
+    return this.#elements.get(element) !== value && this.#elements.put(element, value);
+  }
+
+  /** Also deletes the consumer's pending entries, and returns their number. */
+  deleteConsumer(name: Bytes): number {
+    const owned = this.#ownedBy(name);
+    const ranks: number[] = [];
+    const { start, end } = spanOf(this.#elements, owned);
+    visitRange(this.#elements, start, end, true, (element) => {
+      ranks.push(this.#elements.rank(PENDING + this.#scope + element.slice(owned.length)));
+      return true;
+    });
+    this.#elements.deleteRange(start, end);
+    deleteRanks(this.#elements, ranks);
+    this.#elements.delete(CONSUMER + this.#scope + name);
+    return ranks.length;
+  }
+
+  /** Counts the pending entries of one consumer, or of all. */
+  pendingCount(consumer?: Bytes): number {
+    const prefix = consumer === undefined ? PENDING + this.#scope : this.#ownedBy(consumer);
+    return sizeOf(spanOf(this.#elements, prefix));
+  }
+
+  /** Returns the lowest and the highest pending ID, or undefined if nothing is pending. */
+  pendingRange(): readonly [first: StreamId, last: StreamId] | undefined {
+    const prefix = PENDING + this.#scope;
+    const { start, end } = spanOf(this.#elements, prefix);
+    const idAt = (rank: number) => this.#elements.range(rank, rank + 1)[0]!.slice(prefix.length);
+    return start < end ? [idAt(start), idAt(end - 1)] : undefined;
+  }
+
+  pending(id: StreamId): PendingEntry | undefined {
+    const packed = this.#elements.get(PENDING + this.#scope + id);
+    return packed === undefined ? undefined : pendingOf(id, packed);
+  }
+
+  /**
+   * Visits the pending entries of one consumer, or of all, from the ID `first` on until `visit`
+   * returns false. `visit` must not change the stream.
+   */
+  visitPending(
+    first: StreamId,
+    consumer: Bytes | undefined,
+    visit: (entry: PendingEntry) => boolean,
+  ): void {
+    const prefix = consumer === undefined ? PENDING + this.#scope : this.#ownedBy(consumer);
+    const start = this.#elements.rank(prefix + first);
+    const end = this.#elements.rank(afterPrefix(prefix));
+    visitRange(this.#elements, start, end, false, (element, value) => {
+      const id = element.slice(prefix.length);
+      return visit(consumer === undefined ? pendingOf(id, value) : this.pending(id)!);
+    });
+  }
+
+  /** Returns the first `count` pending entries of one consumer, or of all. */
+  firstPending(count: number, consumer?: Bytes, first: StreamId = MIN_ID): PendingEntry[] {
+    const entries: PendingEntry[] = [];
+    this.visitPending(first, consumer, (entry) => entries.push(entry) < count);
+    return entries;
+  }
+
+  /** Adds a pending entry, or replaces `old`. Its consumer must exist. */
+  assign(entry: PendingEntry, old: PendingEntry | undefined): void {
+    const { id, consumer, deliveredMs, deliveries } = entry;
+    const value = pack([consumer, String(deliveredMs), String(deliveries)], 0);
+    this.#elements.put(PENDING + this.#scope + id, value);
+    if (old?.consumer === consumer) return;
+    if (old !== undefined) this.#elements.delete(this.#ownedBy(old.consumer) + id);
+    this.#elements.put(this.#ownedBy(consumer) + id, '');
+  }
+
+  /** Removes distinct entries from the pending ones. */
+  acknowledge(entries: readonly PendingEntry[]): void {
+    const ranks: number[] = [];
+    for (const { id, consumer } of entries) {
+      ranks.push(this.#elements.rank(PENDING + this.#scope + id));
+      ranks.push(this.#elements.rank(this.#ownedBy(consumer) + id));
+    }
+    ranks.sort((a, b) => b - a);
+    deleteRanks(this.#elements, ranks);
+  }
+
+  #ownedBy(consumer: Bytes): Bytes {
+    return OWNED + this.#scope + pack([consumer], 0);
+  }
+
+  #deleteAll(prefix: Bytes): void {
+    const { start, end } = spanOf(this.#elements, prefix);
+    this.#elements.deleteRange(start, end);
+  }
+}
+
+/** Counts the entries that the group has yet to deliver, or returns undefined without that group. */
+export function undeliveredCount(elements: ReadonlyOrderedMap, group: Bytes): number | undefined {
+  const packed = elements.get(GROUP + group);
+  if (packed === undefined) return undefined;
+  return elements.rank(AFTER_ENTRIES) - elements.rank(`${positionOf(packed).lastId}\0`);
+}
+
+/**
+ * Converts an element that follows a stream's entries into the arguments with which CASHE.XRESTORE
+ * recreates it. Returns undefined for an element that is derived from others.
+ */
+export function groupItemOf(element: Bytes, value: Bytes): Bytes[] | undefined {
+  if (element[0] === OWNED) return undefined;
+  if (element[0] === GROUP) {
+    const { lastId, entriesRead = UNKNOWN } = positionOf(value);
+    return ['GROUP', element.slice(1), formatId(lastId), String(entriesRead)];
+  }
+  const group = unpack(element.slice(1), 1)[0]!;
+  const rest = element.slice(1 + pack([group], 0).length);
+  if (element[0] === CONSUMER) return ['CONSUMER', group, rest, value];
+  const { consumer, deliveredMs, deliveries } = pendingOf(rest, value);
+  return ['PENDING', group, consumer, formatId(rest), String(deliveredMs), String(deliveries)];
+}
+
+function positionOf(packed: Bytes): GroupPosition {
+  const [lastId, entriesRead] = unpack(packed);
+  return {
+    lastId: lastId!,
+    entriesRead: entriesRead === UNKNOWN ? undefined : BigInt(entriesRead!),
+  };
+}
+
+function pendingOf(id: StreamId, packed: Bytes): PendingEntry {
+  const [consumer, deliveredMs, deliveries] = unpack(packed);
+  return {
+    id,
+    consumer: consumer!,
+    deliveredMs: Number(deliveredMs),
+    deliveries: BigInt(deliveries!),
+  };
+}
+
+function spanOf(elements: Collection, prefix: Bytes): Span {
+  return { start: elements.rank(prefix), end: elements.rank(afterPrefix(prefix)) };
+}
+
+function sizeOf({ start, end }: Span): number {
+  return end - start;
+}
+
+/** Converts the elements that consist of the prefix and a name. */
+function named<T>(
+  elements: Collection,
+  prefix: Bytes,
+  convert: (name: Bytes, value: Bytes) => T,
+): T[] {
+  const { start, end } = spanOf(elements, prefix);
+  const items = elements.range(start, end);
+  const converted: T[] = [];
+  for (let at = 0; at < items.length; at += 2) {
+    converted.push(convert(items[at]!.slice(prefix.length), items[at + 1]!));
+  }
+  return converted;
+}
