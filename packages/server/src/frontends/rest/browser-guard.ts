@@ -18,8 +18,14 @@ export interface BrowserPolicy {
 
 interface Request {
   readonly method?: string | undefined;
+  readonly url?: string | undefined;
   readonly headers: IncomingHttpHeaders;
+  /** `authorized` is true on a TLS connection with a valid client certificate. */
+  readonly socket?: object;
 }
+
+/** Probes and metrics, which change nothing and reveal no keys. */
+const probePaths = /^\/(livez|readyz|metrics|health)(\?|$)/;
 
 /** Host names that public DNS does not resolve, so a web site cannot use them for DNS rebinding. */
 const localNames =
@@ -39,7 +45,7 @@ export class BrowserGuard {
   /** Why the request is rejected; undefined if it may be served. */
   rejection(request: Request): string | undefined {
     const { host, origin } = request.headers;
-    if (host !== undefined && !this.#allowsHost(host)) {
+    if (host !== undefined && !this.#allowsHost(host) && mayBeRebound(request)) {
       return (
         `the Host header ${shown(host)} is not a name of this node (DNS rebinding protection); ` +
         'add the name to http.allowed_hosts'
@@ -71,7 +77,7 @@ export class BrowserGuard {
     if (headers.origin !== undefined && trustedOrigins.includes(headers.origin)) return true;
     // A request with a bearer token is not forged: browsers never add one automatically. A page can
     // send one only after a CORS preflight, which only a proxy in front of this node can grant.
-    if (/^bearer /i.test(headers.authorization ?? '')) return true;
+    if (hasToken(headers)) return true;
     if (method !== 'GET' && method !== 'HEAD') return false;
     const mode = headers['sec-fetch-mode'];
     // Allow top-level navigation, such as following a link: only the user sees the response.
@@ -81,6 +87,30 @@ export class BrowserGuard {
     // proxy adds CORS headers.
     return !isLocalOnly && (mode ?? 'cors') === 'cors';
   }
+}
+
+/** An unknown token is rejected later, by every route that reads or changes anything. */
+function hasToken({ authorization = '' }: IncomingHttpHeaders): boolean {
+  return /^bearer /i.test(authorization);
+}
+
+/** Whether a page could gain anything from this request by DNS rebinding. */
+function mayBeRebound({ url = '', headers, socket = {} }: Request): boolean {
+  const hasCertificate = 'authorized' in socket && socket.authorized === true;
+  return mayBeBrowser(headers) && !probePaths.test(url) && !hasToken(headers) && !hasCertificate;
+}
+
+/**
+ * A page can change User-Agent and suppress Referer, and its plain-HTTP reads carry neither Origin
+ * nor Sec-Fetch headers. But it cannot remove Accept-Language. Node's fetch also sends that header,
+ * together with a Sec-Fetch-Mode, which browsers never send without Sec-Fetch-Site.
+ */
+function mayBeBrowser(headers: IncomingHttpHeaders): boolean {
+  return (
+    (headers.origin ?? headers['sec-fetch-site'] ?? headers.referer) !== undefined ||
+    (headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined) ||
+    headers['user-agent']?.startsWith('Mozilla/') === true
+  );
 }
 
 /**

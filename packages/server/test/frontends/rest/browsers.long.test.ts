@@ -18,6 +18,8 @@ function statusOf(address, method, path, headers) {
 }
 
 const crossSite = { origin: 'https://other.example', 'sec-fetch-site': 'cross-site' };
+/** All that is left of a browser's headers after a page has changed what it can. */
+const page = { 'accept-language': '*', 'user-agent': 'node' };
 
 describe('a node on loopback', () => {
   const nodes = new RestNodes();
@@ -56,13 +58,16 @@ describe('a node on loopback', () => {
     expect((await ask(node, 'GET', '/v1/keys/k')).text).toBe('1');
   });
 
-  it('checks the Host header on the REST and metrics ports', async () => {
-    for (const [address, path] of [
-      [node.restAddress, '/v1/keys/k'],
-      [node.metricsAddress, '/metrics'],
-    ]) {
-      expect(await statusOf(address, 'GET', path, { host: 'other.example' })).toBe(403);
-      expect(await statusOf(address, 'GET', path, { host: 'cache.example:443' })).toBe(200);
+  it('checks the Host header only where a page could gain something', async () => {
+    const status = (path, headers, address = node.restAddress) =>
+      statusOf(address, 'GET', path, { host: 'other.example', ...headers });
+    expect(await status('/v1/keys/k', page)).toBe(403);
+    expect(await status('/v1/keys/k?/metrics', page)).toBe(403);
+    expect(await status('/v1/keys/k', { ...page, authorization: 'Bearer guessed' })).toBe(401);
+    expect(await status('/v1/keys/k', { ...page, host: 'cache.example:443' })).toBe(200);
+    expect(await status('/v1/keys/k', { 'user-agent': 'curl/8' })).toBe(200);
+    for (const path of ['/metrics', '/readyz?verbose', '/livez']) {
+      expect(await status(path, page, node.metricsAddress)).toBe(200);
     }
   });
 
@@ -102,12 +107,17 @@ describe('BrowserGuard', () => {
   // or --insecure does.
   it.each([
     ['POST', {}, true, true],
-    ['POST', { host: '[::1]:8080' }, true, true],
-    ['POST', { host: 'app.LOCALHOST' }, true, true],
-    ['POST', { host: 'upstream' }, true, true],
-    ['GET', { host: 'host.docker.internal:8080' }, true, true],
-    ['GET', { host: 'localhost.other.example' }, false, true],
-    ['GET', { host: '127.0.0.1.other.example:8080' }, false, true],
+    ['POST', { ...page, host: '[::1]:8080' }, true, true],
+    ['POST', { ...page, host: 'app.LOCALHOST' }, true, true],
+    ['POST', { ...page, host: 'upstream' }, true, true],
+    ['GET', { ...page, host: 'host.docker.internal:8080' }, true, true],
+    ['GET', { ...page, host: 'localhost.other.example' }, false, true],
+    ['GET', { ...page, host: '127.0.0.1.other.example:8080' }, false, true],
+    ['POST', { host: 'other.example', origin: 'http://other.example' }, false, true],
+    ['GET', { host: 'other.example', 'user-agent': 'Mozilla/5.0' }, false, true],
+    ['POST', { host: 'other.example' }, true, true],
+    ['GET', { ...page, host: 'other.example', 'sec-fetch-mode': 'cors' }, true, true],
+    ['GET', { ...page, host: 'other.example', authorization: 'Bearer t' }, true, true],
     ['POST', { origin: 'http://localhost:8080' }, true, true],
     ['POST', { origin: 'http://localhost:5173' }, false, false],
     ['POST', { origin: 'http://localhost:5173', 'sec-fetch-site': 'same-site' }, false, false],
@@ -127,8 +137,8 @@ describe('BrowserGuard', () => {
   });
 
   it('checks Host on an open node once allowed hosts are set', () => {
-    expect(serves(false, 'GET', { host: 'other.example' }, ['cache.example'])).toBe(false);
-    expect(serves(false, 'GET', { host: 'cache.example' }, ['cache.example'])).toBe(true);
+    expect(serves(false, 'GET', { ...page, host: 'other.example' }, ['cache.example'])).toBe(false);
+    expect(serves(false, 'GET', { ...page, host: 'cache.example' }, ['cache.example'])).toBe(true);
   });
 });
 
