@@ -340,7 +340,7 @@ export { didYouMean } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
 export { isPrintable, printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodePem, decodeText, lineAt, TextInputError } from './text/text-input.js';
-export { checkJson, checkYamlDepth, yamlError } from './text/text-syntax.js';
+export { checkJson, checkYamlDepth, decodeYaml, yamlError } from './text/text-syntax.js';
 export type {
   BatchEnvelope,
   ClientHello,

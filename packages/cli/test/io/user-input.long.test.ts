@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect } from '@cashe/client';
 import { startNode } from '@cashe/server';
 import type { RunningNode } from '@cashe/server/config';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -48,6 +49,22 @@ describe('encodings', () => {
     expect((await cashe(['has', 'town'])).code).toBe(1);
     expect((await cashe(['set-many'], { stdin: utf16(json) })).code).toBe(0);
     expect((await cashe(['get-many', 'town'])).out).toBe('town "Köln"\n');
+  });
+
+  it('accepts Latin-1 in the comments of a YAML file, and nowhere else', async () => {
+    const latin1 = (text) => file('latin1.yaml', Buffer.from(text, 'latin1'));
+    const print = (text) => local(['config', 'print', `--config=${latin1(text)}`]);
+    const commented = await print('\xef\xbb\xbf# Köln\rnode: # für\r\n  zone: \xc3\xa9 # é\n');
+    expect(commented).toMatchObject({ code: 0, out: expect.stringContaining('zone: é') });
+    for (const value of ['"a # é"', 'a#é', '|\n    # é']) {
+      const { code, err } = await print(`# ö\nnode:\n  zone: ${value}\n`);
+      expect([code, err]).toEqual([2, expect.stringMatching(/[34]\b.*Latin-1/)]);
+    }
+    const nodes = `cluster: { genesis: [{ client: "${node.clientAddress}" }] } # Köln\n`;
+    await (await connect({ config: latin1(nodes) })).close();
+    expect((await cashe(['access', 'set', latin1('roles: [] # später\n')])).err).not.toMatch(
+      /Latin/,
+    );
   });
 
   it('stores the standard input of set byte for byte', async () => {
@@ -135,6 +152,15 @@ describe('multi-key commands', () => {
 });
 
 describe('output', () => {
+  it('lists keys into a pipe as they are, unless one would forge a line', async () => {
+    const keys = ['p\ta', 'p\x1bb', 'p"\\"'];
+    for (const key of keys) await cashe(['set', key, 'v']);
+    expect((await cashe(['scan', 'p'])).out).toBe(`${keys.join('\n')}\n`);
+    expect((await cashe(['scan', 'p'], { terminal: true })).out).toContain('"p\\ta"\n"p\\u001bb"');
+    for (const key of ['"\\n"', '"\\t"']) await cashe(['set', key, 'v']);
+    expect((await cashe(['scan', '"'])).out).toBe('"\\"\\\\n\\""\n"\\t"\n');
+  });
+
   it('has no control characters and no forged lines', async () => {
     const hostile = 'x\x1b]0;title\x07\x9b2J\u202e\rforged\nline';
     await cashe(['set', hostile, hostile]);

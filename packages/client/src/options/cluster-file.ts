@@ -3,6 +3,7 @@ import {
   checkJson,
   checkYamlDepth,
   decodeText,
+  decodeYaml,
   lineAt,
   TextInputError,
   yamlError,
@@ -16,7 +17,7 @@ import { CasheError } from '../core/index.js';
  */
 export async function endpointsFrom(file: string): Promise<string[]> {
   try {
-    const document = await parseDocument(decodeText(await readFile(file)));
+    const document = await parseDocument(await readFile(file));
     const genesis = member(member(document, 'cluster'), 'genesis');
     const nodes = Object.entries(member(document, 'nodes') ?? {});
     if (genesis === undefined && nodes.length > 0) return nodes.map(minicacheAddress);
@@ -36,8 +37,9 @@ export async function endpointsFrom(file: string): Promise<string[]> {
   }
 }
 
-async function parseDocument(text: string): Promise<unknown> {
+async function parseDocument(bytes: Uint8Array): Promise<unknown> {
   try {
+    const text = decodeText(bytes);
     checkJson(text);
     return JSON.parse(text);
   } catch {
@@ -47,7 +49,7 @@ async function parseDocument(text: string): Promise<unknown> {
       const advice = 'use a JSON file, or keep the package "yaml" out of the bundle';
       throw new Error(`the YAML parser could not be loaded (${String(cause)}): ${advice}`);
     });
-    const source = text.replaceAll(/\r(?!\n)/g, '\n');
+    const source = decodeYaml(bytes, yaml).replaceAll(/\r(?!\n)/g, '\n');
     checkYamlDepth(source, yaml);
     const document = yaml.parseDocument(source, { prettyErrors: false });
     const [error] = document.errors;

@@ -102,7 +102,7 @@ function decodeUtf16(bytes: Uint8Array, isLittleEndian: boolean): string {
   throw new TextInputError(`is truncated or invalid UTF-16; ${advice}`);
 }
 
-function fromCodeUnits(units: Uint8Array | Uint16Array): string {
+export function fromCodeUnits(units: Uint8Array | Uint16Array): string {
   const chunkLength = 8192;
   let text = '';
   for (let at = 0; at < units.length; at += chunkLength) {

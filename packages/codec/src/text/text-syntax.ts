@@ -3,7 +3,7 @@
  * unchanged, because they quote the input, which may hold secrets. Errors from JSON.parse also
  * often lack a position.
  */
-import { lineAt, TextInputError } from './text-input.js';
+import { decodeText, fromCodeUnits, lineAt, TextInputError } from './text-input.js';
 
 /**
  * Maximum nesting depth, far above what real input needs. It bounds the parsers' memory and stack
@@ -17,7 +17,7 @@ export function checkJson(text: string): void {
   new JsonChecker(text).check();
 }
 
-/** The part of the `yaml` package that checkYamlDepth uses; this package cannot import it. */
+/** The part of the `yaml` package that this file uses; this package cannot import it. */
 interface YamlLibrary {
   readonly Lexer: new () => { lex(source: string): Iterable<string> };
   readonly Parser: new () => {
@@ -26,6 +26,32 @@ interface YamlLibrary {
     next(token: string): Iterable<unknown>;
   };
 }
+
+/** Like decodeText, but accepts any 8-bit encoding in YAML comments. */
+export function decodeYaml(bytes: Uint8Array, { Lexer }: Pick<YamlLibrary, 'Lexer'>): string {
+  try {
+    return decodeText(bytes);
+  } catch {
+    // Try again with blank comments, so that an error names a line that matters.
+  }
+  const blanked = Uint8Array.from(bytes);
+  let at = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0;
+  const source = fromCodeUnits(bytes.subarray(at)).replaceAll(/\r(?!\n)/g, '\n');
+  // UTF-16 and binary data are not lexed.
+  if (source.includes('\0')) return decodeText(bytes);
+  let isScalar = false;
+  for (const token of new Lexer().lex(source)) {
+    const isMarker: boolean = !isScalar && LEXER_MARKERS.includes(token);
+    if (!isScalar && token.startsWith('#')) blanked.fill(0x20, at + 1, at + token.length);
+    if (!isMarker) at += token.length;
+    isScalar = isMarker && token === SCALAR_MARKER;
+  }
+  return decodeText(blanked);
+}
+
+/** The lexer announces a scalar with this token. Like its other markers, it is not in the source. */
+const SCALAR_MARKER = '\x1f';
+const LEXER_MARKERS: readonly string[] = ['\x02', '\x18', SCALAR_MARKER];
 
 /** Throws TextInputError at the first level of nesting that is over the limit. */
 export function checkYamlDepth(text: string, { Lexer, Parser }: YamlLibrary): void {

@@ -1,5 +1,6 @@
 /** Reads a configuration file, YAML or JSON, as one source of option values. */
-import { TextInputError } from '@cashe/codec';
+import { decodeYaml, TextInputError } from '@cashe/codec';
+import { Lexer } from 'yaml';
 import { readTextFile } from '../text-file.js';
 import { ConfigError } from './errors.js';
 import { isMinicache, minicacheSource } from './minicache.js';
@@ -22,7 +23,7 @@ export function readConfigFile(file: string): Source {
 
 export function readConfigText(file: string): string {
   try {
-    return readTextFile(file, configBytesMax);
+    return readTextFile(file, configBytesMax, (bytes) => decodeYaml(bytes, { Lexer }));
   } catch (error) {
     if (!(error instanceof TextInputError)) throw error;
     const { line, message } = error;

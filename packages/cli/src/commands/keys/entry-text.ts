@@ -9,11 +9,26 @@ export function keyText(key: string): string {
 }
 
 /**
- * Formats a key as one line. The key is quoted, as a JSON string, only if it has a control
- * character or could be mistaken for a quoted key with escapes.
+ * Formats a key as one line. On a terminal the key is quoted, as a JSON string, if it has a control
+ * character or could be mistaken for a quoted key with escapes. Elsewhere it is written byte for
+ * byte, so that other commands find it, unless it would forge a line.
  */
-export function keyLine(key: string): string {
-  return `${isPrintable(key) && !/^".*\\.*"$/.test(key) ? key : JSON.stringify(key)}\n`;
+export function keyLine(key: string, isTerminal: boolean): string | Uint8Array {
+  if (isTerminal ? !isPrintable(key) || /^".*\\.*"$/.test(key) : forgesLine(key)) {
+    return `${JSON.stringify(key)}\n`;
+  }
+  return isTerminal ? `${key}\n` : Buffer.from(`${key}\n`);
+}
+
+/** Whether the key has a line break, or reads as the quoted form of a key that forges a line. */
+function forgesLine(key: string): boolean {
+  if (/[\n\r\u2028\u2029]/.test(key)) return true;
+  if (!key.startsWith('"')) return false;
+  try {
+    return forgesLine(String(JSON.parse(key)));
+  } catch {
+    return false;
+  }
 }
 
 /**

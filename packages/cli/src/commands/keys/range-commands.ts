@@ -73,7 +73,7 @@ export function rangeActions(open: OpenKv, io: Io) {
         await kv.call(async (cashe) => {
           let left = limit;
           for await (const entry of cashe.scan({ ...range, timeoutMs: options.timeoutMs })) {
-            await io.write(json ? scannedJson(entry) : keyLine(entry.key));
+            await io.write(json ? scannedJson(entry) : keyLine(entry.key, io.stdoutIsTerminal));
             left -= 1;
             if (left === 0 || io.isStdoutClosed) break;
           }
