@@ -41,6 +41,8 @@ export interface TlsBundle extends TlsTexts {
   readonly serialNumber: string;
   /** Subjects of the intermediate CAs in the CA file whose issuer is not in that file. */
   readonly rootlessCas: readonly string[];
+  /** Whether the CA file has a root CA that has not expired. */
+  readonly hasValidRoot: boolean;
   /** undefined if no revocation list file is configured. */
   readonly revocations: RevocationList | undefined;
 }
@@ -89,6 +91,9 @@ export function checkedBundle(
     rootlessCas: authorities
       .filter(({ issuer }) => !authorities.some(({ subject }) => subject === issuer))
       .map(({ subject }) => subject),
+    hasValidRoot: authorities.some(
+      ({ issuer, subject, validTo }) => issuer === subject && nowMs <= Date.parse(validTo),
+    ),
     revocations: revocationsOf(texts.crl, files, [...authorities, ...chain.slice(1)]),
   };
 }

@@ -14,10 +14,20 @@ interface TlsMaterialOptions {
   readonly files: TlsFiles;
   /** The certificate must name this node. */
   readonly nodeId: string;
+  /**
+   * Who verifies certificates against the CA file: other nodes, or only this node, and then of every
+   * client or not of all. Default: `peers`.
+   */
+  readonly verifies?: 'peers' | 'everyClient' | 'optionally';
   readonly log: Logger;
   readonly scheduler: Scheduler;
   /** Interval at which the files are checked for changes. */
   readonly pollMs?: number;
+}
+
+interface LoadedBundle extends TlsBundle {
+  /** Why the node's own chain does not verify against its CA file, if it does not. */
+  readonly chainError: string | undefined;
 }
 
 /**
@@ -35,7 +45,7 @@ export class TlsMaterial {
   readonly #options: TlsMaterialOptions;
   readonly #listeners = new Set<(bundle: TlsBundle) => void>();
   readonly #timers: readonly TimerHandle[];
-  #current: TlsBundle;
+  #current: LoadedBundle;
   /** Fingerprint of the files when they were last loaded successfully. */
   #loadedFingerprint: string;
   /** Fingerprint of the files when loading last failed, to detect a second failure in a row. */
@@ -44,7 +54,11 @@ export class TlsMaterial {
   #isChecking = false;
   #isClosed = false;
 
-  private constructor(options: TlsMaterialOptions, bundle: TlsBundle, loadedFingerprint: string) {
+  private constructor(
+    options: TlsMaterialOptions,
+    bundle: LoadedBundle,
+    loadedFingerprint: string,
+  ) {
     this.#options = options;
     this.#current = bundle;
     this.#loadedFingerprint = loadedFingerprint;
@@ -62,7 +76,7 @@ export class TlsMaterial {
    */
   static async load(options: TlsMaterialOptions): Promise<TlsMaterial> {
     const seen = await fingerprint(options.files);
-    return new TlsMaterial(options, await readBundle(options), seen);
+    return new TlsMaterial(options, await readBundle(options, true), seen);
   }
 
   get current(): TlsBundle {
@@ -110,10 +124,10 @@ export class TlsMaterial {
       this.#forgetError();
       return;
     }
-    let bundle: TlsBundle | undefined;
+    let bundle: LoadedBundle | undefined;
     let problem = '';
     try {
-      bundle = await readBundle(this.#options);
+      bundle = await readBundle(this.#options, this.#current.chainError !== undefined);
     } catch (error) {
       problem = errorText(error);
     }
@@ -124,7 +138,7 @@ export class TlsMaterial {
     else this.#adopt(seen, bundle);
   }
 
-  #adopt(seen: string, bundle: TlsBundle): void {
+  #adopt(seen: string, bundle: LoadedBundle): void {
     this.#loadedFingerprint = seen;
     this.#forgetError();
     const before = this.#current;
@@ -174,11 +188,13 @@ export class TlsMaterial {
   }
 
   /**
-   * Warns of intermediate CAs whose root is missing from the CA file. This is not an error: this
-   * node's own chain has been verified, and those CAs may be unused.
+   * Warns of intermediate CAs whose root is missing from the CA file. This is not an error, because
+   * those CAs may be unused.
    */
   #warnOfRootlessCas(): void {
     const { log, files } = this.#options;
+    const reason = this.#current.chainError;
+    if (reason !== undefined) log.warn('no other node can connect to this node', { reason });
     for (const subject of this.#current.rootlessCas) {
       log.warn('intermediate CA without its root', { file: files.caFile, subject });
     }
@@ -202,8 +218,13 @@ export class TlsMaterial {
   }
 }
 
-/** Reads and validates the certificate files. Rejects with a TlsMaterialError. */
-async function readBundle({ files, nodeId }: TlsMaterialOptions): Promise<TlsBundle> {
+/**
+ * Reads and validates the certificate files. Rejects with a TlsMaterialError. With `isLenient`, a
+ * chain that does not verify is accepted if the node can still serve: it has no peers, and some
+ * client can connect, without a certificate or with one from another CA in the file.
+ */
+async function readBundle(options: TlsMaterialOptions, isLenient: boolean): Promise<LoadedBundle> {
+  const { files, nodeId, verifies = 'peers' } = options;
   const { certFile, keyFile, caFile, crlFile } = files;
   const [cert, key, ca, crl] = await Promise.all([
     readPem(certFile, nodeId),
@@ -212,8 +233,10 @@ async function readBundle({ files, nodeId }: TlsMaterialOptions): Promise<TlsBun
     crlFile === undefined ? undefined : readPem(crlFile),
   ]);
   const bundle = checkedBundle({ cert, key, ca, crl }, files, nodeId, Date.now());
-  await verifyChain(bundle.context, files);
-  return bundle;
+  const chainError = await verifyChain(bundle.context, files);
+  const canServe = verifies === 'optionally' || (verifies === 'everyClient' && bundle.hasValidRoot);
+  if (chainError !== undefined && !(isLenient && canServe)) throw new TlsMaterialError(chainError);
+  return { ...bundle, chainError };
 }
 
 async function readPem(file: string, nodeId?: string): Promise<Buffer> {
@@ -261,9 +284,12 @@ function isSame(one: TlsBundle, other: TlsBundle): boolean {
  *
  * Runs a handshake of the node with itself, in memory. This catches every rule that OpenSSL applies
  * to a chain (trust anchor, validity of each CA, path length, name constraints) without repeating
- * the rules here. Rejects with a TlsMaterialError.
+ * the rules here. Resolves to the reason if the chain is not valid.
  */
-async function verifyChain(secureContext: SecureContext, files: TlsFiles): Promise<void> {
+async function verifyChain(
+  secureContext: SecureContext,
+  files: TlsFiles,
+): Promise<string | undefined> {
   const [serverSide, clientSide] = duplexPair();
   const server = new TLSSocket(serverSide, { isServer: true, secureContext });
   // Skip the host name check: this node cannot know which names clients will use to reach it.
@@ -278,19 +304,20 @@ async function verifyChain(secureContext: SecureContext, files: TlsFiles): Promi
       server.on('error', reject);
       client.on('error', reject).once('secureConnect', resolve);
     });
+    return undefined;
   } catch (error) {
-    throw new TlsMaterialError(chainError(error, files));
+    return chainErrorText(error, files);
   } finally {
     client.destroy();
     server.destroy();
   }
 }
 
-function chainError(error: unknown, { certFile, caFile }: TlsFiles): string {
+function chainErrorText(error: unknown, { certFile, caFile }: TlsFiles): string {
   if (errorCode(error) === 'UNABLE_TO_GET_ISSUER_CERT') {
     return (
       `${caFile} contains the intermediate CA that signed ${certFile}, but not its root CA; ` +
-      'add the root certificate to that file, or every client and peer would be rejected'
+      'add the root certificate to that file, or every certificate from that CA is rejected'
     );
   }
   return `the chain from ${certFile} to the CA in ${caFile} is not valid: ${errorText(error)}`;

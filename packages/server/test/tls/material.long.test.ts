@@ -3,8 +3,10 @@
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect } from '@cashe/client';
 import type { Scheduler } from '@cashe/host';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { startNode } from '../../src/index.js';
 import type { TlsFiles } from '../../src/net/tls-bundle.js';
 import { TlsMaterial } from '../../src/net/tls-material.js';
 import { MemoryLogger, realScheduler, until } from '../rpc/support/nodes.js';
@@ -28,7 +30,7 @@ afterEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-async function load(files: TlsFiles): Promise<TlsMaterial> {
+async function load(files: TlsFiles, verifies?): Promise<TlsMaterial> {
   const scheduler: Scheduler = {
     ...realScheduler,
     every: (ms, run) =>
@@ -37,7 +39,7 @@ async function load(files: TlsFiles): Promise<TlsMaterial> {
         run();
       }),
   };
-  const options = { files, nodeId: 'n1', log, scheduler, pollMs: 5 };
+  const options = { files, nodeId: 'n1', log, scheduler, pollMs: 5, verifies };
   const material = await TlsMaterial.load(options);
   opened.push(material);
   return material;
@@ -159,6 +161,30 @@ describe('certificate files', () => {
     files.replaceCa(intermediate.cert);
     await until(() => material.problem !== undefined, 'the problem');
     expect(material.current).toBe(complete);
+  });
+
+  it('cause a warning instead if the node has no peers and some client can connect', async () => {
+    const intermediate = new TestCa('intermediate', ca);
+    const files = filesOf(intermediate.node('n1'));
+    files.replaceCa(intermediate.cert);
+    const ports = { listen: '127.0.0.1:0', raftListen: '127.0.0.1:0' };
+    const start = (clientAuth, more = {}) => {
+      const { certFile, keyFile, caFile } = files;
+      const tls = { cert: certFile, key: keyFile, ca: caFile, clientAuth };
+      return startNode({ id: 'n1', ...ports, dataDir: join(directory, 'data'), tls, ...more });
+    };
+    await expect(start('require')).rejects.toThrow('but not its root CA');
+    await expect(start('none', { join: '127.0.0.1:1' })).rejects.toThrow('but not its root CA');
+    const node = await start('none');
+    try {
+      await using cashe = await connect({ endpoints: [node.clientAddress], tls: { ca: ca.cert } });
+      expect(await cashe.set('k', 'v', { timeoutMs: 60_000 })).toMatchObject({ applied: true });
+    } finally {
+      await node.stop();
+    }
+    files.replaceCa(intermediate.cert + new TestCa('for clients').cert);
+    await load(files, 'everyClient');
+    expect(logged('no other node can connect')).toEqual([expect.stringContaining('its root CA')]);
   });
 
   it('are rejected at start when the CA has expired', async () => {

@@ -13,13 +13,22 @@ import { Storage, type StorageSizes } from './storage.js';
  * TlsMaterialError if they are unusable.
  */
 export async function loadMaterial(
-  { id, tls }: Pick<NodeOptions, 'id' | 'tls'>,
+  node: Pick<NodeOptions, 'id' | 'tls'> & Partial<NodeOptions>,
   log: Logger,
   pollMs: number | undefined,
 ): Promise<TlsMaterial | undefined> {
+  const { id, tls } = node;
   if (tls === undefined) return undefined;
-  const options = { files: tls, nodeId: id, log, scheduler: realScheduler };
+  const verifies = whomItVerifies(node);
+  const options = { files: tls, nodeId: id, verifies, log, scheduler: realScheduler };
   return TlsMaterial.load(pollMs === undefined ? options : { ...options, pollMs });
+}
+
+function whomItVerifies(node: Partial<NodeOptions>): 'peers' | 'everyClient' | 'optionally' {
+  const { join, founders = [], waitForJoin, tls, http, redis } = node;
+  if (join !== undefined || founders.length > 1 || waitForJoin) return 'peers';
+  const ports = [tls, http?.rest && http, redis?.listen && redis];
+  return ports.some((port) => port && port.clientAuth !== 'require') ? 'optionally' : 'everyClient';
 }
 
 export async function openStorage(
