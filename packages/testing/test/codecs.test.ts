@@ -1,6 +1,6 @@
 // A value is either read back as it was written, or rejected when it is written.
 import { richJsonCodec } from '@cashe/client';
-import { afterAll, describe, expect, it } from '@jest/globals';
+import { afterAll, describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { TestCluster } from '../src/index.js';
 
@@ -41,8 +41,25 @@ describe('the default JSON codec', () => {
   ])('rejects %s', async (name, value, message) => {
     await expect(values.set(name, value)).rejects.toMatchObject(rejection(message));
     await expect(values.setMany([[name, value]])).rejects.toMatchObject(rejection(message));
-    await expect(values.getOrSet(name, () => value)).rejects.toMatchObject(rejection(message));
+    const reported = [];
+    const reporting = cashe.namespace('json', { onNotCached: (error) => reported.push(error) });
+    expect(await reporting.getOrSet(name, () => value)).toBe(value);
+    expect(reported).toMatchObject([rejection(message)]);
     expect(await values.has(name)).toBe(false);
+  });
+
+  it('gives a loaded NaN to all who share the load, not the stale value, and warns once', async () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const options = { ttlMs: 1_000, staleIfErrorMs: 3_600_000, lock: 'cluster' };
+    await values.set('mean', { mean: 1 }, { ttlMs: 600_000 });
+    const load = jest.fn(() => ({ mean: Number.NaN }));
+    for (const loads of [1, 2]) {
+      const got = await Promise.all([1, 2, 3].map(() => values.getOrSet('mean', load, options)));
+      expect(got).toEqual(Array(3).fill({ mean: Number.NaN }));
+      expect(load).toHaveBeenCalledTimes(loads);
+    }
+    expect(warn.mock.calls).toEqual([[expect.stringMatching(/NaN/), { code: 'CASHE_NOT_CACHED' }]]);
+    warn.mockRestore();
   });
 
   it('still stores what JSON represents in its usual way', async () => {

@@ -1,6 +1,7 @@
 import { quoted } from '@cashe/codec';
-import { checkedCodec } from '../codecs/checked-codec.js';
+import { checked, checkedCodec } from '../codecs/checked-codec.js';
 import { jsonCodec } from '../codecs/codecs.js';
+import { LossError } from '../codecs/json-values.js';
 import { CasheError } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
@@ -33,6 +34,7 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import type { OwnWriteSource, WriteListener } from '../recipes/own-writes.js';
+import { NotStorableError } from '../recipes/read-through.js';
 import { undecodablePreviousError } from './conversions.js';
 import { checkedTags, requireEntries, requireIterable } from './set-entries.js';
 import {
@@ -124,6 +126,8 @@ export class Namespace<T, Given = T> {
   readonly #cashe: BytesClient;
   readonly #codec: ValueCodec<T, Given>;
   readonly #ttlMs: number | null | undefined;
+  readonly #schema: NamespaceOptions<T, Given>['schema'];
+  readonly #onNotCached: (error: CasheError) => void;
 
   /** @internal */
   constructor(cashe: BytesClient, name: string, options: NamespaceOptions<T, Given>) {
@@ -134,6 +138,8 @@ export class Namespace<T, Given = T> {
     const { codec = jsonCodec<T & Given>(), schema } = options;
     this.#codec = schema === undefined ? codec : checkedCodec(schema, codec);
     this.#ttlMs = options.ttlMs;
+    this.#schema = schema;
+    this.#onNotCached = options.onNotCached ?? warnOnce();
   }
 
   async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {
@@ -264,7 +270,8 @@ export class Namespace<T, Given = T> {
 
   /**
    * Like `Cashe.getOrSet`. A cached value that cannot be decoded, for example because an older
-   * version of the application wrote it, is deleted and loaded again.
+   * version of the application wrote it, is deleted and loaded again. A loaded value that the codec
+   * would change, such as NaN in JSON, is returned but not cached, and reported to `onNotCached`.
    */
   async getOrSet<R extends Given | undefined>(
     key: string,
@@ -275,19 +282,36 @@ export class Namespace<T, Given = T> {
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
     const encoded = async (): Promise<Loaded> => {
       const value = await load(key);
-      return value === undefined ? undefined : this.#encode(full, value);
+      return value === undefined ? undefined : this.#encodeLoaded(full, value);
     };
     const { ttlMs = this.#ttlMs, tags, ...rest } = asBytes(options, optionTables.getOrSet);
     const loadOptions = { ...rest, ttlMs, tags: tags && this.#tags(tags) };
     const decoded = (bytes: Uint8Array | undefined): T | Extract<R, undefined> =>
       // The bytes are undefined only if `load` returned undefined, in which case R includes it.
       bytes === undefined ? (undefined as Extract<R, undefined>) : this.#decode(full, bytes);
-    const bytes = await this.#cashe.getOrSet(full, encoded, loadOptions);
     try {
-      return decoded(bytes);
-    } catch {
-      await this.#cashe.delete(full);
-      return decoded(await this.#cashe.getOrSet(full, encoded, loadOptions));
+      const bytes = await this.#cashe.getOrSet(full, encoded, loadOptions);
+      try {
+        return decoded(bytes);
+      } catch {
+        await this.#cashe.delete(full);
+        return decoded(await this.#cashe.getOrSet(full, encoded, loadOptions));
+      }
+    } catch (error) {
+      if (!(error instanceof NotStorableError)) throw error;
+      // Without a schema, the codec reads back the type that it is given.
+      const value = error.loaded();
+      return this.#schema === undefined ? (value as T) : checked(this.#schema, value);
+    }
+  }
+
+  #encodeLoaded(key: string, value: Given): string | Uint8Array {
+    try {
+      return this.#encode(key, value);
+    } catch (error) {
+      if (!(error instanceof CasheError && error.cause instanceof LossError)) throw error;
+      this.#onNotCached(error);
+      throw new NotStorableError(error, value);
     }
   }
 
@@ -440,6 +464,17 @@ function returnsPrevious<O extends { readonly returnPrevious?: boolean | undefin
   options: O,
 ): options is O & ReturnPrevious {
   return options?.returnPrevious === true;
+}
+
+/** Reports only the first value, because a loader usually repeats the same mistake on every call. */
+function warnOnce(): (error: CasheError) => void {
+  let hasWarned = false;
+  return ({ message }) => {
+    if (hasWarned) return;
+    hasWarned = true;
+    const text = `getOrSet returned a value without caching it: ${message}`;
+    process.emitWarning(text, { code: 'CASHE_NOT_CACHED' });
+  };
 }
 
 function invalidValueError(what: string, key: string, cause: unknown): CasheError {

@@ -1,4 +1,5 @@
 import type { ValueCodec } from '../options/options.js';
+import { LossError } from './json-values.js';
 import type { StandardIssue, StandardSchema } from './standard-schema.js';
 
 /** Maximum validation issues listed in an error message. The error's `cause` has all of them. */
@@ -37,13 +38,14 @@ function requireReadable(
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     const advice = 'use a codec that keeps its types, such as richJsonCodec()';
-    throw new TypeError(`it could not be read back after encoding (${reason}): ${advice}`, {
+    throw new LossError(`it could not be read back after encoding (${reason}): ${advice}`, {
       cause,
     });
   }
 }
 
-function checked<T>(schema: StandardSchema<unknown, T>, value: unknown): T {
+/** Returns the schema's output for the value. Throws a TypeError if the value is invalid. */
+export function checked<T>(schema: StandardSchema<unknown, T>, value: unknown): T {
   const result = schema['~standard'].validate(value);
   if ('then' in result) {
     // Awaiting the validator would break the guarantee that calls take effect in call order.

@@ -5,6 +5,9 @@ const richTypes: readonly string[] = ['Map', 'Set', 'Uint8Array'];
 /** Types that JSON serializes without loss. A boxed primitive is written as its value. */
 const plainTypes: readonly string[] = ['Object', 'Array', 'String', 'Number', 'Boolean'];
 
+/** A valid value that the codec would not read back unchanged. */
+export class LossError extends TypeError {}
+
 /** The built-in type of an object, such as `Map`. Unlike `instanceof`, it works across realms. */
 export function typeNameOf(value: object): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
@@ -26,7 +29,7 @@ function rejectLosses(this: object, key: string, value: unknown): unknown {
   if (lost === undefined) return value;
   const [what, hint] = lost;
   const place = Array.isArray(this) ? ` at index ${key}` : key === '' ? '' : ` in property ${key}`;
-  throw new TypeError(`JSON cannot represent ${what}${place}: ${hint}`);
+  throw new LossError(`JSON cannot represent ${what}${place}: ${hint}`);
 }
 
 type Loss = readonly [what: string, hint: string];

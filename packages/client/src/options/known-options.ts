@@ -146,6 +146,7 @@ const namespace: OptionRules<NamespaceOptions<unknown>> = {
     hasMethod(Reflect.get(Object(value), '~standard'), 'validate'),
   ),
   ttlMs: ttl,
+  onNotCached: rule('a function', (value) => typeof value === 'function'),
 };
 const entry: OptionRules<SetEntry> = {
   key: payload,

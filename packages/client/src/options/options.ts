@@ -1,6 +1,6 @@
 import type { ValueFormat } from '../api/values.js';
 import type { StandardSchema } from '../codecs/standard-schema.js';
-import type { CoreOptions } from '../core/index.js';
+import type { CasheError, CoreOptions } from '../core/index.js';
 import type { TlsOptions } from '../transport/tls-source.js';
 import type { TokenSource } from '../transport/token.js';
 
@@ -411,6 +411,11 @@ export interface NamespaceOptions<T, Given = T> {
   readonly schema?: StandardSchema<Given, T> | undefined;
   /** The default TTL in ms for writes that do not specify one, as for `set`. */
   readonly ttlMs?: number | null | undefined;
+  /**
+   * Called when `getOrSet` returns a loaded value without caching it, because the codec would change
+   * it. Default: one process warning for the namespace.
+   */
+  readonly onNotCached?: ((error: CasheError) => void) | undefined;
 }
 
 /** The value that a key had before a write. */

@@ -63,6 +63,24 @@ const REPORTED_ERRORS: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'CLOSED',
 ]);
 
+/**
+ * Thrown by a loader whose value is fine but cannot be stored. It carries the value to every caller
+ * that shares the load.
+ */
+export class NotStorableError extends CasheError {
+  readonly #value: unknown;
+
+  constructor({ message, key, cause }: CasheError, value: unknown) {
+    super('INVALID_VALUE', message, { outcome: 'notCommitted', key, cause });
+    this.#value = value;
+  }
+
+  /** A method, so that logging the error does not print the value. */
+  loaded(): unknown {
+    return this.#value;
+  }
+}
+
 export class ReadThrough {
   readonly #cache: Cache;
   readonly #time: Time;
@@ -114,7 +132,8 @@ export class ReadThrough {
     try {
       return await this.#waitFor(limits, key, flight);
     } catch (error) {
-      if (entry !== undefined && isServed(onErrorMs)) return entry.value;
+      const hasFailed = !(error instanceof NotStorableError);
+      if (hasFailed && entry !== undefined && isServed(onErrorMs)) return entry.value;
       throw error;
     }
   }
