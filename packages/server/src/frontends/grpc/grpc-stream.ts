@@ -1,7 +1,7 @@
 /**
  * The response side of a gRPC call that is served directly on its HTTP/2 stream, without grpc-js.
  */
-import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { constants, type ServerHttp2Stream } from 'node:http2';
 import { type StatusObject, status } from '@grpc/grpc-js';
 import type { ResponseStream } from '../shared/call-output.js';
 
@@ -12,10 +12,6 @@ const head = {
 };
 const headOptions = { waitForTrailers: true, sendDate: false };
 const okTrailers = { 'grpc-status': status.OK };
-
-export function isGrpc(headers: IncomingHttpHeaders): boolean {
-  return headers['content-type']?.startsWith('application/grpc') === true;
-}
 
 export function responseStreamOf(
   stream: ServerHttp2Stream | undefined,

@@ -22,7 +22,7 @@ import { BatchObserver } from '../shared/batch-observer.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { mayBeOldClient } from '../shared/old-clients.js';
 import { SessionStream } from '../shared/session-stream.js';
-import { fail, isGrpc } from './grpc-stream.js';
+import { fail } from './grpc-stream.js';
 import type { GrpcLimits } from './limits.js';
 import { GrpcSessionSink } from './session-sink.js';
 import { toStatus } from './status.js';
@@ -69,7 +69,7 @@ export class SessionService {
   /** Returns false, leaving the stream untouched, unless it is a Session call. */
   serve(http2: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
     const connection = http2.session;
-    if (headers[':path'] !== sessionPath || !isGrpc(headers) || !connection) return false;
+    if (headers[':path'] !== sessionPath || !connection) return false;
     const { dispatcher, originOf, server } = this.#options;
     const { authenticator, reporters } = dispatcher;
     countStream(server, http2);

@@ -12,7 +12,7 @@ import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
 import type { Authenticator } from '../shared/authenticate.js';
 import { refused } from '../shared/failure.js';
-import { fail, isGrpc, responseStreamOf, succeed } from './grpc-stream.js';
+import { fail, responseStreamOf, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 import type { CallHead, ServeBytes } from './unary-methods.js';
 
@@ -26,6 +26,9 @@ interface UnaryStreamsOptions {
   readonly log: Logger;
 }
 
+/** The longest delay that a timer takes. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
 export class UnaryStreams {
   readonly #options: UnaryStreamsOptions;
 
@@ -38,14 +41,24 @@ export class UnaryStreams {
     const { server, methods, messageBytesMax, log } = this.#options;
     const method = methods.get(String(headers[':path']));
     const timeoutMs = timeoutOf(headers);
-    if (method === undefined || timeoutMs === undefined || !isGrpc(headers)) return false;
+    if (method === undefined || timeoutMs === undefined) return false;
     if (!countStream(server, stream)) return false;
     const deadlineMs = performance.now() + timeoutMs;
     const request = new RequestBytes(messageBytesMax);
+    let timer: NodeJS.Timeout | undefined;
+    // From the end of the request on, the handler enforces the deadline.
+    if (timeoutMs <= TIMER_MS_MAX) {
+      timer = setTimeout(() => {
+        request.reject();
+        fail(stream, notReceivedInTime);
+      }, timeoutMs);
+      stream.once('close', () => clearTimeout(timer));
+    }
     stream.on('data', (chunk: Buffer) => {
       if (!request.take(chunk)) fail(stream, tooLarge(messageBytesMax));
     });
     stream.once('end', () => {
+      clearTimeout(timer);
       const message = request.message();
       if (message === undefined) {
         fail(stream, notOneMessage);
@@ -110,9 +123,13 @@ class RequestBytes {
     const isTooLong =
       !hadPrefix && this.#bytes >= prefixBytes && this.#announced() > this.#bytesMax;
     if (!isTooLong && this.#bytes <= this.#bytesMax) return true;
+    this.reject();
+    return false;
+  }
+
+  reject(): void {
     this.#isRejected = true;
     this.#chunks.length = 0;
-    return false;
   }
 
   /** Returns undefined unless the request is exactly one uncompressed message. */
@@ -139,6 +156,12 @@ class RequestBytes {
 
 const tooLarge = (bytesMax: number): StatusObject =>
   toStatus(refused('RESOURCE_EXHAUSTED', `the message exceeds ${bytesMax} bytes`).failure);
+
+const notReceivedInTime: StatusObject = toStatus({
+  code: 'DEADLINE_EXCEEDED',
+  outcome: 'notCommitted',
+  message: 'the deadline passed before the whole request had arrived',
+});
 
 const notOneMessage: StatusObject = {
   code: status.UNIMPLEMENTED,

@@ -3,6 +3,7 @@ import {
   constants,
   type Http2Server,
   type IncomingHttpHeaders,
+  type OutgoingHttpHeaders,
   type ServerHttp2Stream,
 } from 'node:http2';
 import { Readable } from 'node:stream';
@@ -49,11 +50,13 @@ export function serveLiveStreams(
       return;
     }
     if (!take(stream, headers[':path'])) return;
-    if (headers[':method'] === 'HEAD') {
-      // Node allows no body or trailers in the response to HEAD, so it cannot carry a gRPC status.
-      stream.on('error', () => undefined);
-      stream.respond({ ':status': 405, allow: 'POST' }, { endStream: true });
-      stream.close(constants.NGHTTP2_NO_ERROR);
+    if (headers[':method'] !== 'POST') {
+      reject(stream, { ':status': 405, allow: 'POST' });
+      return;
+    }
+    const contentType = headers['content-type'] ?? '';
+    if (contentType !== 'application/grpc' && !protobufType.test(contentType)) {
+      reject(stream, { ':status': 415, accept: 'application/grpc+proto' });
       return;
     }
     const encoding = headers['grpc-encoding'];
@@ -72,6 +75,8 @@ export function serveLiveStreams(
   });
 }
 
+/** Some protobuf libraries name themselves in the subtype, as in `application/grpc+vtproto`. */
+const protobufType = /^application\/grpc(\+\w*proto(buf)?\d?)?\s*(;|$)/;
 const IDENTITY = 'identity';
 const SHOWN_MAX = 32;
 
@@ -88,7 +93,6 @@ function advertiseEncodings(stream: ServerHttp2Stream): void {
  * and then expand in memory, before the client is authenticated.
  */
 function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
-  stream.on('error', () => undefined); // Client-caused; the stream is ending anyway.
   const message = `compressed messages are not supported (got ${encoding.slice(0, SHOWN_MAX)})`;
   const head = { ':status': 200, 'content-type': 'application/grpc' };
   const trailers = {
@@ -97,7 +101,12 @@ function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
     'grpc-accept-encoding': IDENTITY,
     'cashe-outcome': 'not_committed',
   };
-  stream.respond({ ...head, ...trailers }, { endStream: true });
+  reject(stream, { ...head, ...trailers });
+}
+
+function reject(stream: ServerHttp2Stream, response: OutgoingHttpHeaders): void {
+  stream.on('error', () => undefined); // Client-caused; the stream is ending anyway.
+  stream.respond(response, { endStream: true });
   // Ask the client to stop sending the request.
   stream.close(constants.NGHTTP2_NO_ERROR);
 }

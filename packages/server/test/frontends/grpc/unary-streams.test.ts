@@ -73,6 +73,30 @@ describe('a unary call', () => {
     expect(Buffer.from(GetResponse.decode(body.subarray(5)).value).toString()).toBe('v');
   });
 
+  it('ends at its deadline while the request is incomplete', async () => {
+    const stream = open('Set', { 'grpc-timeout': '20m' });
+    stream.write(framed(set));
+    const [headers] = await once(stream.resume(), 'response');
+    expect(headers).toMatchObject({ 'grpc-status': '4', 'cashe-outcome': 'not_committed' });
+    stream.end();
+    await once(stream, 'close');
+    expect(fixture.calls.stored.size).toBe(0);
+  });
+
+  it.each([
+    [{ ':method': 'PUT' }, 405],
+    [{ 'content-type': 'application/grpc+json' }, 415],
+    [{ 'content-type': 'application/grpc-web+proto' }, 415],
+    [{ 'content-type': 'application/grpc+proto; charset=utf-8' }, 200],
+  ])('with %j gets HTTP status %d, like a stream', async (headers, code) => {
+    for (const method of ['Session', 'Watch', 'Set']) {
+      const stream = open(method, headers).on('error', () => undefined);
+      stream.end(framed(set));
+      expect((await once(stream.resume(), 'response'))[0][':status']).toBe(code);
+    }
+    expect(fixture.calls.stored.size).toBe(code === 200 ? 1 : 0);
+  });
+
   it('is rejected unless it has exactly one message', async () => {
     const bodies = [
       Buffer.alloc(0),
