@@ -26,6 +26,7 @@ export interface NodeOverview {
   readonly leaving: boolean;
   readonly reachable: boolean;
   readonly ready: boolean;
+  readonly outdated: boolean;
   readonly voter: boolean;
   readonly leads: readonly number[];
   readonly lag_entries: number;

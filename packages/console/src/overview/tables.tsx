@@ -22,6 +22,7 @@ function ActionButton(props: { verb: string; target: string; onClick(): void }):
 function statusOf(node: NodeOverview): VNode {
   if (!node.reachable) return <Badge tone="bad">Unreachable</Badge>;
   if (node.leaving) return <Badge tone="warn">Draining</Badge>;
+  if (node.outdated) return <Badge tone="warn">Older release</Badge>;
   if (!node.ready) return <Badge tone="warn">Not ready</Badge>;
   return node.cordoned ? <Badge tone="warn">Cordoned</Badge> : <Badge tone="good">Ready</Badge>;
 }
@@ -34,7 +35,11 @@ function roleOf({ leads, voter }: NodeOverview, groupCount: number): VNode | str
 }
 
 function measure(title: string, text: (node: NodeOverview) => string): Column<NodeOverview> {
-  return { title, class: 'number', cell: (node) => (node.reachable ? text(node) : '–') };
+  return {
+    title,
+    class: 'number',
+    cell: (node) => (node.reachable && !node.outdated ? text(node) : '–'),
+  };
 }
 
 export function Nodes({ overview, act }: TableProps): VNode {

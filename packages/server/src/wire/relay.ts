@@ -17,6 +17,8 @@ export interface RelaySink {
   write(response: NonNullable<RelayResponse['response']>, written: () => void): void;
   /** Ends the call, with a status if it failed. */
   end(failure?: Partial<StatusObject>): void;
+  /** Called before `end` if the member's release does not know the call. */
+  unsupported?(): void;
   /** Calls the listener once the call is over for any reason; at once if it already is. */
   onClosed(listener: () => void): void;
 }

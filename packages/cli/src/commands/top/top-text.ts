@@ -104,6 +104,7 @@ function nodeRow(node: NodeOverview, groupCount: number): string[] {
   if (node.leaving) status = 'draining';
   let role = node.voter ? 'follower' : 'learner';
   if (leads.length > 0) role = groupCount === 1 ? 'leader' : `leads ${leads.length}`;
+  if (node.outdated) return [nodeId, 'older release', role, '', '', '', '', clientAddress];
   const load = [count(node.lagEntries), count(node.opsPerSecond)];
   const memory = [sizeText(node.bytes), sizeText(node.residentBytes)];
   return [nodeId, status, role, ...load, ...memory, clientAddress];

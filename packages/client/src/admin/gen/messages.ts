@@ -404,6 +404,11 @@ export interface NodeOverview {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
+  /**
+   * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
+   * is false.
+   */
+  outdated: boolean;
 }
 
 /** ShardOverview describes one group. */

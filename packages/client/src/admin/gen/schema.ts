@@ -133,6 +133,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":14,"name":"opsPerSecond","kind":"uint64"},
     {"number":15,"name":"version","kind":"string"},
     {"number":16,"name":"uptimeMs","kind":"uint64"},
+    {"number":17,"name":"outdated","kind":"bool"},
   ],
   ShardOverview: [
     {"number":1,"name":"group","kind":"uint32"},

@@ -74,6 +74,7 @@ const node = record('NodeOverview', {
   ops_per_second: integer(),
   version: text(),
   uptime_ms: integer(),
+  outdated: flag('It responds, but its release is too old to report. Its measurements are 0.'),
 });
 
 const replica = {

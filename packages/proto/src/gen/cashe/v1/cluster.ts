@@ -1301,6 +1301,11 @@ export interface NodeOverview {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
+  /**
+   * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
+   * is false.
+   */
+  outdated: boolean;
 }
 
 /** ShardOverview describes one group. */
@@ -8456,6 +8461,7 @@ function createBaseNodeOverview(): NodeOverview {
     opsPerSecond: 0,
     version: "",
     uptimeMs: 0,
+    outdated: false,
   };
 }
 
@@ -8512,6 +8518,9 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     }
     if (message.uptimeMs !== 0) {
       writer.uint32(128).uint64(message.uptimeMs);
+    }
+    if (message.outdated !== false) {
+      writer.uint32(136).bool(message.outdated);
     }
     return writer;
   },
@@ -8667,6 +8676,14 @@ export const NodeOverview: MessageFns<NodeOverview> = {
             message.uptimeMs = longToNumber(reader.uint64());
             continue;
           }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.outdated = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8721,6 +8738,7 @@ export const NodeOverview: MessageFns<NodeOverview> = {
         : isSet(object.uptime_ms)
         ? globalThis.Number(object.uptime_ms)
         : 0,
+      outdated: isSet(object.outdated) ? globalThis.Boolean(object.outdated) : false,
     };
   },
 
@@ -8774,6 +8792,9 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     if (message.uptimeMs !== 0) {
       obj.uptimeMs = Math.round(message.uptimeMs);
     }
+    if (message.outdated !== false) {
+      obj.outdated = message.outdated;
+    }
     return obj;
   },
 
@@ -8798,6 +8819,7 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     message.opsPerSecond = object.opsPerSecond ?? 0;
     message.version = object.version ?? "";
     message.uptimeMs = object.uptimeMs ?? 0;
+    message.outdated = object.outdated ?? false;
     return message;
   },
 };

@@ -35,15 +35,17 @@ export class Overview {
       const allowed = `at most ${HISTORY_SECONDS_MAX} are kept`;
       throw invalidArgument(`history_seconds is ${request.historySeconds}; ${allowed}`);
     }
-    const layout = { ...calls.topology(), members };
+    const topology = calls.topology();
     const listing = new Promise<AdminResponse>((resolve) => {
       calls.admin({ kind: 'listMembers' }, origin, MOVES_MS, resolve);
     });
+    const outdated = new Set<string>();
     const reports = members.map(async ({ nodeId: id }) => {
       const report =
-        id === nodeId ? this.report(origin, request) : this.#fetch(id, origin, request);
+        id === nodeId ? this.report(origin, request) : this.#fetch(id, origin, request, outdated);
       return [id, await report] as const;
     });
+    const layout = { ...topology, members, outdated };
     const summary = summarize(layout, new Map(await Promise.all(reports)), settings);
     if (members.length === 0) summary.problems.push(`Node ${nodeId} waits for ${waitingFor}.`);
     const listed = await listing;
@@ -58,11 +60,12 @@ export class Overview {
     };
   }
 
-  /** Resolves to undefined if the member does not report in time. */
+  /** Resolves to undefined if the member does not report in time, or is `outdated`. */
   #fetch(
     nodeId: string,
     origin: Origin,
     value: GetOverviewRequest,
+    outdated: Set<string>,
   ): Promise<NodeReport | undefined> {
     return new Promise((resolve) => {
       let cancel = (): void => undefined;
@@ -75,6 +78,7 @@ export class Overview {
           if (response.$case === 'report') resolve(response.value);
           written();
         },
+        unsupported: () => outdated.add(nodeId),
         end: () => {
           clearTimeout(timer);
           resolve(undefined);

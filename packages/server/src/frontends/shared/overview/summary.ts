@@ -18,7 +18,11 @@ import { LISTED_MAX } from './node-report.js';
 type Reports = ReadonlyMap<string, NodeReport | undefined>;
 
 type Summary = Pick<GetOverviewResponse, 'problems' | 'nodes' | 'shards' | 'history' | 'samples'>;
-type Layout = Pick<TopologyView, 'groupCount' | 'members' | 'replicas' | 'slots'>;
+
+interface Layout extends Pick<TopologyView, 'groupCount' | 'members' | 'replicas' | 'slots'> {
+  /** The members that responded, but whose release is too old to report. */
+  readonly outdated: ReadonlySet<string>;
+}
 
 /** The share of its memory limit at which a cache that does not evict is reported as full. */
 const FULL_SHARE = 0.95;
@@ -33,15 +37,15 @@ export function summarize(
   const shards = Array.from({ length: layout.groupCount }, (_, group) =>
     shardOf(group, slots.filter((owner) => owner === group).length, layout, reports),
   );
-  const nodes = layout.members.map((member) => nodeOf(member, reports, shards));
+  const nodes = layout.members.map((member) => nodeOf(member, layout, reports, shards));
   const full = nodes.filter(
     ({ bytes }) => settings?.eviction === 'noeviction' && bytes >= FULL_SHARE * settings.bytesMax,
   );
   const isLosingCollections =
     settings?.eviction === 'lru' && responses.some((report) => report.evictsCollections);
   const problems = [
-    ...outages(shards, reports),
-    ...nodes.flatMap(({ nodeId }) => nodeProblems(nodeId, reports.get(nodeId))),
+    ...outages(shards, nodes),
+    ...nodes.flatMap((node) => nodeProblems(node, reports.get(node.nodeId))),
     ...full.map(({ nodeId }) => `The cache on ${nodeId} is nearly full, and eviction is off.`),
     ...(isLosingCollections ? [EVICTION_WARNING] : []),
   ];
@@ -58,10 +62,12 @@ function shardOf(group: number, slots: number, layout: Layout, reports: Reports)
   const newest = states.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
   const commitIndex = Math.max(0, ...states.map((state) => state.commitIndex));
   const term = Math.max(0, ...states.map((state) => state.term));
-  const leader = places.find(({ nodeId }) => {
+  const reported = places.find(({ nodeId }) => {
     const state = replicaOf(reports.get(nodeId), group);
     return state?.leader === true && state.term === term;
   });
+  // A member that cannot report leads if this node hears from it as the leader.
+  const leader = reported ?? places.find((one) => one.leader && layout.outdated.has(one.nodeId));
   return {
     group,
     slots,
@@ -77,10 +83,16 @@ function shardOf(group: number, slots: number, layout: Layout, reports: Reports)
   };
 }
 
-function nodeOf(member: MemberView, reports: Reports, shards: ShardOverview[]): NodeOverview {
+function nodeOf(
+  member: MemberView,
+  layout: Layout,
+  reports: Reports,
+  shards: ShardOverview[],
+): NodeOverview {
   const { nodeId, clientAddress, zone, cordoned, leaving } = member;
   const report = reports.get(nodeId);
   const places = shards.flatMap(({ replicas }) => replicas.filter((one) => one.nodeId === nodeId));
+  const outdated = layout.outdated.has(nodeId);
   const last = report?.history.at(-1);
   return {
     nodeId,
@@ -88,7 +100,8 @@ function nodeOf(member: MemberView, reports: Reports, shards: ShardOverview[]): 
     zone,
     cordoned,
     leaving,
-    reachable: report !== undefined,
+    reachable: report !== undefined || outdated,
+    outdated,
     ready: report?.problems.length === 0,
     voter: places.some(({ voter }) => voter),
     leads: shards.filter(({ leader }) => leader === nodeId).map(({ group }) => group),
@@ -103,14 +116,15 @@ function nodeOf(member: MemberView, reports: Reports, shards: ShardOverview[]): 
 }
 
 /** Returns one sentence per cause of an outage, naming the Raft groups that it affects. */
-function outages(shards: readonly ShardOverview[], reports: Reports): string[] {
+function outages(shards: readonly ShardOverview[], nodes: readonly NodeOverview[]): string[] {
+  const responding = new Set(nodes.filter((node) => node.reachable).map((node) => node.nodeId));
   const groupsByCause = new Map<string, number[]>();
   for (const { group, leader, replicas, slots } of shards) {
     // A shard that a split has just created has no keys yet.
     if (leader !== '' || (group > 0 && slots === 0)) continue;
     const known = replicas.filter(({ voter }) => voter);
     const voters = (known.length > 0 ? known : replicas).map(({ nodeId }) => nodeId);
-    const missing = voters.filter((nodeId) => reports.get(nodeId) === undefined);
+    const missing = voters.filter((nodeId) => !responding.has(nodeId));
     const effect = slots === 0 ? 'Members and settings cannot be changed' : 'Keys are unavailable';
     const cause =
       missing.length > 0 && 2 * missing.length >= voters.length
@@ -124,7 +138,11 @@ function outages(shards: readonly ShardOverview[], reports: Reports): string[] {
   );
 }
 
-function nodeProblems(nodeId: string, report: NodeReport | undefined): string[] {
+function nodeProblems(
+  { nodeId, outdated }: NodeOverview,
+  report: NodeReport | undefined,
+): string[] {
+  if (outdated) return [];
   if (report === undefined) return [`Node ${nodeId} does not respond.`];
   if (report.problems.length === 0) return [];
   return [`Node ${nodeId} is not ready: ${report.problems.join('; ')}.`];

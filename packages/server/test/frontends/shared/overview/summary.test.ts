@@ -9,6 +9,7 @@ const layout = {
   members: ids.map((nodeId) => ({ nodeId })),
   replicas: ids.map((nodeId) => ({ group: 0, nodeId, role: 'voter' })),
   slots: packSlots(initialSlots(1)),
+  outdated: new Set(),
 };
 const lru = { bytesMax: 100, eviction: 'lru' };
 
@@ -53,6 +54,19 @@ it('warns of evicted collections until the policy is changed', () => {
   const reports = [report({ leader: true }, { evictsCollections: true }), report({}), report({})];
   expect(summaryOf(reports).problems).toEqual([expect.stringContaining('eviction volatile-lru')]);
   expect(summaryOf(reports, { ...lru, eviction: 'volatile-lru' }).problems).toEqual([]);
+});
+
+it('sees no problem in members whose release cannot report', () => {
+  const replicas = layout.replicas.map((place) => ({ ...place, leader: place.nodeId === 'c' }));
+  const mixed = { ...layout, replicas, outdated: new Set(['b', 'c']) };
+  const reports = new Map([['a', report({})]]);
+  const { nodes, problems } = summarize(mixed, reports, lru);
+  expect(problems).toEqual([]);
+  expect(nodes[2]).toMatchObject({ reachable: true, outdated: true, leads: [0] });
+  expect(summarize({ ...mixed, outdated: new Set(['b']) }, reports, lru).problems).toEqual([
+    'Keys are unavailable: no leader yet.',
+    'Node c does not respond.',
+  ]);
 });
 
 it('lines up histories by age, and merges the rates of a key', () => {
