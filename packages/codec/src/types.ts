@@ -315,5 +315,7 @@ export interface GroupLeader {
   readonly term: number;
   readonly nodeId: string;
   readonly clientAddress: string;
+  /** Set in a notice of a pause, which names no leader: how long the node may be silent from now. */
+  readonly pauseMs?: number;
 }
 export type SessionResponse = ServerHello | WriteAnswer | ReadAnswer | SessionAnswer | GroupLeader;

@@ -91,6 +91,8 @@ export class NodeLink {
   /** Numbers the connection attempts, so that events from earlier ones can be ignored. */
   #attempt = 0;
   #receivedMs = 0;
+  /** The end of the pause that the node has announced, during which silence is no failure. */
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #isSilent = false;
   #isSilenceReported = false;
 
@@ -197,7 +199,7 @@ export class NodeLink {
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
     const oldest = this.#inFlight.values().next().value;
-    const since = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs);
+    const since = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs, this.#pausedUntilMs);
     const { silenceMs, silenceMaxMs } = this.#context.options;
     this.#isSilent = oldest !== undefined && nowMs - since >= silenceMs;
     if (!this.#isSilent) return;
@@ -230,7 +232,9 @@ export class NodeLink {
     this.#receivedMs = this.#context.ports.clock.nowMs();
     this.#isSilent = false;
     this.#isSilenceReported = false;
-    this.#take(response, this.#receivedMs);
+    const pauseMs = response.kind === 'leader' ? response.pauseMs : undefined;
+    if (pauseMs === undefined) this.#take(response, this.#receivedMs);
+    else this.#pausedUntilMs = this.#receivedMs + pauseMs;
   }
 
   #take(response: SessionResponse, atMs: number): void {
@@ -335,6 +339,7 @@ export class NodeLink {
     const state = this.#state;
     this.#attempt += 1;
     this.#held = undefined;
+    this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
     this.#isSilent = false;
     this.#isSilenceReported = false;
     if (state.kind === 'backoff' || state.kind === 'connecting') {

@@ -26,6 +26,8 @@ export class Connection {
   #cancelKeepalive: () => void;
   /** Keepalive checks since the outstanding ping was sent, or 0 if no ping is outstanding. */
   #missedChecks = 0;
+  /** Further checks that may be missed, because the node has announced a pause. */
+  #excusedChecks = 0;
 
   constructor(
     endpoint: Endpoint,
@@ -52,6 +54,11 @@ export class Connection {
     this.#cancelKeepalive = time.after(keepaliveMs, () => this.#checkKeepalive());
   }
 
+  expectSilence(ms: number): void {
+    this.#excusedChecks = Math.ceil(ms / keepaliveMs);
+    this.#missedChecks = Math.min(this.#missedChecks, 1);
+  }
+
   close(): void {
     this.#cancelKeepalive();
     this.session.destroy();
@@ -75,7 +82,7 @@ export class Connection {
       });
     }
     this.#missedChecks += 1;
-    if (this.#missedChecks > missedChecksMax) {
+    if (this.#missedChecks > missedChecksMax + this.#excusedChecks) {
       const message = `no response to a ping for ${missedChecksMax * keepaliveMs} ms`;
       this.session.destroy(new Error(message));
     }

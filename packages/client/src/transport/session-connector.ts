@@ -120,7 +120,12 @@ class GrpcLink implements Link {
     this.#peer = peer;
     this.#session = new GrpcCall(connection.session, this.#target(sessionPath), {
       decode: decodeSessionResponse,
-      onMessage: (response) => handler.onMessage(response),
+      onMessage: (response) => {
+        if (response.kind === 'leader' && response.pauseMs !== undefined) {
+          connection.expectSilence(response.pauseMs);
+        }
+        handler.onMessage(response);
+      },
       onDrain: () => {
         this.#isWritable = true;
         handler.onDrain();

@@ -158,6 +158,20 @@ describe('a silent node', () => {
     expect([write, read].map(({ summary }) => summary)).toEqual(['written 2', 'read w']);
   });
 
+  it('keeps its requests until the pause that it has announced is over', () => {
+    harness.start([nodes[0].address, nodes[1].address]);
+    lead(nodes[0], 1);
+    for (const node of nodes) serve(node, new ModelGroup(4));
+    nodes[0].reply({ ...leaderOf(undefined, 0), pauseMs: 3_000 });
+    harness.time.settle();
+    nodes[0].isSilent = true;
+    const read = harness.get('a');
+    harness.time.advance(3_900);
+    expect(read.summary).toBe('pending');
+    harness.time.advance(200);
+    expect(read.summary).not.toBe('pending');
+  });
+
   it('is used again once it responds', () => {
     harness.start([nodes[0].address, nodes[1].address]);
     lead(nodes[0], 1);

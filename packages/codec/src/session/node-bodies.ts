@@ -88,6 +88,7 @@ export function writeGroupLeader(writer: WireWriter, leader: GroupLeader): void 
   writer.uint(2, leader.term);
   writer.string(3, leader.nodeId);
   writer.string(4, leader.clientAddress);
+  if (leader.pauseMs !== undefined) writer.uintAlways(5, leader.pauseMs);
 }
 
 export function readGroupLeader(reader: WireReader): GroupLeader {
@@ -95,14 +96,17 @@ export function readGroupLeader(reader: WireReader): GroupLeader {
   let term = 0;
   let nodeId = '';
   let clientAddress = '';
+  let pauseMs: number | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x08) group = reader.uint32();
+    else if (tag === 0x28) pauseMs = reader.uint32();
     else if (tag === 0x10) term = reader.uint();
     else if (tag === 0x1a) nodeId = reader.string();
     else if (tag === 0x22) clientAddress = reader.string();
     else reader.skip(tag);
   }
   reader.leave(outer);
-  return { kind: 'leader', group, term, nodeId, clientAddress };
+  const leader = { kind: 'leader', group, term, nodeId, clientAddress } as const;
+  return pauseMs === undefined ? leader : { ...leader, pauseMs };
 }

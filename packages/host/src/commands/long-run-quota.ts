@@ -26,6 +26,7 @@ const HASHED_BYTES_MAX = 64 * 1024;
 
 /** A unit, with its client. */
 export interface Claim {
+  readonly origin: Origin;
   readonly client: string;
   /** The same for units of one principal that run the same script, or command on the same key. */
   readonly signature: number;
@@ -38,7 +39,7 @@ export function claimOf(origin: Origin, { commands }: CommandUnit): Claim {
     signature = hashed(hashed(signature, name.toLowerCase()), first);
   }
   const hasScript = commands.some(([name = '']) => commandNamed(name)?.group === 'scripting');
-  return { client: callerName(origin), signature: signature >>> 0 || 1, hasScript };
+  return { origin, client: callerName(origin), signature: signature >>> 0 || 1, hasScript };
 }
 
 /** FNV-1a. */

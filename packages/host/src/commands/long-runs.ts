@@ -6,7 +6,7 @@
 import type { CommandUnit, Origin } from '@cashe/codec';
 import { exceedsTime, LimitError, overTime } from '@cashe/commands';
 import { callerName } from '../access/quotas.js';
-import type { Pause, Pauses } from '../loop/pauses.js';
+import type { LongCommand, Pause, Pauses } from '../loop/pauses.js';
 import type { Clock } from '../ports.js';
 import { type Claim, LongRunQuota } from './long-run-quota.js';
 
@@ -143,8 +143,8 @@ export class LongRuns {
     }
   }
 
-  /** Called after every pause of this node. Returns the unit that ran long in it, if any. */
-  pauseEnded({ reason, durationMs }: Pause): LongRun | undefined {
+  /** Called after every pause of this node. Returns the command that ran long in it, if any. */
+  pauseEnded({ reason, durationMs }: Pause): LongCommand | undefined {
     const run = this.#run;
     if (reason !== 'command' || run === undefined) {
       this.excuse(durationMs);
@@ -160,7 +160,8 @@ export class LongRuns {
       this.quota.overran(claim, durationMs);
       this.#ports.pauses.reportOverrun(claim.signature);
     }
-    return run;
+    const [args = []] = run.unit?.commands ?? [];
+    return { origin: claim.origin, args, hasFinished };
   }
 
   #rest(ranMs: number): void {

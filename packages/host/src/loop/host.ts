@@ -59,6 +59,11 @@ interface HostPorts {
   readonly fatal: (error: Error) => void;
   readonly onLeadership: (replica: ReplicaView, state: SoftState) => void;
   readonly onMembership: (replica: ReplicaView) => void;
+  /** This node has announced a pause of `ms`, or with 0 its end. */
+  readonly onOwnPause: (ms: number) => void;
+  /** A peer's pause has begun or ended. */
+  readonly onPeerPause: () => void;
+  readonly onPaused: (pause: Pause) => void;
   readonly onNotice: (notice: GroupNotice) => void;
   readonly onApplied?: ApplyObserver;
   readonly observer?: HostObserver;
@@ -124,6 +129,7 @@ export class Host {
       peers: ports.peers,
       runIn: (group, work) => this.#replicas.one(group, work),
       onPausedPeers: (peers) => this.#setPaused(peers.flatMap(({ replicas }) => replicas)),
+      onAnnounced: ports.onOwnPause,
       onOverrun: (signature) => this.#longRuns.quota.ban(signature),
       onEnded: (pause) => this.#pauseEnded(pause),
       wake: () => this.wake(),
@@ -281,7 +287,10 @@ export class Host {
 
   #pauseEnded(pause: Pause): void {
     this.commit.excuse(pause.durationMs);
-    this.#longRuns.pauseEnded(pause);
+    const described = { ...pause, command: this.#longRuns.pauseEnded(pause) };
+    this.#ports.observer?.paused(described);
+    this.#ports.activity?.paused(described);
+    this.#ports.onPaused(described);
   }
 
   #setPaused(paused: readonly ReplicaAddress[]): void {
@@ -289,6 +298,7 @@ export class Host {
       const peers = paused.filter((one) => one.group === group);
       raft.setPaused(new Set(peers.map(({ replicaId }) => replicaId)));
     }
+    this.#ports.onPeerPause();
   }
 
   // ---- one loop iteration ----

@@ -31,8 +31,10 @@ export class PausedPeers {
     return this.#paused.has(id);
   }
 
-  hasNode(nodeId: string): boolean {
-    return [...this.#paused.values()].some(({ peer }) => peer.nodeId === nodeId);
+  /** When the node's pause ends at the latest, or -Infinity if it has announced none. */
+  untilMs(nodeId: string): number {
+    const paused = [...this.#paused.values()].find(({ peer }) => peer.nodeId === nodeId);
+    return paused?.untilMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Ignores a node that is not a member. */

@@ -3,6 +3,7 @@
  * announced to all peers, which then do not count this node's silence as a failure. Only liveness
  * depends on a notice: a lost one costs an election. See docs/internals.md#pauses.
  */
+import type { CommandArgs, Origin } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import type { Clock, PauseMessage, PeerIdentity, Transport } from '../ports.js';
 import type { HostConfig } from './host-config.js';
@@ -26,6 +27,15 @@ export interface Pause {
   /** The Unix time at which it began, in ms. */
   readonly wallMs: number;
   readonly durationMs: number;
+  /** The command that ran long in it. For a transaction, its first command. */
+  readonly command?: LongCommand | undefined;
+}
+
+export interface LongCommand {
+  readonly origin: Origin;
+  readonly args: CommandArgs;
+  /** False if it reached a limit and was rolled back. */
+  readonly hasFinished: boolean;
 }
 
 interface PausePorts {
@@ -37,6 +47,8 @@ interface PausePorts {
   peers(): readonly PeerIdentity[];
   /** Runs `work` so that an error in it stops only the group's replica. */
   runIn(group: number, work: () => void): void;
+  /** This node has announced a pause of `ms`, or with 0 its end. */
+  onAnnounced(ms: number): void;
   onPausedPeers(peers: readonly PeerIdentity[]): void;
   /** A command has reached the time limit on a peer. */
   onOverrun(signature: number): void;
@@ -106,9 +118,14 @@ export class Pauses {
     this.#overrun = signature;
   }
 
+  /** The time for which the other node may still be paused, or 0. */
+  pauseLeftMs(nodeId: string): number {
+    return Math.max(0, this.#peers.untilMs(nodeId) - this.#ports.clock.nowMs());
+  }
+
   /** Whether another node has announced a pause that has not ended. */
   isPaused(nodeId: string): boolean {
-    return this.#peers.hasNode(nodeId);
+    return this.pauseLeftMs(nodeId) > 0;
   }
 
   /**
@@ -210,6 +227,7 @@ export class Pauses {
     for (const { replicaId } of others) {
       transport.send(0, { kind: 'pauseNotice', to: replicaId, ...notice });
     }
+    this.#ports.onAnnounced(notice.ms);
     return others.map(({ replicaId }) => replicaId);
   }
 

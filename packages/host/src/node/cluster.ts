@@ -154,6 +154,9 @@ export class Cluster {
       holdSplits: (holds) => ports.calls.holdSplits(holds),
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),
+      onOwnPause: (ms) => ports.calls.silence.setOwn(ms),
+      onPeerPause: () => cluster?.onPeerPause(),
+      onPaused: (pause) => ports.calls.pauseListeners.emit(pause),
       onNotice: (notice) => cluster?.onNotice(notice),
       onTick: () => cluster?.onTick(),
       onTurn: () => cluster?.onTurn() === true,
@@ -175,6 +178,7 @@ export class Cluster {
         return groupCount();
       },
       replicas: this.host.replicas,
+      pauses: this.host.pauses,
       admin: this.#admin,
       guard: this.#meta().access,
       transport,
@@ -401,6 +405,11 @@ export class Cluster {
     this.#ports.transport.setPeers(this.#peers.others());
     this.#admin.checkWaits();
     this.#ports.calls.topologyListeners.emit(undefined);
+  }
+
+  onPeerPause(): void {
+    const leftMs = this.leaders().map(({ nodeId }) => this.host.pauses.pauseLeftMs(nodeId));
+    this.#ports.calls.silence.setLeaders(Math.max(0, ...leftMs));
   }
 
   onPeerHello(peer: PeerIntroduction): void {

@@ -26,6 +26,7 @@ import type { StoreStats } from '@cashe/store';
 import type { AccessRejection } from '../access/access-guard.js';
 import type { Changes } from '../access/audited-changes.js';
 import type { KeyFeed } from '../commands/key-feed.js';
+import type { Pause, PauseRequest } from '../loop/pauses.js';
 import type {
   AdminCall,
   AdminResponse,
@@ -193,6 +194,18 @@ export interface Calls {
   topology(): TopologyView;
   /** Whether at least one local replica has heard from its leader within the election timeout. */
   serving(): boolean;
+  /** Announces a pause to all peers, and then runs `work`, which may block the event loop. */
+  pause(request: PauseRequest, work: () => void): void;
+  /** Whether another member has announced a pause, so that its silence is no failure. */
+  isPaused(nodeId: string): boolean;
+  /** The time against which to check deadlines. It stands still during announced pauses. */
+  deadlineClockMs(): number;
+  /** For how long an announced pause may still delay this node's responses, or 0. */
+  silenceLeftMs(): number;
+  /** Subscribes to the beginnings and ends of such delays. Returns an unsubscribe function. */
+  onSilence(listener: (leftMs: number) => void): () => void;
+  /** Subscribes to this node's pauses, as they end. Returns an unsubscribe function. */
+  onPaused(listener: (pause: Pause) => void): () => void;
   /** Subscribes to leader changes. Returns an unsubscribe function. */
   onLeader(listener: (leader: GroupLeader) => void): () => void;
   leaders(): readonly GroupLeader[];

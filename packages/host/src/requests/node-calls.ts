@@ -27,6 +27,7 @@ import { originAt } from '../access/quotas.js';
 import type { Admin } from '../admin/admin.js';
 import { RETRYABLE, retryAdminCall } from '../admin/admin-retry.js';
 import type { KeyFeed } from '../commands/key-feed.js';
+import type { Pause, PauseRequest, Pauses } from '../loop/pauses.js';
 import { outdatedLeader, upgradeFirst } from '../node/version-gate.js';
 import type {
   AdminCall,
@@ -45,6 +46,7 @@ import type { Replica } from '../replica/replica.js';
 import { type BackupResult, openBackup } from '../snapshot/backup.js';
 import { type Lineage, lineageOf } from '../watch/group-lineage.js';
 import type { Calls, HelloView, LocalRead, NodeView, TopologyView } from './calls.js';
+import { ExpectedSilence } from './expected-silence.js';
 import { notServed } from './forward-rejections.js';
 import type { Leaderless } from './leaderless.js';
 import { submitLocalRead } from './local-reads.js';
@@ -77,6 +79,9 @@ export class NodeCalls implements Calls {
   readonly leaderListeners: Listeners<GroupLeader> = new Listeners();
   readonly topologyListeners: Listeners<undefined> = new Listeners();
   readonly servingListeners: Listeners<boolean> = new Listeners();
+  readonly pauseListeners: Listeners<Pause> = new Listeners();
+  readonly silence: ExpectedSilence;
+  readonly #silenceListeners = new Listeners<number>();
   readonly #ports: NodeCallsPorts;
   readonly #quotas = new WeakMap<Replica, GroupQuotas>();
   #cluster: ClusterParts | undefined;
@@ -84,6 +89,7 @@ export class NodeCalls implements Calls {
 
   constructor(ports: NodeCallsPorts) {
     this.#ports = ports;
+    this.silence = new ExpectedSilence(ports.clock, (ms) => this.#silenceListeners.emit(ms));
   }
 
   attach(cluster: ClusterParts): void {
@@ -148,6 +154,25 @@ export class NodeCalls implements Calls {
   }
   leaders(): readonly GroupLeader[] {
     return this.#cluster?.leaders() ?? [];
+  }
+  pause(request: PauseRequest, work: () => void): void {
+    if (this.#cluster === undefined) this.#ports.scheduler.defer(work);
+    else this.#cluster.pauses.run(request, work);
+  }
+  isPaused(nodeId: string): boolean {
+    return this.#cluster?.pauses.isPaused(nodeId) === true;
+  }
+  deadlineClockMs(): number {
+    return this.#cluster?.pauses.deadlineClockMs() ?? this.#ports.clock.nowMs();
+  }
+  silenceLeftMs(): number {
+    return this.silence.leftMs;
+  }
+  onSilence(listener: (leftMs: number) => void): () => void {
+    return this.#silenceListeners.add(listener);
+  }
+  onPaused(listener: (pause: Pause) => void): () => void {
+    return this.pauseListeners.add(listener);
   }
   onLeader(listener: (leader: GroupLeader) => void): () => void {
     return this.leaderListeners.add(listener);
@@ -490,6 +515,7 @@ interface ClusterParts {
   readonly initialGroupCount: number;
   readonly groupCount: number;
   readonly replicas: ReadonlyMap<number, Replica>;
+  readonly pauses: Pauses;
   readonly admin: Admin;
   readonly guard: AccessGuard;
   readonly transport: Transport;

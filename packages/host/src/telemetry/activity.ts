@@ -1,5 +1,6 @@
 /** Receives the traffic that a replica serves, for statistics and sampling. */
 import { Code, type CommandRequest, type DecodedOp } from '@cashe/codec';
+import type { Pause } from '../loop/pauses.js';
 import type { Clock } from '../ports.js';
 
 export interface ActivityObserver {
@@ -12,6 +13,8 @@ export interface ActivityObserver {
    * one.
    */
   evaluated(request: CommandRequest, unitCount: number): void;
+  /** An announced pause of this node has ended. */
+  paused(pause: Pause): void;
 }
 
 /** Returns a callback that reports a successful batch, and then calls `done`. */

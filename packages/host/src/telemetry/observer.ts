@@ -1,5 +1,6 @@
 /** Receives host events for metrics. Called once per batch, block or event, never per op. */
 import type { ReadState, SoftState } from '@cashe/raft';
+import type { Pause } from '../loop/pauses.js';
 
 export interface HostObserver {
   /** A batch was accepted by the replica that serves it. */
@@ -12,6 +13,8 @@ export interface HostObserver {
   blockWritten(ms: number, bytes: number, entryCount: number): void;
   /** A replica's role, term or leader changed. */
   leadership(group: number, state: SoftState): void;
+  /** An announced pause of this node has ended. */
+  paused(pause: Pause): void;
   /** A snapshot was taken and is durable, was sent to a follower, or was installed here. */
   snapshot(kind: SnapshotKind, ms: number, ok: boolean): void;
 }

@@ -231,6 +231,7 @@ export class ForwardConnection {
 
   /** Completes timed-out requests with an unknown outcome. */
   #sweep(): void {
+    if (this.#options.isPaused?.(this.#peer.nodeId) === true) return;
     for (const [number, call] of this.#inFlight) {
       call.sweepsLeft--;
       if (call.sweepsLeft < 0) this.#settle(number, undefined);

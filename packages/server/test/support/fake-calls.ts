@@ -280,6 +280,24 @@ export class FakeCalls implements Calls {
     return () => this.topologyListeners.delete(listener);
   }
 
+  pause(_request: unknown, work: () => void): void {
+    setImmediate(work);
+  }
+  isPaused(): boolean {
+    return false;
+  }
+  deadlineClockMs(): number {
+    return performance.now();
+  }
+  silenceLeftMs(): number {
+    return 0;
+  }
+  onSilence(): () => void {
+    return () => undefined;
+  }
+  onPaused(): () => void {
+    return () => undefined;
+  }
   onServing(listener: (serving: boolean) => void): () => void {
     this.servingListeners.add(listener);
     return () => this.servingListeners.delete(listener);

@@ -172,7 +172,10 @@ export class Pipeline implements Caller {
     this.#sentCount = units.length;
     if (units[0]!.bytes > port.requestBytesMax) {
       this.#finish([encodeError(tooLarge('command', port.requestBytesMax))]);
-    } else if (nowMs > this.deadlineMs) {
+    } else if (
+      nowMs > this.deadlineMs &&
+      port.dispatcher.calls.deadlineClockMs() > this.deadlineMs
+    ) {
       this.#fail(timedOut);
     } else if (this.#mustFanOut || this.#fansOut(units[0]!)) {
       void this.#fanOut(units[0]!);

@@ -65,6 +65,7 @@ export class RedisServer {
     const stops = [
       dispatcher.calls.onTopology(() => this.#refresh()),
       dispatcher.calls.onServing(() => this.#refresh()),
+      dispatcher.calls.onPaused((pause) => this.#port.slowLog.addPause(pause)),
     ];
     this.#unsubscribe = () => {
       for (const stop of stops) stop();

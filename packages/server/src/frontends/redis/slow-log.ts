@@ -1,5 +1,6 @@
 /** The most recent slow requests of one node, for SLOWLOG. */
 import type { Bytes, CommandArgs, Origin } from '@cashe/codec';
+import type { Pause } from '@cashe/host';
 import { detached } from './parser.js';
 
 export interface SlowEntry {
@@ -11,6 +12,7 @@ export interface SlowEntry {
   readonly clientName: Bytes;
 }
 
+const NO_CLIENT: Origin = { principal: '', address: '' };
 const ARGUMENTS_MAX = 32;
 const ARGUMENT_BYTES_MAX = 128;
 
@@ -30,6 +32,16 @@ export class SlowLog {
     if (omitted > 1) args[ARGUMENTS_MAX - 1] = `... (${omitted} more arguments)`;
     const older = this.entries.slice(0, this.#entriesMax - 1);
     this.entries = [{ ...entry, id: this.#nextId++, args }, ...older];
+  }
+
+  /**
+   * Lists a pause as `cashe.pause REASON`, followed by the command that caused it. The requests
+   * that it delayed get entries of their own, which would otherwise look unexplained.
+   */
+  addPause({ command, durationMs, reason, wallMs }: Pause): void {
+    const args = ['cashe.pause', reason].concat(command?.args ?? []);
+    const origin = command?.origin ?? NO_CLIENT;
+    this.add({ wallMs: wallMs + durationMs, durationMs, args, origin, clientName: '' });
   }
 }
 

@@ -120,6 +120,7 @@ export class Dispatcher {
     this.output = new OutputBudget({
       bytesMax: () => options.limits.untakenBytesMax,
       clock: realClock,
+      deadlineClockMs: () => options.calls.deadlineClockMs(),
       scheduler: realScheduler,
     });
     this.#node = { ...options, output: this.output };

@@ -26,6 +26,8 @@ const SWEEP_MS = 250;
 interface OutputBudgetOptions {
   readonly bytesMax: () => number;
   readonly clock: Pick<Clock, 'nowMs'>;
+  /** Judges stalls, so that a pause of the node is not blamed on its clients. */
+  readonly deadlineClockMs?: () => number;
   readonly scheduler: Pick<Scheduler, 'after' | 'defer'>;
 }
 
@@ -99,7 +101,7 @@ export class OutputBudget {
 
   #sweep(): void {
     this.grant();
-    const nowMs = this.options.clock.nowMs();
+    const nowMs = this.options.deadlineClockMs?.() ?? this.options.clock.nowMs();
     const stalled = [...this.holders].filter(
       ({ progressMs, unsentBytes }) =>
         nowMs - progressMs > STALL_MS + unsentBytes / BYTES_PER_MS_MIN && unsentBytes > 0,

@@ -24,7 +24,7 @@ import {
   type ReadResult,
 } from '@cashe/codec';
 import { type Calls, Quotas } from '@cashe/host';
-import { realClock, realRandom, realScheduler } from '../../real-time.js';
+import { realRandom, realScheduler } from '../../real-time.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import { CallError, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
@@ -239,7 +239,8 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
     rejections,
     createCore: (principal) => {
       const connector = connectorFor(principal);
-      const ports = { clock: realClock, scheduler, random: realRandom, connector };
+      const clock = { nowMs: () => calls.deadlineClockMs() };
+      const ports = { clock, scheduler, random: realRandom, connector };
       return createCore(ports, {
         ...coreDefaults,
         endpoints: ['this node'],

@@ -223,8 +223,20 @@ export class SessionStream {
     });
     for (const leader of calls.leaders()) this.#emit(leader);
     if (this.#state !== 'open') return;
-    this.#unsubscribe = calls.onLeader((leader) => this.#emit(leader));
+    const subscriptions = [
+      calls.onLeader((leader) => this.#emit(leader)),
+      calls.onSilence((leftMs) => this.#announcePause(leftMs)),
+    ];
+    this.#unsubscribe = () => {
+      for (const unsubscribe of subscriptions) unsubscribe();
+    };
+    if (calls.silenceLeftMs() > 0) this.#announcePause(calls.silenceLeftMs());
     this.#maybeEnd();
+  }
+
+  /** The notice rides on a leader hint, because older clients reject unknown kinds of messages. */
+  #announcePause(pauseMs: number): void {
+    this.#emit({ kind: 'leader', group: 0, term: 0, nodeId: '', clientAddress: '', pauseMs });
   }
 
   #onBatch(batch: Batch): void {

@@ -13,9 +13,10 @@ import {
   storedKeyOf,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, keysOf } from '@cashe/commands';
-import type { ActivityObserver } from '@cashe/host';
+import type { ActivityObserver, Pause } from '@cashe/host';
 import { HotKeys } from './hot-keys.js';
 import { Latencies } from './latencies.js';
+import { RecentPauses } from './recent-pauses.js';
 import { SlowBatches } from './slow-batches.js';
 
 /** The traffic of one second. */
@@ -38,6 +39,7 @@ const KEYS_PER_SAMPLE_MAX = 8;
 export class Traffic implements ActivityObserver {
   readonly hotKeys: HotKeys = new HotKeys();
   readonly slowBatches: SlowBatches = new SlowBatches();
+  readonly pauses: RecentPauses = new RecentPauses();
   readonly #latencies = new Latencies();
   readonly #ports: TrafficPorts;
   /** The mean number of ops per sample. */
@@ -69,6 +71,10 @@ export class Traffic implements ActivityObserver {
     this.#latencies.add(ms);
     if (ms > this.slowBatches.thresholdMs)
       this.slowBatches.add([request], ms, this.#ports.wallMs());
+  }
+
+  paused(pause: Pause): void {
+    this.pauses.add(pause);
   }
 
   evaluated({ database, units }: CommandRequest, unitCount: number): void {

@@ -1,6 +1,6 @@
 /** Metrics that the node's main loop and the WAL update as events happen, not at scrape time. */
 
-import type { HostObserver, SnapshotKind } from '@cashe/host';
+import type { HostObserver, Pause, SnapshotKind } from '@cashe/host';
 import type { ReadState, SoftState } from '@cashe/raft';
 import type { Counter, Histogram } from 'prom-client';
 import type { CallMetrics } from './call-metrics.js';
@@ -18,6 +18,8 @@ export class HostMetrics implements HostObserver {
   readonly #leaderChanges: Counter;
   readonly #snapshots: Histogram;
   readonly #snapshotFailures: Counter;
+  readonly #pauses: Histogram;
+  readonly #failedCommands: Counter;
   readonly #states = new Map<number, SoftState>();
 
   constructor(instruments: Instruments, calls: CallMetrics) {
@@ -71,6 +73,20 @@ export class HostMetrics implements HostObserver {
       'Snapshots that could not be taken or sent',
       ['kind'],
     );
+    this.#pauses = instruments.histogram(
+      'cashe_pause_duration_seconds',
+      'Announced pauses of this node, in which it served nothing else',
+      { names: ['reason'], buckets: [0.05, 0.1, 0.25, 0.5, 1, 2, 3, 5, 10, 30, 60] },
+    );
+    this.#failedCommands = instruments.counter(
+      'cashe_long_commands_failed_total',
+      'Commands that paused this node and then reached a limit, such as cache.max_command_ms',
+    );
+  }
+
+  paused({ command, durationMs, reason }: Pause): void {
+    this.#pauses.observe({ reason }, durationMs / 1000);
+    if (command?.hasFinished === false) this.#failedCommands.inc();
   }
 
   batch(kind: 'write' | 'read', opCount: number): void {

@@ -126,6 +126,7 @@ export interface NodeOptions {
   readonly port?: number;
   readonly limits?: Partial<TransportLimits>;
   readonly attach?: boolean;
+  readonly isPaused?: (nodeId: string) => boolean;
   readonly peerRoutes?: ReadonlyMap<string, string>;
   /** Returns the TLS material for a node id. */
   readonly tls?: (nodeId: string) => PeerMaterial;
@@ -157,6 +158,7 @@ export class TestNodes {
       tls: options.tls?.(nodeId),
       limits: { ...defaultTransportLimits, ...options.limits },
       peerRoutes: options.peerRoutes ?? new Map(),
+      isPaused: options.isPaused,
       random: () => 0,
     });
     const port = await transport.bind([{ host: '127.0.0.1', port: options.port ?? 0 }]);

@@ -1,0 +1,36 @@
+/** The node's most recent announced pauses. */
+import { commandNamed } from '@cashe/commands';
+import type { Pause } from '@cashe/host';
+
+const PAUSES_MAX = 20;
+const KEPT_MS = 3_600_000;
+
+interface RecentPause {
+  readonly timeMs: number;
+  readonly durationUs: number;
+  readonly reason: string;
+  readonly command: string;
+  readonly failed: boolean;
+}
+
+export class RecentPauses {
+  /** Newest first. */
+  #pauses: readonly RecentPause[] = [];
+
+  add({ command, durationMs, reason, wallMs }: Pause): void {
+    const pause = {
+      timeMs: Math.round(wallMs),
+      durationUs: Math.round(durationMs * 1000),
+      reason,
+      // Only the name of a known command is kept, because every viewer sees it.
+      command: commandNamed(command?.args[0] ?? '')?.name.toUpperCase() ?? '',
+      failed: command?.hasFinished === false,
+    };
+    this.#pauses = [pause, ...this.#pauses.slice(0, PAUSES_MAX - 1)];
+  }
+
+  /** The pauses of the last hour. */
+  all(wallMs: number): readonly RecentPause[] {
+    return this.#pauses.filter(({ timeMs }) => wallMs - timeMs <= KEPT_MS);
+  }
+}
