@@ -30,7 +30,7 @@ const returnTypes = {
 
 const keyName = /^(key\d?|newkey|source|destination|destkey|channel|pattern|script|sha1)$/;
 const numberName = new RegExp(
-  '^(count|index|offset|bit|database|timeout|numkeys|score|(in|de)crement|(milli)?seconds|' +
+  '^(count|index\\d?|longitude|latitude|radius|offset|bit|database|timeout|numkeys|score|(in|de)crement|(milli)?seconds|' +
     '(unix-)?time.*)$',
 );
 
@@ -105,7 +105,8 @@ function traitsOf({ name, access, fansOut, isGlobal, blocking, keys, syntax }) {
   const words = syntax.split(' ');
   const countAt = words.indexOf('numkeys') + 1;
   const hasStreams = words.includes('STREAMS');
-  if (keys.find && countAt === 0 && !hasStreams) {
+  const hasStore = words.includes('[STORE');
+  if (keys.find && countAt === 0 && !hasStreams && !hasStore) {
     throw new Error(`${name}: the positions of its keys cannot be derived from its syntax`);
   }
   const flags = [
@@ -113,6 +114,7 @@ function traitsOf({ name, access, fansOut, isGlobal, blocking, keys, syntax }) {
     fansOut && 'f',
     isGlobal && 'g',
     hasStreams && 's',
+    hasStore && 'd',
     blocking && words[0] === 'timeout' && 't',
     blocking && words.at(-1) === 'timeout' && 'T',
   ];
@@ -136,8 +138,8 @@ function tableSource() {
   );
   return `${header}/**
  * Commands with the same traits. The flags are w (writes), f (fans out), g (covers all shards),
- * s (its keys follow STREAMS), and t or T (blocks, with its timeout first or last). \`countAt\` is
- * the position of the number of further keys, or 0.
+ * s (its keys follow STREAMS), d (a destination may follow STORE), and t or T (blocks, with its
+ * timeout first or last). \`countAt\` is the position of the number of further keys, or 0.
  */
 export const commandTable: readonly (readonly [
   names: string,

@@ -4,6 +4,9 @@ import { collectionCommands } from './collections/index.js';
 import { restoreGroupCommand } from './collections/stream/group-admin.js';
 import { ALL_KEYS, type Command, NO_KEYS, ONE_KEY } from './command.js';
 import { unknownCommand, wrongArity } from './errors.js';
+import { positionCommands } from './geo/positions.js';
+import { geoSearchCommands } from './geo/search.js';
+import { hyperLogLogCommands } from './hyperloglog/index.js';
 import { keyCommands } from './keys/index.js';
 import { scriptCommands } from './scripts/index.js';
 import { serverCommands } from './server/index.js';
@@ -56,6 +59,9 @@ export const commands: readonly Command[] = [
   ...stringCommands,
   ...keyCommands,
   ...collectionCommands,
+  ...hyperLogLogCommands,
+  ...positionCommands,
+  ...geoSearchCommands,
   ...scriptCommands,
   ...serverCommands,
   watchCommand,

@@ -1,5 +1,7 @@
 import { hashes, lists, sets } from './families/collections.js';
+import { geo } from './families/geo.js';
 import { lexicalSets, sortedSets } from './families/sorted-sets.js';
+import { sorting } from './families/sorting.js';
 import { streamGroups } from './families/stream-groups.js';
 import { cappedStreams, streams } from './families/streams.js';
 import { Coverage } from './harness/coverage.js';
@@ -10,7 +12,18 @@ const SEEDS = 24;
 const coverage = new Coverage();
 
 compareWithRedis(
-  [hashes, sets, lists, sortedSets, lexicalSets, streams, cappedStreams, streamGroups],
+  [
+    hashes,
+    sets,
+    lists,
+    sortedSets,
+    lexicalSets,
+    streams,
+    cappedStreams,
+    streamGroups,
+    geo,
+    sorting,
+  ],
   () => new StoreSubject({}, coverage),
   SEEDS,
 );

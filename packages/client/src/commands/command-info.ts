@@ -20,7 +20,10 @@ const infos: ReadonlyMap<string, CommandInfo> = new Map(
       timeoutMsOf: (args) => timeoutMsOf(flags, args),
       keysOf: flags.includes('s')
         ? streamKeys
-        : (args) => [...fixedKeys(args, first, last, step), ...countedKeys(args, countAt)],
+        : (args) => [
+            ...fixedKeys(args, first, last, step),
+            ...(flags.includes('d') ? destinations(args) : countedKeys(args, countAt)),
+          ],
     };
     return names.split(' ').map((name) => [name, info] as const);
   }),
@@ -57,6 +60,11 @@ function fixedKeys(args: CommandArgs, first: number, last: number, step: number)
 function countedKeys(args: CommandArgs, countAt: number): Bytes[] {
   const count = countAt > 0 ? Number(args[countAt]) : 0;
   return count > 0 ? args.slice(countAt + 1, countAt + 1 + count) : [];
+}
+
+/** May also return an argument that only looks like a destination, which does no harm. */
+function destinations(args: CommandArgs): Bytes[] {
+  return args.filter((_, at) => at > 2 && /^store(dist)?$/i.test(args[at - 1]!));
 }
 
 function timeoutMsOf(flags: string, args: CommandArgs): number | undefined {

@@ -3,12 +3,16 @@ import { databaseCommands } from './database.js';
 import { expiryCommands } from './expiry.js';
 import { introspectionCommands } from './introspection.js';
 import { lifecycleCommands } from './lifecycle.js';
+import { sortCommands } from './sort.js';
+import { swapCommand } from './swap.js';
 import { tagCommands } from './tags.js';
 
 export const keyCommands: readonly Command[] = [
   ...lifecycleCommands,
   ...expiryCommands,
   ...databaseCommands,
+  swapCommand,
+  ...sortCommands,
   ...introspectionCommands,
   ...tagCommands,
 ];

@@ -83,8 +83,9 @@ export const bitCommands: readonly Command[] = [
   },
 ];
 
-function offsetOf(text: Bytes): number {
-  const offset = integerOf(text, BAD_OFFSET);
+/** Parses an offset that counts units of `bits`, and returns it in bits. */
+export function offsetOf(text: Bytes, bits: number = 1): number {
+  const offset = integerOf(text, BAD_OFFSET) * bits;
   if (offset < 0 || offset > OFFSET_MAX) throw new CommandError(BAD_OFFSET);
   return offset;
 }

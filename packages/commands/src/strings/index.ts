@@ -1,4 +1,5 @@
 import type { Command } from '../command.js';
+import { bitFieldCommands } from './bitfields.js';
 import { bitCommands } from './bits.js';
 import { counterCommands } from './counters.js';
 import { lcsCommand } from './lcs.js';
@@ -11,4 +12,5 @@ export const stringCommands: readonly Command[] = [
   ...rangeCommands,
   lcsCommand,
   ...bitCommands,
+  ...bitFieldCommands,
 ];

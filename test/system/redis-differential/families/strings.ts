@@ -111,3 +111,59 @@ export const bits: Family = {
     (draw) => ['BITOP', draw.pick('AND', 'or', 'XOR', 'NOT'), draw.key(), keys(draw)],
   ],
 };
+
+function bitFieldOperation(draw: Draw): Generated {
+  const width = draw.pick(1, 4, 8, 13, 32, 53, 63, 64, draw.integer(0, 65));
+  const offset = draw.chance(0.02)
+    ? draw.pick(2 ** 32, `#${2 ** 32}`, '#', '#-1')
+    : draw.pick(draw.integer(0, 40), draw.integer(0, 4000), `#${draw.integer(0, 3)}`);
+  const field = [`${draw.chance(0.02) ? 'I' : draw.pick('i', 'u')}${width}`, offset];
+  // Redis's own check overflows when SET gets a value near the minimum of 64 bits.
+  const value = draw.int64().replace('-922', '-22');
+  return draw.pick<Generated>(
+    ['GET', field],
+    ['set', field, value],
+    ['INCRBY', field, draw.int64()],
+    ['OVERFLOW', draw.pick('WRAP', 'sat', 'FAIL')],
+  );
+}
+
+export const bitFields: Family = {
+  name: 'bit fields',
+  generators: [
+    (draw) => draw.pick(...surroundings)(draw),
+    (draw) => ['BITFIELD', draw.key(), draw.many(0, 4, () => bitFieldOperation(draw))],
+    (draw) => [
+      'BITFIELD',
+      draw.key(),
+      draw.many(1, 30, () => ['SET', 'u7', draw.integer(0, 9999), 99]),
+    ],
+    (draw) => ['BITFIELD', 'a', 'OVERFLOW', draw.pick('SAT', 'FAIL'), bitFieldOperation(draw)],
+    (draw) => ['BITFIELD_RO', draw.key(), draw.many(0, 2, () => bitFieldOperation(draw))],
+  ],
+};
+
+const counter: Generator = (draw) => draw.pick('h', 'i', 'j', draw.key());
+const visitors: Generator = (draw) =>
+  draw.chance(0.9)
+    ? draw.many(0, 4, () => draw.bytes(draw.pick(1, 40)))
+    : draw.many(200, 1200, () => draw.integer(0, 1e6));
+
+export const hyperLogLogs: Family = {
+  name: 'HyperLogLogs',
+  generators: [
+    (draw) => draw.pick(...surroundings)(draw),
+    (draw) => ['PFADD', counter(draw), visitors(draw)],
+    (draw) => ['PFADD', counter(draw), visitors(draw)],
+    (draw) => ['PFCOUNT', draw.many(1, 2, () => counter(draw))],
+    (draw) => ['PFMERGE', draw.many(1, 3, () => counter(draw))],
+    (draw) => [draw.pick('GET', 'GET', 'DEL'), counter(draw)],
+  ],
+  normalizers: {
+    // Redis caches the count in the header.
+    get: (reply) =>
+      typeof reply === 'string' && reply.startsWith('HYLL')
+        ? reply.slice(0, 8) + reply.slice(16)
+        : reply,
+  },
+};

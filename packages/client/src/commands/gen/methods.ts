@@ -176,6 +176,19 @@ export interface CommandMethods<V, R> {
     ...more: Text[]
   ): Promise<number>;
   /**
+   * Reads, sets and increments integers of any width within a string.
+   *
+   * `BITFIELD key [GET type offset | SET type offset value | INCRBY type offset increment |
+   * OVERFLOW WRAP | SAT | FAIL ...]`
+   */
+  bitfield(key: Text, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Reads integers of any width within a string.
+   *
+   * `BITFIELD_RO key [GET type offset ...]`
+   */
+  bitfield_ro(key: Text, ...rest: CommandArgument[]): Promise<R>;
+  /**
    * Deletes keys and returns how many existed.
    *
    * `DEL key [key ...]`
@@ -319,6 +332,25 @@ export interface CommandMethods<V, R> {
    * `FLUSHALL [ASYNC | SYNC]`
    */
   flushall(...rest: CommandArgument[]): Promise<string>;
+  /**
+   * Exchanges the keys of two databases.
+   *
+   * `SWAPDB index1 index2`
+   */
+  swapdb(index1: Numeric, index2: Numeric): Promise<string>;
+  /**
+   * Sorts the items of a list, set or sorted set, and returns or stores them.
+   *
+   * `SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE
+   * destination]`
+   */
+  sort(key: Text, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Sorts the items of a list, set or sorted set, and returns them.
+   *
+   * `SORT_RO key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA]`
+   */
+  sort_ro(key: Text, ...rest: CommandArgument[]): Promise<(V | null)[]>;
   /**
    * Describes how a key is stored.
    *
@@ -1101,6 +1133,123 @@ export interface CommandMethods<V, R> {
    */
   xinfo(
     subcommand: 'STREAM' | 'GROUPS' | 'CONSUMERS' | 'HELP',
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Adds elements to a HyperLogLog, and returns 1 if it changed.
+   *
+   * `PFADD key [element ...]`
+   */
+  pfadd(key: Text, ...more: CommandArgument[]): Promise<number>;
+  /**
+   * Estimates the number of distinct elements in the union of HyperLogLogs.
+   *
+   * `PFCOUNT key [key ...]`
+   */
+  pfcount(key: Text, ...more: Text[]): Promise<number>;
+  /**
+   * Merges HyperLogLogs into the destination.
+   *
+   * `PFMERGE destination [key ...]`
+   */
+  pfmerge(destination: Text, ...more: Text[]): Promise<string>;
+  /**
+   * Adds members to a geospatial index, or moves them.
+   *
+   * `GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]`
+   */
+  geoadd(key: Text, ...rest: CommandArgument[]): Promise<number>;
+  /**
+   * Returns the longitudes and latitudes of members.
+   *
+   * `GEOPOS key [member ...]`
+   */
+  geopos(key: Text, ...more: CommandArgument[]): Promise<R>;
+  /**
+   * Returns the standard geohashes of members.
+   *
+   * `GEOHASH key [member ...]`
+   */
+  geohash(key: Text, ...more: CommandArgument[]): Promise<(V | null)[]>;
+  /**
+   * Returns the distance between two members.
+   *
+   * `GEODIST key member1 member2 [M | KM | FT | MI]`
+   */
+  geodist(
+    key: Text,
+    member1: CommandArgument,
+    member2: CommandArgument,
+    ...rest: CommandArgument[]
+  ): Promise<V | null>;
+  /**
+   * Returns the members within a circle or a box.
+   *
+   * `GEOSEARCH key [FROMMEMBER member | FROMLONLAT longitude latitude] [BYRADIUS radius | BYBOX
+   * width height] M | KM | FT | MI [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST]
+   * [WITHHASH]`
+   */
+  geosearch(key: Text, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Stores the members within a circle or a box, and returns their number.
+   *
+   * `GEOSEARCHSTORE destination source [FROMMEMBER member | FROMLONLAT longitude latitude]
+   * [BYRADIUS radius | BYBOX width height] M | KM | FT | MI [ASC | DESC] [COUNT count [ANY]]
+   * [STOREDIST]`
+   */
+  geosearchstore(destination: Text, source: Text, ...rest: CommandArgument[]): Promise<number>;
+  /**
+   * Returns or stores the members within a radius of a position.
+   *
+   * `GEORADIUS key longitude latitude radius M | KM | FT | MI [ASC | DESC] [COUNT count [ANY]]
+   * [WITHCOORD] [WITHDIST] [WITHHASH] [STORE destination | STOREDIST destination]`
+   */
+  georadius(
+    key: Text,
+    longitude: Numeric,
+    latitude: Numeric,
+    radius: Numeric,
+    option5: 'M' | 'KM' | 'FT' | 'MI',
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Returns the members within a radius of a position.
+   *
+   * `GEORADIUS_RO key longitude latitude radius M | KM | FT | MI [ASC | DESC] [COUNT count [ANY]]
+   * [WITHCOORD] [WITHDIST] [WITHHASH]`
+   */
+  georadius_ro(
+    key: Text,
+    longitude: Numeric,
+    latitude: Numeric,
+    radius: Numeric,
+    option5: 'M' | 'KM' | 'FT' | 'MI',
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Returns or stores the members within a radius of a member.
+   *
+   * `GEORADIUSBYMEMBER key member radius M | KM | FT | MI [ASC | DESC] [COUNT count [ANY]]
+   * [WITHCOORD] [WITHDIST] [WITHHASH] [STORE destination | STOREDIST destination]`
+   */
+  georadiusbymember(
+    key: Text,
+    member: CommandArgument,
+    radius: Numeric,
+    option4: 'M' | 'KM' | 'FT' | 'MI',
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
+   * Returns the members within a radius of a member.
+   *
+   * `GEORADIUSBYMEMBER_RO key member radius M | KM | FT | MI [ASC | DESC] [COUNT count [ANY]]
+   * [WITHCOORD] [WITHDIST] [WITHHASH]`
+   */
+  georadiusbymember_ro(
+    key: Text,
+    member: CommandArgument,
+    radius: Numeric,
+    option4: 'M' | 'KM' | 'FT' | 'MI',
     ...rest: CommandArgument[]
   ): Promise<R>;
   /**

@@ -46,7 +46,12 @@ function newScore(flags: number, given: number, old: number | undefined): number
   return (flags & GT && score <= old) || (flags & LT && score >= old) ? undefined : score;
 }
 
-function add(context: CommandContext, args: CommandArgs, initialFlags: number): Reply {
+/** Runs ZADD with these arguments. */
+export function addMembers(
+  context: CommandContext,
+  args: CommandArgs,
+  initialFlags: number,
+): Reply {
   let flags = initialFlags;
   let first = 2;
   for (; first < args.length; first++) {
@@ -130,7 +135,7 @@ export const sortedSetMemberCommands: readonly Command[] = [
     syntax: 'key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]',
     arity: -4,
     reply: 'any',
-    run: (context, args) => add(context, args, 0),
+    run: (context, args) => addMembers(context, args, 0),
   },
   {
     ...write,
@@ -139,7 +144,7 @@ export const sortedSetMemberCommands: readonly Command[] = [
     syntax: 'key increment member',
     arity: 4,
     reply: 'double',
-    run: (context, args) => add(context, args, INCR),
+    run: (context, args) => addMembers(context, args, INCR),
   },
   {
     ...write,

@@ -15,6 +15,8 @@ const titles = {
   set: 'Set',
   'sorted-set': 'Sorted set',
   stream: 'Stream',
+  hyperloglog: 'HyperLogLog',
+  geo: 'Geospatial',
   transactions: 'Transaction',
   scripting: 'Script',
   pubsub: 'Pub/sub',
