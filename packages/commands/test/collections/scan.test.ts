@@ -32,8 +32,14 @@ describe.each(types)('$scan', ({ scan, add, remove, width, argsOf }) => {
   }
 
   it('returns a small collection in one page, whatever the count', () => {
-    const [cursor, items] = filled(numbered('m', 512)).run(scan, 'k', 0, 'count', 1);
-    expect([cursor, items.length]).toEqual(['0', 512 * width]);
+    const [cursor, items] = filled(numbered('m', 128)).run(scan, 'k', 0, 'count', 1);
+    expect([cursor, items.length]).toEqual(['0', 128 * width]);
+  });
+
+  it('returns a larger collection in pages of the count', () => {
+    const sizes: number[] = [];
+    scanAll(filled(numbered('m', 129)), 50, (names) => sizes.push(names.length));
+    expect(sizes).toEqual([50, 50, 29]);
   });
 
   it('returns each lasting element once while others come and go', () => {

@@ -26,6 +26,7 @@ export interface PortCase {
   readonly load:
     | BenchmarkLoadCase
     | { readonly kind: 'ioredis'; readonly op: 'set' | 'mixed' }
+    | { readonly kind: 'stream'; readonly count?: number }
     | { readonly kind: 'bullmq'; readonly concurrency: number };
 }
 
@@ -117,6 +118,9 @@ const portCases: readonly PortCase[] = [
   },
   { name: 'bullmq-1', group: 'bullmq', load: { kind: 'bullmq', concurrency: 1 } },
   { name: 'bullmq-50', group: 'bullmq', load: { kind: 'bullmq', concurrency: 50 } },
+  { name: 'xadd', group: 'streams', load: { kind: 'stream' } },
+  { name: 'group-1', group: 'streams', versus: 'xadd', load: { kind: 'stream', count: 1 } },
+  { name: 'group-10', group: 'streams', versus: 'xadd', load: { kind: 'stream', count: 10 } },
   { name: 'script', group: 'commands', versus: 'set', load: limiter },
   { name: 'incr', group: 'commands', versus: 'set', load: benchmark(['INCR', 'hot']) },
   { name: 'set', group: 'commands', load: benchmark(set) },

@@ -21,6 +21,7 @@ import { CountedRuns } from './counted-runs.js';
 import { value64 } from './fill.js';
 import { type PortServer, portSystemsOf, startPortServer } from './port-servers.js';
 import { redisBenchmark } from './redis-benchmark.js';
+import { streamLoad } from './streams.js';
 
 const usage = `usage: npm run bench -- redis [options]
 
@@ -31,6 +32,8 @@ Values have 64 bytes. Needs redis-server and redis-benchmark. The groups and the
             set-pipelined, get-pipelined: 50 connections with pipelines of 16
   ioredis   ioredis-writes, ioredis-mixed (90% reads): one connection, 100 concurrent requests
   bullmq    bullmq-1, bullmq-50: jobs added and completed, with that worker concurrency
+  streams   xadd: entries added by 50 connections
+            group-1, group-10: entries read and acknowledged by 50 consumers, with that COUNT
   commands  set, incr (one key), script (a rate limiter): 50 connections
             hset, sadd, zadd, lpush: one key that starts each run with a thousand elements
             hset-million, sadd-million, zadd-million, lpush-million: with a million elements
@@ -109,6 +112,7 @@ class PortBench {
 
   async #loadOf(server: PortServer, load: PortCase['load']): Promise<Load> {
     if (load.kind === 'redis-benchmark') return benchmarkLoad(server, load);
+    if (load.kind === 'stream') return streamLoad(() => server.endpoint(), load.count);
     if (load.kind === 'ioredis') {
       const client = await this.#ioredisOf(server);
       const request = { op: load.op, callers: ioredisCallers, valueBytes: value64.length };

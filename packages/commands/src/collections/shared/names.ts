@@ -42,10 +42,7 @@ export function hashOf(element: Bytes): number {
 /** A name and its stored value. */
 export type Entry = readonly [name: Bytes, value: Bytes];
 
-/**
- * Up to this many elements, a collection is scanned in one page, and replies list it sorted instead
- * of in hash order.
- */
+/** Up to this many elements, replies list a collection sorted instead of in hash order. */
 export const SMALL_SIZE_MAX = 512;
 
 /** Converts the alternating elements and values of `Collection.range` into name-value pairs. */

@@ -4,11 +4,13 @@ import { integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import type { Collection, CommandContext } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { globMatches } from '../../glob.js';
-import { type Entry, HASH_END, hashOf, nameOf, prefixOf, SMALL_SIZE_MAX } from './names.js';
+import { type Entry, HASH_END, hashOf, nameOf, prefixOf } from './names.js';
 
 export const SCAN_SYNTAX = 'key cursor [MATCH pattern] [COUNT count]';
 
 const DEFAULT_COUNT = 10;
+/** As in Redis, COUNT is ignored for a collection of up to this many elements. */
+const UNPAGED_SIZE_MAX = 128;
 /** COUNT is only a hint, so a page ends at these limits instead of exceeding the work budget. */
 const PAGE_ELEMENTS_MAX = 10_000;
 const PAGE_BYTES_MAX = 256 * 1024;
@@ -34,7 +36,7 @@ export function scanReply(
   const size = type === 'zset' ? collection.size / 2 : collection.size;
   if (size === 0) return ['0', []];
   const { count, pattern } = optionsOf(args);
-  const wanted = size <= SMALL_SIZE_MAX ? size : Math.min(count, PAGE_ELEMENTS_MAX);
+  const wanted = size <= UNPAGED_SIZE_MAX ? size : Math.min(count, PAGE_ELEMENTS_MAX);
   const { cursor, entries } = readPage(collection, size, from, wanted);
   const charge = (steps: number): void => context.charge(steps);
   const matching =

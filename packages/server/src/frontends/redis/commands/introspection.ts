@@ -66,6 +66,7 @@ function getKeys({ routes }: Connection, args: CommandArgs): Reply {
     throw new CommandError('ERR Invalid number of arguments specified for command');
   }
   const keys = command === undefined ? [] : keysOf(command, args);
-  if (keys.length === 0) throw new CommandError('ERR The command has no key arguments');
-  return keys;
+  const takesKeys = command?.group === 'scripting' && command.keys.find !== undefined;
+  if (keys.length > 0 || takesKeys) return keys;
+  throw new CommandError('ERR The command has no key arguments');
 }
