@@ -322,6 +322,7 @@ export {
   type ForwardResponse,
   type Origin,
 } from './session/forward.js';
+export { hintBytesMax, readHint, writeHints } from './session/read-keys.js';
 export { parseCounter, telling, writeException } from './session/response-bodies.js';
 export {
   decodeSessionRequest,

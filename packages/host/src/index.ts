@@ -60,6 +60,7 @@ export type {
   TransportHandler,
 } from './ports.js';
 export { bootReplica } from './replica/boot.js';
+export type { ReadIndexRequest, ReadIndexResponse } from './replica/read-index-messages.js';
 export type { ApplyObserver } from './replica/replica-context.js';
 export {
   byNode,

@@ -7,6 +7,7 @@ import type {
   AccessPolicy,
   CloseSession,
   Code,
+  ForwardedWrite,
   OpenSession,
   Origin,
   Outcome,
@@ -16,7 +17,6 @@ import type {
   Settings,
   SettingsChanges,
   WriteAnswer,
-  WriteBatch,
 } from '@cashe/codec';
 import type {
   AppendEntriesRequest,
@@ -26,6 +26,7 @@ import type {
   Message,
   ReplicaId,
 } from '@cashe/raft';
+import type { ReadIndexMessage } from './replica/read-index-messages.js';
 
 /** Monotonic and wall time; `nowMs` never goes back and has sub-millisecond resolution. */
 export interface Clock {
@@ -101,6 +102,7 @@ export type PeerMessage =
   | DigestReport
   | DigestVerdict
   | GroupNotice
+  | ReadIndexMessage
   | PauseMessage;
 
 /**
@@ -276,7 +278,7 @@ export type ForwardingNode = Pick<PeerIntroduction, 'nodeId' | 'nodeUid'>;
 
 /** A call forwarded to the leader. Its `transmission` number is assigned by the forwarding node. */
 export type ForwardedCall =
-  | { readonly kind: 'write'; readonly batch: WriteBatch; readonly origin: Origin }
+  | ForwardedWrite
   | { readonly kind: 'read'; readonly batch: ReadBatch; readonly origin: Origin }
   | { readonly kind: 'open'; readonly open: OpenSession; readonly origin: Origin }
   | { readonly kind: 'close'; readonly close: CloseSession; readonly origin: Origin }

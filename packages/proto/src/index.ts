@@ -82,6 +82,8 @@ export {
   RaftClient,
   type RaftServer,
   RaftService,
+  ReadIndexRequest,
+  ReadIndexResponse,
   RecoveryNotice,
   RelayRequest,
   RelayResponse,

@@ -13,6 +13,7 @@ import type {
   ReplicaId,
   SnapshotMeta,
   StoredEntries,
+  Term,
   TransferResult,
 } from './types.js';
 
@@ -44,6 +45,13 @@ export interface RaftCore {
    * Otherwise the read needs `readIndex`.
    */
   readIndexNow(nowMs: number): ConfirmedIndex | undefined;
+  /**
+   * Follower only: reports that the entry with this index and term is committed. Returns false, and
+   * commits nothing, while the local log lacks that entry.
+   */
+  commitEntry(index: LogIndex, term: Term): boolean;
+  /** Leader only: sends `to` the entries up to `index` without the delay of a spare follower. */
+  replicateNow(to: ReplicaId, index: LogIndex): void;
   /**
    * Makes one attempt to transfer leadership (thesis section 3.10). `transferTarget` is set during
    * the attempt. Proposals are rejected as busy only while `handingOver` is true, which lasts at

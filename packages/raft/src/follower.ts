@@ -15,6 +15,7 @@ import type {
   InstallSnapshotRequest,
   LogIndex,
   ReplicaId,
+  Term,
 } from './types.js';
 
 /**
@@ -83,6 +84,16 @@ export function handleHeartbeat(state: RaftState, message: HeartbeatRequest): vo
     promisedMs: grantLease(state, message.readRound),
     rolledBack: rolledBackFlag(state),
   });
+}
+
+/**
+ * Commits through an entry that is known to be committed, such as a read index. The index alone
+ * would not do, because this log may hold an entry of a deposed leader there. With the same term,
+ * the logs match up to that entry (Raft paper, section 5.3).
+ */
+export function commitEntry({ log, role }: RaftState, index: LogIndex, term: Term): boolean {
+  if (role !== 'leader' && log.termAt(index) === term) log.commitTo(index);
+  return index <= log.commitIndex;
 }
 
 function rolledBackFlag({ lostIndex }: RaftState): true | undefined {

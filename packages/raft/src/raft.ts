@@ -9,6 +9,7 @@ import {
   tickElection,
 } from './election.js';
 import { assert } from './errors.js';
+import { commitEntry } from './follower.js';
 import {
   type Checkpoint,
   checkCheap,
@@ -30,6 +31,7 @@ import {
   reportUnreachable,
 } from './replication.js';
 import { ablePeers, mayVote } from './serving.js';
+import { replicateNow } from './spare-followers.js';
 import { createState, type RaftState } from './state.js';
 import { progressStatus, status } from './status.js';
 import { step } from './step.js';
@@ -111,6 +113,14 @@ export class Raft implements RaftCore {
 
   readIndexNow(nowMs: number): ConfirmedIndex | undefined {
     return readIndexNow(this.#state, nowMs);
+  }
+
+  commitEntry(index: LogIndex, term: Term): boolean {
+    return commitEntry(this.#state, index, term);
+  }
+
+  replicateNow(to: ReplicaId, index: LogIndex): void {
+    replicateNow(this.#state, to, index);
   }
 
   transferLeadership(to: ReplicaId): TransferResult {

@@ -10,6 +10,7 @@
  */
 import type { Progress } from './progress.js';
 import type { RaftState } from './state.js';
+import type { LogIndex, ReplicaId } from './types.js';
 
 /**
  * A follower's entries are not delayed if it lacks more than this many bytes of committed entries.
@@ -25,6 +26,14 @@ export function holdsEntries(state: RaftState, progress: Progress): boolean {
   // become the next leader.
   if (log.configurationIndex > log.commitIndex) return false;
   return log.bytesToCommit(progress.nextIndex - 1, HELD_BYTES_MAX) <= HELD_BYTES_MAX;
+}
+
+/** Ends the delay of a follower whose reads wait for the entries up to `index`. */
+export function replicateNow(state: RaftState, to: ReplicaId, index: LogIndex): void {
+  const progress = state.progress.get(to);
+  if (progress === undefined || !progress.hasHeldEntries || progress.nextIndex > index) return;
+  progress.isSpareForCommits = false;
+  state.replicationDue = true;
 }
 
 /**

@@ -196,3 +196,18 @@ describe('a follower', () => {
     expect(response).toMatchObject({ to: 2, term: 1, readRound: 5 });
   });
 });
+
+describe('a read index on a follower', () => {
+  it("commits only the leader's entry at that index", () => {
+    // This replica led term 1, and appended an entry that no other replica got.
+    const node = leader();
+    node.raft.propose([bytes('lost')]);
+    node.settle();
+    node.step(heartbeat(2));
+    expect(node.raft.commitEntry(2, 2)).toBe(false);
+    expect(node.raft.commitEntry(3, 2)).toBe(false);
+    expect(node.raft.status()).toMatchObject({ role: 'follower', lastIndex: 2, commitIndex: 1 });
+    expect(node.raft.commitEntry(2, 1)).toBe(true);
+    expect(node.raft.status().commitIndex).toBe(2);
+  });
+});

@@ -3,6 +3,7 @@
  * Session stream's message bodies together with the client's identity.
  */
 
+import type { Bytes } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
 import type {
   CloseSession,
@@ -17,6 +18,7 @@ import { decodeOneof, encodeOneof } from '../wire/oneof.js';
 import { utf8Bytes } from '../wire/utf8.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import { WireWriter } from '../wire/wire-writer.js';
+import { hintBytesMax, readHint, writeHints } from './read-keys.js';
 import {
   REQUEST_BASE_BYTES_MAX,
   readCloseSession,
@@ -57,6 +59,8 @@ export interface ForwardedWrite {
   readonly kind: 'write';
   readonly batch: WriteBatch;
   readonly origin: Origin;
+  /** The stored keys that reads on the forwarding node have found and it has not reported yet. */
+  readonly recencyHints?: readonly Bytes[] | undefined;
 }
 export interface ForwardedRead {
   readonly kind: 'read';
@@ -95,19 +99,19 @@ export function encodeForwardRequest(message: ForwardRequest): Uint8Array {
     case 'hello':
       return encodeOpaque(1, message.hello);
     case 'write':
-      return encodeForwarded(2, message.batch.ops.length, message.origin, (writer) => {
+      return encodeForwarded(2, message.batch.ops.length, message, (writer) => {
         writeWriteBatch(writer, message.batch);
       });
     case 'read':
-      return encodeForwarded(3, message.batch.ops.length, message.origin, (writer) => {
+      return encodeForwarded(3, message.batch.ops.length, message, (writer) => {
         writeReadBatch(writer, message.batch);
       });
     case 'open':
-      return encodeForwarded(4, 0, message.origin, (writer) => {
+      return encodeForwarded(4, 0, message, (writer) => {
         writeOpenSession(writer, message.open);
       });
     case 'close':
-      return encodeForwarded(5, 0, message.origin, (writer) => {
+      return encodeForwarded(5, 0, message, (writer) => {
         writeCloseSession(writer, message.close);
       });
     case 'admin':
@@ -142,18 +146,20 @@ function encodeOpaque(field: number, body: Uint8Array): Uint8Array {
 function encodeForwarded(
   field: number,
   opsBytes: number,
-  { principal, address }: Origin,
+  { origin, recencyHints = [] }: Pick<ForwardedWrite, 'origin' | 'recencyHints'>,
   writeBody: (writer: WireWriter) => void,
 ): Uint8Array {
+  const { principal, address } = origin;
   const bodyBytesMax = REQUEST_BASE_BYTES_MAX + opsBytes;
   const originBytesMax = REQUEST_BASE_BYTES_MAX + utf8Bytes(principal) + utf8Bytes(address);
-  const bytesMax = bodyBytesMax + originBytesMax;
+  const bytesMax = bodyBytesMax + originBytesMax + hintBytesMax(recencyHints);
   return encodeOneof(field, bytesMax, principal, (writer) => {
     writer.begin(1, bodyBytesMax);
     writeBody(writer);
     writer.end();
     writer.string(2, principal);
     writer.string(3, address);
+    writeHints(writer, 4, recencyHints);
   });
 }
 
@@ -172,8 +178,9 @@ function readRequestBody(reader: WireReader, tag: number): ForwardRequest | unde
     case 0x0a:
       return { kind: 'hello', hello: reader.view() };
     case 0x12: {
-      const { body, origin } = readForwarded(reader, readWriteBatch);
-      return { kind: 'write', batch: body, origin };
+      const { body: batch, origin, recencyHints } = readForwarded(reader, readWriteBatch);
+      if (recencyHints.length === 0) return { kind: 'write', batch, origin };
+      return { kind: 'write', batch, origin, recencyHints };
     }
     case 0x1a: {
       const { body, origin } = readForwarded(reader, readReadBatch);
@@ -197,19 +204,21 @@ function readRequestBody(reader: WireReader, tag: number): ForwardRequest | unde
 function readForwarded<T>(
   reader: WireReader,
   read: (reader: WireReader) => T,
-): { readonly body: T; readonly origin: Origin } {
+): { readonly body: T; readonly origin: Origin; readonly recencyHints: readonly Bytes[] } {
   let body: T | undefined;
+  const recencyHints: Bytes[] = [];
   let [principal, address] = ['', ''];
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) body = read(reader);
     else if (tag === 0x12) principal = reader.string();
     else if (tag === 0x1a) address = reader.string();
+    else if (tag === 0x22) readHint(reader, recencyHints);
     else reader.skip(tag);
   }
   reader.leave(outer);
   if (body === undefined) throw new CodecError('a forwarded call has no body');
-  return { body, origin: { principal, address } };
+  return { body, origin: { principal, address }, recencyHints };
 }
 
 function readResponseBody(reader: WireReader, tag: number): ForwardResponse | undefined {

@@ -43,11 +43,16 @@ const adminResponse = fc
   .record({ transmission: uint64, message: text })
   .map((fields) => ForwardedAdminAnswer.encode(ForwardedAdminAnswer.fromPartial(fields)).finish());
 const origin = fc.record({ principal: text, address: text });
+const recencyHints = fc.array(
+  fc.uint8Array().map((key) => Buffer.from(key).toString('latin1')),
+  { minLength: 1 },
+);
 const kind = <T extends string>(name: T): fc.Arbitrary<T> => fc.constant(name);
 
 const request: fc.Arbitrary<ForwardRequest> = fc.oneof(
   hello,
   fc.record({ kind: kind('write'), batch: writeBatch, origin }),
+  fc.record({ kind: kind('write'), batch: writeBatch, origin, recencyHints }),
   fc.record({ kind: kind('read'), batch: readBatch, origin }),
   fc.record({ kind: kind('open'), open: openSession, origin }),
   fc.record({ kind: kind('close'), close: closeSession, origin }),
@@ -74,8 +79,10 @@ function generatedRequest(message: ForwardRequest): Uint8Array {
       return encode({ kind: { $case: 'hello', value: PeerHello.decode(message.hello) } });
     case 'admin':
       return encode({ kind: { $case: 'admin', value: ForwardedAdmin.decode(message.admin) } });
-    case 'write':
-      return encode({ kind: asCase(flat(message)) });
+    case 'write': {
+      const hints = message.recencyHints?.map((key) => Buffer.from(key, 'latin1'));
+      return encode({ kind: asCase({ ...flat(message), recencyHints: hints }) });
+    }
     case 'read':
       return encode({ kind: asCase(flat(message)) });
     case 'open':

@@ -55,6 +55,7 @@ export class ReplicaCommands {
   readonly #context: ReplicaContext;
   readonly #watches: WatchRegistry;
   #wallOffsetMs = Number.NEGATIVE_INFINITY;
+  #followsWallOffset = false;
 
   constructor(replica: CommandsOwner, context: ReplicaContext) {
     this.#replica = replica;
@@ -113,7 +114,7 @@ export class ReplicaCommands {
     const environment: Environment = {
       view: store.keyView(clusterTimeMs, hints),
       group,
-      wallOffsetMs: this.#wallOffset(),
+      wallOffsetMs: this.wallOffsetMs(),
       defaultTtlMs,
       valueBytesMax,
       ownsSlot: isSharded ? (slot) => map[slot] === group : undefined,
@@ -177,7 +178,18 @@ export class ReplicaCommands {
     this.keyChanges.listen(this.#notify, false);
   }
 
-  #wallOffset(): number {
+  /**
+   * Adopts the leader's offset, so that an absolute expiry reads the same on every replica.
+   * Undefined returns to this node's own wall clock.
+   */
+  followWallOffset(offsetMs: number | undefined): void {
+    this.#followsWallOffset = offsetMs !== undefined;
+    if (offsetMs !== undefined) this.#wallOffsetMs = offsetMs;
+  }
+
+  /** Unix time minus cluster time. */
+  wallOffsetMs(): number {
+    if (this.#followsWallOffset) return this.#wallOffsetMs;
     const { clock } = this.#context;
     const offsetMs = Math.round(clock.wallMs()) - this.#replica.clusterClock.stamp(clock.nowMs());
     if (Math.abs(offsetMs - this.#wallOffsetMs) > WALL_DRIFT_MS_MAX) this.#wallOffsetMs = offsetMs;

@@ -57,6 +57,7 @@ export function isForCore(
   tickMs: number,
 ): message is Message {
   if (message.kind === 'digestReport' || message.kind === 'digestVerdict') return false;
+  if (message.kind === 'readIndexRequest' || message.kind === 'readIndexResponse') return false;
   if (message.kind !== 'timeoutNowRequest') return true;
   const { clusterTime, term, validTicks } = message;
   return messageDelay.of(clusterTime, term, nowMs) < validTicks * tickMs;

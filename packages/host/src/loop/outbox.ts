@@ -85,8 +85,11 @@ export class Outbox {
         message.clusterTimeTerm = clusterClock.publishedTerm;
         message.clusterTime = clusterClock.published(this.#context.clock.nowMs());
         break;
-      case 'appendEntriesRequest':
       case 'heartbeatRequest':
+        message.servesReadIndex = true;
+        message.clusterTime = clusterClock.published(this.#context.clock.nowMs());
+        break;
+      case 'appendEntriesRequest':
       case 'timeoutNowRequest':
         message.clusterTime = clusterClock.published(this.#context.clock.nowMs());
         break;

@@ -131,7 +131,7 @@ export class LeaderStamp {
 }
 
 /** The most recently read keys that fit in `bytesMax`. Older ones are dropped. */
-function latestWithin(keys: readonly KeySpan[], bytesMax: number): readonly KeySpan[] {
+export function latestWithin(keys: readonly KeySpan[], bytesMax: number): readonly KeySpan[] {
   let bytes = 0;
   for (let i = keys.length - 1; i >= 0; i -= 1) {
     bytes += recencyHintBytesMax(keys[i] as KeySpan);

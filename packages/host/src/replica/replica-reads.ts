@@ -1,21 +1,35 @@
 /**
- * One replica's linearizable reads: obtains a read index for each, and serves it against the
- * applied state. See docs/internals.md#linearizable-reads.
+ * One replica's linearizable reads: obtains a read index for each, from its own Raft core or from
+ * the leader, and serves it against the applied state. See docs/internals.md#linearizable-reads.
  */
-import type { Ready } from '@cashe/raft';
+import { type Bytes, Code, type Origin } from '@cashe/codec';
+import type { HeartbeatRequest, Ready } from '@cashe/raft';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
 import { Pacing } from '../requests/pacing.js';
-import { type PendingRead, ReadQueue, type ReadView } from '../requests/read-queue.js';
+import {
+  type Attempt,
+  NOT_LEADER,
+  type PendingRead,
+  ReadQueue,
+  type ReadView,
+} from '../requests/read-queue.js';
+import type { BarrierDone } from '../requests/reads.js';
+import { FollowerBarrier } from './follower-barrier.js';
+import { ReadIndexClient } from './read-index-client.js';
+import type { ReadIndexRequest, ReadIndexResponse } from './read-index-messages.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 /** Queued reads with this many ops do not wait for earlier ones. */
 const PACED_OPS_MAX = 64;
+/** The client identity under which the node's own read barriers count against quotas. */
+const THIS_NODE: Origin = { principal: '', address: '' };
 
 interface ReadsOwner extends ReplicaView {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
+  ageMs(): number | undefined;
   countLookup(found: boolean): void;
 }
 
@@ -30,13 +44,18 @@ export class ReplicaReads {
   readonly #context: ReplicaContext;
   readonly #ports: ReadsPorts;
   readonly #queue: ReadQueue;
+  readonly #client: ReadIndexClient;
   readonly #pacing = new Pacing(PACED_OPS_MAX);
   #lastContext = 0;
+  /** The latest term whose leader has said that it handles ReadIndex requests. */
+  #servedTerm = 0;
+  #servesAsFollower = false;
 
   constructor(replica: ReadsOwner, context: ReplicaContext, ports: ReadsPorts) {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;
+    this.#client = new ReadIndexClient(replica, context, ports.hints);
     this.#queue = new ReadQueue(context.config, {
       get store() {
         return replica.store;
@@ -51,44 +70,121 @@ export class ReplicaReads {
   }
 
   /**
+   * Whether this replica follows a leader that handles ReadIndex requests, and closely enough that
+   * serving a read here is no slower than forwarding it.
+   */
+  get servesAsFollower(): boolean {
+    return this.#servesAsFollower;
+  }
+
+  /**
    * Serves a client's read, before this call returns if the replica holds a lease. Returns false if
-   * the client is over quota.
+   * the client is over quota. The replica must lead, or `servesAsFollower` must be true.
    */
   submit(read: PendingRead): boolean {
+    this.#context.observer?.batch('read', read.opCount);
+    return this.#admit(read);
+  }
+
+  #admit(read: PendingRead): boolean {
     const { clock, observer } = this.#context;
-    observer?.batch('read', read.opCount);
     const state = this.#replica.raft.readIndexNow(clock.nowMs());
-    if (state === undefined) return this.enqueue(read);
+    if (state === undefined) return this.#enqueue(read);
     observer?.confirmed(state.by, 1);
     if (!this.#queue.pushConfirmed(read, state.index)) return false;
     if (this.#queue.hasConfirmed) this.#context.wake();
     return true;
   }
 
-  /** Like `submit`, but never serves the read before this call returns. */
-  enqueue(read: PendingRead): boolean {
+  /** Like `submit`, but fails unless this replica leads, and never ends before this call returns. */
+  barrier(deadlineMs: number, done: BarrierDone, origin: Origin = THIS_NODE): boolean {
+    const serve = (): Attempt => {
+      if (this.#replica.leads) done(Code.OK, '');
+      else done(Code.NOT_LEADER, NOT_LEADER);
+      return 'served';
+    };
+    return this.#enqueue({ origin, deadlineMs, opCount: 0, serve, fail: done });
+  }
+
+  #enqueue(read: PendingRead): boolean {
     this.#context.wake();
     return this.#queue.push(read);
   }
 
+  // ---- messages ----
+
+  onHeartbeat({ servesReadIndex, term }: HeartbeatRequest): void {
+    if (servesReadIndex === true) this.#servedTerm = Math.max(this.#servedTerm, term);
+  }
+
+  onRequest(request: ReadIndexRequest): void {
+    const replica = this.#replica;
+    if (!replica.leads || request.term !== replica.term) return;
+    this.noteHints(request.recencyHints);
+    if (request.id === 0) return;
+    const barrier = new FollowerBarrier(request, replica, this.#context);
+    this.#admit(barrier);
+    barrier.isDeferred = true;
+  }
+
+  onResponse(response: ReadIndexResponse): void {
+    if (!this.#servesAsFollower || !this.#client.accept(response)) return;
+    const { clusterTimeMs, id, index, wallMs } = response;
+    this.#replica.commands.followWallOffset(wallMs - clusterTimeMs);
+    const count = this.#queue.confirmedThrough(id, index, clusterTimeMs);
+    this.#context.observer?.confirmed('leader', count);
+  }
+
+  /** Follower only: returns the keys that reads have found and that the leader must be told of. */
+  takeHints(): readonly Bytes[] {
+    return this.#client.takeHints();
+  }
+
+  /** Leader only: counts the keys as just read, so that its next entry refreshes their LRU order. */
+  noteHints(keys: readonly Bytes[]): void {
+    if (keys.length === 0 || !this.#replica.leads) return;
+    const view = this.#replica.store.keyView(0, this.#ports.hints);
+    for (const key of keys) view.lookup(key, true);
+  }
+
+  // ---- the steps of a main loop iteration, in order ----
+
   tick(nowMs: number): void {
     this.#queue.expire(Math.min(nowMs, this.#context.pauses.deadlineClockMs()));
     this.#pacing.tick();
+    const { leads, leaderId, term } = this.#replica;
+    if (leads) return;
+    const hasLeader = leaderId !== 0 && this.#servedTerm === term;
+    if (hasLeader) this.#client.tick(nowMs, this.#queue.hasUnconfirmed);
+    if (hasLeader && this.#isCaughtUp()) this.#servesAsFollower = true;
+    else if (this.#servesAsFollower) this.abandon();
+  }
+
+  #isCaughtUp(): boolean {
+    const { stickinessTicks, tickMs } = this.#context.config;
+    if ((this.#replica.ageMs() ?? Infinity) > stickinessTicks * tickMs) return false;
+    // The state of a replica whose log contradicts the leader's is wrong at any index.
+    return this.#replica.raft.status().conflictIndex === 0;
   }
 
   /** Starts one ReadIndex request for all queued reads. */
   start(): void {
     const queue = this.#queue;
+    if (this.#servesAsFollower) this.#client.commit();
     if (!queue.hasQueued) return;
-    if (!this.#replica.leads) {
+    if (!this.#replica.leads && !this.#servesAsFollower) {
       queue.abandon();
       return;
     }
     const nowMs = this.#context.clock.nowMs();
     const inFlight = queue.unconfirmedOps;
     if (this.#pacing.holds(inFlight, queue.queuedOps, nowMs)) return;
-    const context = ++this.#lastContext;
-    queue.started(context, this.#replica.raft.readIndex(context, nowMs));
+    if (this.#servesAsFollower) {
+      queue.started(this.#client.request(), 'accepted');
+    } else {
+      const context = ++this.#lastContext;
+      queue.started(context, this.#replica.raft.readIndex(context, nowMs));
+    }
     this.#pacing.started(queue.unconfirmedOps - inFlight, nowMs);
   }
 
@@ -104,11 +200,24 @@ export class ReplicaReads {
   /** Serves the reads that are ready. Returns true if the work budget ran out first. */
   serve(): boolean {
     const queue = this.#queue;
-    if (queue.serve() > 0) this.#ports.logTime();
-    return queue.hasConfirmed && (queue.budget.opsLeft <= 0 || queue.budget.isIndexing);
+    const neededMs = queue.serve();
+    if (neededMs > 0 && this.#servesAsFollower) this.#client.requestLogTime(neededMs);
+    else if (neededMs > 0) this.#ports.logTime();
+    const { isIndexing, opsLeft } = queue.budget;
+    return queue.hasConfirmed && (opsLeft <= 0 || isIndexing);
   }
 
+  /** Called when the role, the term or the leader has changed. */
+  onLeadership(): void {
+    // Another leader's cluster time may be lower than the one that waiting reads were given.
+    if (this.#servesAsFollower) this.abandon();
+    this.#replica.commands.followWallOffset(undefined);
+  }
+
+  /** Fails all reads, so that their senders retry them elsewhere. */
   abandon(): void {
+    this.#servesAsFollower = false;
+    this.#client.reset();
     this.#queue.abandon();
   }
 

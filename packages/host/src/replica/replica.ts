@@ -33,7 +33,7 @@ import { takeDecoded } from '../loop/received-entries.js';
 import { knownToAll } from '../node/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
 import { Pacing } from '../requests/pacing.js';
-import { type BarrierDone, BatchRead, barrierRead, type QueuedRead } from '../requests/reads.js';
+import { type BarrierDone, BatchRead, type QueuedRead } from '../requests/reads.js';
 import {
   type BuiltEntry,
   type CommandResult,
@@ -205,7 +205,7 @@ export class Replica implements ReplicaView {
    * here.
    */
   barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean {
-    return this.reads.enqueue(barrierRead(deadlineMs, done, origin));
+    return this.reads.barrier(deadlineMs, done, origin);
   }
 
   /** The error message for a read or barrier that was over quota. */
@@ -276,6 +276,12 @@ export class Replica implements ReplicaView {
       case 'digestVerdict':
         this.#digests.onVerdict(message);
         break;
+      case 'readIndexRequest':
+        this.reads.onRequest(message);
+        break;
+      case 'readIndexResponse':
+        this.reads.onResponse(message);
+        break;
       case 'requestVoteResponse':
         this.clusterClock.observeVote(message.clusterTime, message.clusterTimeTerm);
         break;
@@ -284,6 +290,7 @@ export class Replica implements ReplicaView {
         break;
       case 'heartbeatRequest':
         if (message.term >= this.#term) this.#observeLeader(message, message.commitIndex, nowMs);
+        this.reads.onHeartbeat(message);
         break;
       case 'installSnapshotRequest':
         if (message.term >= this.#term) this.#observeLeader(message, 0, nowMs);
@@ -470,6 +477,7 @@ export class Replica implements ReplicaView {
     this.#leaderId = state.leaderId;
     this.#term = state.term;
     this.#storedReads.forget();
+    this.reads.onLeadership();
     if (this.leads && !led) this.#leaderStamp.lead();
     if (led && !this.leads) {
       this.abandonCalls();
@@ -520,6 +528,7 @@ export class Replica implements ReplicaView {
     this.#committed.clear();
     this.#stamp.installed(lastIncludedTerm);
     this.#store = this.snapshots.takeInstalled();
+    this.#leaderStamp.hints.clear();
     this.#limits = deriveLimits(this.#store.settings().valueBytesMax);
     this.raft.applied(this.#store.appliedIndex);
     this.#leases.applied();

@@ -18,6 +18,7 @@ import type { LongRead } from '../commands/long-read.js';
 import { Queries, STEPS_PER_OP } from '../commands/queries.js';
 import type { Replica } from '../replica/replica.js';
 import type { LocalRead } from './calls.js';
+import { mayFollowerServe, needsLeader } from './follower-reads.js';
 import type { Attempt, PendingRead, ReadView } from './read-queue.js';
 import { BARRIER } from './reads.js';
 
@@ -34,13 +35,17 @@ export function submitLocalRead(
   if (read.kind === 'commands') {
     const slot = read.key === undefined ? 0 : slotOfBinary(read.key);
     const replica = replicas.get(slots[slot]!);
-    return replica?.leads === true && replica.reads.submit(new CommandRead(read, slot, nowMs));
+    if (replica === undefined) return false;
+    if (!replica.leads && (!replica.reads.servesAsFollower || needsLeader(read.request)))
+      return false;
+    return replica.reads.submit(new CommandRead(read, slot, nowMs));
   }
   const group = groupOfOps(read.ops, slots);
   const replica = group === undefined ? undefined : replicas.get(group);
-  if (replica?.leads !== true || read.ops.length > replica.limits.batchOpsMax) return false;
+  if (replica === undefined || read.ops.length > replica.limits.batchOpsMax) return false;
   const { origin, deadlineMs, traceparent } = read;
   const ops = read.ops.map(DecodedOp.of);
+  if (!replica.leads && !mayFollowerServe(replica, ops)) return false;
   const batch = traceparent === undefined ? BARRIER : { ...BARRIER, traceparent };
   const done = replica.observed(ops, (response: ReadAnswer) => read.done(finalResults(response)));
   replica.read({ batch, origin, ops, verdicts: [], deadlineMs, done });

@@ -1,7 +1,7 @@
 /**
- * Routes every request that a node accepts: executes it locally if this node leads the group, and
- * otherwise forwards it to the leader. A forwarded request is never forwarded again, and only its
- * originator retries it.
+ * Routes every request that a node accepts: executes it locally if this node leads the group or has
+ * a follower that can serve the read, and otherwise forwards it to the leader. A forwarded request
+ * is never forwarded again, and only its originator retries it.
  */
 import {
   type AccessPolicy,
@@ -53,6 +53,7 @@ import { submitLocalRead } from './local-reads.js';
 import { rejectedRead } from './reads.js';
 import {
   type SubmitContext,
+  submitFollowerRead,
   submitOpen,
   submitRead,
   submitSessionCommand,
@@ -200,7 +201,9 @@ export class NodeCalls implements Calls {
     } else if (target.kind === 'local') {
       submitWrite(target.replica, this.#submitContext(target.replica), batch, origin, done);
     } else {
-      target.forward({ kind: 'write', batch, origin }, (response) => {
+      const { reads } = this.#cluster?.replicas.get(batch.group) ?? {};
+      const recencyHints = batch.ops.length <= HINTED_BYTES_MAX ? reads?.takeHints() : undefined;
+      target.forward({ kind: 'write', batch, origin, recencyHints }, (response) => {
         if (response?.kind === 'write') done(response);
         else done({ ...rejectedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
       });
@@ -208,7 +211,20 @@ export class NodeCalls implements Calls {
   }
 
   read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void {
-    this.#read(batch, origin, 0, done);
+    if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 0, done);
+  }
+
+  /** Returns false if this node has no follower that can serve the read. */
+  #readAsFollower(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): boolean {
+    const replica = this.#cluster?.replicas.get(batch.group);
+    if (!replica?.reads.servesAsFollower || batch.consistency === Consistency.STALE) return false;
+    const { clock } = this.#ports;
+    const context = this.#submitContext(replica);
+    return submitFollowerRead(replica, context, batch, origin, (response) => {
+      const remainingMs = Math.floor(context.nowMs + batch.remainingMs - clock.nowMs());
+      if (response.code !== Code.NOT_LEADER || remainingMs <= 0) done(response);
+      else this.#read({ ...batch, remainingMs }, origin, 0, done);
+    });
   }
 
   readLocal(read: LocalRead): void {
@@ -387,6 +403,7 @@ export class NodeCalls implements Calls {
     }
     switch (call.kind) {
       case 'write':
+        this.#cluster?.replicas.get(call.batch.group)?.reads.noteHints(call.recencyHints ?? []);
         this.#write(call.batch, origin, 1, respond);
         return;
       case 'read':
@@ -493,6 +510,8 @@ type Target =
     };
 
 const LOST = 'the connection to the leader broke before it responded';
+/** A forwarded write up to this size has room in its message for the follower's recency hints. */
+const HINTED_BYTES_MAX = 512 * 1024;
 const UNKNOWN = Outcome.UNKNOWN;
 /** Deadline for closing a session. It can be short, because an idle session is evicted anyway. */
 const CLOSE_MS = 1000;

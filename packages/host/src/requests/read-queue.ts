@@ -53,10 +53,13 @@ interface ConfirmedRead {
   readonly read: PendingRead;
   readonly index: LogIndex;
   /**
-   * The cluster time at which the read met an expiry that was not in the log, or 0. The read keeps
-   * that time. Otherwise it could wait forever, since among many keys one has always just expired.
+   * The cluster time by which the read judges expiry, or 0 for the current one. A follower gets it
+   * from the leader. It is also fixed once the read has met an expiry that was not in the log, or
+   * the read could wait forever, since among many keys one has always just expired.
    */
-  expiryMs: number;
+  timeMs: number;
+  /** Whether the log must reach `timeMs` first. */
+  awaitsLog: boolean;
 }
 
 /** What the queue needs from its replica. */
@@ -66,7 +69,7 @@ interface ReadSource {
   view(clusterTimeMs: number): ReadView;
 }
 
-const NOT_LEADER = 'this node does not lead the group';
+export const NOT_LEADER = 'this node does not lead the group';
 const TOO_LATE = 'deadline passed before the read was served';
 
 export class ReadQueue {
@@ -101,6 +104,10 @@ export class ReadQueue {
     return this.#queued.length > 0;
   }
 
+  get hasUnconfirmed(): boolean {
+    return this.#rounds.size > 0;
+  }
+
   get hasConfirmed(): boolean {
     return this.#confirmed.length > 0;
   }
@@ -118,7 +125,7 @@ export class ReadQueue {
    * wait and its client is over quota.
    */
   pushConfirmed(read: PendingRead, index: LogIndex): boolean {
-    const confirmed = { read, index, expiryMs: 0 };
+    const confirmed = { read, index, timeMs: 0, awaitsLog: false };
     if (this.#attempt(confirmed)) return true;
     if (!this.#admit(read)) return false;
     this.#confirmed.push(confirmed);
@@ -142,7 +149,9 @@ export class ReadQueue {
     };
     this.#queued = this.#queued.filter(isAwaited);
     for (const [context, reads] of this.#rounds) {
-      this.#rounds.set(context, reads.filter(isAwaited));
+      const awaited = reads.filter(isAwaited);
+      if (awaited.length > 0) this.#rounds.set(context, awaited);
+      else this.#rounds.delete(context);
     }
     this.#confirmed = this.#confirmed.filter(({ read }) => isAwaited(read));
     this.queuedOps = opsIn(this.#queued);
@@ -162,10 +171,20 @@ export class ReadQueue {
   }
 
   /** Marks the reads of ReadIndex request `context` as confirmed, and returns their count. */
-  confirmed(context: number, index: LogIndex): number {
+  confirmed(context: number, index: LogIndex, timeMs = 0): number {
     const reads = this.#endRound(context);
-    for (const read of reads) this.#confirmed.push({ read, index, expiryMs: 0 });
+    for (const read of reads) this.#confirmed.push({ read, index, timeMs, awaitsLog: false });
     return reads.length;
+  }
+
+  /** Like `confirmed`, and includes all earlier requests, whose responses may have been lost. */
+  confirmedThrough(last: number, index: LogIndex, timeMs: number): number {
+    let count = 0;
+    for (const context of this.#rounds.keys()) {
+      if (context > last) break;
+      count += this.confirmed(context, index, timeMs);
+    }
+    return count;
   }
 
   aborted(context: number): void {
@@ -207,19 +226,22 @@ export class ReadQueue {
         this.#quotas.give(confirmed.read.origin, 1);
       } else {
         this.#confirmed.push(confirmed);
-        neededMs = Math.max(neededMs, confirmed.expiryMs);
+        if (confirmed.awaitsLog) neededMs = Math.max(neededMs, confirmed.timeMs);
       }
     }
     return this.#isLogged(neededMs) ? 0 : neededMs;
   }
 
   #attempt(confirmed: ConfirmedRead): boolean {
-    const { read, index, expiryMs } = confirmed;
+    const { read, index, timeMs } = confirmed;
     if (this.budget.opsLeft <= 0 || index > this.#source.store.appliedIndex) return false;
-    if (!this.#isLogged(expiryMs)) return false;
-    const view = this.#source.view(expiryMs);
+    if (confirmed.awaitsLog && !this.#isLogged(timeMs)) return false;
+    const view = this.#source.view(timeMs);
     const attempt = read.serve(view);
-    if (attempt === 'unloggedExpiry') confirmed.expiryMs = view.clusterTimeMs;
+    if (attempt === 'unloggedExpiry') {
+      confirmed.timeMs = view.clusterTimeMs;
+      confirmed.awaitsLog = true;
+    }
     return attempt === 'served';
   }
 

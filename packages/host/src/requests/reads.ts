@@ -189,23 +189,7 @@ export function rejectedRead(batch: ReadBatch, code: Code, message: string): Rea
   };
 }
 
-/** The client identity under which the node's own read barriers count against quotas. */
-const THIS_NODE: Origin = { principal: '', address: '' };
-
 export type BarrierDone = (code: Code, message: string) => void;
-
-/** A read that only reports that its barrier has passed. */
-export function barrierRead(
-  deadlineMs: number,
-  done: BarrierDone,
-  origin: Origin = THIS_NODE,
-): PendingRead {
-  const serve = (): Attempt => {
-    done(Code.OK, '');
-    return 'served';
-  };
-  return { origin, deadlineMs, opCount: 0, serve, fail: done };
-}
 
 /** An empty linearizable read batch, from which the node derives its own. */
 export const BARRIER: ReadBatch = {

@@ -24,6 +24,7 @@ import {
 import type { GroupQuotas } from '../access/group-quotas.js';
 import { responseBytesMax } from '../access/session-quotas.js';
 import type { Replica } from '../replica/replica.js';
+import { mayFollowerServe } from './follower-reads.js';
 import { type BarrierDone, queriesOf, rejectedRead, serveRead } from './reads.js';
 import {
   type CommandResult,
@@ -180,6 +181,27 @@ export function submitRead(
     return;
   }
   replica.read(read);
+}
+
+/**
+ * Submits a linearizable read to a follower. Returns false if only the leader can serve it. If the
+ * follower falls behind or loses its leader meanwhile, the response is NOT_LEADER.
+ */
+export function submitFollowerRead(
+  replica: Replica,
+  context: SubmitContext,
+  batch: ReadBatch,
+  origin: Origin,
+  done: (response: ReadAnswer) => void,
+): boolean {
+  // The leader applies the session's earlier writes sooner.
+  if (batch.afterSequence > 0) return false;
+  const decoded = decodeInGroup('read', replica, batch, context);
+  if (decoded.kind === 'refused' || !mayFollowerServe(replica, decoded.ops)) return false;
+  const { ops, verdicts } = decoded;
+  const deadlineMs = context.nowMs + batch.remainingMs;
+  replica.read({ batch, origin, ops, verdicts, deadlineMs, done: replica.observed(ops, done) });
+  return true;
 }
 
 /** Opens a session. Its id is the index of its log entry. */

@@ -5,8 +5,8 @@ import type { Pause } from '../loop/pauses.js';
 export interface HostObserver {
   /** A batch was accepted by the replica that serves it. */
   batch(kind: 'write' | 'read', opCount: number): void;
-  /** The leader confirmed its leadership, so this many read batches may be served. */
-  confirmed(by: ReadState['by'], batchCount: number): void;
+  /** This many read batches have a read index. A follower gets it from the `leader`. */
+  confirmed(by: ReadState['by'] | 'leader', batchCount: number): void;
   /** The leader appended one entry that carries these batches. */
   proposed(batchCount: number, opCount: number): void;
   /** A block of the log became durable `ms` after its write began. */

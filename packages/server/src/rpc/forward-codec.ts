@@ -32,7 +32,7 @@ export function encodeForwardedCall(call: ForwardedCall, transmission: number): 
   switch (call.kind) {
     case 'write': {
       const batch = { ...call.batch, transmission };
-      return asBuffer(encodeForwardRequest({ kind: 'write', batch, origin }));
+      return asBuffer(encodeForwardRequest({ ...call, batch }));
     }
     case 'read': {
       const batch = { ...call.batch, transmission };

@@ -7,6 +7,7 @@ import {
   CodecError,
   createReader,
   createWriter,
+  hintBytesMax,
   ownedBytes,
   TRACEPARENT_BYTES,
   type WireReader,
@@ -19,6 +20,8 @@ import type {
   EntryTrace,
   GroupNotice,
   PauseMessage,
+  ReadIndexRequest,
+  ReadIndexResponse,
   ReceivedEntry,
   TracedAppend,
 } from '@cashe/host';
@@ -37,6 +40,12 @@ import { errorText } from '../net/errors.js';
 import { checkMembers, configurationCodec } from './configuration-codec.js';
 import { encodeGroupState, readGroupNotice } from './group-state-codec.js';
 import { isPauseMessage, readPauseMessage, writePauseMessage } from './pause-codec.js';
+import {
+  readReadIndexRequest,
+  readReadIndexResponse,
+  writeReadIndexRequest,
+  writeReadIndexResponse,
+} from './read-index-codec.js';
 
 /** The messages sent on the AppendEntries stream. Votes and snapshots use separate RPCs. */
 export type StreamMessage =
@@ -49,6 +58,8 @@ export type StreamMessage =
   | DigestReport
   | DigestVerdict
   | GroupNotice
+  | ReadIndexRequest
+  | ReadIndexResponse
   | PauseMessage;
 
 export interface GroupedMessage {
@@ -85,6 +96,8 @@ const fieldOf = {
   digestReport: 10,
   digestVerdict: 11,
   groupNotice: 12,
+  readIndexRequest: 14,
+  readIndexResponse: 15,
   pauseNotice: 20,
   pauseResponse: 21,
 } as const satisfies Record<StreamMessage['kind'], number>;
@@ -105,6 +118,9 @@ export function frameBytesOf(message: StreamMessage): number {
   if (message.kind === 'groupNotice') return noticeBytes(message);
   if (message.kind === 'heartbeatRequest') {
     return MESSAGE_OVERHEAD_BYTES + (message.heldIndexes?.length ?? 0) * HELD_INDEX_BYTES;
+  }
+  if (message.kind === 'readIndexRequest') {
+    return MESSAGE_OVERHEAD_BYTES + hintBytesMax(message.recencyHints);
   }
   if (message.kind !== 'appendEntriesRequest') return MESSAGE_OVERHEAD_BYTES;
   let bytes = MESSAGE_OVERHEAD_BYTES;
@@ -197,12 +213,19 @@ function writeBody(writer: WireWriter, message: StreamMessage): void {
       writer.uint(4, message.commitIndex);
       if (message.heldIndexes !== undefined) writeHeldIndexes(writer, message.heldIndexes);
       if (message.caughtUpIndex !== undefined) writer.uintAlways(6, message.caughtUpIndex);
+      writer.bool(9, message.servesReadIndex === true);
       return;
     case 'heartbeatResponse':
       writer.uint(1, message.readRound);
       if (message.appliedIndex !== undefined) writer.uintAlways(2, message.appliedIndex);
       writer.uint(3, message.promisedMs);
       writer.bool(4, message.rolledBack === true);
+      return;
+    case 'readIndexRequest':
+      writeReadIndexRequest(writer, message);
+      return;
+    case 'readIndexResponse':
+      writeReadIndexResponse(writer, message);
       return;
     case 'goneNotice':
       return;
@@ -317,6 +340,10 @@ function readBody(reader: WireReader, tag: number, head: Head): StreamMessage {
       return readDigestMessage(reader, head, true);
     case 98:
       return { kind: 'groupNotice', ...head, about: readGroupNotice(reader) };
+    case 114:
+      return readReadIndexRequest(reader, head);
+    case 122:
+      return readReadIndexResponse(reader, head);
     case 162:
       return readPauseMessage(reader, 'pauseNotice', head);
     case 170:
@@ -446,12 +473,14 @@ function readHeartbeatRequest(reader: WireReader, head: Head): StreamMessage {
   let commitIndex = 0;
   let heldIndexes: HeldIndex[] | undefined;
   let caughtUpIndex: number | undefined;
+  let servesReadIndex: true | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 8) leaderCommit = reader.uint();
     else if (tag === 16) readRound = reader.uint();
     else if (tag === 24) clusterTime = reader.uint();
     else if (tag === 32) commitIndex = reader.uint();
     else if (tag === 48) caughtUpIndex = reader.uint();
+    else if (tag === 72) servesReadIndex = reader.bool() || undefined;
     else if (tag === 42) {
       heldIndexes ??= [];
       if (heldIndexes.length === HELD_INDEXES_MAX)
@@ -462,7 +491,16 @@ function readHeartbeatRequest(reader: WireReader, head: Head): StreamMessage {
   reader.leave(outer);
   const { from, to, term } = head;
   const progress = { leaderCommit, commitIndex, readRound, clusterTime };
-  return { kind: 'heartbeatRequest', from, to, term, ...progress, heldIndexes, caughtUpIndex };
+  return {
+    kind: 'heartbeatRequest',
+    from,
+    to,
+    term,
+    ...progress,
+    heldIndexes,
+    caughtUpIndex,
+    servesReadIndex,
+  };
 }
 
 function readHeartbeatResponse(reader: WireReader, head: Head): StreamMessage {

@@ -210,6 +210,7 @@ export class PeerTransport implements Transport {
       case 'appendEntriesRequest':
       case 'heartbeatRequest':
       case 'digestVerdict':
+      case 'readIndexResponse':
       case 'groupNotice':
       case 'pauseNotice':
         this.#request(group, message);
@@ -217,6 +218,7 @@ export class PeerTransport implements Transport {
       case 'appendEntriesResponse':
       case 'heartbeatResponse':
       case 'digestReport':
+      case 'readIndexRequest':
       case 'pauseResponse':
         this.#respond(group, message);
         return;

@@ -87,6 +87,22 @@ const anyMessage: fc.Arbitrary<StreamMessage> = fc.oneof(
       { nil: undefined },
     ),
     caughtUpIndex: fc.option(anyIndex, { nil: undefined }),
+    servesReadIndex: fc.constantFrom(true, undefined),
+  }),
+  fc.record({
+    kind: fc.constant('readIndexRequest' as const),
+    ...anyHead,
+    id: anyIndex,
+    logTimeMs: anyIndex,
+    recencyHints: fc.array(fc.uint8Array().map((key) => Buffer.from(key).toString('latin1'))),
+  }),
+  fc.record({
+    kind: fc.constant('readIndexResponse' as const),
+    ...anyHead,
+    id: anyIndex,
+    index: anyIndex,
+    clusterTimeMs: anyIndex,
+    wallMs: anyIndex,
   }),
   fc.record({
     kind: fc.constant('heartbeatResponse' as const),
@@ -160,10 +176,17 @@ function generatedKind(message: StreamMessage): GroupMessage['kind'] {
           ...message,
           clusterTimeMs: message.clusterTime,
           heldIndexes: message.heldIndexes ?? [],
+          servesReadIndex: message.servesReadIndex ?? false,
         },
       };
     case 'heartbeatResponse':
       return { $case: 'heartbeatResponse', value: message };
+    case 'readIndexRequest': {
+      const recencyHints = message.recencyHints.map((key) => Buffer.from(key, 'latin1'));
+      return { $case: 'readIndexRequest', value: { ...message, recencyHints } };
+    }
+    case 'readIndexResponse':
+      return { $case: 'readIndexResponse', value: message };
     case 'goneNotice':
       return { $case: 'goneNotice', value: {} };
     case 'groupNotice': {
@@ -278,7 +301,7 @@ describe('frames', () => {
     const known = encodeFrame([
       { group: 1, message: { kind: 'goneNotice', from: 1, to: 2, term: 3 } },
     ]);
-    const unknownFields = Buffer.from([0x1a, 0x02, 0x08, 0x01, 0x20, 0x05]);
+    const unknownFields = Buffer.from([0x2a, 0x02, 0x08, 0x01, 0x20, 0x05]);
     expect(decodeFrame(Buffer.concat([unknownFields, known])).messages).toHaveLength(1);
   });
 });

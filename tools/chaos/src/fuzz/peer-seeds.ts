@@ -95,7 +95,10 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
       commitIndex: 4,
       heldIndexes: [{ replicaId: 1, index: 4 }],
       caughtUpIndex: 4,
+      servesReadIndex: true,
     },
+    readIndexRequest: { id: 1, logTimeMs: 11, recencyHints: [value] },
+    readIndexResponse: { id: 1, index: 4, clusterTimeMs: 11, wallMs: 12 },
     heartbeatResponse: { readRound: 1, appliedIndex: 4, promisedMs: 100 },
     appendRequest: {
       ...appended,
@@ -173,7 +176,7 @@ function forwardMessages(hello: PeerHello, nodeId: string): readonly ForwardRequ
   });
   const kinds: Cases<ForwardKind> = {
     hello,
-    write: { batch: write, ...origin },
+    write: { batch: write, ...origin, recencyHints: [value] },
     read: { batch: { ...reading, ops: batches.reads }, ...origin },
     open: { open: { transmission: 2, group: 0, remainingMs: 500 }, ...origin },
     close: { close: { transmission: 3, group: 0, session: 5 }, ...origin },

@@ -35,6 +35,9 @@ export function classOf(message: PeerMessage): MessageClass {
     case 'heartbeatRequest':
     case 'heartbeatResponse':
       return message.readRound > 0 ? 'reads' : 'heartbeats';
+    case 'readIndexRequest':
+    case 'readIndexResponse':
+      return 'reads';
     case 'installSnapshotRequest':
     case 'installSnapshotResponse':
       return 'snapshots';

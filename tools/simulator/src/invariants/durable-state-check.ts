@@ -42,6 +42,8 @@ export class DurableStateCheck {
         break;
       case 'requestVoteRequest':
       case 'goneNotice':
+      case 'readIndexRequest':
+      case 'readIndexResponse':
       case 'digestReport':
       case 'digestVerdict':
       case 'groupNotice':

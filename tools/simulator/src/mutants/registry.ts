@@ -8,6 +8,7 @@ import { hostMutants } from './host-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { logMutants } from './log-mutants.js';
 import type { Mutant } from './mutant.js';
+import { readMutants } from './read-mutants.js';
 import { regressionMutants } from './regression-mutants.js';
 import { rollbackMutants } from './rollback-mutants.js';
 import { storeMutants } from './store-mutants.js';
@@ -17,6 +18,7 @@ import { watchMutants } from './watch-mutants.js';
 export const mutants: readonly Mutant[] = [
   ...coreMutants,
   ...leaseMutants,
+  ...readMutants,
   ...logMutants,
   ...rollbackMutants,
   ...hostMutants,

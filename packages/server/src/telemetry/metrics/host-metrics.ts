@@ -27,7 +27,7 @@ export class HostMetrics implements HostObserver {
     const counts = { buckets: countBuckets };
     this.#confirmed = instruments.counter(
       'cashe_read_batches_confirmed_total',
-      'Read batches for which this node confirmed its leadership, by method',
+      'Read batches that got a read index on this node, by its source',
       ['by'],
     );
     this.#entryBatches = instruments.histogram(
@@ -93,7 +93,7 @@ export class HostMetrics implements HostObserver {
     this.#calls.batch(kind, opCount);
   }
 
-  confirmed(by: ReadState['by'], batchCount: number): void {
+  confirmed(by: ReadState['by'] | 'leader', batchCount: number): void {
     this.#confirmed.inc({ by }, batchCount);
   }
 

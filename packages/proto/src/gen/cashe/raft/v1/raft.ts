@@ -207,6 +207,10 @@ export interface GroupMessage {
     | //
     /** A shard's leader reports the shard's state to every node. Sent between replicas of group 0. */
     { $case: "groupNotice"; value: GroupNotice }
+    | //
+    /** A follower asks for a read index. Sent only to a leader that set `serves_read_index`. */
+    { $case: "readIndexRequest"; value: ReadIndexRequest }
+    | { $case: "readIndexResponse"; value: ReadIndexResponse }
     | undefined;
 }
 
@@ -286,7 +290,32 @@ export interface HeartbeatRequest {
    * Set if the receiver's storage was rolled back. It may vote again once its log reaches this
    * index. 0 means that the leader cannot name the index yet.
    */
-  caughtUpIndex?: number | undefined;
+  caughtUpIndex?:
+    | number
+    | undefined;
+  /** The sender responds to ReadIndexRequest. Older releases do not. */
+  servesReadIndex: boolean;
+}
+
+/** ReadIndexRequest asks the leader for a read index, on behalf of the reads that wait on a follower. */
+export interface ReadIndexRequest {
+  /** Echoed in the response. 0 if the message only carries recency hints, and needs no response. */
+  id: number;
+  /** If not 0, the leader responds only once its log has reached this cluster time. */
+  logTimeMs: number;
+  /** The stored keys that reads on the follower have found, the most recent last. At most 1,024. */
+  recencyHints: Uint8Array[];
+}
+
+/** ReadIndexResponse is sent after the leader has confirmed its leadership. */
+export interface ReadIndexResponse {
+  id: number;
+  /** A committed entry of the sender's term. The follower serves the reads once it has applied it. */
+  index: number;
+  /** The cluster time by which the reads judge expiry. */
+  clusterTimeMs: number;
+  /** The Unix time that the leader equates with `cluster_time_ms`. */
+  wallMs: number;
 }
 
 /**
@@ -509,6 +538,8 @@ export interface ForwardedWrite {
   principal: string;
   /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
+  /** As in ReadIndexRequest. They come with the write, so that it does not evict these keys. */
+  recencyHints: Uint8Array[];
 }
 
 /** ForwardedRead is a read batch and the client's identity. */
@@ -1394,6 +1425,12 @@ export const GroupMessage: MessageFns<GroupMessage> = {
       case "groupNotice":
         GroupNotice.encode(message.kind.value, writer.uint32(98).fork()).join();
         break;
+      case "readIndexRequest":
+        ReadIndexRequest.encode(message.kind.value, writer.uint32(114).fork()).join();
+        break;
+      case "readIndexResponse":
+        ReadIndexResponse.encode(message.kind.value, writer.uint32(122).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1507,6 +1544,22 @@ export const GroupMessage: MessageFns<GroupMessage> = {
             message.kind = { $case: "groupNotice", value: GroupNotice.decode(reader, reader.uint32()) };
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.kind = { $case: "readIndexRequest", value: ReadIndexRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.kind = { $case: "readIndexResponse", value: ReadIndexResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1557,6 +1610,14 @@ export const GroupMessage: MessageFns<GroupMessage> = {
         ? { $case: "groupNotice", value: GroupNotice.fromJSON(object.groupNotice) }
         : isSet(object.group_notice)
         ? { $case: "groupNotice", value: GroupNotice.fromJSON(object.group_notice) }
+        : isSet(object.readIndexRequest)
+        ? { $case: "readIndexRequest", value: ReadIndexRequest.fromJSON(object.readIndexRequest) }
+        : isSet(object.read_index_request)
+        ? { $case: "readIndexRequest", value: ReadIndexRequest.fromJSON(object.read_index_request) }
+        : isSet(object.readIndexResponse)
+        ? { $case: "readIndexResponse", value: ReadIndexResponse.fromJSON(object.readIndexResponse) }
+        : isSet(object.read_index_response)
+        ? { $case: "readIndexResponse", value: ReadIndexResponse.fromJSON(object.read_index_response) }
         : undefined,
     };
   },
@@ -1591,6 +1652,10 @@ export const GroupMessage: MessageFns<GroupMessage> = {
       obj.digestVerdict = DigestVerdict.toJSON(message.kind.value);
     } else if (message.kind?.$case === "groupNotice") {
       obj.groupNotice = GroupNotice.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "readIndexRequest") {
+      obj.readIndexRequest = ReadIndexRequest.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "readIndexResponse") {
+      obj.readIndexResponse = ReadIndexResponse.toJSON(message.kind.value);
     }
     return obj;
   },
@@ -1650,6 +1715,18 @@ export const GroupMessage: MessageFns<GroupMessage> = {
       case "groupNotice": {
         if (object.kind?.value !== undefined && object.kind?.value !== null) {
           message.kind = { $case: "groupNotice", value: GroupNotice.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "readIndexRequest": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "readIndexRequest", value: ReadIndexRequest.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "readIndexResponse": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "readIndexResponse", value: ReadIndexResponse.fromPartial(object.kind.value) };
         }
         break;
       }
@@ -2209,7 +2286,15 @@ export const AppendResponse: MessageFns<AppendResponse> = {
 };
 
 function createBaseHeartbeatRequest(): HeartbeatRequest {
-  return { leaderCommit: 0, readRound: 0, clusterTimeMs: 0, commitIndex: 0, heldIndexes: [], caughtUpIndex: undefined };
+  return {
+    leaderCommit: 0,
+    readRound: 0,
+    clusterTimeMs: 0,
+    commitIndex: 0,
+    heldIndexes: [],
+    caughtUpIndex: undefined,
+    servesReadIndex: false,
+  };
 }
 
 export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
@@ -2231,6 +2316,9 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     }
     if (message.caughtUpIndex !== undefined) {
       writer.uint32(48).uint64(message.caughtUpIndex);
+    }
+    if (message.servesReadIndex !== false) {
+      writer.uint32(72).bool(message.servesReadIndex);
     }
     return writer;
   },
@@ -2296,6 +2384,14 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
             message.caughtUpIndex = longToNumber(reader.uint64());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.servesReadIndex = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2340,6 +2436,11 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
         : isSet(object.caught_up_index)
         ? globalThis.Number(object.caught_up_index)
         : undefined,
+      servesReadIndex: isSet(object.servesReadIndex)
+        ? globalThis.Boolean(object.servesReadIndex)
+        : isSet(object.serves_read_index)
+        ? globalThis.Boolean(object.serves_read_index)
+        : false,
     };
   },
 
@@ -2363,6 +2464,9 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.caughtUpIndex !== undefined) {
       obj.caughtUpIndex = Math.round(message.caughtUpIndex);
     }
+    if (message.servesReadIndex !== false) {
+      obj.servesReadIndex = message.servesReadIndex;
+    }
     return obj;
   },
 
@@ -2377,6 +2481,241 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     message.commitIndex = object.commitIndex ?? 0;
     message.heldIndexes = object.heldIndexes?.map((e) => HeldIndex.fromPartial(e)) || [];
     message.caughtUpIndex = object.caughtUpIndex ?? undefined;
+    message.servesReadIndex = object.servesReadIndex ?? false;
+    return message;
+  },
+};
+
+function createBaseReadIndexRequest(): ReadIndexRequest {
+  return { id: 0, logTimeMs: 0, recencyHints: [] };
+}
+
+export const ReadIndexRequest: MessageFns<ReadIndexRequest> = {
+  encode(message: ReadIndexRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.logTimeMs !== 0) {
+      writer.uint32(16).uint64(message.logTimeMs);
+    }
+    for (const v of message.recencyHints) {
+      writer.uint32(26).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadIndexRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadIndexRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.logTimeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.recencyHints.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReadIndexRequest {
+    return {
+      id: isSet(object.id) ? globalThis.Number(object.id) : 0,
+      logTimeMs: isSet(object.logTimeMs)
+        ? globalThis.Number(object.logTimeMs)
+        : isSet(object.log_time_ms)
+        ? globalThis.Number(object.log_time_ms)
+        : 0,
+      recencyHints: globalThis.Array.isArray(object?.recencyHints)
+        ? object.recencyHints.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.recency_hints)
+        ? object.recency_hints.map((e: any) => bytesFromBase64(e))
+        : [],
+    };
+  },
+
+  toJSON(message: ReadIndexRequest): unknown {
+    const obj: any = {};
+    if (message.id !== 0) {
+      obj.id = Math.round(message.id);
+    }
+    if (message.logTimeMs !== 0) {
+      obj.logTimeMs = Math.round(message.logTimeMs);
+    }
+    if (message.recencyHints?.length) {
+      obj.recencyHints = message.recencyHints.map((e) => base64FromBytes(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReadIndexRequest>): ReadIndexRequest {
+    return ReadIndexRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadIndexRequest>): ReadIndexRequest {
+    const message = createBaseReadIndexRequest();
+    message.id = object.id ?? 0;
+    message.logTimeMs = object.logTimeMs ?? 0;
+    message.recencyHints = object.recencyHints?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseReadIndexResponse(): ReadIndexResponse {
+  return { id: 0, index: 0, clusterTimeMs: 0, wallMs: 0 };
+}
+
+export const ReadIndexResponse: MessageFns<ReadIndexResponse> = {
+  encode(message: ReadIndexResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.index !== 0) {
+      writer.uint32(16).uint64(message.index);
+    }
+    if (message.clusterTimeMs !== 0) {
+      writer.uint32(24).uint64(message.clusterTimeMs);
+    }
+    if (message.wallMs !== 0) {
+      writer.uint32(32).uint64(message.wallMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadIndexResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadIndexResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.clusterTimeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.wallMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ReadIndexResponse {
+    return {
+      id: isSet(object.id) ? globalThis.Number(object.id) : 0,
+      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
+      clusterTimeMs: isSet(object.clusterTimeMs)
+        ? globalThis.Number(object.clusterTimeMs)
+        : isSet(object.cluster_time_ms)
+        ? globalThis.Number(object.cluster_time_ms)
+        : 0,
+      wallMs: isSet(object.wallMs)
+        ? globalThis.Number(object.wallMs)
+        : isSet(object.wall_ms)
+        ? globalThis.Number(object.wall_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: ReadIndexResponse): unknown {
+    const obj: any = {};
+    if (message.id !== 0) {
+      obj.id = Math.round(message.id);
+    }
+    if (message.index !== 0) {
+      obj.index = Math.round(message.index);
+    }
+    if (message.clusterTimeMs !== 0) {
+      obj.clusterTimeMs = Math.round(message.clusterTimeMs);
+    }
+    if (message.wallMs !== 0) {
+      obj.wallMs = Math.round(message.wallMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ReadIndexResponse>): ReadIndexResponse {
+    return ReadIndexResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadIndexResponse>): ReadIndexResponse {
+    const message = createBaseReadIndexResponse();
+    message.id = object.id ?? 0;
+    message.index = object.index ?? 0;
+    message.clusterTimeMs = object.clusterTimeMs ?? 0;
+    message.wallMs = object.wallMs ?? 0;
     return message;
   },
 };
@@ -4443,7 +4782,7 @@ export const ForwardRequest: MessageFns<ForwardRequest> = {
 };
 
 function createBaseForwardedWrite(): ForwardedWrite {
-  return { batch: undefined, principal: "", address: "" };
+  return { batch: undefined, principal: "", address: "", recencyHints: [] };
 }
 
 export const ForwardedWrite: MessageFns<ForwardedWrite> = {
@@ -4456,6 +4795,9 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     }
     if (message.address !== "") {
       writer.uint32(26).string(message.address);
+    }
+    for (const v of message.recencyHints) {
+      writer.uint32(34).bytes(v!);
     }
     return writer;
   },
@@ -4497,6 +4839,14 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
             message.address = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.recencyHints.push(reader.bytes());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4514,6 +4864,11 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
       batch: isSet(object.batch) ? WriteBatch.fromJSON(object.batch) : undefined,
       principal: isSet(object.principal) ? globalThis.String(object.principal) : "",
       address: isSet(object.address) ? globalThis.String(object.address) : "",
+      recencyHints: globalThis.Array.isArray(object?.recencyHints)
+        ? object.recencyHints.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.recency_hints)
+        ? object.recency_hints.map((e: any) => bytesFromBase64(e))
+        : [],
     };
   },
 
@@ -4528,6 +4883,9 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     if (message.address !== "") {
       obj.address = message.address;
     }
+    if (message.recencyHints?.length) {
+      obj.recencyHints = message.recencyHints.map((e) => base64FromBytes(e));
+    }
     return obj;
   },
 
@@ -4541,6 +4899,7 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
       : undefined;
     message.principal = object.principal ?? "";
     message.address = object.address ?? "";
+    message.recencyHints = object.recencyHints?.map((e) => e) || [];
     return message;
   },
 };

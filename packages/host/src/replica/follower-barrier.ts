@@ -1,0 +1,43 @@
+/** The leader's side of a forwarded ReadIndex: a read barrier whose result goes to a follower. */
+import type { Origin } from '@cashe/codec';
+import type { Attempt, PendingRead, ReadView } from '../requests/read-queue.js';
+import type { ReadIndexRequest } from './read-index-messages.js';
+import type { ReplicaContext, ReplicaView } from './replica-context.js';
+
+export class FollowerBarrier implements PendingRead {
+  readonly origin: Origin;
+  readonly deadlineMs: number;
+  readonly opCount = 1;
+  readonly #request: ReadIndexRequest;
+  readonly #leader: ReplicaView;
+  readonly #context: ReplicaContext;
+  /** Set once `serve` may run after the loop iteration has sent its messages. */
+  isDeferred = false;
+
+  constructor(request: ReadIndexRequest, leader: ReplicaView, context: ReplicaContext) {
+    const { clock, config } = context;
+    this.origin = { principal: '', address: `replica ${request.from}` };
+    this.deadlineMs = clock.nowMs() + config.electionTicksLimit * config.tickMs;
+    this.#request = request;
+    this.#leader = leader;
+    this.#context = context;
+  }
+
+  serve({ clusterTimeMs, commands, store }: ReadView): Attempt {
+    const { from: to, id, logTimeMs, term, to: from } = this.#request;
+    if (logTimeMs > 0 && store.stats().clusterTimeMs < Math.min(logTimeMs, clusterTimeMs)) {
+      return 'unloggedExpiry';
+    }
+    const { group, raft } = this.#leader;
+    const index = store.appliedIndex;
+    const wallMs = Math.max(0, clusterTimeMs + commands.wallOffsetMs());
+    const kind = 'readIndexResponse';
+    raft.replicateNow(to, index);
+    this.#context.send(group, { kind, from, to, term, id, index, clusterTimeMs, wallMs });
+    if (this.isDeferred) this.#context.wake();
+    return 'served';
+  }
+
+  /** Sends nothing: the follower repeats its request, or learns of the new leader. */
+  fail(): void {}
+}

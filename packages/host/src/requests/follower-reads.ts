@@ -1,0 +1,36 @@
+/** Decides which linearizable reads a follower serves itself. It forwards all others. */
+import { type CommandRequest, type DecodedOp, isCommandWait, opRule } from '@cashe/codec';
+import { type Command, commandNamed } from '@cashe/commands';
+import { requestOf } from '../commands/replica-commands.js';
+import type { Replica } from '../replica/replica.js';
+
+/** Only the leader has the registry of WATCHed keys, and the scripts that all nodes have loaded. */
+const LEADER_GROUPS: ReadonlySet<Command['group'] | undefined> = new Set([
+  'transactions',
+  'scripting',
+  'pubsub',
+]);
+
+export function needsLeader({ units }: CommandRequest): boolean {
+  for (const { commands, watches } of units) {
+    if (watches.length > 0) return true;
+    for (const args of commands) {
+      if (LEADER_GROUPS.has(commandNamed(args[0] ?? '')?.group)) return true;
+    }
+  }
+  return false;
+}
+
+export function mayFollowerServe(
+  replica: Replica,
+  ops: readonly (DecodedOp | undefined)[],
+): boolean {
+  return replica.reads.servesAsFollower && !ops.some((op) => op && isForLeader(op));
+}
+
+function isForLeader(op: DecodedOp): boolean {
+  // A scan would make every replica build the ordered key index, and keep it in memory.
+  if (op.kind !== 'query') return opRule(op.kind).isRange === true;
+  const request = isCommandWait(op.value) ? undefined : requestOf(op);
+  return request === undefined || needsLeader(request);
+}
