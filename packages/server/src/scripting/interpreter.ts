@@ -55,7 +55,7 @@ export class Interpreter {
   }
 
   get memoryBytes(): number {
-    return this.#lua.memoryBytes;
+    return this.#lua.memory.length;
   }
 
   /** Throws a CommandError if the script is invalid. */

@@ -31,12 +31,12 @@ export function pushJsonLibrary(lua: Lua, current: CurrentRun): void {
   lua.setFields(lua.state, {
     encode: (L) => {
       checkOneArgument(L);
-      lua.pushString(L, new JsonEncoder(lua, L, current().json ?? defaults).encode(0));
+      lua.pushBytes(L, new JsonEncoder(lua, L, current().json ?? defaults).encode());
       return 1;
     },
     decode: (L) => {
       checkOneArgument(L);
-      new JsonDecoder(lua, L, lua.checkString(L, 1), current().json ?? defaults).decode();
+      new JsonDecoder(lua, L, current().json ?? defaults).decode();
       return 1;
     },
     ...settingFunctions(lua, current),

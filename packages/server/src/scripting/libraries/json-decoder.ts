@@ -18,6 +18,13 @@ const punctuation: Readonly<Record<string, string>> = {
   ',': 'T_COMMA',
   '\0': 'T_END',
 };
+/** The same by character code, which is much faster to look up. */
+const punctuationOfCode = Array.from(
+  { length: 256 },
+  (_, code) => punctuation[String.fromCharCode(code)],
+);
+/** An integer of up to this many digits is exact when it is accumulated in a double. */
+const INTEGER_DIGITS_MAX = 15;
 const escapes: Readonly<Record<string, string>> = {
   '"': '"',
   '\\': '\\',
@@ -39,16 +46,21 @@ export class JsonDecoder {
   readonly #L: State;
   readonly #text: Bytes;
   readonly #settings: Readonly<JsonSettings>;
+  /** Where the text is in Lua's memory. It stays on the stack, so it is not collected. */
+  readonly #address: number;
   #at = 0;
   /** The name of the current token, or a description of what is wrong with it. */
   #token = '';
   #tokenStart = 0;
+  /** Null for a string without escapes, which is pushed straight from the text. */
   #value: Bytes | number | boolean | null = null;
 
-  constructor(lua: Lua, L: State, text: Bytes, settings: Readonly<JsonSettings>) {
+  /** The text is the string at the bottom of the stack. */
+  constructor(lua: Lua, L: State, settings: Readonly<JsonSettings>) {
     this.#lua = lua;
     this.#L = L;
-    this.#text = text;
+    this.#text = lua.checkString(L, 1);
+    this.#address = lua.locate(L, 1);
     this.#settings = settings;
   }
 
@@ -68,7 +80,7 @@ export class JsonDecoder {
     const { api } = this.#lua;
     const L = this.#L;
     const token = this.#token;
-    if (token === 'T_STRING') this.#lua.pushString(L, this.#value as Bytes);
+    if (token === 'T_STRING') this.#pushString();
     else if (token === 'T_NUMBER') api.lua_pushnumber(L, this.#value as number);
     else if (token === 'T_BOOLEAN') api.lua_pushboolean(L, Number(this.#value));
     else if (token === 'T_NULL') api.lua_pushlightuserdata(L, 0);
@@ -102,9 +114,15 @@ export class JsonDecoder {
 
   #pushKey(): void {
     if (this.#token !== 'T_STRING') this.#fail('object key string');
-    this.#lua.pushString(this.#L, this.#value as Bytes);
+    this.#pushString();
     if (this.#next() !== 'T_COLON') this.#fail('colon');
     this.#next();
+  }
+
+  #pushString(): void {
+    const start = this.#tokenStart + 1;
+    if (this.#value !== null) this.#lua.pushString(this.#L, this.#value as Bytes);
+    else this.#lua.api.lua_pushlstring(this.#L, this.#address + start, this.#at - 1 - start);
   }
 
   #next(): string {
@@ -112,11 +130,31 @@ export class JsonDecoder {
     this.#lua.charge(STEPS_PER_TOKEN);
     while (isSpace(text.charCodeAt(this.#at))) this.#at++;
     this.#tokenStart = this.#at;
-    const first = text[this.#at] ?? '\0';
-    const token = punctuation[first];
+    const code = this.#at < text.length ? text.charCodeAt(this.#at) : 0;
+    let token = punctuationOfCode[code];
     if (token !== undefined) this.#at++;
-    this.#token = token ?? (first === '"' ? this.#scanString() : this.#scanWord(first));
-    return this.#token;
+    else if (code === 0x22) token = this.#scanString();
+    else token = this.#scanInteger() ?? this.#scanWord(text[this.#at]!);
+    this.#token = token;
+    return token;
+  }
+
+  /** Scans the commonest kind of number: a few digits, without a leading zero, and then `,]}`. */
+  #scanInteger(): string | undefined {
+    const text = this.#text;
+    const start = this.#at;
+    const limit = Math.min(start + INTEGER_DIGITS_MAX, text.length - 1);
+    let value = 0;
+    let at = start;
+    let code = text.charCodeAt(at);
+    for (; at < limit && code >= 0x30 && code <= 0x39; code = text.charCodeAt(++at)) {
+      value = value * 10 + (code - 0x30);
+    }
+    if (at === start || (code !== 0x2c && code !== 0x5d && code !== 0x7d)) return undefined;
+    if (at > start + 1 && text[start] === '0') return undefined;
+    this.#at = at;
+    this.#value = value;
+    return 'T_NUMBER';
   }
 
   #scanWord(first: string): string {
@@ -146,7 +184,8 @@ export class JsonDecoder {
   #scanString(): string {
     const text = this.#text;
     let value = '';
-    let copied = ++this.#at;
+    const start = ++this.#at;
+    let copied = start;
     for (let code = text.charCodeAt(copied); code !== 0x22; code = text.charCodeAt(this.#at)) {
       if (code > 0 && code !== 0x5c) {
         this.#at++;
@@ -162,7 +201,8 @@ export class JsonDecoder {
       value += text.slice(copied, at) + decoded;
       copied = this.#at;
     }
-    this.#value = value + text.slice(copied, this.#at++);
+    this.#value = copied === start ? null : value + text.slice(copied, this.#at);
+    this.#at++;
     return 'T_STRING';
   }
 

@@ -1,70 +1,83 @@
 /** `cjson.encode`. Strings are bytes, and pass through without a check of their encoding. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, writeBinary } from '@cashe/codec';
 import { LuaType, type State } from '../lua/api.js';
 import type { Lua } from '../lua/lua.js';
 import { formatNumber } from '../numbers.js';
 import type { JsonSettings } from '../script-run.js';
+import { ByteSink } from './byte-sink.js';
 import { arrayShape } from './table-shape.js';
 
 const STEPS_PER_VALUE = 2;
-const STEPS_PER_KEY = 5;
+const STEPS_PER_KEY = 2;
 /** As in Redis, a table with a greater key, such as a time in ms, is an object. */
 const INDEX_MAX = 2 ** 31 - 1;
-/** Control characters, the quote, the slash, the backslash and DEL. */
-const ESCAPED = /[^ !#-.0-[\]-~\x80-\xff]/g;
+/** A string is escaped in chunks of this size, so that the room for the worst case stays small. */
+const CHUNK_BYTES = 1024;
+const ESCAPE_BYTES_MAX = 6;
+const BYTES_PER_STEP = 32;
+const [QUOTE, COMMA, COLON] = [0x22, 0x2c, 0x3a];
 
-function escaped(byte: string): string {
-  if (byte === '/') return '\\/';
-  return byte === '\x7f' ? '\\u007f' : JSON.stringify(byte).slice(1, -1);
-}
+/** By byte: the escapes of control characters, the quote, the slash, the backslash and DEL. */
+const escapes: readonly (Bytes | undefined)[] = Array.from({ length: 256 }, (_, code) => {
+  if (code === 0x2f) return '\\/';
+  if (code === 0x7f) return '\\u007f';
+  const quoted = JSON.stringify(String.fromCharCode(code)).slice(1, -1);
+  return quoted.length > 1 ? quoted : undefined;
+});
 
 export class JsonEncoder {
   readonly #lua: Lua;
   readonly #L: State;
   readonly #settings: Readonly<JsonSettings>;
+  readonly #json: ByteSink;
 
   constructor(lua: Lua, L: State, settings: Readonly<JsonSettings>) {
     this.#lua = lua;
     this.#L = L;
     this.#settings = settings;
+    this.#json = new ByteSink(lua.memoryBytesMax);
   }
 
   /** Encodes the value on top of the stack, and leaves it there. */
-  encode(depth: number): Bytes {
+  encode(): Uint8Array {
+    this.#value(0);
+    return this.#json.written;
+  }
+
+  #value(depth: number): void {
     const { api } = this.#lua;
     const L = this.#L;
     this.#lua.charge(STEPS_PER_VALUE);
-    switch (api.lua_type(L, -1)) {
-      case LuaType.STRING:
-        return this.#string(-1);
-      case LuaType.NUMBER:
-        return this.#number(-1);
-      case LuaType.BOOLEAN:
-        return api.lua_toboolean(L, -1) === 0 ? 'false' : 'true';
-      case LuaType.TABLE:
-        return this.#table(depth + 1);
-      case LuaType.NIL:
-      case LuaType.LIGHT_USERDATA:
-        return 'null';
-      default:
-        return this.#fail(-1, 'type not supported');
-    }
+    const type = api.lua_type(L, -1);
+    if (type === LuaType.STRING) this.#string(-1);
+    else if (type === LuaType.NUMBER) this.#json.text(this.#number(-1));
+    else if (type === LuaType.TABLE) this.#table(depth + 1);
+    else if (type === LuaType.BOOLEAN) this.#json.text(String(api.lua_toboolean(L, -1) !== 0));
+    else if (type === LuaType.NIL || type === LuaType.LIGHT_USERDATA) this.#json.text('null');
+    else this.#fail(-1, 'type not supported');
   }
 
-  #string(index: number): Bytes {
-    const text = this.#lua.stringAt(this.#L, index);
-    let json = '"';
-    let copied = 0;
-    for (let at = text.search(ESCAPED); at >= 0 && at < text.length; at++) {
-      const code = text.charCodeAt(at);
-      if (at % 1024 === 0) this.#lua.charge(32);
-      if (code >= 0x20 && code !== 0x22 && code !== 0x2f && code !== 0x5c && code !== 0x7f)
-        continue;
-      this.#lua.charge(2);
-      json += text.slice(copied, at) + escaped(text[at]!);
-      copied = at + 1;
+  #string(index: number): void {
+    const lua = this.#lua;
+    const json = this.#json;
+    let at = lua.locate(this.#L, index);
+    const end = at + lua.locatedLength;
+    const { memory } = lua;
+    json.byte(QUOTE);
+    while (at < end) {
+      const count = Math.min(end - at, CHUNK_BYTES);
+      const bytes = json.room(count * ESCAPE_BYTES_MAX);
+      let { length } = json;
+      for (const chunkEnd = at + count; at < chunkEnd; at++) {
+        const code = memory[at]!;
+        const escaped = escapes[code];
+        if (escaped === undefined) bytes[length++] = code;
+        else length = writeBinary(escaped, bytes, length);
+      }
+      lua.charge((length - json.length) / BYTES_PER_STEP);
+      json.length = length;
     }
-    return `${json}${text.slice(copied)}"`;
+    json.byte(QUOTE);
   }
 
   #number(index: number): Bytes {
@@ -77,7 +90,7 @@ export class JsonEncoder {
     return formatNumber(this.#lua, value, precision);
   }
 
-  #table(depth: number): Bytes {
+  #table(depth: number): void {
     const lua = this.#lua;
     const { convertsSparse, sparseRatio, sparseSafe, encodeDepthMax } = this.#settings;
     if (depth > encodeDepthMax) {
@@ -85,34 +98,41 @@ export class JsonEncoder {
     }
     lua.reserve(this.#L, 4);
     const shape = arrayShape(lua, this.#L);
-    if (shape === undefined || shape.count === 0 || shape.last > INDEX_MAX)
-      return this.#object(depth);
-    if (sparseRatio > 0 && shape.last > Math.max(shape.count * sparseRatio, sparseSafe)) {
-      return convertsSparse ? this.#object(depth) : this.#fail(-1, 'excessively sparse array');
-    }
-    let json = '[';
-    for (let key = 1; key <= shape.last; key++) {
-      lua.api.lua_rawgeti(this.#L, -1, key);
-      json += (key > 1 ? ',' : '') + this.encode(depth);
-      lua.pop(this.#L);
-    }
-    return `${json}]`;
+    if (shape === undefined || shape.count === 0 || shape.last > INDEX_MAX) this.#object(depth);
+    else if (sparseRatio === 0 || shape.last <= Math.max(shape.count * sparseRatio, sparseSafe)) {
+      this.#array(shape.last, depth);
+    } else if (convertsSparse) this.#object(depth);
+    else this.#fail(-1, 'excessively sparse array');
   }
 
-  #object(depth: number): Bytes {
+  #array(length: number, depth: number): void {
+    this.#json.text('[');
+    for (let key = 1; key <= length; key++) {
+      if (key > 1) this.#json.byte(COMMA);
+      this.#lua.api.lua_rawgeti(this.#L, -1, key);
+      this.#value(depth);
+      this.#lua.pop(this.#L);
+    }
+    this.#json.text(']');
+  }
+
+  #object(depth: number): void {
     const { api } = this.#lua;
     const L = this.#L;
-    let json = '';
+    const json = this.#json;
+    json.text('{');
+    const start = json.length;
     for (api.lua_pushnil(L); api.lua_next(L, -2) !== 0; this.#lua.pop(L)) {
       const type = api.lua_type(L, -2);
-      if (type !== LuaType.STRING && type !== LuaType.NUMBER) {
-        this.#fail(-2, 'table key must be a number or string');
-      }
       this.#lua.charge(STEPS_PER_KEY);
-      const key = type === LuaType.STRING ? this.#string(-2) : `"${this.#number(-2)}"`;
-      json += `${json === '' ? '' : ','}${key}:${this.encode(depth)}`;
+      if (json.length > start) json.byte(COMMA);
+      if (type === LuaType.STRING) this.#string(-2);
+      else if (type === LuaType.NUMBER) json.text(`"${this.#number(-2)}"`);
+      else this.#fail(-2, 'table key must be a number or string');
+      json.byte(COLON);
+      this.#value(depth);
     }
-    return `{${json}}`;
+    json.text('}');
   }
 
   #fail(index: number, reason: string): never {

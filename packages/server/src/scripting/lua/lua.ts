@@ -48,9 +48,9 @@ export class Lua {
   readonly api: LuaApi;
   /** The main thread. */
   readonly state: State;
+  readonly memoryBytesMax: number;
   /** The work budget that is charged. It is undefined while the interpreter is set up or reset. */
   #payer: Payer | undefined;
-  readonly #memoryBytesMax: number;
   readonly #link: (callback: LuaFunction) => number;
   /** A cache of the function table, which is slow to read. */
   readonly #functions = new Map<number, (first: number, second?: number) => number>();
@@ -64,7 +64,7 @@ export class Lua {
   #saved: { readonly statics: Uint8Array; readonly heap: Uint8Array } | undefined;
 
   constructor(module: LuaModule, memoryBytesMax: number) {
-    this.#memoryBytesMax = memoryBytesMax;
+    this.memoryBytesMax = memoryBytesMax;
     const api = instantiateLua(module, {
       refuel: () => this.#refuel(),
       invoke: (pointer, first, second) => this.#invoke(pointer, first, second),
@@ -88,11 +88,6 @@ export class Lua {
     this.#debugRecord = api.malloc(DebugRecord.BYTES);
     this.#scratch = api.malloc(SCRATCH_BYTES);
     this.state = api.luaL_newstate();
-  }
-
-  /** The size of the interpreter's memory, which never shrinks. */
-  get memoryBytes(): number {
-    return this.#bytes.length;
   }
 
   /**
@@ -137,6 +132,27 @@ export class Lua {
     const pointer = this.#place(text);
     this.api.lua_pushlstring(L, pointer, text.length);
     if (pointer !== this.#scratch) this.api.free(pointer);
+  }
+
+  pushBytes(L: State, bytes: Uint8Array): void {
+    const pointer = this.#allocate(bytes.length);
+    this.#bytes.set(bytes, pointer);
+    this.api.lua_pushlstring(L, pointer, bytes.length);
+    if (pointer !== this.#scratch) this.api.free(pointer);
+  }
+
+  /** Returns the address of a string in `memory`, and sets `locatedLength`. */
+  locate(L: State, index: number): number {
+    return this.api.lua_tolstring(L, index, this.#lengthPointer);
+  }
+
+  get locatedLength(): number {
+    return this.#words[this.#lengthPointer >> 2]!;
+  }
+
+  /** Any call into Lua may replace this view. */
+  get memory(): Uint8Array {
+    return this.#bytes;
   }
 
   /** Returns a string, or converts a number in place. Other values give an empty string. */
@@ -236,15 +252,20 @@ export class Lua {
 
   /** Copies the text into Lua's memory. The caller must free the result unless it is `#scratch`. */
   #place(text: Bytes): number {
-    this.charge(text.length / MOVED_BYTES_PER_STEP);
-    const pointer = text.length <= SCRATCH_BYTES ? this.#scratch : this.api.malloc(text.length);
-    if (pointer === 0) throw overMemory(this.#memoryBytesMax);
+    const pointer = this.#allocate(text.length);
     writeBinary(text, this.#bytes, pointer);
     return pointer;
   }
 
+  #allocate(bytes: number): number {
+    this.charge(bytes / MOVED_BYTES_PER_STEP);
+    const pointer = bytes <= SCRATCH_BYTES ? this.#scratch : this.api.malloc(bytes);
+    if (pointer === 0) throw overMemory(this.memoryBytesMax);
+    return pointer;
+  }
+
   #read(pointer: number): Bytes {
-    const length = this.#words[this.#lengthPointer >> 2]!;
+    const length = this.locatedLength;
     this.charge(length / MOVED_BYTES_PER_STEP);
     return binaryOf(this.#bytes, pointer, pointer + length);
   }
@@ -292,12 +313,12 @@ export class Lua {
   }
 
   #grow(bytes: number): number {
-    if (bytes > this.#memoryBytesMax) throw overMemory(this.#memoryBytesMax);
+    if (bytes > this.memoryBytesMax) throw overMemory(this.memoryBytesMax);
     const { memory } = this.api;
     // Grow in large steps: growing is slow, and unused pages take no physical memory.
     let size = KEPT_MEMORY_BYTES;
     while (size < bytes) size *= 2;
-    memory.grow((Math.min(size, this.#memoryBytesMax) - this.#bytes.length) / PAGE_BYTES);
+    memory.grow((Math.min(size, this.memoryBytesMax) - this.#bytes.length) / PAGE_BYTES);
     this.#bytes = new Uint8Array(memory.buffer);
     this.#words = new Int32Array(memory.buffer);
     return 1;
