@@ -1,6 +1,6 @@
 /**
- * Size and count limits of the protocol. `deriveLimits` computes those that depend on the maximum
- * value size.
+ * Size and count limits of the protocol. `deriveLimits` computes those that depend on the
+ * cluster's settings.
  */
 import { CodecError } from './errors.js';
 
@@ -12,8 +12,13 @@ export const LARGE_FORMAT = 17;
 
 export const KEY_BYTES_MAX = 1024;
 export const VALUE_BYTES_MAX_MIN: number = KIB;
-export const VALUE_BYTES_MAX_DEFAULT: number = MIB;
-export const VALUE_BYTES_MAX_LIMIT: number = 8 * MIB;
+export const VALUE_BYTES_MAX_DEFAULT: number = 16 * MIB;
+export const VALUE_BYTES_MAX_LIMIT: number = 64 * MIB;
+/** The largest value before LARGE_FORMAT, when a value had to fit one log entry. */
+export const WHOLE_VALUE_BYTES_MAX: number = 8 * MIB;
+/** The default and the largest limit on the arguments of a command, and on its reply and changes. */
+export const PAYLOAD_BYTES_DEFAULT: number = 128 * MIB;
+export const PAYLOAD_BYTES_LIMIT: number = 256 * MIB;
 export const BATCH_OPS_MAX = 1024;
 /** Maximum ops per log entry, which bounds the time that applying one entry takes. */
 export const ENTRY_OPS_MAX = 8192;
@@ -61,18 +66,38 @@ export const ADDRESS_BYTES_MAX = 259;
 export const PRINCIPAL_BYTES_MAX = 512;
 
 const OP_OVERHEAD_BYTES = 4 * KIB;
+/**
+ * A request or reply may exceed its configured limit by this much, so that framing, a routing key
+ * and the keys of the largest values do not count against a round number.
+ */
+export const PAYLOAD_SLACK_BYTES: number = 128 * KIB;
 const BATCH_OVERHEAD_BYTES = 4 * KIB;
+/** Clients fill a batch up to this size. Only a batch of one op needs to be larger. */
+export const BATCH_BYTES_TARGET: number = MIB + OP_OVERHEAD_BYTES + BATCH_OVERHEAD_BYTES;
 const BATCH_BYTES_FLOOR = MIB;
 /**
  * Space in a log entry for everything except one batch's ops: the header, the state digest and the
  * batch's metadata, which may include a principal and a rejection for each op.
  */
 const ENTRY_OVERHEAD_BYTES = 16 * KIB;
-const ENTRY_BYTES_FLOOR = 4 * MIB;
+/** Every WAL has room for a log entry of this size. */
+export const ENTRY_BYTES_FLOOR: number = 4 * MIB;
+/** The bytes of an entry or a response that the replies and changes of commands may not use. */
+const COMMAND_FRAMING_BYTES = 64 * KIB;
 const BLOCK_OVERHEAD_BYTES = 64 * KIB;
 const MESSAGE_OVERHEAD_BYTES = 64 * KIB;
 
+/** The configured limits on one command, transaction or script. */
+export interface PayloadLimits {
+  /** Its arguments. */
+  readonly requestBytesMax: number;
+  /** Its reply and its changes together. */
+  readonly replyBytesMax: number;
+}
+
 export interface DerivedLimits {
+  /** Whether all members can apply an entry that is logged in parts. */
+  readonly allowsParts: boolean;
   readonly valueBytesMax: number;
   readonly keyBytesMax: number;
   /** One encoded op without its length prefix. */
@@ -80,30 +105,87 @@ export interface DerivedLimits {
   /** The ops of one batch, including their length prefixes and the nonce. */
   readonly batchBytesMax: number;
   readonly batchOpsMax: number;
+  /** The reply and the changes of one command, transaction or script. */
+  readonly unitBytesMax: number;
+  /** An entry of evaluated commands, before it is cut into parts. */
+  readonly roundBytesMax: number;
   /** The data of one log entry. */
   readonly entryBytesMax: number;
   /** One WAL block. */
   readonly blockBytesMax: number;
-  /** The gRPC receive limit, both between client and node and between nodes. */
+  /** The largest gRPC message, both between client and node and between nodes. */
   readonly messageBytesMax: number;
 }
 
-/** Derives all size limits from the maximum value size. */
-export function deriveLimits(valueBytesMax: number): DerivedLimits {
-  const opBytesMax = valueBytesMax + OP_OVERHEAD_BYTES;
+/**
+ * Derives all size limits. Without `payload`, they are those of a cluster in which some member does
+ * not have LARGE_FORMAT, so that everything must fit one log entry.
+ */
+export function deriveLimits(valueBytesMax: number, payload?: PayloadLimits): DerivedLimits {
+  if (payload === undefined && valueBytesMax <= WHOLE_VALUE_BYTES_MAX) {
+    return wholeEntryLimits(valueBytesMax);
+  }
+  const { requestBytesMax = 0, replyBytesMax = 0 } = payload ?? {};
+  const opBytesMax = Math.max(valueBytesMax, requestBytesMax) + PAYLOAD_SLACK_BYTES;
   const batchBytesMax = Math.max(BATCH_BYTES_FLOOR, opBytesMax) + BATCH_OVERHEAD_BYTES;
-  const entryBytesMax = Math.max(ENTRY_BYTES_FLOOR, batchBytesMax + ENTRY_OVERHEAD_BYTES);
-  const blockBytesMax = entryBytesMax + BLOCK_OVERHEAD_BYTES;
+  const unitBytesMax = Math.max(valueBytesMax, replyBytesMax) + PAYLOAD_SLACK_BYTES;
+  const roundBytesMax = unitBytesMax + ENTRY_BYTES_FLOOR;
   return {
+    allowsParts: true,
     valueBytesMax,
     keyBytesMax: KEY_BYTES_MAX,
     opBytesMax,
     batchBytesMax,
     batchOpsMax: BATCH_OPS_MAX,
+    unitBytesMax,
+    roundBytesMax,
+    entryBytesMax: ENTRY_BYTES_FLOOR,
+    blockBytesMax: ENTRY_BYTES_FLOOR + BLOCK_OVERHEAD_BYTES,
+    messageBytesMax: Math.max(batchBytesMax, roundBytesMax) + MESSAGE_OVERHEAD_BYTES,
+  };
+}
+
+function wholeEntryLimits(valueBytesMax: number): DerivedLimits {
+  const opBytesMax = valueBytesMax + OP_OVERHEAD_BYTES;
+  const batchBytesMax = Math.max(BATCH_BYTES_FLOOR, opBytesMax) + BATCH_OVERHEAD_BYTES;
+  const entryBytesMax = Math.max(ENTRY_BYTES_FLOOR, batchBytesMax + ENTRY_OVERHEAD_BYTES);
+  const blockBytesMax = entryBytesMax + BLOCK_OVERHEAD_BYTES;
+  return {
+    allowsParts: false,
+    valueBytesMax,
+    keyBytesMax: KEY_BYTES_MAX,
+    opBytesMax,
+    batchBytesMax,
+    batchOpsMax: BATCH_OPS_MAX,
+    unitBytesMax: Math.max(batchBytesMax, entryBytesMax - COMMAND_FRAMING_BYTES),
+    roundBytesMax: entryBytesMax,
     entryBytesMax,
     blockBytesMax,
     messageBytesMax: blockBytesMax + MESSAGE_OVERHEAD_BYTES,
   };
+}
+
+/** The largest limits of releases before LARGE_FORMAT. Their SDKs accept no larger message. */
+export const wholeEntryLimitsMax: DerivedLimits = wholeEntryLimits(WHOLE_VALUE_BYTES_MAX);
+
+/** The largest gRPC message under any settings. */
+export const MESSAGE_BYTES_LIMIT: number = deriveLimits(VALUE_BYTES_MAX_LIMIT, {
+  requestBytesMax: PAYLOAD_BYTES_LIMIT,
+  replyBytesMax: PAYLOAD_BYTES_LIMIT,
+}).messageBytesMax;
+
+/**
+ * The bytes that must be free in a stream's flow-control window before a batch is sent. A very
+ * large batch may not fit even an empty window, so it may overdraw one that is not full.
+ */
+export function windowBytesFor(batchBytes: number): number {
+  return batchBytes > wholeEntryLimitsMax.batchBytesMax ? 1 : batchBytes;
+}
+
+/** The least memory that a shard gets, unless the whole cache has less. Part of the log format. */
+export function shardBytesMin(valueBytesMax: number): number {
+  // Room for a very large value in each of many shards would exceed the node's memory.
+  return (valueBytesMax > WHOLE_VALUE_BYTES_MAX ? MIB : valueBytesMax) + OP_OVERHEAD_BYTES;
 }
 
 /**
@@ -118,9 +200,10 @@ export function assertLimits(limits: DerivedLimits): void {
   check(limits.keyBytesMax === KEY_BYTES_MAX, `keyBytesMax = ${KEY_BYTES_MAX}`);
   check(limits.batchOpsMax <= BATCH_OPS_MAX, `batchOpsMax <= ${BATCH_OPS_MAX}`);
   check(limits.batchOpsMax <= ENTRY_OPS_MAX, 'batchOpsMax <= ENTRY_OPS_MAX');
-  check(valueBytesMax + KEY_BYTES_MAX < opBytesMax, 'value + key < op');
+  check(valueBytesMax < opBytesMax, 'value < op');
   check(opBytesMax + TAG_BYTES < batchBytesMax, 'op + tag < batch');
-  check(batchBytesMax + ENTRY_OVERHEAD_BYTES <= entryBytesMax, 'batch + header <= entry');
+  const fitsEntry = batchBytesMax + ENTRY_OVERHEAD_BYTES <= entryBytesMax;
+  check(fitsEntry || limits.allowsParts, 'batch + header <= entry');
   check(entryBytesMax < blockBytesMax, 'entry < block');
   check(blockBytesMax < limits.messageBytesMax, 'block < message');
 }

@@ -163,6 +163,15 @@ export interface EntryHeader {
 export interface EntryPayload {
   readonly header: EntryHeader;
   readonly batches: readonly Uint8Array[];
+  /** Set if the entry is only a part of a larger one. It then has no batches and no command. */
+  readonly part?: EntryPart;
+}
+
+/** The bytes from `offset` on of an encoded entry of `totalBytes`. */
+export interface EntryPart {
+  readonly offset: number;
+  readonly totalBytes: number;
+  readonly bytes: Uint8Array;
 }
 
 /** The result of an increment. */
@@ -231,6 +240,8 @@ export interface ClientHello {
   readonly protocolVersions: readonly number[];
   readonly clusterId: string;
   readonly clientName: string;
+  /** Whether the client accepts messages of up to MESSAGE_BYTES_LIMIT. */
+  readonly acceptsLargeMessages?: boolean;
 }
 export interface WriteBatch {
   readonly kind: 'write';

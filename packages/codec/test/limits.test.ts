@@ -22,8 +22,11 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 describe('the limits table', () => {
-  it('has the documented sizes for the default value limit', () => {
-    expect(deriveLimits(VALUE_BYTES_MAX_DEFAULT)).toEqual({
+  it('has the documented sizes while a member cannot apply parts', () => {
+    expect(deriveLimits(MIB)).toEqual({
+      allowsParts: false,
+      unitBytesMax: 4 * MIB - 64 * KIB,
+      roundBytesMax: 4 * MIB,
       valueBytesMax: MIB,
       keyBytesMax: 1024,
       opBytesMax: MIB + 4 * KIB,
@@ -51,14 +54,14 @@ describe('the limits table', () => {
 
   it.each([
     ['keyBytesMax', 2048],
-    ['opBytesMax', MIB + KIB],
+    ['opBytesMax', MIB],
     ['batchBytesMax', MIB + 4 * KIB + TAG_BYTES],
     ['batchOpsMax', BATCH_OPS_MAX + 1],
     ['entryBytesMax', MIB + 8 * KIB],
     ['blockBytesMax', 4 * MIB],
     ['messageBytesMax', 4 * MIB + 64 * KIB],
   ])('rejects a table whose %s is %d', (name, value) => {
-    const limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), [name]: value };
+    const limits = { ...deriveLimits(MIB), [name]: value };
     expect(() => assertLimits(limits)).toThrow(CodecError);
   });
 
@@ -70,7 +73,7 @@ describe('the limits table', () => {
   });
 
   it('fits the largest batch in an entry even if every op is rejected', () => {
-    const { batchBytesMax, entryBytesMax: max } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
+    const { batchBytesMax, entryBytesMax: max } = deriveLimits(8 * MIB);
     const payload = {
       header: {
         formatVersion: FORMAT_VERSION,

@@ -10,7 +10,7 @@ export {
   noAudit,
 } from './access/access-guard.js';
 export { type Changes, differences } from './access/audited-changes.js';
-export { ANONYMOUS, callerName, originAt, Quotas } from './access/quotas.js';
+export { ANONYMOUS, callerName, chargeOf, originAt, Quotas } from './access/quotas.js';
 export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export { memoryBudgetError, type Room } from './admin/memory-budget.js';
 export type { CommandPorts, PubSubPort } from './commands/command-ports.js';

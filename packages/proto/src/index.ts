@@ -13,6 +13,7 @@ export {
   EffectList,
   EndSplitCommand,
   EntryHeader,
+  EntryPart,
   EntryPayload,
   GenesisRecord,
   GroupConfiguration,

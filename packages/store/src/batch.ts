@@ -30,6 +30,12 @@ import { slotsPayload } from './slots/results.js';
 import type { SlotTable } from './slots/slot-table.js';
 import type { BatchResponse } from './types.js';
 
+/**
+ * Limit on the previous values in one response, unless there is only one. No batch in a log before
+ * format 17 reaches it.
+ */
+const PREVIOUS_BYTES_MAX: number = 64 * 1024 * 1024;
+
 interface BatchState {
   readonly engine: Engine;
   readonly sessions: SessionTable;
@@ -49,6 +55,7 @@ export function executeBatch(
   let firstRevision = 0;
   let verdictAt = 0;
   let canReturnPrevious: boolean | undefined;
+  let previousBytes = 0;
   for (let index = 0; index < ops.length; index++) {
     if (index === prefetched) prefetched = engine.prefetch.next(ops, index, true);
     const op = ops[index];
@@ -74,11 +81,14 @@ export function executeBatch(
     const previous = op.returnPrevious ? previousOf(engine, op) : undefined;
     if (previous !== undefined) {
       canReturnPrevious ??= sessions.hasRoomForPrevious(envelope);
-      if (!canReturnPrevious) {
+      const isTooMuch =
+        previousBytes > 0 && previousBytes + previous.value.length > PREVIOUS_BYTES_MAX;
+      if (!canReturnPrevious || isTooMuch) {
         exceptions ??= [];
         exceptions.push(previousRejected(index));
         continue;
       }
+      previousBytes += previous.value.length;
     }
     const code = executeWrite(engine, op);
     if (code === Code.OK && firstRevision === 0) firstRevision = engine.revision;

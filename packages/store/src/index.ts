@@ -26,6 +26,7 @@ export {
   formatOfHints,
   recencyHintBytesMax,
 } from './log/entry.js';
+export { partsOf, StagedEntry } from './log/parts.js';
 export { encodeOutcomes, type OpOutcome, OUTCOME_OVERHEAD_BYTES } from './log/round.js';
 export { RecencyHints } from './recency-hints.js';
 export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';

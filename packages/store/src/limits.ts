@@ -64,10 +64,10 @@ export const GONE_KEYS_MAX = 32_768;
 export const RESTORE_PER_STEP_MAX = 128;
 /** A restore step also ends once it has read this many bytes. */
 export const RESTORE_BYTES_PER_STEP_MAX: number = 4 * 1024 * 1024;
-/** Limit on one snapshot message: the largest value with its key and framing, plus headroom. */
-export const RESTORE_MESSAGE_BYTES_MAX: number = 16 * 1024 * 1024;
+/** Limit on one snapshot message: a hash field and its value, both of the largest size, and more. */
+export const RESTORE_MESSAGE_BYTES_MAX: number = 160 * 1024 * 1024;
 /** Snapshot bytes that may be pushed to a restorer but not yet processed. */
-export const RESTORE_BUFFER_BYTES_MAX: number = 64 * 1024 * 1024;
+export const RESTORE_BUFFER_BYTES_MAX: number = 192 * 1024 * 1024;
 /** Number of recent log indexes whose state digest is kept. */
 export const DIGESTS_KEPT_MAX = 8192;
 

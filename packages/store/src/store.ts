@@ -7,6 +7,8 @@
  * 4. Apply the recency hints.
  * 5. Execute the command, or the batches' ops in order, each with the evictions it causes.
  * 6. Record the state digest.
+ *
+ * A part of a large entry is only staged, and the steps run for the whole entry at its last part.
  */
 import {
   type AccessPolicy,
@@ -45,6 +47,7 @@ import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
 import { DIGESTS_KEPT_MAX, EVICTIONS_PER_ENTRY_MAX, EXPIRE_PER_ENTRY_MAX } from './limits.js';
+import { StagedEntry } from './log/parts.js';
 import type { DecodedOutcome } from './log/round.js';
 import { count, scan } from './order/scan.js';
 import type { RecencyHints } from './recency-hints.js';
@@ -80,6 +83,12 @@ type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
 type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
 
 const noResponses: readonly BatchResponse[] = Object.freeze([]);
+const onlyStaged: AppliedEntry = Object.freeze({
+  answers: noResponses,
+  command: undefined,
+  metaChanged: false,
+  digest: undefined,
+});
 
 /** Creates a group's initial state. Throws a StateMachineError if the settings are invalid. */
 export function createStore(genesis: StoreGenesis): StateMachine {
@@ -100,6 +109,7 @@ export class Store implements StateMachine {
   readonly settingsTable: SettingsTable;
   readonly accessTable: AccessTable;
   readonly slots: SlotTable;
+  readonly staged: StagedEntry = new StagedEntry();
   private hashOfNodes: Hash64;
   private readonly digests = new DigestRing();
   private readonly scalars = new Hash64();
@@ -124,13 +134,24 @@ export class Store implements StateMachine {
   apply(index: number, data: Uint8Array, known: DecodedEntry | undefined): AppliedEntry {
     this.advanceTo(index);
     const decoded = known ?? decodeCommitted(data);
+    const whole = this.staged.add(decoded.payload);
+    if (decoded.payload.part === undefined) return this.applyWhole(index, index, decoded);
+    if (whole !== undefined) {
+      return this.applyWhole(index - whole.partCount + 1, index, decodeCommitted(whole.data));
+    }
+    this.digests.put(index, this.sum());
+    return onlyStaged;
+  }
+
+  /** Applies an entry that occupies the log from `firstIndex` to `index`. */
+  private applyWhole(firstIndex: number, index: number, decoded: DecodedEntry): AppliedEntry {
     const { payload } = decoded;
     const { header } = payload;
     const { engine } = this;
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
     // The leader evaluated the entry's Redis commands against exactly this state, so their writes
     // are applied before anything expires or is evicted.
-    const round = decoded.outcomes && this.applyRound(index, payload, decoded.outcomes);
+    const round = decoded.outcomes && this.applyRound(firstIndex, payload, decoded.outcomes);
     if (round !== undefined) this.keepRoundFormat(header.formatVersion);
     if (header.restartLeases) engine.restartLeases();
     engine.maintain();
@@ -148,6 +169,7 @@ export class Store implements StateMachine {
 
   skip(index: number): void {
     this.advanceTo(index);
+    this.staged.discard();
     this.digests.put(index, this.sum());
   }
 

@@ -20,9 +20,6 @@ import {
 } from '@cashe/commands';
 import { encodeOutcomes, type RecencyHints, type StateMachine } from '@cashe/store';
 
-/** Bytes of a log entry that are reserved for everything but the commands' replies and writes. */
-const FRAMING_BYTES = 64 * 1024;
-
 export class TestCommands {
   readonly #store: StateMachine;
   readonly #hints: RecencyHints;
@@ -36,10 +33,10 @@ export class TestCommands {
   readonly #stamps = new Map<Bytes, Bytes>();
   #stampCount = 0;
 
-  constructor(store: StateMachine, hints: RecencyHints, entryBytesMax: number) {
+  constructor(store: StateMachine, hints: RecencyHints, unitBytesMax: number) {
     this.#store = store;
     this.#hints = hints;
-    this.#bytesMax = entryBytesMax - FRAMING_BYTES;
+    this.#bytesMax = unitBytesMax;
     store.listenToKeys((_kind, { bytes, keyStart, keyEnd }) => {
       if (this.#stamps.size > 0) this.#stamps.delete(binaryOf(bytes, keyStart, keyEnd));
     });

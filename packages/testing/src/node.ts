@@ -15,6 +15,7 @@ import {
   Outcome,
   openPolicy,
   opRule,
+  PAYLOAD_BYTES_DEFAULT,
   type ReadAnswer,
   type ReadBatch,
   type ReadResult,
@@ -68,7 +69,10 @@ export class TestNode {
 
   constructor(settings: Partial<Settings>, clock: Clock) {
     this.#settings = { ...initialSettings, ...settings };
-    this.#limits = deriveLimits(this.#settings.valueBytesMax);
+    this.#limits = deriveLimits(this.#settings.valueBytesMax, {
+      requestBytesMax: this.#settings.requestBytesMax || PAYLOAD_BYTES_DEFAULT,
+      replyBytesMax: this.#settings.replyBytesMax || PAYLOAD_BYTES_DEFAULT,
+    });
     this.#clock = clock;
     this.#startMs = clock.nowMs();
     this.#store = createStore({
@@ -80,7 +84,7 @@ export class TestNode {
       access: openPolicy,
     });
     this.watches = new TestWatches(this.#store);
-    this.#commands = new TestCommands(this.#store, this.#hints, this.#limits.entryBytesMax);
+    this.#commands = new TestCommands(this.#store, this.#hints, this.#limits.unitBytesMax);
   }
 
   /**

@@ -3,8 +3,8 @@ import { checkJson, decodeText, TextInputError } from '@cashe/codec';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
 import type { Io } from './io.js';
 
-/** Large enough for the largest value, 8 MiB, plus the overhead of base64 and escapes. */
-const jsonBytesMax = 16 * 1024 * 1024;
+/** Large enough for the largest value, 64 MiB, plus the overhead of base64 and escapes. */
+const jsonBytesMax = 128 * 1024 * 1024;
 
 /** Runs a reader and turns its TextInputError into a usage error that names the source. */
 export function reading<T>(source: string, read: () => T): T {

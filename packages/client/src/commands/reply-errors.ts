@@ -5,6 +5,7 @@ import { CasheError, type CasheErrorCode, type CasheOutcome, type Failure } from
 const codes: ReadonlyMap<string, CasheErrorCode> = new Map([
   ['NOPERM', 'PERMISSION_DENIED'],
   ['OOM', 'RESOURCE_EXHAUSTED'],
+  ['REPLYLOST', 'UNKNOWN_OUTCOME'],
 ]);
 /** Errors that guarantee that nothing was written, even by a script that had started to run. */
 const rolledBack = /^(NOSCRIPT|CROSSSLOT|OOM|EXECABORT) /;
@@ -17,12 +18,14 @@ export function partsOfError(reply: Bytes): { readonly code: string; readonly me
 
 /**
  * Converts the error reply of a command or transaction to a Failure. The outcome is `notCommitted`,
- * except in two cases where it is `unknown`: a script keeps the writes that it made before the
- * error, and a write that ran on several shards (`wasSplit`) may have succeeded on some.
+ * except in three cases where it is `unknown`: a script keeps the writes that it made before the
+ * error, a write that ran on several shards (`wasSplit`) may have succeeded on some, and a command
+ * whose reply was lost has run.
  */
 export function failureOfReply(reply: Bytes, unit: CommandUnit, wasSplit: boolean): Failure {
   const isScript = !unit.isTransaction && /^eval(sha)?$/i.test(unit.commands[0]?.[0] ?? '');
-  const isPartial = (isScript && !rolledBack.test(reply)) || wasSplit;
+  const isPartial =
+    (isScript && !rolledBack.test(reply)) || wasSplit || reply.startsWith('REPLYLOST ');
   const { code, message } = partsOfError(reply);
   // A rejected transaction names the error of the command that caused it.
   const cause = /^EXECABORT [^:]*: (\w+)/.exec(message)?.[1] ?? code;

@@ -1,4 +1,4 @@
-import type { OpPayload, ReadResult } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, type OpPayload, type ReadResult } from '@cashe/codec';
 import { CasheError, type CasheOutcome, type Failure } from './error.js';
 import type { OpCall } from './op-call.js';
 
@@ -20,7 +20,7 @@ export class CallLedger {
   accept(call: OpCall): void {
     this.openOps += 1;
     this.waitingOps += 1;
-    this.waitingBytes += call.bytes;
+    this.waitingBytes += chargeOf(call);
   }
 
   /** Records that the call has been put into a batch. */
@@ -33,7 +33,7 @@ export class CallLedger {
   unsealed(call: OpCall): void {
     call.isWaiting = true;
     this.waitingOps += 1;
-    this.waitingBytes += call.bytes;
+    this.waitingBytes += chargeOf(call);
   }
 
   written(
@@ -73,7 +73,12 @@ export class CallLedger {
 
   #release(call: OpCall): void {
     this.waitingOps -= 1;
-    this.waitingBytes -= call.bytes;
+    this.waitingBytes -= chargeOf(call);
     this.#onRoom();
   }
+}
+
+/** A larger call counts as one full batch, so that a few of them leave room for others. */
+export function chargeOf({ bytes }: Pick<OpCall, 'bytes'>): number {
+  return Math.min(bytes, BATCH_BYTES_TARGET);
 }

@@ -1,4 +1,5 @@
 import {
+  BATCH_BYTES_TARGET,
   deriveLimits,
   type GroupLeader,
   type Limits,
@@ -9,7 +10,7 @@ import {
   validateKey,
 } from '@cashe/codec';
 import { Batcher } from './batch.js';
-import { CallLedger } from './call-ledger.js';
+import { CallLedger, chargeOf } from './call-ledger.js';
 import { CircuitBreakers } from './circuit-breaker.js';
 import { askGroups } from './clear-call.js';
 import { Coalescer } from './coalescing.js';
@@ -173,7 +174,7 @@ class ClientCore implements Core {
     const { waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
     if (waitingOps === 0) return true;
-    return waitingOps < waitingOpsMax && waitingBytes + bytes <= waitingBytesMax;
+    return waitingOps < waitingOpsMax && waitingBytes + chargeOf({ bytes }) <= waitingBytesMax;
   }
 
   onceRoom(deadlineMs: number, run: (hasRoom: boolean) => void): void {
@@ -367,7 +368,7 @@ class ClientCore implements Core {
   #onNodeReady(node: NodeLink, hello: ServerHello): void {
     this.#limits = hello.limits;
     const bytes = this.#links.ready.map((other) => other.hello?.bytesMax ?? Infinity);
-    this.#batchBytesMax = Math.min(hello.limits.batchBytesMax, ...bytes);
+    this.#batchBytesMax = Math.min(BATCH_BYTES_TARGET, hello.limits.batchBytesMax, ...bytes);
     this.#lanes.onHello(hello);
     this.#emit({ kind: 'connected', address: node.address, nodeId: hello.nodeId });
     this.#wakeAll();

@@ -4,6 +4,7 @@ import {
   type ServerHello,
   type SessionRequest,
   type SessionResponse,
+  windowBytesFor,
 } from '@cashe/codec';
 import { Backoff } from './backoff.js';
 import { type NumberedBatch, ReadBatchCalls } from './batch.js';
@@ -145,6 +146,7 @@ export class NodeLink {
       protocolVersions: [PROTOCOL_VERSION],
       clusterId: this.#context.clusterId(),
       clientName: options.clientName,
+      acceptsLargeMessages: true,
     });
   }
 
@@ -162,7 +164,9 @@ export class NodeLink {
   hasRoom(bytes: number): boolean {
     if (this.#state.kind !== 'ready' || !this.#state.link.writable) return false;
     const { batchesMax, bytesMax } = this.#state.hello;
-    return this.#inFlight.size < batchesMax && this.#inFlightBytes + bytes <= bytesMax;
+    return (
+      this.#inFlight.size < batchesMax && this.#inFlightBytes + windowBytesFor(bytes) <= bytesMax
+    );
   }
 
   /** Bytes of ops that still fit in the server's flow-control window. */

@@ -1,11 +1,9 @@
 /** One gRPC call on a stream of an HTTP/2 connection. */
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { constants } from 'node:http2';
-import { deriveLimits, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import { realTimers } from '../core/real-timers.js';
 import { FrameReader, framed } from './framing.js';
-
-const { messageBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
 
 /** How a call ended: with a gRPC status, or with a transport error. */
 export type CallEnd =
@@ -35,7 +33,7 @@ export class GrpcCall<T> {
   /** Undefined if the HTTP/2 stream could not be opened. */
   readonly #stream: ClientHttp2Stream | undefined;
   readonly #handler: CallHandler<T>;
-  readonly #reader = new FrameReader(messageBytesMax);
+  readonly #reader = new FrameReader(MESSAGE_BYTES_LIMIT);
   #headers: IncomingHttpHeaders = {};
   #isEnded = false;
 

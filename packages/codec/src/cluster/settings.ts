@@ -9,6 +9,8 @@
 import { CodecError } from '../errors.js';
 import {
   INTEGER_MAX,
+  LARGE_FORMAT,
+  PAYLOAD_BYTES_LIMIT,
   SESSION_WINDOW_DEFAULT,
   SESSION_WINDOW_MAX,
   VALUE_BYTES_MAX_DEFAULT,
@@ -31,6 +33,8 @@ interface Rule<Key> {
    * it.
    */
   readonly format?: number;
+  /** The log format that made the setting changeable, if that is later than `format`. */
+  readonly changeFormat?: number;
   readonly about: string;
 }
 
@@ -63,7 +67,7 @@ export interface SettingRules {
   readonly entriesMax: NumberRule<'cache.capacity'>;
   readonly bytesMax: NumberRule<'cache.max_bytes'>;
   readonly replicationFactor: NumberRule<'cluster.replication_factor'>;
-  readonly valueBytesMax: NumberRule<undefined>;
+  readonly valueBytesMax: NumberRule<'cache.max_value_bytes'>;
   readonly sessionsMax: NumberRule<'sessions.max'>;
   readonly sessionWindow: NumberRule<'sessions.window'>;
   readonly sessionBytesMax: NumberRule<'sessions.bytes_max'>;
@@ -79,6 +83,8 @@ export interface SettingRules {
   readonly splitHolds: NumberRule<'cluster.split_holds'> & { readonly isOwn: true };
   readonly ttlAfterRestart: ChoiceRule<'reset' | 'continue', 'cache.ttl_after_restart'>;
   readonly notifyKeyspaceEvents: NumberRule<'cache.notify_keyspace_events'>;
+  readonly requestBytesMax: NumberRule<'cache.max_request_bytes'>;
+  readonly replyBytesMax: NumberRule<'cache.max_reply_bytes'>;
 }
 
 export type SettingRule = NumberRule | ChoiceRule;
@@ -121,15 +127,16 @@ export const settingRules: SettingRules = {
     max: 9,
     about: 'Target number of voting replicas per group.',
   },
-  // The size limits of ops, batches, log entries and messages are derived from this setting.
   valueBytesMax: {
-    key: undefined,
-    field: 4,
+    key: 'cache.max_value_bytes',
+    field: 40,
+    snapshotField: 4,
+    changeFormat: LARGE_FORMAT,
     kind: 'bytes',
     initial: VALUE_BYTES_MAX_DEFAULT,
     min: VALUE_BYTES_MAX_MIN,
     max: VALUE_BYTES_MAX_LIMIT,
-    about: 'Maximum size of a value; fixed at bootstrap.',
+    about: 'Maximum size of a value or of an element of a collection.',
   },
   // `requestMin` leaves space for the sessions that nodes open on behalf of clients that have none.
   sessionsMax: {
@@ -297,6 +304,26 @@ export const settingRules: SettingRules = {
     max: KEYSPACE_EVENTS_MAX,
     about: 'Keyspace events to publish: bit n is letter n of KEg$lshzxetdmn; 0: none.',
   },
+  requestBytesMax: {
+    key: 'cache.max_request_bytes',
+    field: 41,
+    format: LARGE_FORMAT,
+    kind: 'bytes',
+    initial: 0,
+    min: 0,
+    max: PAYLOAD_BYTES_LIMIT,
+    about: "Maximum size of a command's or transaction's arguments; 0: sized to the node's memory.",
+  },
+  replyBytesMax: {
+    key: 'cache.max_reply_bytes',
+    field: 42,
+    format: LARGE_FORMAT,
+    kind: 'bytes',
+    initial: 0,
+    min: 0,
+    max: PAYLOAD_BYTES_LIMIT,
+    about: "Maximum size of a command's reply and changes; 0: sized to the node's memory.",
+  },
 };
 
 export type SettingName = keyof SettingRules;
@@ -375,9 +402,15 @@ export function resolveAlias({ aliases = {} }: ChoiceRule, text: string): string
   return Object.hasOwn(aliases, text) ? aliases[text]! : text;
 }
 
+/** Returns the oldest log format in which all of these settings can be changed. */
+export function formatOfChanges(names: readonly SettingName[]): number {
+  const formats = names.map((name) => settingRules[name].changeFormat ?? 1);
+  return Math.max(formatOfSettings(names), ...formats);
+}
+
 /** Returns the values of all changeable settings that the given log format supports. */
 export function changesWithin(format: number, settings: Settings): SettingsChanges {
-  const known = changeableSettings.filter((name) => formatOfSettings([name]) <= format);
+  const known = changeableSettings.filter((name) => formatOfChanges([name]) <= format);
   return Object.fromEntries(known.map((name) => [name, settings[name]]));
 }
 

@@ -5,6 +5,7 @@
 
 import {
   changeableSettings,
+  formatOfChanges,
   formatOfSettings,
   formatOfValues,
   settingNames,
@@ -72,7 +73,7 @@ export function formatVersionOf(command: EntryCommand | undefined): number {
   if (command?.kind !== 'changeSettings') return 1;
   const { changes } = command;
   const changed = changeableSettings.filter((name) => changes[name] !== undefined);
-  return formatOfValues(changed, changes);
+  return Math.max(formatOfChanges(changed), formatOfValues(changed, changes));
 }
 
 const splitCommands: ReadonlySet<EntryCommand['kind']> = new Set([

@@ -189,7 +189,7 @@ export class OpParser implements Cursor {
     // The value of an `execute` or `query` op is a whole request, which may itself contain a value
     // of the maximum size. Only the op size limit applies to it.
     if (length > bytesMax && !opRule(op.kind).isEvaluated) {
-      return this.#failTooLarge('value', length, bytesMax);
+      return this.#failTooLarge('value', length, `${bytesMax} (cache.max_value_bytes)`);
     }
     op.valueStart = this.pos;
     this.pos += length;
@@ -248,8 +248,8 @@ export class OpParser implements Cursor {
     return this.#fail(`${node} does not know ${what}: it may run an older release`);
   }
 
-  #failTooLarge(what: string, bytes: number, bytesMax: number): false {
-    const message = `the ${what} has ${bytes} bytes, more than ${bytesMax}`;
+  #failTooLarge(what: string, bytes: number, limit: number | string): false {
+    const message = `the ${what} has ${bytes} bytes, more than ${limit}`;
     this.refusal = { code: Code.TOO_LARGE, message };
     return false;
   }

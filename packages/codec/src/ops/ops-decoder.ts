@@ -149,7 +149,7 @@ function isOtherKind(tag: number, does: OpsKind): boolean {
 }
 
 function opTooLarge(bytes: number, bytesMax: number): Refusal {
-  const message = `the op has ${bytes} bytes, more than ${bytesMax}`;
+  const message = `the op has ${bytes} bytes, more than ${bytesMax} (cache.max_request_bytes)`;
   return { code: Code.TOO_LARGE, message };
 }
 

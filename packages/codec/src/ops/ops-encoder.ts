@@ -1,5 +1,5 @@
 import { CodecError } from '../errors.js';
-import { deriveLimits, TAG_BYTES, VALUE_BYTES_MAX_DEFAULT } from '../limits.js';
+import { BATCH_BYTES_TARGET, TAG_BYTES } from '../limits.js';
 import { allocate } from '../wire/memory.js';
 import { isWellFormed, utf8Bytes, writeAscii, writeUtf8 } from '../wire/utf8.js';
 import { varintBytes, writeVarint } from '../wire/varint.js';
@@ -94,7 +94,7 @@ export class OpsEncoder {
   #count = 0;
 
   /** `bytesMax` is the cluster's `batchBytesMax`. */
-  constructor(bytesMax: number = deriveLimits(VALUE_BYTES_MAX_DEFAULT).batchBytesMax) {
+  constructor(bytesMax: number = BATCH_BYTES_TARGET) {
     this.#bytesMax = bytesMax;
   }
 

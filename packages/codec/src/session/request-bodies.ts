@@ -14,22 +14,26 @@ export function writeClientHello(writer: WireWriter, hello: ClientHello): void {
   writer.packed(1, hello.protocolVersions);
   writer.string(2, hello.clusterId);
   writer.string(3, hello.clientName);
+  writer.bool(8, hello.acceptsLargeMessages === true);
 }
 
 export function readClientHello(reader: WireReader): ClientHello {
   const protocolVersions: number[] = [];
   let clusterId = '';
   let clientName = '';
+  let acceptsLargeMessages = false;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) reader.packed(protocolVersions);
     else if (tag === 0x08) protocolVersions.push(reader.uint32());
     else if (tag === 0x12) clusterId = reader.string();
     else if (tag === 0x1a) clientName = reader.string();
+    else if (tag === 0x40) acceptsLargeMessages = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
-  return { kind: 'hello', protocolVersions, clusterId, clientName };
+  const hello = { kind: 'hello', protocolVersions, clusterId, clientName } as const;
+  return acceptsLargeMessages ? { ...hello, acceptsLargeMessages } : hello;
 }
 
 /** Only the length is checked here. The tracing code validates the contents. */

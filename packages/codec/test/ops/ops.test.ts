@@ -12,7 +12,6 @@ import {
   opKinds,
   opRule,
   opWith,
-  VALUE_BYTES_MAX_DEFAULT,
   WIDE_COUNTS_FORMAT,
 } from '@cashe/codec';
 import { Op as GeneratedOp } from '@cashe/proto';
@@ -24,7 +23,7 @@ import { holds } from '../support/holds.js';
 import { framesOf, hex, readBatchOf, tag, writeBatchOf } from '../support/raw.js';
 
 /** The limit on ops per batch is raised, because some ops count as many against it. */
-const limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), batchOpsMax: 8192 };
+const limits = { ...deriveLimits(2 ** 20), batchOpsMax: 8192 };
 
 function encode(ops: readonly Op[], withTag: Uint8Array | undefined): Uint8Array {
   const encoder = new OpsEncoder();

@@ -14,7 +14,6 @@ import {
   provided,
   type Transaction,
   transactionError,
-  VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import { TransactionResponse } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
@@ -30,7 +29,7 @@ function asked(fields: Partial<Transaction>): Transaction {
 function refusal(transaction: Transaction): string | undefined {
   const encoder = new OpsEncoder();
   encoder.add(opFor.transaction('{t}', encodeTransaction(transaction)));
-  const limits = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+  const limits = deriveLimits(2 ** 20);
   const decoded = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
   return decoded.kind === 'refused' ? decoded.message : decoded.verdicts[0]?.message;
 }
@@ -90,7 +89,7 @@ describe('a transaction', () => {
     expect(opWeight(reading)).toBe(128);
     const encoder = new OpsEncoder();
     for (let at = 0; at <= BATCH_OPS_MAX / 128; at++) encoder.add(reading);
-    const limits = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+    const limits = deriveLimits(2 ** 20);
     const bytes = encoder.finish(new Uint8Array(8));
     expect(decodeOps(bytes, { kind: 'write', limits })).toMatchObject({ kind: 'refused' });
   });

@@ -34,6 +34,8 @@ export interface RequestBudget {
   readonly replyBytesLeft: number;
   /** Limits the work of each command or transaction. The default is the short budget. */
   readonly workLimit?: WorkLimit | undefined;
+  /** A larger reply is not cached for retries, so `replyBytesLeft` does not apply to it. */
+  readonly keptReplyBytesMax?: number;
   /** Whether time is up. Checked between commands or transactions; the rest are not evaluated. */
   isOverdue(): boolean;
 }
@@ -54,6 +56,8 @@ const FRAMING_BYTES = 12;
  * still succeed when there is little room for replies.
  */
 const SMALL_REPLY_BYTES = 256;
+/** A request ends after the command that takes its replies and writes above this size. */
+const REQUEST_BYTES_TARGET = 4 * 1024 * 1024;
 const MISROUTED =
   "CROSSSLOT the keys are in another shard than the command: list all of a script's keys in KEYS";
 /** A result lists at most this many missing scripts. */
@@ -115,7 +119,7 @@ export class Evaluator {
     for (const source of request.scripts) if (!budget.isOverdue()) this.#load(source);
     this.#evaluation.begin(caller, request.database, protocol, budget.workLimit ?? shortLimit);
     for (const unit of units) {
-      if (replies.length > 0 && budget.isOverdue()) break;
+      if (replies.length > 0 && (bytes > REQUEST_BYTES_TARGET || budget.isOverdue())) break;
       const mayList = bytes + MISSING_SCRIPTS_MAX * DIGEST_BYTES <= budget.bytesLeft;
       if (request.suppliesScripts && !mayList) break;
       if (request.suppliesScripts) missingScripts = this.#missingScripts(unit);
@@ -134,8 +138,9 @@ export class Evaluator {
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
       const isDeferred = isLarge && !caller.isReadOnly && isReadOnlyUnit(unit);
+      const isKept = reply.length <= (budget.keptReplyBytesMax ?? Number.POSITIVE_INFINITY);
       const replyBytesMax = Math.min(
-        budget.replyBytesLeft,
+        isKept ? budget.replyBytesLeft : Number.POSITIVE_INFINITY,
         isDeferred ? LOGGED_READ_BYTES_MAX : Number.POSITIVE_INFINITY,
       );
       if (
@@ -264,8 +269,8 @@ function fansOut({ commands, isTransaction }: CommandUnit): boolean {
 
 function tooLarge(bytesMax: number): Bytes {
   return (
-    `ERR the reply and the changes exceed ${bytesMax} bytes, so nothing has changed: ` +
-    'use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range to work incrementally'
+    `ERR the reply and the changes exceed ${bytesMax} bytes (cache.max_reply_bytes), ` +
+    'so nothing has changed: use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range to work incrementally'
   );
 }
 

@@ -46,7 +46,8 @@ export class GroupQuotas {
    * Counts a write batch against its client's quotas. Returns a function that releases that usage,
    * or undefined if the client is over quota.
    */
-  takeWrite(origin: Origin, bytes: number): (() => void) | undefined {
+  takeWrite(origin: Origin, batchBytes: number): (() => void) | undefined {
+    const bytes = this.writeBytes.chargeFor(batchBytes);
     if (!this.writeBatches.take(origin, 1)) return undefined;
     if (!this.writeBytes.take(origin, bytes)) {
       this.writeBatches.give(origin, 1);

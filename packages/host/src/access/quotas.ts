@@ -10,7 +10,7 @@
  * of its connections may use a small part of the free capacity, so a light connection is not
  * starved by greedy ones from the same address. See docs/internals.md#quotas.
  */
-import type { Origin } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
 import { type SharedLimit, sharedLimits } from './shared-limits.js';
 
 const THRESHOLD_FACTOR = 8;
@@ -65,6 +65,13 @@ export class Quotas {
     return true;
   }
 
+  /**
+   * What to charge for one payload of `bytes`: see `chargeOf`.
+   */
+  chargeFor(bytes: number): number {
+    return chargeOf(bytes, this.#max());
+  }
+
   /** Records existing usage without checking the limit. */
   add(origin: Origin, amount: number): void {
     const name = callerName(origin);
@@ -109,6 +116,15 @@ function mayGrow(grown: number, held: number, free: number, connections: number)
     grown <= THRESHOLD_FACTOR * (free + 1) - held ||
     grown <= free / (THRESHOLD_FACTOR * (connections + 1))
   );
+}
+
+/**
+ * What one payload of `bytes` counts against a limit of `bytesMax`. A payload larger than a full
+ * batch counts as at most a quarter of the limit. Otherwise it could pass only while its client has
+ * nothing else in flight, and would then shut out all others.
+ */
+export function chargeOf(bytes: number, bytesMax: number): number {
+  return Math.min(bytes, Math.max(BATCH_BYTES_TARGET, Math.ceil(bytesMax / 4)));
 }
 
 /** The name that usage is charged to: the principal, or an anonymous client's network address. */

@@ -30,8 +30,6 @@ import { WatchRegistry } from './watch-registry.js';
  * absolute expiry reads back exactly as it was set.
  */
 const WALL_DRIFT_MS_MAX = 100;
-/** The bytes of an entry or a response that are reserved for headers and framing. */
-const FRAMING_BYTES = 64 * 1024;
 /**
  * Work limit per tick for Redis commands served as stale reads, in steps of about 0.2 µs. They run
  * on arrival, outside the main loop's budgets, so a burst could otherwise delay heartbeats. Beyond
@@ -83,8 +81,7 @@ export class ReplicaCommands {
 
   /** The limit on the reply and the effects of one command, transaction or script. */
   get unitBytesMax(): number {
-    const { batchBytesMax, entryBytesMax } = this.#replica.limits;
-    return Math.max(batchBytesMax, entryBytesMax - FRAMING_BYTES);
+    return this.#replica.limits.unitBytesMax;
   }
 
   /** Returns the limit on the work of each command in one of the client's batches. */

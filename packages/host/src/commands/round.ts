@@ -9,7 +9,6 @@ import {
   type DecodedOp,
   type DerivedLimits,
   type EntryPayload,
-  encodeCommandResult,
 } from '@cashe/codec';
 import type { Caller, Evaluator } from '@cashe/commands';
 import {
@@ -25,6 +24,11 @@ import {
 } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { HostConfig } from '../loop/host-config.js';
+import {
+  keptReplyBytesMax,
+  loggedResult,
+  type UnloggedResult,
+} from '../requests/unlogged-results.js';
 import type { BuiltEntry, EntryStamp, QueuedWrite } from '../requests/writes.js';
 import type { LongRun } from './long-runs.js';
 import type { LongWrites } from './long-writes.js';
@@ -68,6 +72,7 @@ export class Round {
   readonly #writes: QueuedWrite[] = [];
   readonly #envelopes: BatchEnvelope[] = [];
   readonly #batches: Uint8Array[] = [];
+  readonly #unlogged: UnloggedResult[] = [];
   #bytes = HEADER_BYTES;
   #ops = 0;
   /** The revisions that the commands evaluated so far will create. */
@@ -145,13 +150,14 @@ export class Round {
       writes: this.#writes,
       command: undefined,
       onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
+      unlogged: this.#unlogged.length === 0 ? undefined : this.#unlogged,
     };
   }
 
   #hasRoomFor({ batch, ops }: QueuedWrite): boolean {
     const { commands, config, limits } = this.#leader;
     if (this.#evaluator.steps > ROUND_STEPS_MAX || this.#bytes > ROUND_BYTES_MAX) return false;
-    if (this.#longRun?.unit !== undefined) return false;
+    if (this.#longRun?.unit !== undefined || this.#unlogged.length > 0) return false;
     if (this.#ops + ops.length > config.entryOpsMax) return false;
     // The logged writes of commands are usually smaller than their request, so with this much free
     // space in the entry the whole batch fits.
@@ -162,20 +168,23 @@ export class Round {
 
   #evaluate(write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
     const { ops, origin, verdicts } = write;
-    const { access, commands, limits } = this.#leader;
+    const { access, commands, limits, store } = this.#leader;
     const caller = { authorizer: access.authorizer(origin), isReadOnly: false };
-    const room = limits.entryBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
+    const room = limits.roundBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
     const replyBytes = this.#admission.replyBytesLeft(envelope);
     const workLimit = commands.workLimit(origin, this.#longRun);
     const budget = new BatchBudget(this.#evaluator, commands, room, replyBytes, workLimit);
+    if (limits.allowsParts) budget.keptReplyBytesMax = keptReplyBytesMax(store);
     const savepoint = this.#evaluator.savepoint();
-    const outcomes = ops.map((op) => {
+    const outcomes = ops.map((op, index) => {
       return op === undefined || this.#isParked
         ? leftUndone
-        : this.#evaluateOp(write, op, caller, budget);
+        : this.#evaluateOp(write, op, index, caller, budget);
     });
     if (this.#isParked) {
       this.#evaluator.rollBack(savepoint);
+      // All are this batch's, because a round ends after a batch with an unlogged result.
+      this.#unlogged.length = 0;
       return [];
     }
     for (const { index, code } of verdicts) outcomes[index] = rejected(code, 0);
@@ -184,7 +193,13 @@ export class Round {
     return outcomes;
   }
 
-  #evaluateOp(write: QueuedWrite, op: DecodedOp, caller: Caller, budget: BatchBudget): Outcome {
+  #evaluateOp(
+    write: QueuedWrite,
+    op: DecodedOp,
+    index: number,
+    caller: Caller,
+    budget: BatchBudget,
+  ): Outcome {
     const owner = this.#leader.commands.otherOwnerOf(op);
     if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
     if (budget.isOverdue()) return leftUndone;
@@ -195,7 +210,13 @@ export class Round {
     if (this.#isParked) return leftUndone;
     this.#leader.commands.evaluated(request, evaluated.replies.length);
     this.#attribute(request.writer, evaluated.changes.length);
-    const result = encodeCommandResult(evaluated);
+    const result = loggedResult(
+      evaluated,
+      budget.keptReplyBytesMax,
+      write.batch,
+      index,
+      this.#unlogged,
+    );
     budget.bytesLeft -= evaluated.bytes;
     budget.replyBytesLeft -= result.length;
     return { code: Code.OK, group: 0, result, changes: evaluated.changes };

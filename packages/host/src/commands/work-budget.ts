@@ -20,6 +20,7 @@ const STEPS_PER_CLOCK_READ = 1000;
 export class BatchBudget implements RequestBudget {
   bytesLeft: number;
   replyBytesLeft: number;
+  keptReplyBytesMax: number = Number.POSITIVE_INFINITY;
   readonly unitBytesMax: number;
   readonly workLimit: WorkLimit | undefined;
   readonly #evaluator: Evaluator;

@@ -1,3 +1,4 @@
+import { ENTRY_BYTES_FLOOR, PAYLOAD_BYTES_DEFAULT } from '@cashe/codec';
 import type { RaftConfig } from '@cashe/raft';
 
 /** The Raft settings that all replicas of a node share. */
@@ -18,6 +19,11 @@ export interface HostConfig extends CoreConfig {
   readonly sessionCallsMax: number;
   /** Limit on ops per log entry, because an entry is applied without yielding to the event loop. */
   readonly entryOpsMax: number;
+  /** A larger entry is logged in parts of `partBytes`, once all members support that. */
+  readonly unsplitBytesMax: number;
+  readonly partBytes: number;
+  /** The limit on a command's arguments, and on its reply and changes, where the setting is 0. */
+  readonly payloadBytesDefault: number;
   /**
    * Limits on the entries that a replica proposes, and the ops it applies, in one main loop
    * iteration.
@@ -119,6 +125,9 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     proposalBytesMax: 32 * MIB,
     sessionCallsMax: 1024,
     entryOpsMax: 2048,
+    unsplitBytesMax: ENTRY_BYTES_FLOOR,
+    partBytes: MIB,
+    payloadBytesDefault: PAYLOAD_BYTES_DEFAULT,
     entriesPerStepMax: 16,
     appliedOpsPerStepMax: 16_384,
     applyStepMs: 4,

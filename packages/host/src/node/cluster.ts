@@ -3,7 +3,7 @@
  * stable storage and ports, so the simulator runs exactly this code.
  */
 import {
-  deriveLimits,
+  type DerivedLimits,
   type GroupLeader,
   isOpenPolicy,
   packSlots,
@@ -36,6 +36,7 @@ import { LeadershipLog } from '../telemetry/leadership-log.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
 import { LocalReplicas } from './local-replicas.js';
 import { Peers } from './peers.js';
+import { SizeLimits } from './size-limits.js';
 
 /** Interval between leader rebalance checks, long enough for the previous transfer to settle. */
 const LEADER_REBALANCE_TICKS = 200;
@@ -83,7 +84,7 @@ export class Cluster {
     this.#ports = ports;
     this.host = host;
     this.#replicas = replicas;
-    this.#hellos = new HelloCache(identity);
+    this.#hellos = new HelloCache(identity, ports.config.payloadBytesDefault);
     this.#peers = new Peers(identity, this.#meta().store.placement());
     this.#groupHeartbeats = new GroupHeartbeats({
       nowMs: () => ports.clock.nowMs(),
@@ -567,19 +568,22 @@ function replicaPlaces(
 interface CachedHello {
   readonly settings: Settings;
   readonly groups: GroupsState;
+  readonly limits: DerivedLimits;
   readonly hello: HelloView;
 }
 
 /**
  * Caches the node's Hello data (identity, limits and slot map), which every sessionless call needs.
- * It derives from the settings and group table. Both are immutable objects, so it is rebuilt only
+ * It derives from the settings, the group table and the node records. All are immutable objects, so it is rebuilt only
  * when one is replaced.
  */
 class HelloCache {
   readonly #identity: ClusterIdentity;
+  readonly #limits: SizeLimits;
   #last: CachedHello | undefined;
 
-  constructor(identity: ClusterIdentity) {
+  constructor(identity: ClusterIdentity, payloadBytesDefault: number) {
+    this.#limits = new SizeLimits(payloadBytesDefault);
     this.#identity = identity;
   }
 
@@ -587,16 +591,18 @@ class HelloCache {
   of(store: StateMachine): HelloView {
     const settings = store.settings();
     const groups = store.groups();
-    if (this.#last?.settings !== settings || this.#last.groups !== groups) {
-      this.#last = { settings, groups, hello: this.#make(store) };
+    const limits = this.#limits.of(settings, store.nodes());
+    const last = this.#last;
+    if (last?.settings === settings && last.groups === groups && last.limits === limits) {
+      return last.hello;
     }
+    this.#last = { settings, groups, limits, hello: this.#make(store, limits) };
     return this.#last.hello;
   }
 
-  #make(store: StateMachine): HelloView {
+  #make(store: StateMachine, derived: DerivedLimits): HelloView {
     const { clusterId, nodeId, nodeUid, groupCount } = this.#identity;
     const settings = store.settings();
-    const derived = deriveLimits(settings.valueBytesMax);
     const limits = {
       valueBytesMax: derived.valueBytesMax,
       keyBytesMax: derived.keyBytesMax,

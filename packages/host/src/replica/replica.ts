@@ -8,7 +8,6 @@ import {
   Code,
   type DecodedOp,
   type DerivedLimits,
-  deriveLimits,
   type EntryCommand,
   type Origin,
 } from '@cashe/codec';
@@ -30,8 +29,10 @@ import { Round } from '../commands/round.js';
 import { isForCore } from '../loop/message-delay.js';
 import { Outbox } from '../loop/outbox.js';
 import { takeDecoded } from '../loop/received-entries.js';
+import { SizeLimits } from '../node/size-limits.js';
 import { knownToAll } from '../node/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
+import { inParts } from '../requests/entry-parts.js';
 import { Pacing } from '../requests/pacing.js';
 import { type BarrierDone, BatchRead, type QueuedRead } from '../requests/reads.js';
 import {
@@ -90,7 +91,7 @@ export class Replica implements ReplicaView {
   readonly #stamp: LogStamp;
   readonly #reporter: ReplicaReporter;
   #store: StateMachine;
-  #limits: DerivedLimits;
+  readonly #limits: SizeLimits;
   #inbox: PeerMessage[] = [];
   readonly #committed = new CommittedEntries();
   readonly #catchUp = new CatchUp();
@@ -125,7 +126,7 @@ export class Replica implements ReplicaView {
     this.#stamp = options.stamp;
     this.#context = options.context;
     this.#reporter = new ReplicaReporter(options.group, options.context);
-    this.#limits = deriveLimits(options.store.settings().valueBytesMax);
+    this.#limits = new SizeLimits(options.context.config.payloadBytesDefault);
     this.#writes = new Writes(options.context.config);
     this.snapshots = new Snapshots(this, options.context, options.snapshotPorts, options.marker);
     this.#storedReads = new StoredReads(this, options.context, options.snapshotPorts.wal);
@@ -147,7 +148,7 @@ export class Replica implements ReplicaView {
     return this.#store;
   }
   get limits(): DerivedLimits {
-    return this.#limits;
+    return this.#limits.of(this.#store.settings(), this.#context.members());
   }
   get leads(): boolean {
     return this.#role === 'leader';
@@ -351,7 +352,7 @@ export class Replica implements ReplicaView {
       const stamp = (room: number): EntryStamp => this.#leaderStamp.next(room);
       const permit = (write: QueuedWrite): QueuedWrite =>
         knownToAll(this.access.permit(write), this.#context.members());
-      const takePlain = (): BuiltEntry[] => this.#writes.take(this.#limits, stamp, permit);
+      const takePlain = (): BuiltEntry[] => this.#writes.take(this.limits, stamp, permit);
       if (this.#awaitsRound) this.#proposeRound(stamp, takePlain);
       else this.#proposePlain(takePlain);
     }
@@ -440,8 +441,9 @@ export class Replica implements ReplicaView {
     this.longWrites.roundEnded();
   }
 
-  #append(built: BuiltEntry[]): LogIndex {
-    if (built.length === 0) return 0;
+  #append(entries: BuiltEntry[]): LogIndex {
+    if (entries.length === 0) return 0;
+    const built = inParts(entries, this.limits, this.config);
     const result = this.raft.propose(built.map((entry) => entry.data));
     this.#held = [];
     if (result.kind === 'appended') {
@@ -529,7 +531,6 @@ export class Replica implements ReplicaView {
     this.#stamp.installed(lastIncludedTerm);
     this.#store = this.snapshots.takeInstalled();
     this.#leaderStamp.hints.clear();
-    this.#limits = deriveLimits(this.#store.settings().valueBytesMax);
     this.raft.applied(this.#store.appliedIndex);
     this.#leases.applied();
     this.changes.restart();

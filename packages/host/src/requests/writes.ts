@@ -26,8 +26,10 @@ import {
   encodeEntry,
   formatOfHints,
 } from '@cashe/store';
+import { chargeOf } from '../access/quotas.js';
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
+import { type UnloggedResult, UnloggedResults } from './unlogged-results.js';
 
 /** The result of an internal command, such as opening a session or updating a node record. */
 export interface CommandResult {
@@ -90,6 +92,8 @@ export interface BuiltEntry {
    * it because it does not directly follow the state that they were evaluated against.
    */
   readonly onAccepted?: (() => void) | undefined;
+  /** The results of those commands that the entry does not hold, because they are too large. */
+  readonly unlogged?: readonly UnloggedResult[] | undefined;
 }
 
 /** The part of `Round` that the queue uses. It evaluates Redis commands into one log entry. */
@@ -116,6 +120,7 @@ export class Writes {
   #parked: QueuedWrite[] = [];
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
+  readonly #unlogged = new UnloggedResults();
   /** Requests that already got a timeout response, but whose entry may still commit. */
   readonly #timedOut: Set<QueuedWrite | QueuedCommand> = new Set();
 
@@ -140,7 +145,7 @@ export class Writes {
   push(write: QueuedWrite): boolean {
     if (this.#parked.length > 0 && this.#parked.some(inSession(write.batch.session))) this.unpark();
     const queued = this.#queue.length - this.#head;
-    const bytes = this.#queueBytes + write.batch.ops.length;
+    const bytes = this.#queueBytes + this.#chargeOf(write);
     if (queued >= this.#config.proposalsMax) return false;
     if (bytes > this.#config.proposalBytesMax && queued > 0) return false;
     this.#queue.push(write);
@@ -170,6 +175,10 @@ export class Writes {
     return this.#queue.findLast(inSession(write.batch.session)) !== write;
   }
 
+  #chargeOf({ batch }: QueuedWrite): number {
+    return chargeOf(batch.ops.length, this.#config.proposalBytesMax);
+  }
+
   pushCommand(
     command: EntryCommand,
     deadlineMs: number,
@@ -187,6 +196,7 @@ export class Writes {
    * like those already in the log.
    */
   expire(nowMs: number, held: readonly BuiltEntry[]): void {
+    this.#unlogged.expire(nowMs);
     if (!this.#deadlines.areDue(nowMs)) return;
     this.unpark();
     const isAwaited = (one: QueuedWrite | QueuedCommand): boolean =>
@@ -210,9 +220,9 @@ export class Writes {
     this.#head = 0;
     this.#queueBytes = 0;
     this.#evaluatedCount = 0;
-    for (const { batch, isEvaluated } of queue) {
-      this.#queueBytes += batch.ops.length;
-      if (isEvaluated) this.#evaluatedCount += 1;
+    for (const write of queue) {
+      this.#queueBytes += this.#chargeOf(write);
+      if (write.isEvaluated) this.#evaluatedCount += 1;
     }
   }
 
@@ -315,7 +325,7 @@ export class Writes {
       if (writes.length > 0 && bytes + size > limits.entryBytesMax - HEADER_BYTES) break;
       if (writes.length > 0 && weight + next.weight > this.#config.entryOpsMax) break;
       this.#head += 1;
-      this.#queueBytes -= next.batch.ops.length;
+      this.#queueBytes -= this.#chargeOf(next);
       if (next.isEvaluated) this.#evaluatedCount -= 1;
       writes.push(next);
       bytes += size;
@@ -334,8 +344,9 @@ export class Writes {
    * to be applied.
    */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
-    for (const [i, { data, decoded, writes, command, onAccepted }] of built.entries()) {
-      this.#waiters.set(firstIndex + i, { data, decoded, writes, command, onAccepted, term });
+    for (const [i, { data, decoded, writes, command, onAccepted, unlogged }] of built.entries()) {
+      const waiter = { data, decoded, writes, command, onAccepted, unlogged, term };
+      this.#waiters.set(firstIndex + i, waiter);
       this.proposedCount += writes.length;
     }
   }
@@ -382,9 +393,14 @@ export class Writes {
       this.refuse([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
     }
-    if (waiter.decoded.payload.header.evaluatedAfter === index - 1) waiter.onAccepted?.();
+    // The state machine rejects every batch of a round that it ignores.
+    if (result.answers.some(isExecuted)) {
+      waiter.onAccepted?.();
+      if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
+    }
     for (const [i, write] of waiter.writes.entries()) {
-      this.#completeWrite(write, responseOf(write, result.answers[i] as BatchResponse));
+      const response = this.#unlogged.restore(write.batch, result.answers[i] as BatchResponse);
+      this.#completeWrite(write, responseOf(write, response));
     }
     this.#completeCommand(waiter.command, commandResponse(result, index));
   }
@@ -415,6 +431,10 @@ export class Writes {
 
 function inSession(session: number): (write: QueuedWrite) => boolean {
   return ({ batch }) => batch.session === session;
+}
+
+function isExecuted({ code }: BatchResponse): boolean {
+  return code === Code.OK;
 }
 
 const TOO_LATE = Code.DEADLINE_EXCEEDED;

@@ -3,6 +3,7 @@
  * limits on client buffers. docs/operations.md explains the formulas.
  */
 import { totalmem } from 'node:os';
+import { PAYLOAD_BYTES_DEFAULT } from '@cashe/codec';
 
 const MIB = 1024 * 1024;
 /**
@@ -26,6 +27,8 @@ const DEFAULT_PART = 4;
 const CLIENT_PART = 8;
 /** Client buffers get at least this much, so that a stream can always carry the largest batch. */
 const CLIENT_BYTES_MIN = 16 * MIB;
+/** A node holds about ten copies of a command on its way from the socket to the store. */
+const PAYLOAD_PART = 32;
 
 export interface NodeMemory {
   readonly bytes: number;
@@ -53,6 +56,11 @@ export function memoryBudgetIn(memoryBytes: number, tailBytesMax: number): numbe
  */
 export function clientBytesIn(memoryBytes: number): number {
   return Math.max(CLIENT_BYTES_MIN, Math.floor(memoryBytes / CLIENT_PART));
+}
+
+/** The default limit on the arguments of one command, and on its reply and changes. */
+export function payloadBytesIn(memoryBytes: number): number {
+  return Math.min(PAYLOAD_BYTES_DEFAULT, MIB * Math.ceil(memoryBytes / PAYLOAD_PART / MIB));
 }
 
 /** The default `cache.max_bytes` for a cluster that this node bootstraps. */

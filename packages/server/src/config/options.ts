@@ -84,6 +84,8 @@ export interface RaftOptions {
   readonly followerLogBytesMax: number;
   /** The size limit of the change history that watches read. */
   readonly changeBytesMax: number;
+  /** The limit on a command's arguments, and on its reply and changes, where the setting is 0. */
+  readonly payloadBytesDefault?: number;
   readonly segmentBytes: number;
   readonly walBytesMax: number;
 }

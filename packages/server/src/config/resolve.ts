@@ -6,7 +6,7 @@ import { defaultCallLimits } from '../frontends/shared/limits.js';
 import { defaultTrafficLimits } from '../net/traffic-guard.js';
 import { ConfigError, type ConfigPlace } from './errors.js';
 import { withFallback } from './fallback.js';
-import { clientBytesIn } from './memory.js';
+import { clientBytesIn, payloadBytesIn } from './memory.js';
 import type { OptionSpec } from './option.js';
 import type {
   GivenSettings,
@@ -239,8 +239,7 @@ function httpOptions(stated: Stated, tls: TlsOptions | undefined): HttpOptions {
 function givenSettings(stated: Stated): GivenSettings {
   const values: Readonly<Record<string, unknown>> = stated;
   const given = changeableSettings.map((name) => [name, values[settingRules[name].key]] as const);
-  const fixed = ['valueBytesMax', stated['cache.max_value_bytes']] as const;
-  return Object.fromEntries([...given, fixed].filter(([, value]) => value !== undefined));
+  return Object.fromEntries(given.filter(([, value]) => value !== undefined));
 }
 
 function logOptions(stated: Stated, { terminal }: Surroundings): LogOptions {
@@ -273,6 +272,7 @@ function raftOptions(options: Stated, { memoryBytes = Infinity }: Surroundings):
     snapshotBytes: withFallback(options, 'raft.snapshot_bytes'),
     followerLogBytesMax: withFallback(options, 'raft.follower_log_bytes_max'),
     changeBytesMax: Math.min(hostConfig().changeBytesMax, clientBytesIn(memoryBytes)),
+    payloadBytesDefault: payloadBytesIn(memoryBytes),
     segmentBytes: withFallback(options, 'raft.segment_bytes'),
     walBytesMax: withFallback(options, 'raft.wal_bytes_max'),
   };

@@ -35,7 +35,7 @@ const mib = 1024 * 1024;
 export const defaultTrafficLimits: TrafficLimits = {
   streamsMax: 20_000,
   // Exceeds the combined input and output buffer limits of one stream of the `Session` RPC.
-  connectionBytesMax: 256 * mib,
+  connectionBytesMax: 768 * mib,
   totalBytesMax: 1024 * mib,
   messageMsMax: 60_000,
   stallMsMax: 30_000,

@@ -111,7 +111,8 @@ export class ForwardConnection {
     const frame = encodeForwardedCall(call, number);
     const { forwardGraceMs } = this.#options.limits;
     const { origin } = call;
-    if (!this.#take(origin, frame.length)) {
+    const bytes = this.#bytes.chargeFor(frame.length);
+    if (!this.#take(origin, bytes)) {
       const message = `${this.#calls.refusal} (to node ${this.#peer.nodeId})`;
       done(notServed(call, Code.BUSY, message));
       return;
@@ -124,7 +125,7 @@ export class ForwardConnection {
     this.#inFlight.set(number, {
       transmission: transmissionOf(call),
       origin,
-      bytes: frame.length,
+      bytes,
       sweepsLeft: Math.ceil(waitMs / SWEEP_MS),
       signal,
       done: (reply) => {

@@ -1,8 +1,17 @@
-import { CodecError, decodeForwardRequest, encodeForwardResponse } from '@cashe/codec';
 import {
+  BATCH_BYTES_TARGET,
+  Code,
+  CodecError,
+  decodeForwardRequest,
+  encodeForwardResponse,
+  type ReadResult,
+} from '@cashe/codec';
+import {
+  chargeOf,
   type ForwardedCall,
   type ForwardedResponse,
   type ForwardingNode,
+  notServed,
   type TimerHandle,
   transmissionOf,
 } from '@cashe/host';
@@ -143,7 +152,10 @@ class ForwardStream {
       if (call.kind === 'admin') this.#callers.delete(transmission);
       this.#inFlight--;
       if (this.#inFlight < forwardsInFlightMax && this.#call.isPaused()) this.#call.resume();
-      this.#respond(transmission, response);
+      this.#respond(
+        transmission,
+        this.#isBacklogged(response) ? notServed(call, Code.RETRY, BACKLOG) : response,
+      );
     });
   }
 
@@ -155,19 +167,33 @@ class ForwardStream {
     return { ...call, signal: caller.signal };
   }
 
+  /** Whether this is a large read response that must wait for earlier output to be sent. */
+  #isBacklogged(response: ForwardedResponse): boolean {
+    if (this.#responseBytes < this.#options.limits.forwardAnswerBytesMax / 2) return false;
+    return response.kind === 'read' && response.results.some(isLarge);
+  }
+
   #respond(transmission: number, response: ForwardedResponse): void {
     if (this.#ended) return;
     const frame = encodeForwardedResponse(response, transmission);
-    this.#responseBytes += frame.length;
-    if (this.#responseBytes > this.#options.limits.forwardAnswerBytesMax) {
+    const { forwardAnswerBytesMax } = this.#options.limits;
+    const bytes = chargeOf(frame.length, forwardAnswerBytesMax);
+    this.#responseBytes += bytes;
+    if (this.#responseBytes > forwardAnswerBytesMax) {
       const details = 'the peer is not reading its responses';
       this.reject({ code: status.RESOURCE_EXHAUSTED, details });
       return;
     }
     this.#call.write(frame, () => {
-      this.#responseBytes -= frame.length;
+      this.#responseBytes -= bytes;
     });
   }
+}
+
+const BACKLOG = 'too many large responses are being forwarded: retry';
+
+function isLarge({ value }: ReadResult): boolean {
+  return value.length > BATCH_BYTES_TARGET;
 }
 
 type Decoded =

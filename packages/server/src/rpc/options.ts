@@ -1,4 +1,4 @@
-import { deriveLimits, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import type { Logger, Scheduler } from '@cashe/host';
 import { type ConnectionLimits, defaultConnectionLimits } from '../net/limits.js';
 import { defaultTrafficLimits, type TrafficLimits } from '../net/traffic-guard.js';
@@ -63,9 +63,8 @@ export interface TransportLimits extends ConnectionLimits {
 export const defaultTransportLimits: TransportLimits = {
   ...defaultConnectionLimits,
   connectionsMax: 1024,
-  // Sized for the largest configurable value size, because the transport starts before the
-  // cluster's own limit is known.
-  messageBytesMax: deriveLimits(VALUE_BYTES_MAX_LIMIT).messageBytesMax,
+  // Sized for the highest settings, because they can change while a connection is open.
+  messageBytesMax: MESSAGE_BYTES_LIMIT,
   peerQueueBytesMax: 64 * MIB,
   peerUrgentBytesMax: MIB,
   frameBytesTarget: MIB,

@@ -1,9 +1,15 @@
 /**
  * Divides the cache and session limits among shards. The configured limits apply per node, so each
  * shard's fraction is chosen to fit on the node that hosts the most shards or slots. The division
- * never shrinks a shard's budget below one entry of the maximum size.
+ * never shrinks a shard's budget below `shardBytesMin`.
  */
-import { deriveLimits, keyGroupCount, type Settings, SLOT_COUNT, settingRules } from '@cashe/codec';
+import {
+  keyGroupCount,
+  type Settings,
+  SLOT_COUNT,
+  settingRules,
+  shardBytesMin,
+} from '@cashe/codec';
 import type { SlotState, Usage } from '../slots/types.js';
 
 /** Returns a group's limits in a cluster that has never been split. */
@@ -53,11 +59,10 @@ function partOf(settings: Settings, share: (total: number) => number): Settings 
   const part = (total: number, leastMax: number): number => {
     return Math.max(Math.min(total, leastMax), share(total));
   };
-  const { opBytesMax } = deriveLimits(valueBytesMax);
   return {
     ...settings,
     entriesMax: part(entriesMax, 1),
-    bytesMax: part(bytesMax, opBytesMax),
+    bytesMax: part(bytesMax, shardBytesMin(valueBytesMax)),
     sessionBytesMax: part(sessionBytesMax, settingRules.sessionBytesMax.requestMin ?? 0),
   };
 }

@@ -16,12 +16,14 @@ import {
   ENTRY_OPS_MAX,
   type EntryCommand,
   type EntryHeader,
+  type EntryPart,
   type EntryPayload,
   EXTENDED_KEY_MARK,
   FORMAT_VERSION,
   formatVersionOf,
   isStoredKey,
   type KeySpan,
+  LARGE_FORMAT,
   ownedBytes,
   RECENCY_HINTS_MAX,
   type StateDigest,
@@ -38,6 +40,7 @@ const BASE_BYTES_MAX = 112;
 /** Upper bound on a batch's fixed overhead: framing and its envelope's scalar fields. */
 const ENVELOPE_BASE_BYTES_MAX = 64;
 const VERDICT_BYTES_MAX = 10;
+const PART_FRAMING_BYTES_MAX = 24;
 const STRING_FRAMING_BYTES_MAX = 6;
 
 /** Returns an upper bound on the bytes that a batch's envelope and framing add to an entry. */
@@ -74,6 +77,7 @@ function bytesWithoutCommand(payload: EntryPayload): number {
   }
   for (const key of header.recencyHints) bytes += recencyHintBytesMax(key);
   for (const batch of batches) bytes += batch.length;
+  if (payload.part !== undefined) bytes += PART_FRAMING_BYTES_MAX + payload.part.bytes.length;
   return bytes;
 }
 
@@ -104,6 +108,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   writer.uint(24, header.evaluatedAfter ?? 0);
   writer.end();
   for (const batch of payload.batches) writer.bytesAlways(2, batch);
+  if (payload.part !== undefined) writePart(writer, 3, payload.part);
   return ownedBytes(writer.finish());
 }
 
@@ -112,13 +117,15 @@ export function decodeEntry(data: Uint8Array): EntryPayload {
   const reader = createReader(data);
   const batches: Uint8Array[] = [];
   let header: EntryHeader | undefined;
+  let part: EntryPart | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a && header === undefined) header = readHeader(reader);
     else if (tag === 0x12) batches.push(reader.view());
+    else if (tag === 0x1a && part === undefined) part = readPart(reader);
     else throw new CodecError(`entry: tag ${tag} is unknown or repeated`);
   }
   if (header === undefined) throw new CodecError('entry: no header');
-  const payload = { header, batches };
+  const payload = part === undefined ? { header, batches } : { header, batches, part };
   checkEntry(payload);
   return payload;
 }
@@ -172,7 +179,7 @@ function readFormatVersion(reader: WireReader): number {
 }
 
 /** Checks the consistency rules between an entry's parts, on both encode and decode. */
-function checkEntry({ header, batches }: EntryPayload): void {
+function checkEntry({ header, batches, part }: EntryPayload): void {
   const { envelopes, recencyHints, command, formatVersion } = header;
   check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'a known format version');
   check(formatVersion >= formatVersionOf(command), 'a format that supports the command');
@@ -183,6 +190,12 @@ function checkEntry({ header, batches }: EntryPayload): void {
       command === undefined && !header.restartLeases,
       'no header command or TTL reset together with Redis commands',
     );
+  }
+  if (part !== undefined) {
+    check(formatVersion >= LARGE_FORMAT, 'a format that supports parts');
+    check(command === undefined && batches.length === 0, 'no command or batches with a part');
+    const { offset, totalBytes, bytes } = part;
+    check(bytes.length > 0 && offset + bytes.length <= totalBytes, 'a part within its entry');
   }
   check(envelopes.length === batches.length, 'one envelope per batch');
   check(command === undefined || batches.length === 0, 'no batches with a command');
@@ -221,6 +234,32 @@ function writeEnvelope(writer: WireWriter, field: number, envelope: BatchEnvelop
     writer.end();
   }
   writer.end();
+}
+
+/** The part's bytes end the entry. */
+function writePart(writer: WireWriter, field: number, part: EntryPart): void {
+  writer.begin(field, part.bytes.length);
+  writer.uint(1, part.offset);
+  writer.uint(2, part.totalBytes);
+  writer.bytesAlways(3, part.bytes);
+  writer.end();
+}
+
+function readPart(reader: WireReader): EntryPart {
+  let offset = 0;
+  let totalBytes = 0;
+  let bytes = reader.bytes.subarray(0, 0);
+  let seen = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    seen = seenOnce(seen, tag);
+    if (tag === 0x08) offset = reader.uint32();
+    else if (tag === 0x10) totalBytes = reader.uint32();
+    else if (tag === 0x1a) bytes = reader.view();
+    else throw unknownField('EntryPart', tag);
+  }
+  reader.leave(outer);
+  return { offset, totalBytes, bytes };
 }
 
 function writeStateDigest(writer: WireWriter, field: number, digest: StateDigest): void {

@@ -6,6 +6,7 @@ import { type Content, itemFor } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
 import { RESTORE_BYTES_PER_STEP_MAX, RESTORE_PER_STEP_MAX } from '../limits.js';
 import { decodeAccessPolicy } from '../log/access-policy.js';
+import { decodeEntry } from '../log/entry.js';
 import { Store } from '../store.js';
 import type { Restorer, StateMachine } from '../types.js';
 import {
@@ -139,6 +140,9 @@ class SnapshotRestorer implements Restorer {
       case SnapshotField.invalidTag:
         store.engine.tags.restore(readInvalidTag(body));
         return;
+      case SnapshotField.stagedPart:
+        restorePart(store, body);
+        return;
       case SnapshotField.session:
         this.restoreSession(store, body);
         return;
@@ -248,6 +252,13 @@ class SnapshotRestorer implements Restorer {
     const { session, batchCount } = this.session;
     check('batches of a session', session.batches.length, batchCount);
   }
+}
+
+function restorePart({ staged }: Store, body: Uint8Array): void {
+  const count = staged.parts.length;
+  // The copy is kept, because `body` may be a view of a buffer that is reused.
+  staged.add(decodeEntry(new Uint8Array(body)));
+  if (staged.parts.length !== count + 1) throw damaged('a staged part is out of order');
 }
 
 function restoreRecord(

@@ -2,18 +2,23 @@ import {
   type AccessPolicy,
   COMMANDS_FORMAT,
   createWriter,
+  type EntryPayload,
   formatOfGroups,
   formatOfNodes,
   formatOfValues,
+  LARGE_FORMAT,
   type Settings,
   SLOTS_FORMAT,
   settingsInUse,
+  WHOLE_VALUE_BYTES_MAX,
 } from '@cashe/codec';
 import type { ElementTree } from '../collections/element-tree.js';
 import type { Hashed } from '../digest/digest-sum.js';
 import type { Engine } from '../engine/engine.js';
 import { NONE } from '../engine/records.js';
 import type { InvalidTag } from '../engine/tags.js';
+import { encodeEntry } from '../log/entry.js';
+import type { StagedEntry } from '../log/parts.js';
 import type { CachedBatch } from '../sessions/session.js';
 import type { SessionTable } from '../sessions/session-table.js';
 import type { SlotTable } from '../slots/slot-table.js';
@@ -46,6 +51,7 @@ interface SealSource {
   readonly roundFormat: number;
   readonly engine: Engine;
   readonly sessions: SessionTable;
+  readonly staged: StagedEntry;
   nodes(): readonly NodeRecord[];
   barred(): readonly string[];
   placement(): readonly PlacedReplica[];
@@ -73,6 +79,8 @@ export class SealedScan {
   private readonly access: AccessPolicy;
   private readonly sessions: SessionTable;
   private readonly engine: Engine;
+  /** The staged parts that are not written yet. */
+  private readonly parts: EntryPayload[];
   private started = false;
   private sessionsDone = false;
   /** A copy of the current session's cached responses, as the session may change between chunks. */
@@ -93,6 +101,7 @@ export class SealedScan {
     this.groups = groups.count === source.genesis.groupCount ? undefined : groups;
     this.slots = source.slots.isInitial ? undefined : source.slots.state;
     this.access = source.access();
+    this.parts = [...source.staged.parts];
     this.header = headerOf(source);
   }
 
@@ -111,6 +120,11 @@ export class SealedScan {
       for (const tag of this.invalidTags) writeInvalidTag(writer, tag);
       if (this.slots !== undefined) writeSlots(writer, this.slots);
       if (this.groups !== undefined) writeGroups(writer, this.groups);
+    }
+    while (writer.length < bytesMax) {
+      const part = this.parts.shift();
+      if (part === undefined) break;
+      writer.bytesAlways(SnapshotField.stagedPart, encodeEntry(part));
     }
     while (!this.sessionsDone && writer.length < bytesMax) this.writeNextSession(writer);
     while (writer.length < bytesMax) {
@@ -169,6 +183,8 @@ function headerOf(source: SealSource): SnapshotHeader {
       isInitial(source) ? 1 : SLOTS_FORMAT,
       source.slots.state.grant === undefined ? 1 : COMMANDS_FORMAT,
       formatOfNodes(source.nodes()),
+      source.staged.parts.length > 0 ? LARGE_FORMAT : 1,
+      settings.valueBytesMax > WHOLE_VALUE_BYTES_MAX ? LARGE_FORMAT : 1,
       sessions.format,
       engine.format,
       source.roundFormat,

@@ -11,7 +11,6 @@ import {
   PREVIOUS_OPS_MAX,
   provided,
   returningPrevious,
-  VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
@@ -78,12 +77,12 @@ describe('a write that returns the previous value', () => {
 
 describe('the limit on previous values', () => {
   it('keeps a batch’s response within one message', () => {
-    const limits = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+    const limits = deriveLimits(2 ** 20);
     const decode = (count: number) =>
       decodeOps(batchOf(Array(count).fill(take('a'))), { kind: 'write', limits });
     expect(decode(PREVIOUS_OPS_MAX)).toMatchObject({ kind: 'ops', verdicts: [] });
     expect(decode(PREVIOUS_OPS_MAX + 1)).toMatchObject({ kind: 'refused', code: Code.TOO_LARGE });
-    const answered = PREVIOUS_OPS_MAX * VALUE_BYTES_MAX_DEFAULT + BATCH_OPS_MAX * 80;
+    const answered = PREVIOUS_OPS_MAX * 2 ** 20 + BATCH_OPS_MAX * 80;
     expect(answered).toBeLessThan(limits.messageBytesMax);
   });
 

@@ -28,6 +28,7 @@ import {
 
 export const defaultSettings: Settings = {
   ...initialSettings,
+  valueBytesMax: 1 << 20,
   bytesMax: 1 << 30,
   sessionsMax: 16,
   sessionWindow: 8,

@@ -124,6 +124,9 @@ export class OperatorNemesis {
       splitHolds: undefined,
       ttlAfterRestart: undefined,
       notifyKeyspaceEvents: undefined,
+      valueBytesMax: undefined,
+      requestBytesMax: undefined,
+      replyBytesMax: undefined,
     };
     const isEmpty = Object.values(changes).every((value) => value === undefined);
     return { kind: 'changeSettings', changes: isEmpty ? { entriesMax: room } : changes };

@@ -15,7 +15,6 @@ import {
   decodeOpsForApply,
   decodeStep,
   decodeTransaction,
-  deriveLimits,
   type EntryCommand,
   type EntryPayload,
   EXTENDED_KEY_MARK,
@@ -27,6 +26,7 @@ import {
   type Previous,
   type Settings,
   type StepResult,
+  shardBytesMin,
   type Transaction,
 } from '@cashe/codec';
 import { type BatchResponse, decodeEntry, decodeRound } from '@cashe/store';
@@ -453,7 +453,7 @@ function shareOf(settings: Settings, groupCount: number): Settings {
 
 function partOf(settings: Settings, share: number, parts: number): Settings {
   const { entriesMax, bytesMax, valueBytesMax } = settings;
-  const leastBytes = Math.min(bytesMax, deriveLimits(valueBytesMax).opBytesMax);
+  const leastBytes = Math.min(bytesMax, shardBytesMin(valueBytesMax));
   return {
     ...settings,
     entriesMax: entriesMax === 0 ? 0 : Math.max(1, Math.floor((entriesMax * share) / parts)),

@@ -119,6 +119,7 @@ export function settingsOf(swarm: WorkloadSwarm, replicationFactor: number): Set
   const [reads = initialSettings.reads] = swarm.reads;
   return {
     ...initialSettings,
+    valueBytesMax: 1024 * 1024,
     entriesMax,
     bytesMax,
     eviction,

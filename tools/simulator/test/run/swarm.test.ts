@@ -1,11 +1,4 @@
-import {
-  deriveLimits,
-  encodedOpBytes,
-  keySpanOf,
-  opFor,
-  RECENCY_HINTS_MAX,
-  VALUE_BYTES_MAX_DEFAULT,
-} from '@cashe/codec';
+import { deriveLimits, encodedOpBytes, keySpanOf, opFor, RECENCY_HINTS_MAX } from '@cashe/codec';
 import { blockBytes } from '@cashe/server/simulation';
 import { envelopeBytesMax, recencyHintBytesMax } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -20,7 +13,7 @@ const ENTRY_FRAMING_BYTES = 1_024;
 
 /** The largest entry that a node can propose after a long pause. It must fit in a WAL block. */
 function largestEntryBytes({ valueBytes }: Swarm): number {
-  const { batchBytesMax, batchOpsMax } = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+  const { batchBytesMax, batchOpsMax } = deriveLimits(2 ** 20);
   const op = opFor.set(LONGEST_KEY, new Uint8Array(valueBytes), LONGEST_TTL_MS, true);
   return (
     Math.min(batchBytesMax, batchOpsMax * encodedOpBytes(op)) +

@@ -204,10 +204,10 @@ describe('set', () => {
 
   it('rejects endless input without sending it', async () => {
     const kv = opened();
-    const io = fakeIo({ stdin: new Uint8Array(8 * 1024 * 1024 + 1) });
+    const io = fakeIo({ stdin: new Uint8Array(64 * 1024 * 1024 + 1) });
     await expect(keyActions(kv.open, io).set('k', undefined, options)).rejects.toMatchObject({
       exitCode: exitCodes.refused,
-      message: expect.stringContaining('1 MiB by default'),
+      message: expect.stringContaining('16 MiB by default'),
     });
     expect(kv.values.has('k')).toBe(false);
   });

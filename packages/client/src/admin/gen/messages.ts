@@ -255,7 +255,10 @@ export interface Member {
   cordoned: boolean;
 }
 
-/** Limits are maximum sizes and counts. The batch and op sizes derive from value_bytes_max. */
+/**
+ * Limits are maximum sizes and counts. A node ends its streams when they change, so that clients
+ * reconnect and learn the new ones.
+ */
 export interface Limits {
   /** Bytes of one value. */
   valueBytesMax: number;
@@ -320,6 +323,13 @@ export interface CacheSettings {
    * of "KEg$lshzxetdmn", as in Redis's notify-keyspace-events.
    */
   notifyKeyspaceEvents?: number | undefined;
+  /**
+   * Maximum bytes of the arguments of one command or transaction. 0 means 128 MiB, or a 32nd of the
+   * node's memory if that is less. The limit is never below the maximum value size.
+   */
+  requestBytesMax?: number | undefined;
+  /** Maximum bytes of the reply and the changes of one command or transaction; otherwise as above. */
+  replyBytesMax?: number | undefined;
 }
 
 /** GetOverviewRequest selects the details of an overview. */
@@ -755,10 +765,7 @@ export interface GetSettingsResponse {
 /** ClusterSettings are replicated to all nodes. */
 export interface ClusterSettings {
   cache: CacheSettings | undefined;
-  /**
-   * Maximum value size in bytes. It is fixed at bootstrap, because all other size limits derive
-   * from it.
-   */
+  /** Maximum value size in bytes. */
   valueBytesMax: number;
   /** Maximum open sessions per group. */
   sessionsMax: number;
@@ -829,6 +836,12 @@ export interface SettingsChanges {
   ttlAfterRestart?: TtlAfterRestart | undefined;
   /** The keyspace events to publish, as in CacheSettings; absent: unchanged. */
   notifyKeyspaceEvents?: number | undefined;
+  /** Maximum value size in bytes; 1,024 to 67,108,864. Lowering it leaves stored values as they are. */
+  valueBytesMax?: number | undefined;
+  /** The limit on a command's arguments, as in CacheSettings; at most 268,435,456. */
+  requestBytesMax?: number | undefined;
+  /** The limit on a command's reply and changes, as in CacheSettings; at most 268,435,456. */
+  replyBytesMax?: number | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */

@@ -92,6 +92,8 @@ export const messageSchemas: MessageSchemas = {
     {"number":22,"name":"splitHolds","kind":"uint32","isOptional":true},
     {"number":23,"name":"ttlAfterRestart","kind":"enum","isOptional":true},
     {"number":24,"name":"notifyKeyspaceEvents","kind":"uint32","isOptional":true},
+    {"number":41,"name":"requestBytesMax","kind":"uint32","isOptional":true},
+    {"number":42,"name":"replyBytesMax","kind":"uint32","isOptional":true},
   ],
   GetOverviewRequest: [
     {"number":1,"name":"historySeconds","kind":"uint32"},
@@ -335,6 +337,9 @@ export const messageSchemas: MessageSchemas = {
     {"number":22,"name":"splitHolds","kind":"uint32","isOptional":true},
     {"number":23,"name":"ttlAfterRestart","kind":"enum","isOptional":true},
     {"number":24,"name":"notifyKeyspaceEvents","kind":"uint32","isOptional":true},
+    {"number":40,"name":"valueBytesMax","kind":"uint32","isOptional":true},
+    {"number":41,"name":"requestBytesMax","kind":"uint32","isOptional":true},
+    {"number":42,"name":"replyBytesMax","kind":"uint32","isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},

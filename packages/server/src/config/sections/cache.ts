@@ -2,7 +2,7 @@
 import type { OptionSpecs } from '../option.js';
 import { type SettingOptions, settingOption } from '../setting-option.js';
 
-export type CacheValues = SettingOptions<'cache'> & { readonly 'cache.max_value_bytes': number };
+export type CacheValues = SettingOptions<'cache'>;
 
 /** Drops the constant default of `cache.max_bytes`: the real default depends on node memory. */
 const { fallback: _, ...maxBytes } = settingOption('bytesMax');
@@ -27,7 +27,17 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   'cache.max_value_bytes': {
     ...settingOption('valueBytesMax'),
     flag: { name: '--max-value-bytes', argument: 'BYTES' },
-    help: 'size limit of one value, from 1KiB to 8MiB; cannot be changed after bootstrap',
+    help: 'size limit of one value, from 1KiB to 64MiB',
+  },
+  'cache.max_request_bytes': {
+    ...settingOption('requestBytesMax'),
+    help:
+      'size limit of the arguments of one command or transaction, up to 256MiB and never below ' +
+      "max_value_bytes; 0: 128MiB, or a 32nd of the node's memory if that is less",
+  },
+  'cache.max_reply_bytes': {
+    ...settingOption('replyBytesMax'),
+    help: 'size limit of the reply and the changes of one command or transaction; as max_request_bytes',
   },
   'cache.eviction': {
     ...settingOption('eviction'),

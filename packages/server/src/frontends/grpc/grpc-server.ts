@@ -1,5 +1,5 @@
 /** The client port of a node: serves KV, Cluster, health and reflection over gRPC. */
-import { deriveLimits, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import { MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { ClusterService as clusterDefinition, HealthService } from '@cashe/proto';
 import { Server, type ServerOptions } from '@grpc/grpc-js';
@@ -97,7 +97,7 @@ export class GrpcServer {
       limits,
       scheduler,
       originOf: this.#originOf,
-      messageBytesMax,
+      messageBytesMax: MESSAGE_BYTES_LIMIT,
     });
     this.#health = new Health(calls);
     const guard = (name: string): StreamGuard =>
@@ -122,7 +122,8 @@ export class GrpcServer {
       methods: kv.bytesByPath(),
       authenticator,
       originOf: this.#originOf,
-      messageBytesMax,
+      messageBytesMax: () =>
+        Math.max(wholeEntryLimitsMax.messageBytesMax, calls.hello()?.limits.batchBytesMax ?? 0),
       log,
     });
     const streams = { watches: topology, backups };
@@ -272,15 +273,9 @@ const stopped: CallFailure = {
   message: 'this node stopped before the call completed',
 };
 
-/**
- * The gRPC message size limit. It allows for the highest configurable value size, because the
- * cluster's actual setting may not be known at startup.
- */
-const { messageBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
-
 function serverOptions(limits: GrpcLimits): ServerOptions {
   return {
-    'grpc.max_receive_message_length': messageBytesMax,
+    'grpc.max_receive_message_length': MESSAGE_BYTES_LIMIT,
     'grpc.max_concurrent_streams': limits.callsPerConnectionMax,
     'grpc.keepalive_time_ms': limits.keepaliveMs,
     'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,

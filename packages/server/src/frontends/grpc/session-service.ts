@@ -5,13 +5,8 @@
  */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { FrameReader, OversizedMessage, type Scheduler } from '@cashe/client/core';
-import {
-  decodeSessionRequest,
-  deriveLimits,
-  type SessionRequest,
-  VALUE_BYTES_MAX_DEFAULT,
-} from '@cashe/codec';
-import { type Calls, Quotas } from '@cashe/host';
+import { decodeSessionRequest, MESSAGE_BYTES_LIMIT, type SessionRequest } from '@cashe/codec';
+import { Quotas } from '@cashe/host';
 import { KVService } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
@@ -116,7 +111,7 @@ export class SessionService {
       scheduler,
       pauseBytes: limits.outputPauseBytes,
       stallMs: limits.outputStallMs,
-      messageBytesMax: () => messageBytesMax(calls),
+      messageBytesMax: () => MESSAGE_BYTES_LIMIT,
       onDrained,
       onStalled,
     });
@@ -184,9 +179,4 @@ export class SessionService {
     this.#isDraining = true;
     for (const stream of [...this.#streams.keys()]) stream.drain();
   }
-}
-
-function messageBytesMax(calls: Calls): number {
-  const valueBytesMax = calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
-  return deriveLimits(valueBytesMax).messageBytesMax;
 }

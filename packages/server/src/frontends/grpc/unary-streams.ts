@@ -22,7 +22,8 @@ interface UnaryStreamsOptions {
   readonly methods: ReadonlyMap<string, ServeBytes>;
   readonly authenticator: Authenticator;
   readonly originOf: OriginOfConnection;
-  readonly messageBytesMax: number;
+  /** Called for each request, because the limit follows the cluster's settings. */
+  readonly messageBytesMax: () => number;
   readonly log: Logger;
 }
 
@@ -38,12 +39,13 @@ export class UnaryStreams {
 
   /** Returns false, leaving the stream untouched, if grpc-js should serve it. */
   serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
-    const { server, methods, messageBytesMax, log } = this.#options;
+    const { server, methods, log } = this.#options;
     const method = methods.get(String(headers[':path']));
     const timeoutMs = timeoutOf(headers);
     if (method === undefined || timeoutMs === undefined) return false;
     if (!countStream(server, stream)) return false;
     const deadlineMs = performance.now() + timeoutMs;
+    const messageBytesMax = this.#options.messageBytesMax();
     const request = new RequestBytes(messageBytesMax);
     let timer: NodeJS.Timeout | undefined;
     // From the end of the request on, the handler enforces the deadline.
@@ -155,7 +157,10 @@ class RequestBytes {
 }
 
 const tooLarge = (bytesMax: number): StatusObject =>
-  toStatus(refused('RESOURCE_EXHAUSTED', `the message exceeds ${bytesMax} bytes`).failure);
+  toStatus(
+    refused('RESOURCE_EXHAUSTED', `the message exceeds ${bytesMax} bytes (cache.max_request_bytes)`)
+      .failure,
+  );
 
 const notReceivedInTime: StatusObject = toStatus({
   code: 'DEADLINE_EXCEEDED',

@@ -26,5 +26,5 @@ export function failureText({ code, outcome, message }: CallFailure, isWrite: bo
 
 export function tooLarge(what: string, bytesMax: number): Bytes {
   const advice = 'send fewer or smaller arguments at a time';
-  return `ERR the ${what} exceeds the size limit of ${bytesMax} bytes: ${advice}`;
+  return `ERR the ${what} exceeds the size limit of ${bytesMax} bytes (cache.max_request_bytes): ${advice}`;
 }

@@ -20,7 +20,10 @@ export interface RedisLimits {
   readonly pendingBytesMax: number;
   /** While parsing is paused, a connection stops reading once it has buffered this many bytes. */
   readonly unparsedBytesMax: number;
-  /** Maximum request bytes that one transaction may buffer, including script sources. */
+  /**
+   * The input bytes that one transaction may buffer beyond the limit on its arguments: RESP framing
+   * and script sources.
+   */
   readonly transactionBytesMax: number;
   /** A connection may buffer this much input without using the quota. */
   readonly freeBytes: number;

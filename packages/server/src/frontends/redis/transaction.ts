@@ -39,9 +39,9 @@ export class Transaction {
     else this.locals.push({ index: unit.commands.length + this.locals.length, args });
     this.hasSelect ||= command?.name === 'select';
     unit.heldBytes += inputBytes;
-    const { transactionBytesMax } = port.limits;
+    const heldBytesMax = port.requestBytesMax + port.limits.transactionBytesMax;
     if (unit.bytes > port.requestBytesMax) return tooLarge('transaction', port.requestBytesMax);
-    if (unit.heldBytes > transactionBytesMax) return tooLarge('transaction', transactionBytesMax);
+    if (unit.heldBytes > heldBytesMax) return tooLarge('transaction', heldBytesMax);
     return undefined;
   }
 

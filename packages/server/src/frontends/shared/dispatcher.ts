@@ -395,6 +395,9 @@ export function createDispatcher(options: NodeDispatcherOptions): Dispatcher {
   return new Dispatcher({ ...options, load, sessions });
 }
 
+/** Reserving the largest possible value would leave room for only one write in a response. */
+const RESERVED_BYTES_MAX = 1024 * 1024;
+
 interface ResponseLimits {
   /** Limit on the total size of the values in the response. The first value always fits. */
   readonly answerBytesMax: number;
@@ -405,7 +408,7 @@ interface ResponseLimits {
 /**
  * Limits the response size of calls whose writes return the previous value. A previous value cannot
  * be fetched again after the write, so each such write runs only while the response still has room
- * for a maximum-size value.
+ * for a maximum-size value, or for RESERVED_BYTES_MAX if that is less.
  *
  * Returns one result per op, in order. `run` is called with consecutive slices of `ops`.
  */
@@ -415,10 +418,11 @@ async function runWithin(
   { answerBytesMax, valueBytesMax }: ResponseLimits,
 ): Promise<readonly SettledOp[]> {
   if (!ops.some(({ returnPrevious }) => returnPrevious)) return run(ops);
+  const reservedBytes = Math.min(valueBytesMax, RESERVED_BYTES_MAX);
   const settled: SettledOp[] = [];
   let bytes = 0;
   while (settled.length < ops.length) {
-    const fitting = Math.floor((answerBytesMax - bytes) / (RESULT_BYTES + valueBytesMax));
+    const fitting = Math.floor((answerBytesMax - bytes) / (RESULT_BYTES + reservedBytes));
     const end = endOfSlice(ops, settled.length, bytes === 0 ? Math.max(1, fitting) : fitting);
     if (end === settled.length) {
       settled.push({ kind: 'failed', error: responseLimitError(ops[end]?.key, answerBytesMax) });

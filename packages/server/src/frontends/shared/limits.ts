@@ -75,5 +75,5 @@ export const defaultSessionLimits: SessionLimits = {
   // Fits readsInFlightMax full responses at the default message limit.
   readAnswersBytesMax: 64 * MIB,
   // Fits readAnswersBytesMax, one more maximum-size response, and any non-read responses.
-  outputBytesMax: 192 * MIB,
+  outputBytesMax: 384 * MIB,
 };

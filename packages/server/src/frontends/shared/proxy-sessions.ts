@@ -103,7 +103,10 @@ export class ProxySessions {
     isReadOnly: boolean,
   ): Promise<readonly SettledOp[]> {
     const core = this.core(origin.principal, isReadOnly);
-    const bytes = ops.reduce((sum, op) => sum + OP_BYTES + op.value.length, 0);
+    const bytes = ops.reduce(
+      (sum, op) => sum + OP_BYTES + this.#callBytes.chargeFor(op.value.length),
+      0,
+    );
     if (!this.#callBytes.take(origin, bytes)) {
       this.#options.rejections?.refused('bytesInFlight');
       const message = `${this.#callBytes.refusal}: wait, or use another node`;

@@ -15,6 +15,8 @@ import {
   type ReadBatch,
   type SessionRequest,
   type SessionResponse,
+  wholeEntryLimitsMax,
+  windowBytesFor,
 } from '@cashe/codec';
 import type { Calls, HelloView, Quotas } from '@cashe/host';
 import type { RefusalReason, RejectionReporter } from '../../telemetry/metrics/reporters.js';
@@ -23,6 +25,7 @@ import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
 import { withUpgradeAdvice } from './old-clients.js';
 import { ReadConcurrency } from './read-concurrency.js';
+import { haveSameSizes, smallMessageLimits, withSmallResults } from './stream-limits.js';
 
 const sessionProtocolVersion = 1;
 
@@ -81,6 +84,7 @@ export class SessionStream {
   readonly #helloTimer: TimerHandle;
   #state: State = 'awaitingHello';
   #bytesMax = 0;
+  #acceptsLargeMessages = false;
   #batchesInFlight = 0;
   #bytesInFlight = 0;
   readonly #readConcurrency: ReadConcurrency;
@@ -199,8 +203,10 @@ export class SessionStream {
     } else {
       scheduler.cancel(this.#helloTimer);
       this.#state = 'open';
-      // One batch must always fit into the window.
-      this.#bytesMax = Math.max(limits.bytesMax, hello.limits.batchBytesMax);
+      this.#acceptsLargeMessages = client.acceptsLargeMessages === true;
+      // A batch must always fit into the window, unless it is large enough to overdraw it.
+      const batchBytesMax = Math.min(hello.limits.batchBytesMax, wholeEntryLimitsMax.batchBytesMax);
+      this.#bytesMax = Math.max(limits.bytesMax, batchBytesMax);
       if (this.#options.isOldClient) calls.oldClientConnected(this.#options.origin);
       this.#sendHello(hello);
     }
@@ -217,7 +223,7 @@ export class SessionStream {
       groupCount: hello.groupCount,
       batchesMax: limits.batchesMax,
       bytesMax: this.#bytesMax,
-      limits: hello.limits,
+      limits: this.#acceptsLargeMessages ? hello.limits : smallMessageLimits(hello.limits),
       settingsHash: hello.settingsHash,
       slots: hello.slots,
     });
@@ -226,6 +232,7 @@ export class SessionStream {
     const subscriptions = [
       calls.onLeader((leader) => this.#emit(leader)),
       calls.onSilence((leftMs) => this.#announcePause(leftMs)),
+      calls.onTopology(() => this.#endIfResized(hello)),
     ];
     this.#unsubscribe = () => {
       for (const unsubscribe of subscriptions) unsubscribe();
@@ -239,6 +246,12 @@ export class SessionStream {
     this.#emit({ kind: 'leader', group: 0, term: 0, nodeId: '', clientAddress: '', pauseMs });
   }
 
+  /** A client learns the size limits only from a hello, so it must reconnect when they change. */
+  #endIfResized(hello: HelloView): void {
+    if (haveSameSizes(hello.limits, (this.#options.calls.hello() ?? hello).limits)) return;
+    this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: resized });
+  }
+
   #onBatch(batch: Batch): void {
     const bytes = bytesOf(batch);
     const { limits, load, origin } = this.#options;
@@ -248,7 +261,7 @@ export class SessionStream {
         'that this stream allows: wait for responses before sending more';
       this.#refused('window');
       this.fail('RESOURCE_EXHAUSTED', message);
-    } else if (this.#bytesInFlight + bytes > this.#bytesMax) {
+    } else if (this.#bytesInFlight + windowBytesFor(bytes) > this.#bytesMax) {
       const message =
         `the client has more than the ${this.#bytesMax} bytes in flight ` +
         'that this stream allows: wait for responses before sending more';
@@ -357,7 +370,7 @@ export class SessionStream {
     if (this.#state === 'closed') return;
     const { sink, limits } = this.#options;
     try {
-      sink.send(response);
+      sink.send(this.#acceptsLargeMessages ? response : withSmallResults(response));
     } catch (error) {
       this.crash(error);
       return;
@@ -391,6 +404,7 @@ export class SessionStream {
 
 const stopping = 'this node is stopping; use another one';
 const tooOld = 'this connection has reached its maximum age: reconnect';
+const resized = 'the size limits have changed: reconnect';
 const fullOutput = 'too many responses are unread: retry';
 const versionsShownMax = 8;
 

@@ -161,7 +161,7 @@ export function recordsOf(members: readonly Omit<NodeRecord, 'formatVersionMax'>
 
 /** Returns one message for each configured setting that differs from the cluster's value. */
 export function settingDifferences(given: GivenSettings, stored: Settings): readonly string[] {
-  const differences = changeableSettings.flatMap((name) => {
+  return changeableSettings.flatMap((name) => {
     const configured = given[name];
     if (configured === undefined || configured === stored[name]) return [];
     const { key } = settingRules[name];
@@ -169,13 +169,6 @@ export function settingDifferences(given: GivenSettings, stored: Settings): read
     const found = `${flagOf(key)} is ${configured}, but the cluster has ${stored[name]}`;
     return [`${found}, which takes precedence: omit it or set the same value here, or ${change}`];
   });
-  const { valueBytesMax = stored.valueBytesMax } = given;
-  if (valueBytesMax === stored.valueBytesMax) return differences;
-  return [
-    ...differences,
-    `${flagOf('cache.max_value_bytes')} is ${valueBytesMax}, but the cluster was bootstrapped ` +
-      `with ${stored.valueBytesMax}; to change the limit, restore a backup into a new cluster`,
-  ];
 }
 
 function flagOf(key: string): string {

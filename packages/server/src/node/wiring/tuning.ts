@@ -1,5 +1,6 @@
 /** Converts the `raft` configuration section to host and WAL settings. */
 
+import { PAYLOAD_BYTES_DEFAULT } from '@cashe/codec';
 import type { HostConfig } from '@cashe/host';
 import type { RaftOptions } from '../../config/options.js';
 import type { StorageSizes } from './storage.js';
@@ -21,6 +22,7 @@ export function hostSettings(raft: RaftOptions): Partial<HostConfig> {
     snapshotTriggerBytes: raft.snapshotBytes,
     followerLogBytesMax: raft.followerLogBytesMax,
     changeBytesMax: raft.changeBytesMax,
+    payloadBytesDefault: raft.payloadBytesDefault ?? PAYLOAD_BYTES_DEFAULT,
   };
 }
 

@@ -102,6 +102,9 @@ export interface SettingsChanges {
   splitHolds?: number | undefined;
   ttlAfterRestart?: TtlAfterRestart | undefined;
   notifyKeyspaceEvents?: number | undefined;
+  valueBytesMax?: number | undefined;
+  requestBytesMax?: number | undefined;
+  replyBytesMax?: number | undefined;
 }
 
 function createBaseAccessGrant(): AccessGrant {
@@ -420,6 +423,9 @@ function createBaseSettingsChanges(): SettingsChanges {
     splitHolds: undefined,
     ttlAfterRestart: undefined,
     notifyKeyspaceEvents: undefined,
+    valueBytesMax: undefined,
+    requestBytesMax: undefined,
+    replyBytesMax: undefined,
   };
 }
 
@@ -478,6 +484,15 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.notifyKeyspaceEvents !== undefined) {
       writer.uint32(192).uint32(message.notifyKeyspaceEvents);
+    }
+    if (message.valueBytesMax !== undefined) {
+      writer.uint32(320).uint32(message.valueBytesMax);
+    }
+    if (message.requestBytesMax !== undefined) {
+      writer.uint32(328).uint32(message.requestBytesMax);
+    }
+    if (message.replyBytesMax !== undefined) {
+      writer.uint32(336).uint32(message.replyBytesMax);
     }
     return writer;
   },
@@ -637,6 +652,30 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             }
 
             message.notifyKeyspaceEvents = reader.uint32();
+            continue;
+          }
+          case 40: {
+            if (tag !== 320) {
+              break;
+            }
+
+            message.valueBytesMax = reader.uint32();
+            continue;
+          }
+          case 41: {
+            if (tag !== 328) {
+              break;
+            }
+
+            message.requestBytesMax = reader.uint32();
+            continue;
+          }
+          case 42: {
+            if (tag !== 336) {
+              break;
+            }
+
+            message.replyBytesMax = reader.uint32();
             continue;
           }
         }

@@ -558,7 +558,18 @@ export interface CacheSettings {
    * The keyspace events that are published to Redis subscribers; 0: none. Bit n stands for letter n
    * of "KEg$lshzxetdmn", as in Redis's notify-keyspace-events.
    */
-  notifyKeyspaceEvents?: number | undefined;
+  notifyKeyspaceEvents?:
+    | number
+    | undefined;
+  /**
+   * Maximum bytes of the arguments of one command or transaction. 0 means 128 MiB, or a 32nd of the
+   * node's memory if that is less. The limit is never below the maximum value size.
+   */
+  requestBytesMax?:
+    | number
+    | undefined;
+  /** Maximum bytes of the reply and the changes of one command or transaction; otherwise as above. */
+  replyBytesMax?: number | undefined;
 }
 
 /** GroupStatus describes one replica. */
@@ -1059,10 +1070,7 @@ export interface ClusterSettings {
   cache:
     | CacheSettings
     | undefined;
-  /**
-   * Maximum value size in bytes. It is fixed at bootstrap, because all other size limits derive
-   * from it.
-   */
+  /** Maximum value size in bytes. */
   valueBytesMax: number;
   /** Maximum open sessions per group. */
   sessionsMax: number;
@@ -1156,7 +1164,19 @@ export interface SettingsChanges {
     | TtlAfterRestart
     | undefined;
   /** The keyspace events to publish, as in CacheSettings; absent: unchanged. */
-  notifyKeyspaceEvents?: number | undefined;
+  notifyKeyspaceEvents?:
+    | number
+    | undefined;
+  /** Maximum value size in bytes; 1,024 to 67,108,864. Lowering it leaves stored values as they are. */
+  valueBytesMax?:
+    | number
+    | undefined;
+  /** The limit on a command's arguments, as in CacheSettings; at most 268,435,456. */
+  requestBytesMax?:
+    | number
+    | undefined;
+  /** The limit on a command's reply and changes, as in CacheSettings; at most 268,435,456. */
+  replyBytesMax?: number | undefined;
 }
 
 export interface GetSettingsRequest {
@@ -1822,6 +1842,8 @@ function createBaseCacheSettings(): CacheSettings {
     splitHolds: undefined,
     ttlAfterRestart: undefined,
     notifyKeyspaceEvents: undefined,
+    requestBytesMax: undefined,
+    replyBytesMax: undefined,
   };
 }
 
@@ -1868,6 +1890,12 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.notifyKeyspaceEvents !== undefined) {
       writer.uint32(192).uint32(message.notifyKeyspaceEvents);
+    }
+    if (message.requestBytesMax !== undefined) {
+      writer.uint32(328).uint32(message.requestBytesMax);
+    }
+    if (message.replyBytesMax !== undefined) {
+      writer.uint32(336).uint32(message.replyBytesMax);
     }
     return writer;
   },
@@ -1997,6 +2025,22 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.notifyKeyspaceEvents = reader.uint32();
             continue;
           }
+          case 41: {
+            if (tag !== 328) {
+              break;
+            }
+
+            message.requestBytesMax = reader.uint32();
+            continue;
+          }
+          case 42: {
+            if (tag !== 336) {
+              break;
+            }
+
+            message.replyBytesMax = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2073,6 +2117,16 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.notify_keyspace_events)
         ? globalThis.Number(object.notify_keyspace_events)
         : undefined,
+      requestBytesMax: isSet(object.requestBytesMax)
+        ? globalThis.Number(object.requestBytesMax)
+        : isSet(object.request_bytes_max)
+        ? globalThis.Number(object.request_bytes_max)
+        : undefined,
+      replyBytesMax: isSet(object.replyBytesMax)
+        ? globalThis.Number(object.replyBytesMax)
+        : isSet(object.reply_bytes_max)
+        ? globalThis.Number(object.reply_bytes_max)
+        : undefined,
     };
   },
 
@@ -2120,6 +2174,12 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.notifyKeyspaceEvents !== undefined) {
       obj.notifyKeyspaceEvents = Math.round(message.notifyKeyspaceEvents);
     }
+    if (message.requestBytesMax !== undefined) {
+      obj.requestBytesMax = Math.round(message.requestBytesMax);
+    }
+    if (message.replyBytesMax !== undefined) {
+      obj.replyBytesMax = Math.round(message.replyBytesMax);
+    }
     return obj;
   },
 
@@ -2142,6 +2202,8 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.splitHolds = object.splitHolds ?? undefined;
     message.ttlAfterRestart = object.ttlAfterRestart ?? undefined;
     message.notifyKeyspaceEvents = object.notifyKeyspaceEvents ?? undefined;
+    message.requestBytesMax = object.requestBytesMax ?? undefined;
+    message.replyBytesMax = object.replyBytesMax ?? undefined;
     return message;
   },
 };
@@ -7011,6 +7073,9 @@ function createBaseSettingsChanges(): SettingsChanges {
     splitHolds: undefined,
     ttlAfterRestart: undefined,
     notifyKeyspaceEvents: undefined,
+    valueBytesMax: undefined,
+    requestBytesMax: undefined,
+    replyBytesMax: undefined,
   };
 }
 
@@ -7069,6 +7134,15 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.notifyKeyspaceEvents !== undefined) {
       writer.uint32(192).uint32(message.notifyKeyspaceEvents);
+    }
+    if (message.valueBytesMax !== undefined) {
+      writer.uint32(320).uint32(message.valueBytesMax);
+    }
+    if (message.requestBytesMax !== undefined) {
+      writer.uint32(328).uint32(message.requestBytesMax);
+    }
+    if (message.replyBytesMax !== undefined) {
+      writer.uint32(336).uint32(message.replyBytesMax);
     }
     return writer;
   },
@@ -7230,6 +7304,30 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.notifyKeyspaceEvents = reader.uint32();
             continue;
           }
+          case 40: {
+            if (tag !== 320) {
+              break;
+            }
+
+            message.valueBytesMax = reader.uint32();
+            continue;
+          }
+          case 41: {
+            if (tag !== 328) {
+              break;
+            }
+
+            message.requestBytesMax = reader.uint32();
+            continue;
+          }
+          case 42: {
+            if (tag !== 336) {
+              break;
+            }
+
+            message.replyBytesMax = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7326,6 +7424,21 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.notify_keyspace_events)
         ? globalThis.Number(object.notify_keyspace_events)
         : undefined,
+      valueBytesMax: isSet(object.valueBytesMax)
+        ? globalThis.Number(object.valueBytesMax)
+        : isSet(object.value_bytes_max)
+        ? globalThis.Number(object.value_bytes_max)
+        : undefined,
+      requestBytesMax: isSet(object.requestBytesMax)
+        ? globalThis.Number(object.requestBytesMax)
+        : isSet(object.request_bytes_max)
+        ? globalThis.Number(object.request_bytes_max)
+        : undefined,
+      replyBytesMax: isSet(object.replyBytesMax)
+        ? globalThis.Number(object.replyBytesMax)
+        : isSet(object.reply_bytes_max)
+        ? globalThis.Number(object.reply_bytes_max)
+        : undefined,
     };
   },
 
@@ -7385,6 +7498,15 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.notifyKeyspaceEvents !== undefined) {
       obj.notifyKeyspaceEvents = Math.round(message.notifyKeyspaceEvents);
     }
+    if (message.valueBytesMax !== undefined) {
+      obj.valueBytesMax = Math.round(message.valueBytesMax);
+    }
+    if (message.requestBytesMax !== undefined) {
+      obj.requestBytesMax = Math.round(message.requestBytesMax);
+    }
+    if (message.replyBytesMax !== undefined) {
+      obj.replyBytesMax = Math.round(message.replyBytesMax);
+    }
     return obj;
   },
 
@@ -7411,6 +7533,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.splitHolds = object.splitHolds ?? undefined;
     message.ttlAfterRestart = object.ttlAfterRestart ?? undefined;
     message.notifyKeyspaceEvents = object.notifyKeyspaceEvents ?? undefined;
+    message.valueBytesMax = object.valueBytesMax ?? undefined;
+    message.requestBytesMax = object.requestBytesMax ?? undefined;
+    message.replyBytesMax = object.replyBytesMax ?? undefined;
     return message;
   },
 };

@@ -1465,6 +1465,11 @@ export interface ClientHello {
   clusterId: string;
   /** Free text for logs, at most 64 bytes. */
   clientName: string;
+  /**
+   * The client accepts responses of up to 261 MiB. Otherwise the stream's values are limited to
+   * 8 MiB, and a larger result is replaced with an error.
+   */
+  acceptsLargeMessages?: boolean | undefined;
 }
 
 /** ServerHello identifies the node and sets the stream's limits. */
@@ -1499,7 +1504,10 @@ export interface ServerHello {
   slots: number[];
 }
 
-/** Limits are maximum sizes and counts. The batch and op sizes derive from value_bytes_max. */
+/**
+ * Limits are maximum sizes and counts. A node ends its streams when they change, so that clients
+ * reconnect and learn the new ones.
+ */
 export interface Limits {
   /** Bytes of one value. */
   valueBytesMax: number;
@@ -10025,7 +10033,7 @@ export const SessionResponse: MessageFns<SessionResponse> = {
 };
 
 function createBaseClientHello(): ClientHello {
-  return { protocolVersions: [], clusterId: "", clientName: "" };
+  return { protocolVersions: [], clusterId: "", clientName: "", acceptsLargeMessages: undefined };
 }
 
 export const ClientHello: MessageFns<ClientHello> = {
@@ -10042,6 +10050,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     }
     if (message.clientName !== "") {
       writer.uint32(26).string(message.clientName);
+    }
+    if (message.acceptsLargeMessages !== undefined) {
+      writer.uint32(64).bool(message.acceptsLargeMessages);
     }
     return writer;
   },
@@ -10093,6 +10104,14 @@ export const ClientHello: MessageFns<ClientHello> = {
             message.clientName = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.acceptsLargeMessages = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -10122,6 +10141,11 @@ export const ClientHello: MessageFns<ClientHello> = {
         : isSet(object.client_name)
         ? globalThis.String(object.client_name)
         : "",
+      acceptsLargeMessages: isSet(object.acceptsLargeMessages)
+        ? globalThis.Boolean(object.acceptsLargeMessages)
+        : isSet(object.accepts_large_messages)
+        ? globalThis.Boolean(object.accepts_large_messages)
+        : undefined,
     };
   },
 
@@ -10136,6 +10160,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     if (message.clientName !== "") {
       obj.clientName = message.clientName;
     }
+    if (message.acceptsLargeMessages !== undefined) {
+      obj.acceptsLargeMessages = message.acceptsLargeMessages;
+    }
     return obj;
   },
 
@@ -10147,6 +10174,7 @@ export const ClientHello: MessageFns<ClientHello> = {
     message.protocolVersions = object.protocolVersions?.map((e) => e) || [];
     message.clusterId = object.clusterId ?? "";
     message.clientName = object.clientName ?? "";
+    message.acceptsLargeMessages = object.acceptsLargeMessages ?? undefined;
     return message;
   },
 };

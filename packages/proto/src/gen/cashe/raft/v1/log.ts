@@ -110,6 +110,24 @@ export interface EntryPayload {
    * round, each is a BatchOutcome instead.
    */
   batches: Uint8Array[];
+  /**
+   * Set if the entry is only a part of a larger one. It then has no batches and no command. Format
+   * 17.
+   */
+  part: EntryPart | undefined;
+}
+
+/**
+ * EntryPart is a piece of an encoded EntryPayload that is too large for one log entry. Replicas
+ * stage consecutive parts and apply the payload at the last one. Any other entry discards them.
+ */
+export interface EntryPart {
+  /** Position of the piece in the payload. */
+  offset: number;
+  /** Size of the whole payload. */
+  totalBytes: number;
+  /** The piece; not empty. */
+  data: Uint8Array;
 }
 
 /** EntryHeader is written by the leader that proposes the entry. */
@@ -493,7 +511,7 @@ export interface ReplicatedSettings {
   cache:
     | CacheSettings
     | undefined;
-  /** Maximum value size in bytes; 1,024 to 8,388,608. */
+  /** Maximum value size in bytes; 1,024 to 67,108,864. */
   valueBytesMax: number;
   /** Maximum open sessions per group. */
   sessionsMax: number;
@@ -560,7 +578,7 @@ export interface NodeIdentity {
 }
 
 function createBaseEntryPayload(): EntryPayload {
-  return { header: undefined, batches: [] };
+  return { header: undefined, batches: [], part: undefined };
 }
 
 export const EntryPayload: MessageFns<EntryPayload> = {
@@ -570,6 +588,9 @@ export const EntryPayload: MessageFns<EntryPayload> = {
     }
     for (const v of message.batches) {
       writer.uint32(18).bytes(v!);
+    }
+    if (message.part !== undefined) {
+      EntryPart.encode(message.part, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -603,6 +624,14 @@ export const EntryPayload: MessageFns<EntryPayload> = {
             message.batches.push(reader.bytes());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.part = EntryPart.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -619,6 +648,7 @@ export const EntryPayload: MessageFns<EntryPayload> = {
     return {
       header: isSet(object.header) ? EntryHeader.fromJSON(object.header) : undefined,
       batches: globalThis.Array.isArray(object?.batches) ? object.batches.map((e: any) => bytesFromBase64(e)) : [],
+      part: isSet(object.part) ? EntryPart.fromJSON(object.part) : undefined,
     };
   },
 
@@ -629,6 +659,9 @@ export const EntryPayload: MessageFns<EntryPayload> = {
     }
     if (message.batches?.length) {
       obj.batches = message.batches.map((e) => base64FromBytes(e));
+    }
+    if (message.part !== undefined) {
+      obj.part = EntryPart.toJSON(message.part);
     }
     return obj;
   },
@@ -642,6 +675,112 @@ export const EntryPayload: MessageFns<EntryPayload> = {
       ? EntryHeader.fromPartial(object.header)
       : undefined;
     message.batches = object.batches?.map((e) => e) || [];
+    message.part = (object.part !== undefined && object.part !== null) ? EntryPart.fromPartial(object.part) : undefined;
+    return message;
+  },
+};
+
+function createBaseEntryPart(): EntryPart {
+  return { offset: 0, totalBytes: 0, data: new Uint8Array(0) };
+}
+
+export const EntryPart: MessageFns<EntryPart> = {
+  encode(message: EntryPart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.offset !== 0) {
+      writer.uint32(8).uint32(message.offset);
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(16).uint32(message.totalBytes);
+    }
+    if (message.data.length !== 0) {
+      writer.uint32(26).bytes(message.data);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EntryPart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEntryPart();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.offset = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.totalBytes = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.data = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): EntryPart {
+    return {
+      offset: isSet(object.offset) ? globalThis.Number(object.offset) : 0,
+      totalBytes: isSet(object.totalBytes)
+        ? globalThis.Number(object.totalBytes)
+        : isSet(object.total_bytes)
+        ? globalThis.Number(object.total_bytes)
+        : 0,
+      data: isSet(object.data) ? bytesFromBase64(object.data) : new Uint8Array(0),
+    };
+  },
+
+  toJSON(message: EntryPart): unknown {
+    const obj: any = {};
+    if (message.offset !== 0) {
+      obj.offset = Math.round(message.offset);
+    }
+    if (message.totalBytes !== 0) {
+      obj.totalBytes = Math.round(message.totalBytes);
+    }
+    if (message.data.length !== 0) {
+      obj.data = base64FromBytes(message.data);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<EntryPart>): EntryPart {
+    return EntryPart.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EntryPart>): EntryPart {
+    const message = createBaseEntryPart();
+    message.offset = object.offset ?? 0;
+    message.totalBytes = object.totalBytes ?? 0;
+    message.data = object.data ?? new Uint8Array(0);
     return message;
   },
 };

@@ -1,0 +1,39 @@
+/** Cuts the entries that are too large for the log into parts. */
+import type { DerivedLimits } from '@cashe/codec';
+import { encodeEntry, partsOf } from '@cashe/store';
+import type { HostConfig } from '../loop/host-config.js';
+import type { BuiltEntry } from './writes.js';
+
+type PartSizes = Pick<HostConfig, 'unsplitBytesMax' | 'partBytes'>;
+
+/**
+ * Replaces each large entry with its parts, of which the last carries the entry's requests. The
+ * result must be proposed at once, so that no other entry comes between the parts.
+ */
+export function inParts(
+  built: BuiltEntry[],
+  { allowsParts }: DerivedLimits,
+  { unsplitBytesMax, partBytes }: PartSizes,
+): BuiltEntry[] {
+  const isLarge = (entry: BuiltEntry): boolean =>
+    entry.data.length > unsplitBytesMax && isDivisible(entry);
+  if (!allowsParts || !built.some(isLarge)) return built;
+  return built.flatMap((entry) => {
+    if (!isLarge(entry)) return entry;
+    const parts = partsOf(entry.decoded.payload, entry.data, partBytes);
+    return parts.map((payload, at): BuiltEntry => {
+      const data = encodeEntry(payload);
+      // A view of the part's own entry lets the whole entry be freed.
+      const bytes = data.subarray(data.length - payload.part.bytes.length);
+      const decoded = { payload: { ...payload, part: { ...payload.part, bytes } }, ops: [] };
+      const requests = at === parts.length - 1 ? entry : { writes: [], command: undefined };
+      return { ...requests, data, decoded };
+    });
+  });
+}
+
+/** Only entries with keys are cut. Replicas inspect the other commands before they apply them. */
+function isDivisible({ decoded: { payload } }: BuiltEntry): boolean {
+  const { command } = payload.header;
+  return payload.part === undefined && (command === undefined || command.kind === 'moveKeys');
+}
