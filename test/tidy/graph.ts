@@ -49,7 +49,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ],
   [
     'cli',
-    /^(?!@cashe\/(?!client|(codec|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
+    /^(?!@cashe\/(?!client|(codec|commands|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto|simulator)$))/],

@@ -28,5 +28,8 @@ export {
 } from './evaluate/work-limit.js';
 export { globMatches } from './glob.js';
 export { STEPS_MAX, STEPS_PER_MS } from './limits.js';
+export { FIELD_TTLS_LOST, PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
+export { type RdbRecord, readRdbFile } from './rdb/read-file.js';
+export { RdbError, RdbReader } from './rdb/reader.js';
 export type { ScriptCall, ScriptContext, ScriptEngine } from './scripts/script-engine.js';
 export { commandNamed, commands, resolveCommand } from './table.js';

@@ -1,27 +1,42 @@
-// Copies the keys of a real redis-server into a real node with `cashe import`.
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+// Copies the keys of a real redis-server into a real node: with `cashe import`, from the running
+// server and from its RDB file, and with DUMP and RESTORE.
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '@cashe/bench';
+import { gzipSync } from 'node:zlib';
+import { freePorts, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { unitOf } from '@cashe/codec';
 import { RestNodes } from '../../../server/test/frontends/rest/support/rest-nodes.js';
 import { RedisSource } from '../../src/commands/import/redis-source.js';
 import { parseRedisUrl } from '../../src/commands/import/redis-url.js';
 import { cashe as run } from '../support/command.js';
+import { startRedis } from '../support/redis-server.js';
 
 const PASSWORD = 'p@ss/word';
 const nodes = new RestNodes();
 const directory = mkdtempSync(join(tmpdir(), 'cashe-import-'));
 const [cert, key] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
-let [server, redis, cashe, endpoint, port, tlsPort] = [];
+let [stopRedis, redis, cashe, endpoint, port, tlsPort] = [];
 
 const urlOf = (scheme, at, password = PASSWORD) =>
   `${scheme}://:${encodeURIComponent(password)}@127.0.0.1:${at}`;
 const importFrom = (...args) => run(['import', `--endpoint=${endpoint}`, ...args]);
 const inCashe = (args, database = 0) => cashe.commands.runUnit(unitOf(args), { database });
+
+const dumpFile = join(directory, 'dump.rdb');
+const sources = {
+  'a running server': async () => urlOf('redis', port),
+  'an RDB file': () => redis.call('SAVE').then(() => dumpFile),
+};
+const eachSource = it.each(Object.keys(sources));
+const groupWrites = [
+  ['XGROUP', 'CREATE', 'stream', 'workers', '0'],
+  ['XREADGROUP', 'GROUP', 'workers', 'ada', 'COUNT', '1100', 'STREAMS', 'stream', '>'],
+  ['XREADGROUP', 'GROUP', 'workers', 'bob', 'COUNT', '2', 'STREAMS', 'stream', '>'],
+  ['XDEL', 'stream', '1-1'],
+];
 
 beforeAll(async () => {
   [port, tlsPort] = await freePorts(2);
@@ -29,9 +44,7 @@ beforeAll(async () => {
   const output = ['-addext', 'subjectAltName=IP:127.0.0.1', '-out', cert, '-keyout', key];
   execFileSync('openssl', [...request.split(' '), ...output], { stdio: 'ignore' });
   const options = {
-    bind: '127.0.0.1',
     port,
-    save: '',
     databases: 20,
     requirepass: PASSWORD,
     'tls-port': tlsPort,
@@ -39,16 +52,7 @@ beforeAll(async () => {
     'tls-key-file': key,
     'tls-auth-clients': 'no',
   };
-  const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
-  server = spawn('redis-server', args, { cwd: directory });
-  await new Promise((resolve, reject) => {
-    let log = '';
-    server.once('error', reject).once('close', () => reject(new Error(log)));
-    server.stdout.on('data', (text) => {
-      log += text;
-      if (log.includes('Ready to accept connections')) resolve(undefined);
-    });
-  });
+  stopRedis = await startRedis(directory, options);
   redis = await RedisSource.open(parseRedisUrl(urlOf('redis', port)), 60_000);
   endpoint = (await nodes.one()).clientAddress;
   cashe = await connect({ endpoints: [endpoint], timeoutMs: 60_000 });
@@ -62,11 +66,11 @@ afterAll(async () => {
   redis?.close();
   await cashe?.close();
   await nodes.stopAll();
-  if (server?.kill()) await once(server, 'close');
+  await stopRedis?.();
   rmSync(directory, { recursive: true });
 });
 
-it('copies every type with its TTL, and can be repeated', async () => {
+eachSource('copies every type with its TTL from %s, and can be repeated', async (source) => {
   const many = Array.from({ length: 6000 }, (_, at) => `${at}:\xff${'x'.repeat(at % 300)}`);
   const writes = [
     ['SET', '\xff\0', '\r\n\xfe', 'EX', '5000'],
@@ -80,6 +84,7 @@ it('copies every type with its TTL, and can be repeated', async () => {
     ['EXPIRE', 'list', '7000'],
     ...many.slice(0, 2500).map((name, at) => ['XADD', 'stream', `${1 + (at >> 2)}-*`, 'f', name]),
     ['XSETID', 'stream', '9000-1'],
+    ...groupWrites,
     ['XADD', 'drained', 'MAXLEN', '0', '77-7', 'f', 'v'],
     ['SELECT', '15'],
     ['SET', 'other', 'database'],
@@ -90,7 +95,7 @@ it('copies every type with its TTL, and can be repeated', async () => {
   await inCashe(['SET', 'own', 'kept']);
 
   for (const _ of [1, 2]) {
-    const done = await importFrom(urlOf('redis', port));
+    const done = await importFrom(await sources[source]());
     expect(done).toEqual({
       code: 0,
       text: expect.stringMatching(/^1210 keys imported, 0 skipped\n/),
@@ -107,6 +112,8 @@ it('copies every type with its TTL, and can be repeated', async () => {
     ['LRANGE', 'list', '0', '-1'],
     ['LINDEX', 'wide', '2'],
     ['XRANGE', 'stream', '-', '+'],
+    ['XPENDING', 'stream', 'workers'],
+    ['XACK', 'stream', 'workers', '1-1', '276-1', '276-2'],
     ['TTL', 'hash'],
     ['TTL', ''],
   ]) {
@@ -122,26 +129,135 @@ it('copies every type with its TTL, and can be repeated', async () => {
   expect(await inCashe(['GET', 'other'], 15)).toBe('database');
 });
 
-it('reports what it skips, and leaves no part of a skipped key', async () => {
+eachSource('reports what it skips of %s, and leaves no part of a skipped key', async (source) => {
   const huge = 'x'.repeat(2 * 1024 * 1024);
   await Promise.all(
     [
       ['SET', 'huge\x1b[2J', huge],
       ['RPUSH', 'partly', 'small', huge],
-      ['SET', 'k'.repeat(2000), 'v'],
+      ['SET', 'k'.repeat(20_000), 'v'],
       ['XGROUP', 'CREATE', 'grouped', 'workers', '$', 'MKSTREAM'],
       ['SELECT', '17'],
       ['SET', 'far', 'v'],
     ].map((args) => redis.call(...args)),
   );
-  const { code, text } = await importFrom(urlOf('redis', port));
+  const report = join(directory, 'report');
+  const { code, text } = await importFrom(await sources[source](), `--report=${report}`);
+  expect(readFileSync(report, 'utf8').match(/^database .*\tskipped: /gm)).toHaveLength(4);
   expect(text).toMatch(/^1 keys imported, 4 skipped\n/m);
   expect(text).toContain('2 skipped: a value or element is too large');
   expect(text).toContain('database 0, key "huge\\u001b[2J"');
-  expect(text).toContain('1 skipped: the key has over 1024 bytes');
+  expect(text).toMatch(/1 skipped: the key has over \d+ bytes/);
   expect(text).toContain('1 skipped: Cashe has databases 0 to 15\n  database 17');
-  expect(text).toContain('consumer groups are not supported\n  database 0, key "grouped"');
   expect([code, await cashe.commands.keys('*')]).toEqual([1, ['grouped']]);
+});
+
+it('restores the dumps of Redis, and Redis restores its own', async () => {
+  const many = Array.from({ length: 1200 }, (_, at) => `${at % 2 ? '\xff'.repeat(at) : ''}${at}`);
+  const writes = [
+    ['SET', 'string', 'ab'.repeat(20_000)],
+    ['RPUSH', 'list', ...many],
+    ['SADD', 'set', '1', '-70000'],
+    ['HSET', 'hash', ...many],
+    ['ZADD', 'zset', '-inf', 'a', '0.1', 'b'],
+    ...many.map((name, at) => ['XADD', 'stream', `${1 + (at >> 2)}-*`, at % 5 ? 'f' : name, name]),
+    ['XADD', 'stream', '18446744073709551615-0', 'f', 'v'.repeat(20_000)],
+    ...groupWrites,
+  ];
+  await Promise.all(writes.map((args) => redis.call(...args)));
+  const reads = [
+    ['GET', 'string'],
+    ['LRANGE', 'list', '0', '-1'],
+    ['SMISMEMBER', 'set', '1', '-70000', '2'],
+    ['HMGET', 'hash', ...many],
+    ['ZRANGE', 'zset', '0', '-1', 'WITHSCORES'],
+    ['XREVRANGE', 'stream', '+', '-'],
+    ['XPENDING', 'stream', 'workers'],
+    ['XINFO', 'GROUPS', 'stream'],
+  ];
+  const readAll = () => Promise.all(reads.map((args) => redis.call(...args)));
+  const expected = await readAll();
+  for (const key of new Set(reads.map((args) => args[args[0] === 'XINFO' ? 2 : 1]))) {
+    const restored = await inCashe(['RESTORE', key, '0', await redis.call('DUMP', key)]);
+    expect(restored).toMatchObject({ text: 'OK' });
+    await redis.call('RESTORE', key, '0', await inCashe(['DUMP', key]), 'REPLACE');
+  }
+  expect(await readAll()).toEqual(expected);
+  expect(await inCashe(reads[5])).toEqual(expected[5]);
+});
+
+it('names what it cannot hold of a file of Redis 8, also when it is compressed', async () => {
+  const file = join(directory, 'export.gz');
+  const fixture = join(__dirname, '../../../../test/fixtures/rdb/redis-8.8.rdb');
+  writeFileSync(file, gzipSync(readFileSync(fixture)));
+  const { code, text } = await importFrom(file);
+  expect([code, text]).toEqual([1, expect.stringMatching(/^20 keys imported, 2 skipped\n/)]);
+  expect(text).toContain('2 imported in part: the TTLs of hash fields are not supported\n');
+  expect(text).toContain('vectorset is not supported\n  database 3, key "vectors"');
+  expect(await inCashe(['GET', 'last'], 3)).toBe('value');
+});
+
+it('imports nothing from a damaged file', async () => {
+  await redis.call('MSET', 'a', 'first value', 'b', 'second value');
+  const whole = readFileSync(await sources['an RDB file'](), 'latin1');
+  for (const [content, problem] of [
+    [whole.replace('second', 'sec0nd'), 'is damaged: its checksum does not match'],
+    [whole.slice(0, -12), 'is truncated'],
+    [gzipSync(whole).toString('latin1').slice(0, -12), 'is damaged gzip data'],
+    ['cashe backup 2\n', 'use cashe restore'],
+  ]) {
+    writeFileSync(dumpFile, content, 'latin1');
+    expect(await importFrom(dumpFile)).toEqual({ code: 5, text: expect.stringContaining(problem) });
+  }
+  expect(await inCashe(['DBSIZE'])).toBe(0);
+  expect((await importFrom('missing.rdb')).text).toContain('no such file');
+});
+
+it('reports that a cluster that is too small has evicted imported keys', async () => {
+  const capacity = (keys) =>
+    run(['config', 'set', 'cache.capacity', keys, `--endpoint=${endpoint}`]);
+  await redis.call('MSET', ...Array.from({ length: 60 }, (_, at) => String(at)));
+  await capacity('20');
+  const done = await importFrom(urlOf('redis', port)).finally(() => capacity('1000000'));
+  expect(done).toEqual({ code: 1, text: expect.stringContaining('10 or more are gone: evicted') });
+});
+
+it('copies all primaries of a Redis Cluster, and names one that is down', async () => {
+  const ports = await freePorts(4);
+  const members = [];
+  try {
+    for (const at of [0, 1]) {
+      const stop = await startRedis(directory, {
+        port: ports[at],
+        'cluster-port': ports[at + 2],
+        'cluster-enabled': 'yes',
+        'cluster-config-file': `nodes-${at}.conf`,
+        'cluster-require-full-coverage': 'no',
+        dbfilename: `none-${at}.rdb`,
+      });
+      const url = `redis://127.0.0.1:${ports[at]}`;
+      members.push({ stop, url, redis: await RedisSource.open(parseRedisUrl(url), 60_000) });
+      const slots = at === 0 ? ['0', '8191'] : ['8192', '16383'];
+      await members[at].redis.call('CLUSTER', 'ADDSLOTSRANGE', ...slots);
+    }
+    const [first, second] = members;
+    await first.redis.call('CLUSTER', 'MEET', '127.0.0.1', String(ports[1]), String(ports[3]));
+    for (const member of members) {
+      await waitUntil('the cluster is formed', 60_000, async () => {
+        const info = await member.redis.call('CLUSTER', 'INFO');
+        return /state:ok.*assigned:16384/s.test(info) || undefined;
+      });
+    }
+    await Promise.all([first.redis.call('SET', 'b', '1'), second.redis.call('SET', 'a', '2')]);
+    expect(await importFrom(first.url)).toEqual({ code: 0, text: '2 keys imported, 0 skipped\n' });
+    expect(await inCashe(['MGET', 'a', 'b'])).toEqual(['2', '1']);
+    await second.stop();
+    const text = expect.stringContaining('left out:\n  the keys of slots 8192-16383: Redis at');
+    expect(await importFrom(first.url)).toEqual({ code: 1, text });
+  } finally {
+    for (const member of members) member.redis.close();
+    await Promise.all(members.map(({ stop }) => stop()));
+  }
 });
 
 it('copies one database over TLS, only with a trusted certificate', async () => {

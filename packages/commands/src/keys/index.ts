@@ -1,5 +1,6 @@
 import type { Command } from '../command.js';
 import { databaseCommands } from './database.js';
+import { dumpCommands } from './dump.js';
 import { expiryCommands } from './expiry.js';
 import { introspectionCommands } from './introspection.js';
 import { lifecycleCommands } from './lifecycle.js';
@@ -9,6 +10,7 @@ import { tagCommands } from './tags.js';
 
 export const keyCommands: readonly Command[] = [
   ...lifecycleCommands,
+  ...dumpCommands,
   ...expiryCommands,
   ...databaseCommands,
   swapCommand,

@@ -4,14 +4,12 @@
  */
 import { type Bytes, binaryOf, binaryOfText } from '@cashe/codec';
 import type { BackupPart } from '@cashe/proto';
-import { type Page, Skip } from '../import/key-reader.js';
 import { KeyWriter } from '../import/key-writer.js';
+import { EMPTY_STREAM, type Page, Skip, streamStatePage } from '../import/page.js';
 import type { KvApi } from '../keys/kv-commands.js';
 
 /** The result of restoring one key. */
 type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
-
-const STREAM_ID_MAX = '18446744073709551615-18446744073709551615';
 
 const commandsByType: ReadonlyMap<string, string> = new Map([
   ['string', 'SET'],
@@ -31,9 +29,9 @@ export class PartWriter {
 
   /** `ageMs`, the age of the backup, is subtracted from the key's TTL. */
   constructor(kv: KvApi, first: BackupPart, ageMs: number) {
-    const { database, key, streamState, ttlMs, type } = first;
+    const { database, key, streamState, ttlMs } = first;
     const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;
-    const source = { key: binaryOf(key), type, expiresAtMs, bytes: 0 };
+    const source = { key: binaryOf(key), expiresAtMs };
     this.#writer = new KeyWriter(kv, database, source, first.tags.map(binaryOfText));
     this.#streamState = streamState.map((field) => binaryOf(field));
   }
@@ -63,12 +61,8 @@ export class PartWriter {
   async #finishStream(): Promise<void> {
     const writer = this.#writer;
     const [lastId = '', added = '', maxDeletedId = ''] = this.#streamState;
-    // No command creates an empty stream, so an entry is added and trimmed at once.
-    const empty = { name: 'XADD', items: [['MAXLEN', '0', '0-1', 'field', '']] };
-    if (!writer.hasWritten) await writer.write(empty);
-    // One XSETID cannot set a last ID below the greatest deleted ID, but a stream can have one.
-    const items = [[STREAM_ID_MAX, 'ENTRIESADDED', added, 'MAXDELETEDID', maxDeletedId], [lastId]];
-    await writer.write({ name: 'XSETID', items, isCommandPerItem: true });
+    if (!writer.hasWritten) await writer.write(EMPTY_STREAM);
+    await writer.write(streamStatePage(lastId, added, maxDeletedId));
   }
 }
 

@@ -8,6 +8,7 @@ export interface ImportActions {
 
 export interface ImportFlags {
   readonly redisCa?: string;
+  readonly report?: string;
 }
 
 /** The default of `--timeout`. It limits the wait for each response, not the whole command. */
@@ -20,15 +21,17 @@ export function addImportCommand(
 ): void {
   withCallOptions(program.command('import'), silenceMs)
     .description(
-      'copy the keys of a running Redis with their TTLs, replacing keys of the same name; ' +
-        'exit code 1 if something was skipped',
+      'copy the keys of a running Redis, a Redis Cluster or an RDB file with their TTLs, ' +
+        'replacing keys of the same name; exit code 1 if something was left out',
     )
     .argument(
-      '<url>',
-      'redis://[user:password@]host[:port][/database], or rediss:// for TLS; ' +
+      '<source>',
+      'an RDB file, - for standard input, redis://[user:password@]host[:port][/database], ' +
+        'or rediss:// for TLS; ' +
         'the password can also be in REDISCLI_AUTH',
     )
     .option('--redis-ca <FILE>', 'trust this CA certificate for rediss://')
+    .option('--report <FILE>', 'list everything that was left out in this file')
     .action((url: string, options: CallOptions & ImportFlags) =>
       finish(actions.importRedis(url, callOptions(options))),
     );

@@ -1,7 +1,9 @@
 /** Counts what an import copies and skips, and prints its progress and its report. */
-import type { Bytes } from '@cashe/codec';
+import { closeSync, openSync, writeSync } from 'node:fs';
+import { type Bytes, printable } from '@cashe/codec';
+import { errorText } from '@cashe/server/calls';
 import type { Io } from '../../io/io.js';
-import { exitCodes } from '../../program/exit-codes.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { quotedBytes } from '../exec/reply-text.js';
 
 const REASONS_MAX = 32;
@@ -15,17 +17,32 @@ interface Listing {
 }
 
 export class ImportReport {
-  /** The number of keys that Redis reports; 0 if it is unknown. */
+  /** The number of keys in the source; 0 if it is unknown. */
   expected = 0;
   imported = 0;
   vanished = 0;
+  libraries = 0;
+  /** A last line that does not change the exit code. */
+  note: string | undefined;
   #skipped = 0;
   readonly #listings = new Map<string, Listing>();
   readonly #io: Io;
   #printedAtMs: number = performance.now();
 
-  constructor(io: Io) {
+  readonly #file: number | undefined;
+
+  /** `file` receives one line for everything that is left out. */
+  constructor(io: Io, file: string | undefined) {
     this.#io = io;
+    try {
+      this.#file = file === undefined ? undefined : openSync(file, 'w');
+    } catch (error) {
+      throw new CommandError(exitCodes.usage, `--report cannot be written: ${errorText(error)}`);
+    }
+  }
+
+  close(): void {
+    if (this.#file !== undefined) closeSync(this.#file);
   }
 
   skipped(database: number, key: Bytes, reason: string): void {
@@ -43,11 +60,23 @@ export class ImportReport {
     this.#list('imported in part', reason, 1, placeOf(database, key));
   }
 
-  /** Prints the progress every second on a terminal, and every ten seconds into a log. */
+  /** Records something other than a single key. */
+  leftOut(what: string): void {
+    this.#list('left out', '', 1, printable(what));
+  }
+
+  evicted(database: number, key: Bytes): void {
+    const reason = 'evicted or deleted since their import; is the cluster too small?';
+    this.#list('or more are gone', reason, 1, placeOf(database, key));
+  }
+
+  /** `share` of a file has been checked. */
+  checked(share: number): void {
+    if (this.#isDue()) this.#io.printError(`${Math.floor(100 * share)}% of the file checked`);
+  }
+
   progressed(): void {
-    const nowMs = performance.now();
-    if (nowMs - this.#printedAtMs < (this.#io.stderrIsTerminal ? 1_000 : 10_000)) return;
-    this.#printedAtMs = nowMs;
+    if (!this.#isDue()) return;
     const total = this.expected > 0 ? ` of ${this.expected}` : '';
     this.#io.printError(`${this.imported}${total} keys imported, ${this.#skipped} skipped`);
   }
@@ -56,18 +85,30 @@ export class ImportReport {
   async print(): Promise<number> {
     const gone = this.vanished > 0 ? `, ${this.vanished} expired or deleted meanwhile` : '';
     const lines = [`${this.imported} keys imported, ${this.#skipped} skipped${gone}`];
+    if (this.libraries > 0) lines.push(`${this.libraries} function libraries imported`);
     for (const [title, { count, keys }] of this.#listings) {
       lines.push(`${count} ${title}`, ...keys.map((key) => `  ${key}`));
-      if (keys.length === LISTED_MAX && count > LISTED_MAX) lines.push('  ...');
+      if (keys.length === LISTED_MAX && count > LISTED_MAX)
+        lines.push('  ... (--report lists all)');
     }
+    if (this.note !== undefined) lines.push(this.note);
     await this.#io.write(`${lines.join('\n')}\n`);
     return this.#listings.size === 0 ? exitCodes.ok : exitCodes.negative;
   }
 
-  #list(verdict: string, reason: string, count: number, place: string): void {
-    let title = `${verdict}: ${reason}`;
+  /** Progress is printed every second on a terminal, and every ten seconds into a log. */
+  #isDue(): boolean {
+    const nowMs = performance.now();
+    if (nowMs - this.#printedAtMs < (this.#io.stderrIsTerminal ? 1_000 : 10_000)) return false;
+    this.#printedAtMs = nowMs;
+    return true;
+  }
+
+  #list(outcome: string, reason: string, count: number, place: string): void {
+    let title = printable(`${outcome}: ${reason}`.trimEnd());
+    if (this.#file !== undefined) writeSync(this.#file, `${printable(place)}\t${title}\n`);
     if (!this.#listings.has(title) && this.#listings.size >= REASONS_MAX) {
-      title = `${verdict} for other reasons`;
+      title = `${outcome} for other reasons`;
     }
     const listing = this.#listings.get(title) ?? { count: 0, keys: [] };
     this.#listings.set(title, listing);

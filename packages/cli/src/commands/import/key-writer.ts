@@ -3,7 +3,8 @@ import { CasheError } from '@cashe/client';
 import { partsOfError } from '@cashe/client/commands';
 import { type Bytes, type CommandArgs, errorTextOf, type Reply } from '@cashe/codec';
 import type { KvApi } from '../keys/kv-commands.js';
-import { listOf, type Page, Skip, type SourceKey, TOO_LARGE } from './key-reader.js';
+import { type Page, Skip, type SourceKey, TOO_LARGE } from './page.js';
+import { listOf } from './redis-source.js';
 
 /** Limit on the attempts for a write that the cluster is too busy to take. */
 const ATTEMPTS_MAX = 8;
@@ -42,7 +43,7 @@ export class KeyWriter {
     const { items } = page;
     if (items.length === 0) return;
     const reply = await this.#send(this.#commandsOf(page));
-    const rejection = reply === undefined ? TOO_LARGE : reasonOf(reply);
+    const rejection = reply === undefined ? TOO_LARGE : rejectionOf(reply);
     if (rejection === undefined) return this.#check(listOf(reply ?? null));
     if (items.length === 1) throw new Skip(rejection);
     await this.write({ ...page, items: items.slice(0, items.length >> 1) });
@@ -70,7 +71,7 @@ export class KeyWriter {
   #check(replies: readonly Reply[]): void {
     const wasEvicted = this.#hasWritten && replies[0] === 0;
     this.#hasWritten = true;
-    const reason = replies.map(reasonOf).find(Boolean);
+    const reason = replies.map(rejectionOf).find(Boolean);
     if (reason !== undefined) throw new Skip(reason);
     if (wasEvicted) throw new Skip('the key was evicted while it was being copied');
   }
@@ -92,7 +93,7 @@ export class KeyWriter {
   }
 }
 
-function reasonOf(reply: Reply): string | undefined {
+export function rejectionOf(reply: Reply): string | undefined {
   const error = errorTextOf(reply);
   return error === undefined ? undefined : `the cluster replied ${partsOfError(error).message}`;
 }

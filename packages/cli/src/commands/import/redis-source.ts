@@ -7,6 +7,7 @@ import {
   binaryOfText,
   encodeReply,
   errorTextOf,
+  isArrayReply,
   parseReply,
   type Reply,
 } from '@cashe/codec';
@@ -14,7 +15,7 @@ import { errorText, formatAddress } from '@cashe/server/calls';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import type { RedisUrl } from './redis-url.js';
 
-const REPLY_BYTES_MAX = 128 * 1024 * 1024;
+const REPLY_BYTES_MAX = 256 * 1024 * 1024;
 /**
  * Each attempt to parse an incomplete reply starts from its first byte. Once this many bytes are
  * buffered, attempts are made on a timer instead of after every received chunk.
@@ -36,6 +37,7 @@ export class RedisSource {
   readonly #socket: Socket;
   readonly #name: string;
   readonly #waiters: Waiter[] = [];
+  readonly #unknownCommands = new Set<Bytes>();
   #received: Bytes = '';
   #parseTimer: NodeJS.Timeout | undefined;
   #failure: CommandError | undefined;
@@ -84,6 +86,18 @@ export class RedisSource {
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
+  /** Like `call`, but resolves to undefined if the server does not have the command. */
+  async callIfKnown(name: Bytes, ...args: Bytes[]): Promise<Reply | undefined> {
+    if (this.#unknownCommands.has(name)) return undefined;
+    try {
+      return await this.call(name, ...args);
+    } catch (error) {
+      if (!(error instanceof RedisError && /unknown|unsupported/i.test(error.message))) throw error;
+      this.#unknownCommands.add(name);
+      return undefined;
+    }
+  }
+
   close(): void {
     this.#fail('the connection was closed');
   }
@@ -119,4 +133,19 @@ export class RedisSource {
     this.#socket.destroy();
     for (const waiter of this.#waiters.splice(0)) waiter.reject(this.#failure);
   }
+}
+
+export function listOf(reply: Reply): readonly Reply[] {
+  return isArrayReply(reply) ? reply : [];
+}
+
+export function textOf(reply: Reply): Bytes {
+  if (reply === null || typeof reply !== 'object') return String(reply ?? '');
+  return 'text' in reply ? reply.text : '';
+}
+
+/** Converts alternating names and values. A null or an array becomes ''. */
+export function recordOf(reply: Reply): Map<Bytes, Bytes> {
+  const flat = listOf(reply).map(textOf);
+  return new Map(flat.flatMap((name, at) => (at % 2 === 0 ? [[name, flat[at + 1] ?? '']] : [])));
 }

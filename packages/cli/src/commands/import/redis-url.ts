@@ -39,6 +39,6 @@ function decoded(part: string): string {
 function invalid(): CommandError {
   const message =
     'the source must be a URL such as redis://host:6379 or rediss://host/0, ' +
-    'with special characters in the password percent-encoded';
+    'with special characters in the password percent-encoded, or an RDB file';
   return new CommandError(exitCodes.usage, message);
 }

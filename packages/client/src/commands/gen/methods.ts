@@ -243,6 +243,23 @@ export interface CommandMethods<V, R> {
    */
   move(key: Text, database: Numeric): Promise<number>;
   /**
+   * Serializes a key's value, without its TTL and tags, in Redis's format.
+   *
+   * `DUMP key`
+   */
+  dump(key: Text): Promise<V | null>;
+  /**
+   * Creates a key from the result of DUMP in Cashe, Redis or Valkey.
+   *
+   * `RESTORE key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]`
+   */
+  restore(
+    key: Text,
+    ttl: CommandArgument,
+    serializedValue: CommandArgument,
+    ...rest: CommandArgument[]
+  ): Promise<string>;
+  /**
    * Sets a key's TTL in seconds.
    *
    * `EXPIRE key seconds [NX | XX | GT | LT]`

@@ -147,21 +147,24 @@ export const restoreGroupCommand: Command = {
   isNoScript: true,
   isBlind: () => true,
   run(context, args) {
-    const stream = new Stream(context, args[1]!);
-    const [kind, name] = [args[2]!, args[3]!];
-    if (args.length !== (kind === 'PENDING' ? 8 : 6)) throw new CommandError(SYNTAX_ERROR);
-    if (kind === 'GROUP') {
-      const position = { lastId: parseId(args[4]!), entriesRead: entriesReadOf(args[5]!) };
-      ConsumerGroup.create(stream, name, position);
-    } else if (kind === 'CONSUMER') {
-      existingGroup(stream, name).putConsumer(args[4]!, timeOf(args[5]!));
-    } else if (kind === 'PENDING') {
-      const group = existingGroup(stream, name);
-      const [consumer, id, deliveredMs] = [args[4]!, parseId(args[5]!), timeOf(args[6]!)];
-      if (!group.hasConsumer(consumer)) group.putConsumer(consumer, deliveredMs);
-      const deliveries = int64Of(args[7]!);
-      group.assign({ id, consumer, deliveredMs, deliveries }, group.pending(id));
-    } else throw new CommandError(SYNTAX_ERROR);
+    restoreGroupItem(new Stream(context, args[1]!), args.slice(2));
     return OK_REPLY;
   },
 };
+
+export function restoreGroupItem(stream: Stream, item: readonly Bytes[]): void {
+  const [kind, name] = [item[0]!, item[1]!];
+  if (item.length !== (kind === 'PENDING' ? 6 : 4)) throw new CommandError(SYNTAX_ERROR);
+  if (kind === 'GROUP') {
+    const position = { lastId: parseId(item[2]!), entriesRead: entriesReadOf(item[3]!) };
+    ConsumerGroup.create(stream, name, position);
+  } else if (kind === 'CONSUMER') {
+    existingGroup(stream, name).putConsumer(item[2]!, timeOf(item[3]!));
+  } else if (kind === 'PENDING') {
+    const group = existingGroup(stream, name);
+    const [consumer, id, deliveredMs] = [item[2]!, parseId(item[3]!), timeOf(item[4]!)];
+    if (!group.hasConsumer(consumer)) group.putConsumer(consumer, deliveredMs);
+    const deliveries = int64Of(item[5]!);
+    group.assign({ id, consumer, deliveredMs, deliveries }, group.pending(id));
+  } else throw new CommandError(SYNTAX_ERROR);
+}

@@ -1,0 +1,105 @@
+/** Writes the keys and function libraries of any source to the cluster, and reports each outcome. */
+import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX, unitOf } from '@cashe/codec';
+import type { KvApi } from '../keys/kv-commands.js';
+import type { ImportReport } from './import-report.js';
+import { KeyWriter, rejectionOf } from './key-writer.js';
+import { type Page, Skip, type SourceKey } from './page.js';
+import { RedisError } from './redis-source.js';
+
+export interface ImportSource {
+  copyTo(copier: Copier): Promise<void>;
+  close(): void;
+}
+
+/** Limit on the estimated size of the keys copied at once. A larger key is copied alone. */
+export const BATCH_BYTES_MAX: number = 4 * 1024 * 1024;
+export const NO_SUCH_DATABASE: string = `Cashe has databases 0 to ${DATABASE_COUNT - 1}`;
+/** How many of the first keys with a TTL, and of the first without one, are checked at the end. */
+const WITNESSES_MAX = 500;
+/** A key that expires this soon may be missing for that reason. */
+const EXPIRY_MARGIN_MS = 60_000;
+
+interface Witness {
+  readonly database: number;
+  readonly source: SourceKey;
+}
+
+export class Copier {
+  readonly report: ImportReport;
+  readonly #kv: KvApi;
+  readonly #lasting: Witness[] = [];
+  readonly #expiring: Witness[] = [];
+
+  constructor(kv: KvApi, report: ImportReport) {
+    this.#kv = kv;
+    this.report = report;
+  }
+
+  /** `pages` may throw a Skip or a RedisError, and calls `onLoss` for what it leaves out. */
+  async copy(
+    database: number,
+    source: SourceKey,
+    pages: (onLoss: (reason: string) => void) => AsyncIterable<Page> | Iterable<Page>,
+  ): Promise<void> {
+    const { report } = this;
+    const writer = new KeyWriter(this.#kv, database, source);
+    const losses = new Set<string>();
+    try {
+      if (database >= DATABASE_COUNT) throw new Skip(NO_SUCH_DATABASE);
+      if (source.key.length > KEY_BYTES_MAX) {
+        throw new Skip(`the key has over ${KEY_BYTES_MAX} bytes`);
+      }
+      for await (const page of pages((reason) => losses.add(reason))) {
+        await writer.write(page);
+        report.progressed();
+      }
+    } catch (error) {
+      const reason = reasonOf(error);
+      await writer.discard();
+      if (writer.hasExpired) report.vanished += 1;
+      else report.skipped(database, source.key, reason);
+      return;
+    }
+    if (!writer.hasWritten) {
+      report.vanished += 1;
+      return;
+    }
+    report.imported += 1;
+    for (const reason of losses) report.incomplete(database, source.key, reason);
+    const witnesses = source.expiresAtMs === undefined ? this.#lasting : this.#expiring;
+    if (witnesses.length < WITNESSES_MAX && outlasts(source)) witnesses.push({ database, source });
+  }
+
+  /** Replaces a library of the same name. */
+  async copyLibrary(code: Bytes): Promise<void> {
+    const unit = unitOf(['FUNCTION', 'LOAD', 'REPLACE', code]);
+    const reply = await this.#kv.callEach((cashe, left) => cashe.commands.runUnit(unit, left));
+    const rejection = rejectionOf(reply);
+    const name = /^#!.*\bname=(\w+)/.exec(code)?.[1] ?? 'without a name';
+    if (rejection === undefined) this.report.libraries += 1;
+    else this.report.leftOut(`the function library ${name}: ${rejection}`);
+  }
+
+  /** A full cluster evicts the keys that were imported first, so a check of those reveals it. */
+  async checkEvictions(): Promise<void> {
+    const checks = [...this.#lasting, ...this.#expiring].map(async ({ database, source }) => {
+      const unit = unitOf(['EXISTS', source.key]);
+      const found = await this.#kv.callEach((cashe, left) =>
+        cashe.commands.runUnit(unit, { ...left, database }),
+      );
+      if (found === 0 && outlasts(source)) this.report.evicted(database, source.key);
+    });
+    await Promise.all(checks);
+  }
+}
+
+function outlasts({ expiresAtMs = Number.POSITIVE_INFINITY }: SourceKey): boolean {
+  return expiresAtMs > performance.now() + EXPIRY_MARGIN_MS;
+}
+
+/** Returns why one key is skipped. Rethrows other errors, such as a lost connection. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof Skip) return error.message;
+  if (error instanceof RedisError) return `Redis replied ${error.message}`;
+  throw error;
+}

@@ -1,0 +1,205 @@
+/** Scans a running Redis, or every primary of a Redis Cluster. It only reads from them. */
+import { type Bytes, DATABASE_COUNT } from '@cashe/codec';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { primariesOf } from './cluster-nodes.js';
+import {
+  BATCH_BYTES_MAX,
+  type Copier,
+  type ImportSource,
+  NO_SUCH_DATABASE,
+  reasonOf,
+} from './copier.js';
+import { describeKey, pagesOf, type RedisKey, unlessRejected } from './key-reader.js';
+import { listOf, RedisSource, recordOf, textOf } from './redis-source.js';
+import type { RedisUrl } from './redis-url.js';
+
+const SCAN_COUNT = 500;
+
+type Connect = (url: RedisUrl) => Promise<RedisSource>;
+
+export class RedisImport implements ImportSource {
+  readonly #url: RedisUrl;
+  readonly #connect: Connect;
+  readonly #first: RedisSource;
+  readonly #others: RedisSource[] = [];
+
+  static async open(url: RedisUrl, timeoutMs: number, ca?: Buffer): Promise<RedisImport> {
+    const connect: Connect = (address) => RedisSource.open(address, timeoutMs, ca);
+    return new RedisImport(url, connect, await connect(url));
+  }
+
+  private constructor(url: RedisUrl, connect: Connect, first: RedisSource) {
+    this.#url = url;
+    this.#connect = connect;
+    this.#first = first;
+  }
+
+  async copyTo(copier: Copier): Promise<void> {
+    const { report } = copier;
+    const info = await infoOf(this.#first);
+    if (/^(redis|server)_mode:sentinel/m.test(info)) {
+      const message =
+        'this is a Sentinel; give the URL of the primary, which SENTINEL MASTERS shows';
+      throw new CommandError(exitCodes.usage, message);
+    }
+    const before = await this.#clusterNodes(info);
+    if (before === undefined && /^master_link_status:down/m.test(info)) {
+      report.leftOut('whatever this replica has missed: its link to the primary is down');
+    }
+    const sources = before === undefined ? [this.#first] : await this.#primaries(before, copier);
+    const scans = sources.map((redis) => new Scan(redis, copier));
+    for (const scan of scans) await scan.count(this.#url.database);
+    for (const scan of scans) await scan.copyKeys();
+    // All primaries have the same libraries and search indexes.
+    await scans[0]?.copyRest();
+    if (before === undefined) return;
+    const layouts = [before, (await this.#clusterNodes(info)) ?? ''].map((nodes) =>
+      JSON.stringify(
+        primariesOf(nodes, this.#url.host)
+          .map(({ slots }) => slots)
+          .sort(),
+      ),
+    );
+    // A slot that is being moved is listed in square brackets.
+    if (layouts[0] !== layouts[1] || /\[\d+-[<>]-/.test(before)) {
+      report.leftOut(
+        'keys that moved between primaries meanwhile; import again after the resharding',
+      );
+    }
+  }
+
+  close(): void {
+    for (const redis of [this.#first, ...this.#others]) redis.close();
+  }
+
+  /** Returns the reply of CLUSTER NODES, or undefined if the source is not a cluster. */
+  async #clusterNodes(info: string): Promise<string | undefined> {
+    if (/^cluster_enabled:1/m.test(info)) return textOf(await this.#first.call('CLUSTER', 'NODES'));
+    if (info !== '') return undefined;
+    return this.#first.call('CLUSTER', 'NODES').then(textOf, unlessRejected);
+  }
+
+  async #primaries(nodes: string, { report }: Copier): Promise<RedisSource[]> {
+    const sources: RedisSource[] = [];
+    for (const { host, port, isConnected, slots } of primariesOf(nodes, this.#url.host)) {
+      try {
+        const redis = isConnected ? this.#first : await this.#connect({ ...this.#url, host, port });
+        this.#others.push(redis);
+        sources.push(redis);
+      } catch (error) {
+        if (!(error instanceof CommandError)) throw error;
+        report.leftOut(`the keys of slots ${slots}: ${error.message}`);
+      }
+    }
+    return sources;
+  }
+}
+
+/** Returns '' if Redis does not allow INFO. */
+async function infoOf(redis: RedisSource): Promise<string> {
+  return textOf((await redis.call('INFO').catch(unlessRejected)) ?? '');
+}
+
+/** The import from one server. */
+class Scan {
+  readonly #redis: RedisSource;
+  readonly #copier: Copier;
+  /** The number of keys of each database that has any. */
+  readonly #sizes = new Map<number, number>();
+  #database = 0;
+
+  constructor(redis: RedisSource, copier: Copier) {
+    this.#redis = redis;
+    this.#copier = copier;
+  }
+
+  async count(only: number | undefined): Promise<void> {
+    if (only !== undefined) {
+      await this.#select(only);
+      this.#sizes.set(only, Number(await this.#redis.call('DBSIZE')));
+    } else {
+      const info = await this.#redis.call('INFO', 'keyspace').catch(unlessRejected);
+      if (info === undefined) {
+        const message = 'Redis does not allow INFO, so name one database in the URL, as in /0';
+        throw new CommandError(exitCodes.refused, message);
+      }
+      for (const [, database, size] of textOf(info).matchAll(/^db(\d+):keys=(\d+)/gm)) {
+        this.#sizes.set(Number(database), Number(size));
+      }
+    }
+    for (const size of this.#sizes.values()) this.#copier.report.expected += size;
+  }
+
+  async copyKeys(): Promise<void> {
+    for (const [database, size] of this.#sizes) {
+      if (database < DATABASE_COUNT) await this.#copyDatabase(database);
+      else this.#copier.report.skippedDatabase(database, size, NO_SUCH_DATABASE);
+    }
+  }
+
+  /** Copies or reports what is not a key. */
+  async copyRest(): Promise<void> {
+    const [redis, { report }] = [this.#redis, this.#copier];
+    const info = await infoOf(redis);
+    const libraries = await redis.call('FUNCTION', 'LIST', 'WITHCODE').catch(unlessRejected);
+    for (const library of listOf(libraries ?? [])) {
+      await this.#copier.copyLibrary(recordOf(library).get('library_code') ?? '');
+    }
+    if (libraries === undefined && /^number_of_libraries:[1-9]/m.test(info)) {
+      report.leftOut('the function libraries: Redis does not allow FUNCTION LIST');
+    }
+    if (!/^module:name=(search|ft),/m.test(info)) return;
+    for (const index of listOf((await redis.call('FT._LIST').catch(unlessRejected)) ?? [])) {
+      report.leftOut(`the search index ${textOf(index)}`);
+    }
+  }
+
+  /** Sends no SELECT for database 0, because proxies often reject the command. */
+  async #select(database: number): Promise<void> {
+    if (database !== this.#database) await this.#redis.call('SELECT', String(database));
+    this.#database = database;
+  }
+
+  async #copyDatabase(database: number): Promise<void> {
+    await this.#select(database);
+    const copy = (source: RedisKey): Promise<void> =>
+      this.#copier.copy(database, source, (onLoss) => pagesOf(this.#redis, source, onLoss));
+    let cursor = '0';
+    do {
+      const reply = await this.#redis.call('SCAN', cursor, 'COUNT', String(SCAN_COUNT));
+      const [next = '0', keys = []] = listOf(reply);
+      cursor = textOf(next);
+      const distinct = [...new Set(listOf(keys).map(textOf))];
+      const sources = await Promise.all(distinct.map((key) => this.#describe(key)));
+      for (const batch of batchesOf(sources.flatMap((source) => source ?? []))) {
+        await Promise.all(batch.map(copy));
+      }
+    } while (cursor !== '0');
+  }
+
+  async #describe(key: Bytes): Promise<RedisKey | undefined> {
+    const { report } = this.#copier;
+    try {
+      const source = await describeKey(this.#redis, key);
+      if (source === undefined) report.vanished += 1;
+      return source;
+    } catch (error) {
+      report.skipped(this.#database, key, reasonOf(error));
+      return undefined;
+    }
+  }
+}
+
+function batchesOf(sources: readonly RedisKey[]): RedisKey[][] {
+  const batches: RedisKey[][] = [];
+  let bytes = Number.POSITIVE_INFINITY;
+  for (const source of sources) {
+    bytes += source.bytes;
+    if (bytes > BATCH_BYTES_MAX) {
+      batches.push([]);
+      bytes = source.bytes;
+    }
+    batches.at(-1)?.push(source);
+  }
+  return batches;
+}

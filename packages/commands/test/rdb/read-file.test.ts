@@ -1,0 +1,111 @@
+// Reads the files that test/fixtures/rdb/record.sh saved with real servers, whole and damaged.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { RdbError, RdbReader, readRdbFile } from '../../src/index.js';
+
+const names = ['redis-6.2', 'redis-7.0', 'redis-8.8', 'valkey-9.1'];
+const fileOf = (name) =>
+  readFileSync(join(__dirname, `../../../../test/fixtures/rdb/${name}.rdb`), 'latin1');
+const long = 'ab'.repeat(3000);
+const future = 4102444800000;
+
+/** Returns one line per part, by key. The parts of sets and hashes are in no fixed order. */
+function read(file, { chunkBytes = 7, verifies = true, stringBytesMax = 100_000 } = {}) {
+  let at = -chunkBytes;
+  const pull = () => {
+    at += chunkBytes;
+    return file.slice(at, at + chunkBytes);
+  };
+  const reader = new RdbReader({ pull, stringBytesMax, verifies });
+  const found = {};
+  for (const record of readRdbFile(reader, verifies)) {
+    if (record.kind !== 'key') found[record.kind] = record.code ?? record.what;
+    else {
+      const lines = [...record.parts].map(({ kind, ...rest }) => Object.values(rest).join(' '));
+      const name = [record.database, record.key, record.expiresAtMs].join(' ').trim();
+      found[name] = /list|stream/.test(name) ? lines : lines.sort();
+    }
+  }
+  return found;
+}
+
+describe.each(names)('a file of %s', (name) => {
+  const file = fileOf(name);
+
+  it('yields every key', () => {
+    const isOld = name === 'redis-6.2';
+    const expiry = isOld || name === 'redis-7.0' ? 0 : future;
+    const numbers = '0 12 127 -1 -4096 4095 32767 -8388608 2147483647 -9223372036854775808';
+    const isLatest = name === 'redis-8.8';
+    expect(read(file)).toEqual({
+      '0 binary\xff': ['\0\r\n'],
+      '0 int8': ['-7'],
+      '0 int16': ['30000'],
+      '0 int32': ['-2000000000'],
+      [`0 compressed ${future}`]: [long],
+      '0 list': [...numbers.split(' '), '', long, long, 'end'],
+      '0 intset16': ['-2', '1'],
+      '0 intset64': ['1', '9223372036854775807'],
+      '0 set:small': ['1', 'a'],
+      '0 set:large': ['a', long],
+      '0 hash:small': ['a 1 0', 'b two 0'],
+      '0 hash:large': ['a 1 0', `b ${long} 0`],
+      '0 zset:small': ['a 1', 'b -2.5', 'c Infinity'],
+      '0 zset:large': ['a 0.1', `${long} -Infinity`],
+      '0 stream': [
+        '1-5 a,1',
+        '3-0 b,3,c,4',
+        '18446744073709551615-1 a,5',
+        `18446744073709551615-1 ${isOld ? '3 0-0' : '4 2-0'}`,
+        `GROUP,workers,3-0,${isOld ? -1 : 3}`,
+        expect.stringMatching(/^CONSUMER,workers,ada,\d{13}$/),
+        expect.stringMatching(/^PENDING,workers,ada,2-0,\d{13},1$/),
+        isLatest ? 'PENDING,workers,,3-0,0,1' : expect.stringMatching(/^PENDING,workers,ada,3-0,/),
+      ],
+      '0 stream:empty': ['0-0 0 0-0', 'GROUP,idle,0-0,-1'],
+      '3 ttls:small': [`a 1 ${expiry}`, 'b 2 0'],
+      '3 ttls:large': [`a 1 ${expiry}`, `b ${long} 0`],
+      '3 last': ['value'],
+      ...(!isOld && { library: expect.stringMatching(/^#!lua name=lib\n/) }),
+      ...(isLatest && {
+        '3 idempotent': expect.arrayContaining([expect.stringMatching(/idempotency records/)]),
+        '3 vectors': ['the type vectorset is not supported'],
+        '3 array': ['the type array is not supported'],
+      }),
+    });
+  });
+
+  it('is read to its end when long strings are skipped', () => {
+    const found = read(file, { stringBytesMax: 1000 });
+    expect([found['0 set:large'], found['3 last']]).toEqual([['', 'a'], ['value']]);
+  });
+
+  it('is rejected if it is cut anywhere', () => {
+    for (let end = 9; end < file.length; end += 37) {
+      expect(() => read(file.slice(0, end), { chunkBytes: 4096 })).toThrow('is truncated');
+    }
+  });
+
+  it('is rejected with an RdbError after any change', () => {
+    const edit = fc.tuple(fc.nat(file.length - 10), fc.integer({ min: 1, max: 255 }));
+    const property = fc.property(
+      fc.uniqueArray(edit, { minLength: 1, maxLength: 3, selector: ([at]) => at }),
+      (edits) => {
+        const bytes = Buffer.from(file, 'latin1');
+        for (const [at, mask] of edits) bytes[at + 9] ^= mask;
+        expect(() => read(bytes.toString('latin1'), { chunkBytes: 4096 })).toThrow(RdbError);
+      },
+    );
+    fc.assert(property, { seed: 1, numRuns: Number(process.env['RDB_RUNS'] ?? 100) });
+  });
+});
+
+it('names other files, unknown records and trailing data', () => {
+  expect(() => read('')).toThrow('is not an RDB file');
+  expect(() => read('REDIS0015\x1e\x01k')).toThrow(/newer release: .* type 30 \(RDB version 15\)/);
+  expect(read(`REDIS0009\xff${'\0'.repeat(8)}*1\r\n`)).toEqual({
+    lost: expect.stringMatching(/AOF/),
+  });
+});
