@@ -215,7 +215,11 @@ export interface Keyspace {
   /** The bytes that the key counts against `cache.max_bytes`, or undefined if it does not exist. */
   memoryBytes(key: Bytes): number | undefined;
   /** Like `KeyView.scan`, but returns only the keys that the caller may read. */
-  scan(cursor: number, count: number): { readonly cursor: number; readonly keys: Bytes[] };
+  scan(
+    cursor: number,
+    count: number,
+    prefix: Bytes,
+  ): { readonly cursor: number; readonly keys: Bytes[] };
   /**
    * Like `type`, for an `isGlobal` command. The key may be in any slot, and counts as missing if it
    * belongs to another shard or the caller may not read it.
@@ -226,6 +230,8 @@ export interface Keyspace {
 }
 
 export interface Collection extends ReadonlyOrderedMap {
+  /** Like `range`, but keeps no copy of the whole range. `visit` must not change the collection. */
+  forEach(start: number, end: number, visit: (element: Bytes, value: Bytes) => void): void;
   /** Like `range`, but charges less work: for elements that are only compared, not returned. */
   skim(start: number, end: number): Bytes[];
   /** Adds the element or replaces its value. Returns true if it was added. */

@@ -78,9 +78,9 @@ export interface KeyView {
   /**
    * Examines about `count` of the database's keys, starting at cursor 0, and returns the live
    * ones. A cursor is at most 2^32 and is valid on every replica. A key that exists throughout a
-   * scan is returned at least once.
+   * scan is returned at least once. Keys whose names do not start with `prefix` may be left out.
    */
-  scan(database: number, cursor: number, count: number): KeyPage;
+  scan(database: number, cursor: number, count: number, prefix?: Bytes): KeyPage;
   /** The database's number of keys, in O(1) time. It may include expired keys not yet removed. */
   size(database: number): number;
   emptyMap(): OrderedMap;

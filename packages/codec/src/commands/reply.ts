@@ -90,6 +90,12 @@ function encodeTyped(reply: TypedReply, protocol: Protocol): Bytes {
   }
 }
 
+/**
+ * A long array is encoded as flat strings of this many items. Mere concatenation would keep several
+ * objects per item alive, and the GC would take most of the time.
+ */
+const JOINED_ITEMS = 512;
+
 function encodeItems(
   type: string,
   count: number,
@@ -97,7 +103,14 @@ function encodeItems(
   protocol: Protocol,
 ): Bytes {
   let encoded = `${type}${count}\r\n`;
-  for (const item of items) encoded += encodeReply(item, protocol);
+  if (items.length <= JOINED_ITEMS) {
+    for (const item of items) encoded += encodeReply(item, protocol);
+    return encoded;
+  }
+  for (let at = 0; at < items.length; at += JOINED_ITEMS) {
+    const chunk = items.slice(at, at + JOINED_ITEMS);
+    encoded += chunk.map((item) => encodeReply(item, protocol)).join('');
+  }
   return encoded;
 }
 

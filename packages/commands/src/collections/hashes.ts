@@ -7,7 +7,14 @@ import { INT64_MAX, INT64_MIN, int64Of } from '../arguments.js';
 import { type Collection, type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError, wrongArity } from '../errors.js';
 import { additionSteps, addLongDoubles, NOT_A_FLOAT, parseLongDouble } from '../long-double.js';
-import { type Entry, elementOf, entriesOf, sortIfSmall } from './shared/names.js';
+import {
+  type Entry,
+  elementOf,
+  entriesOf,
+  nameOf,
+  SMALL_SIZE_MAX,
+  sortIfSmall,
+} from './shared/names.js';
 import { alwaysBlind } from './shared/options.js';
 import { randomEntries, randomName, randomRequestOf } from './shared/random.js';
 import { SCAN_SYNTAX, scanReply } from './shared/scan.js';
@@ -23,9 +30,25 @@ function getField(context: CommandContext, args: CommandArgs): Bytes | undefined
   return open(context, args).get(elementOf(context, args[2]!));
 }
 
-function allEntries(context: CommandContext, args: CommandArgs): Entry[] {
+/** Lists the hash's fields, its values, or each field followed by its value. */
+function listAll(
+  context: CommandContext,
+  args: CommandArgs,
+  part: 'fields' | 'values' | 'both',
+): Bytes[] {
   const hash = open(context, args);
-  return sortIfSmall(context, entriesOf(hash.range(0, hash.size)));
+  const items: Bytes[] = [];
+  const add = (field: Bytes, value: Bytes): void => {
+    if (part !== 'values') items.push(field);
+    if (part !== 'fields') items.push(value);
+  };
+  if (hash.size > SMALL_SIZE_MAX) {
+    hash.forEach(0, hash.size, (element, value) => add(nameOf(element), value));
+  } else {
+    const entries = sortIfSmall(context, entriesOf(hash.range(0, hash.size)));
+    for (const entry of entries) add(entry[0], entry[1]);
+  }
+  return items;
 }
 
 /** `Array.flat` is several times slower. */
@@ -209,7 +232,7 @@ export const hashCommands: readonly Command[] = [
     syntax: 'key',
     arity: 2,
     reply: 'map',
-    run: (context, args) => mapReply(flatten(allEntries(context, args))),
+    run: (context, args) => mapReply(listAll(context, args, 'both')),
   },
   {
     ...read,
@@ -218,7 +241,7 @@ export const hashCommands: readonly Command[] = [
     syntax: 'key',
     arity: 2,
     reply: 'strings',
-    run: (context, args) => allEntries(context, args).map(([field]) => field),
+    run: (context, args) => listAll(context, args, 'fields'),
   },
   {
     ...read,
@@ -227,7 +250,7 @@ export const hashCommands: readonly Command[] = [
     syntax: 'key',
     arity: 2,
     reply: 'strings',
-    run: (context, args) => allEntries(context, args).map(([, value]) => value),
+    run: (context, args) => listAll(context, args, 'values'),
   },
   {
     ...read,

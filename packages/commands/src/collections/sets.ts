@@ -18,7 +18,7 @@ import {
   chargeSort,
   compareBytes,
   elementOf,
-  hashTableMeter,
+  hashOf,
   nameOf,
   SMALL_SIZE_MAX,
 } from './shared/names.js';
@@ -46,7 +46,9 @@ function has(set: Collection, element: Bytes): boolean {
 }
 
 function elementsOf(set: Collection): Bytes[] {
-  return set.range(0, set.size).filter((_, at) => at % 2 === 0);
+  const elements: Bytes[] = [];
+  set.forEach(0, set.size, (element) => elements.push(element));
+  return elements;
 }
 
 /**
@@ -87,10 +89,28 @@ function intersection(
   return found;
 }
 
+/** Merges the sorted inputs, which also makes the result quick to store. */
 function union(context: CommandContext, sets: Collection[]): Bytes[] {
-  const elements = sets.flatMap(elementsOf);
-  elements.forEach(hashTableMeter(context));
-  return [...new Set(elements)];
+  if (sets.length === 1) return elementsOf(sets[0]!);
+  const half = sets.length >>> 1;
+  const [left, right] = [union(context, sets.slice(0, half)), union(context, sets.slice(half))];
+  context.charge(left.length + right.length);
+  const merged: Bytes[] = [];
+  let at = 0;
+  for (const element of left) {
+    for (; at < right.length; at++) {
+      const order = compareElements(right[at]!, element);
+      if (order > 0) break;
+      if (order < 0) merged.push(right[at]!);
+    }
+    merged.push(element);
+  }
+  return merged.concat(right.slice(at));
+}
+
+/** The hashes nearly always decide, and are much quicker to compare than whole strings. */
+function compareElements(a: Bytes, b: Bytes): number {
+  return hashOf(a) - hashOf(b) || (a === b ? 0 : compareBytes(a, b));
 }
 
 function difference(_context: CommandContext, [first, ...others]: Collection[]): Bytes[] {

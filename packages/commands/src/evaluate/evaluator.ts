@@ -159,7 +159,8 @@ export class Evaluator {
       bytes += Math.max(unitBytes, FRAMING_BYTES + reply.length);
       replyBytes += reply.length;
       replies.push(reply);
-      if (overlay.effects.length > savepoint.effectCount) changes.push(this.#change(savepoint));
+      const { effectBytes } = savepoint;
+      if (overlay.effects.length > effectBytes) changes.push(overlay.effects.since(effectBytes));
       // A command such as MSET had keys in other shards. The caller splits it by shard and sends it
       // again, and the commands after it must not run before that.
       if (reply.startsWith('-CROSSSLOT') && fansOut(unit)) break;
@@ -220,13 +221,6 @@ export class Evaluator {
     } finally {
       evaluation.keyspace = keyspace;
     }
-  }
-
-  #change({ effectCount }: Savepoint): Bytes {
-    const { effects } = this.#overlay;
-    return effects.length === effectCount + 1
-      ? effects[effectCount]!
-      : effects.slice(effectCount).join('');
   }
 
   /** Caches a script source. If it cannot be loaded, the command that needs it gets NOSCRIPT. */

@@ -34,7 +34,8 @@ import {
   STEPS_PER_SKIMMED_ELEMENT,
 } from '../limits.js';
 import type { Environment } from './environment.js';
-import { CollectionValue, type Overlay, stringValue, withExpiry } from './overlay.js';
+import type { Overlay } from './overlay.js';
+import { CollectionValue, copyOf, Draft, stringValue, withExpiry } from './values.js';
 
 /** What a keyspace needs from the evaluation that uses it. */
 export interface KeyspaceUser {
@@ -54,8 +55,9 @@ export interface KeyspaceUser {
 const ELEMENT_OVERHEAD_BYTES = 64;
 /** Elements are read in chunks of this many, so that the work budget can stop a huge range. */
 const RANGE_RUN = 1024;
-/** Chunks are shorter if they could otherwise copy more than this between two budget checks. */
-const RANGE_RUN_BYTES = 32 * 1024 * 1024;
+/** Chunks are short in a collection that could copy more than this between two budget checks. */
+const HUGE_BYTES = 32 * 1024 * 1024;
+const HUGE_RUN_MAX = 16;
 
 export class OverlayKeyspace implements Keyspace {
   readonly index: number;
@@ -149,7 +151,7 @@ export class OverlayKeyspace implements Keyspace {
     const old = this.#overlay.lookup(stored, false);
     if (old === undefined || stored === target) return;
     if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
-    this.#store(target, withExpiry(old, old.expireAtMs));
+    this.#store(target, copyOf(old));
     this.#record(EffectKind.COPY, stored, target, '', 0, 0);
   }
 
@@ -169,8 +171,7 @@ export class OverlayKeyspace implements Keyspace {
 
   collection(key: Bytes, type: CollectionType): Collection {
     const stored = this.#stored(key);
-    this.#use(stored, type);
-    return new OpenCollection(this.#user, stored, type);
+    return new OpenCollection(this.#user, stored, type, this.#use(stored, type));
   }
 
   memoryBytes(key: Bytes): number | undefined {
@@ -179,10 +180,14 @@ export class OverlayKeyspace implements Keyspace {
     return found && this.#overlay.view.chargeOf(stored, found.dataBytes, found.expireAtMs > 0);
   }
 
-  scan(cursor: number, count: number): { readonly cursor: number; readonly keys: Bytes[] } {
+  scan(
+    cursor: number,
+    count: number,
+    prefix: Bytes,
+  ): { readonly cursor: number; readonly keys: Bytes[] } {
     const user = this.#user;
     const examined = Math.min(count, RANGE_RUN * 8);
-    const page = this.#overlay.scan(this.index, cursor, examined);
+    const page = this.#overlay.scan(this.index, cursor, examined, prefix);
     const iterated = page.cursor === 0 ? this.#overlay.writtenCount + page.keys.length : examined;
     user.charge(STEPS_PER_ACCESS + iterated * 2);
     const keys = page.keys.map(keyOfStored).filter((key) => user.mayRead(key));
@@ -198,7 +203,7 @@ export class OverlayKeyspace implements Keyspace {
   }
 
   size(): number {
-    this.#user.charge(STEPS_PER_ACCESS + this.#overlay.writtenCount);
+    this.#user.charge(STEPS_PER_ACCESS + this.#overlay.uncountedKeys);
     return this.#overlay.size(this.index);
   }
 
@@ -257,24 +262,29 @@ export class OverlayKeyspace implements Keyspace {
 }
 
 /**
- * A handle of a collection. It looks its key up on every call, so that it sees the writes made
- * through other handles of the same key.
+ * A handle of a collection. It looks its key up again whenever the overlay has changed, so that it
+ * sees the writes made through other handles of the same key.
  */
 export class OpenCollection implements Collection {
   readonly #user: KeyspaceUser;
   readonly #key: Bytes;
   readonly #type: CollectionType;
-  /**
-   * The key's value in the store, cached so that it is decoded only once. It is ignored once a
-   * command has changed the key.
-   */
-  #unchanged: StoredValue | undefined;
+  /** The key's value as of the overlay's version `#version`. */
+  #current: StoredValue | undefined;
+  #version: number;
   #isEdited = false;
 
-  constructor(user: KeyspaceUser, key: Bytes, type: CollectionType) {
+  constructor(
+    user: KeyspaceUser,
+    key: Bytes,
+    type: CollectionType,
+    value: StoredValue | undefined,
+  ) {
     this.#user = user;
     this.#key = key;
     this.#type = type;
+    this.#current = value;
+    this.#version = user.overlay.version;
   }
 
   get size(): number {
@@ -299,27 +309,42 @@ export class OpenCollection implements Collection {
     return this.#range(start, end, STEPS_PER_RETURNED_ELEMENT);
   }
 
+  forEach(start: number, end: number, visit: (element: Bytes, value: Bytes) => void): void {
+    this.#read(start, end, STEPS_PER_RETURNED_ELEMENT, visit);
+  }
+
   skim(start: number, end: number): Bytes[] {
     return this.#range(start, end, STEPS_PER_SKIMMED_ELEMENT);
   }
 
   #range(start: number, end: number, stepsPerElement: number): Bytes[] {
+    const items: Bytes[] = [];
+    this.#read(start, end, stepsPerElement, (element, value) => items.push(element, value));
+    return items;
+  }
+
+  #read(
+    start: number,
+    end: number,
+    stepsPerElement: number,
+    visit: (element: Bytes, value: Bytes) => void,
+  ): void {
     const elements = this.#value()?.elements;
     const last = Math.min(end, elements?.size ?? 0);
-    const items: Bytes[] = [];
     this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * stepsPerElement);
-    const isHuge = elements !== undefined && elements.bytes > RANGE_RUN_BYTES;
-    const safeRun = Math.ceil(RANGE_RUN_BYTES / this.#user.environment.valueBytesMax);
-    const run = isHuge ? Math.min(RANGE_RUN, safeRun) : RANGE_RUN;
-    for (let at = Math.max(0, start); elements !== undefined && at < last; at += run) {
+    if (elements === undefined) return;
+    const run = elements.bytes > HUGE_BYTES ? hugeRun(elements) : RANGE_RUN;
+    for (let at = Math.max(0, start); at < last; at += run) {
       let bytes = 0;
-      for (const item of elements.range(at, Math.min(last, at + run))) {
-        items.push(item);
-        bytes += item.length;
+      const items = elements.range(at, Math.min(last, at + run));
+      for (let item = 0; item < items.length; item += 2) {
+        const element = items[item]!;
+        const value = items[item + 1]!;
+        bytes += element.length + value.length;
+        visit(element, value);
       }
       this.#user.charge(bytes / BYTES_PER_STEP);
     }
-    return items;
   }
 
   put(element: Bytes, value: Bytes): boolean {
@@ -329,9 +354,9 @@ export class OpenCollection implements Collection {
     this.#user.charge(
       STEPS_PER_EDIT + searchSteps(element) + (element.length + value.length) / BYTES_PER_STEP,
     );
-    const elements = this.#editable();
-    const isAdded = elements.put(element, value);
-    this.#chargeScattered(elements);
+    const draft = this.#editable();
+    const isAdded = draft.put(element, value);
+    this.#chargeScattered(draft.elements);
     overlay.record(encodeEffect(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0));
     return isAdded;
   }
@@ -347,9 +372,9 @@ export class OpenCollection implements Collection {
     const [first, last] = [Math.max(0, start), Math.min(end, this.size)];
     if (first >= last) return;
     this.#user.charge(STEPS_PER_EDIT);
-    const elements = this.#editable();
-    elements.deleteRange(first, last);
-    this.#chargeScattered(elements);
+    const draft = this.#editable();
+    draft.deleteRange(first, last);
+    this.#chargeScattered(draft.elements);
     const effect = encodeEffect(EffectKind.DELETE_ELEMENTS, this.#key, '', '', first, last);
     this.#user.overlay.record(effect);
   }
@@ -374,12 +399,12 @@ export class OpenCollection implements Collection {
 
   #value(): StoredValue | undefined {
     const { overlay } = this.#user;
-    if (overlay.hasChanged(this.#key)) {
+    if (this.#version !== overlay.version && overlay.hasChanged(this.#key)) {
       const value = overlay.lookup(this.#key, false);
-      return value?.type === this.#type ? value : undefined;
+      this.#current = value?.type === this.#type ? value : undefined;
     }
-    this.#unchanged ??= overlay.lookup(this.#key, false);
-    return this.#unchanged;
+    this.#version = overlay.version;
+    return this.#current;
   }
 
   /** Lists and streams are exempt, because consecutive edits of them hit the same leaf. */
@@ -388,7 +413,7 @@ export class OpenCollection implements Collection {
     this.#user.charge(STEPS_PER_SCATTERED_EDIT);
   }
 
-  #editable(): OrderedMap {
+  #editable(): Draft {
     const { environment, overlay } = this.#user;
     if (!this.#isEdited) this.#user.edited(this);
     this.#isEdited = true;
@@ -397,10 +422,14 @@ export class OpenCollection implements Collection {
     const ttlMs = environment.defaultTtlMs;
     const typeNumber = valueTypes.indexOf(this.#type);
     overlay.record(encodeEffect(EffectKind.CREATE, this.#key, '', '', ttlMs, typeNumber));
-    const empty = overlay.view.emptyMap();
-    const created = new CollectionValue(this.#type, empty, expiryAfter(overlay, ttlMs));
-    return overlay.editable(this.#key, created);
+    const draft = new Draft(overlay.view.emptyMap());
+    overlay.set(this.#key, new CollectionValue(this.#type, draft, expiryAfter(overlay, ttlMs)));
+    return draft;
   }
+}
+
+function hugeRun({ bytes, size }: OrderedMap): number {
+  return Math.min(HUGE_RUN_MAX, Math.ceil(HUGE_BYTES / (bytes / size)));
 }
 
 function searchSteps(element: Bytes): number {

@@ -2,8 +2,8 @@
  * Checks that the writes of a round fit beside the keys that cannot be evicted. `apply` cannot
  * reject them any more. See docs/internals.md#eviction.
  */
-import type { Bytes, KeyView, StoredValue } from '@cashe/codec';
-import type { Overlay, Savepoint } from './overlay.js';
+import type { Bytes, KeyView } from '@cashe/codec';
+import type { Footprint, Overlay, Savepoint } from './overlay.js';
 
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 const NOTHING_TO_EVICT = `${OUT_OF_MEMORY} The keys without a TTL, which volatile-lru keeps, leave no room.`;
@@ -32,7 +32,7 @@ export class MemoryRoom {
   reserve(savepoint: Savepoint): Bytes | undefined {
     const overlay = this.#overlay;
     if (this.#bytesLeft === Number.POSITIVE_INFINITY) return undefined;
-    if (overlay.effects.length === savepoint.effectCount) return undefined;
+    if (overlay.effects.length === savepoint.effectBytes) return undefined;
     const { view } = overlay;
     const growth = { bytes: 0, entries: 0, evictableBytes: 0, evictableEntries: 0 };
     // The memory that a flush frees is not counted, because the store reclaims it gradually.
@@ -57,8 +57,8 @@ function count(
   growth: Growth,
   view: KeyView,
   key: Bytes,
-  before: StoredValue | undefined,
-  after: StoredValue | undefined,
+  before: Footprint | undefined,
+  after: Footprint | undefined,
 ): void {
   const { evictsOnlyTtls } = view;
   if (before !== undefined && !(evictsOnlyTtls && before.expireAtMs > 0)) {

@@ -5,17 +5,19 @@
  */
 import {
   type Bytes,
+  DATABASE_COUNT,
   databaseOfStored,
   type KeyPage,
   type KeyView,
-  type OrderedMap,
   type StoredValue,
 } from '@cashe/codec';
+import { EffectList } from './effect-list.js';
 import type { Publication } from './environment.js';
+import { CollectionValue, Draft } from './values.js';
 
 export interface Savepoint {
   readonly undoCount: number;
-  readonly effectCount: number;
+  readonly effectBytes: number;
   readonly publicationCount: number;
   readonly outputBytes: number;
 }
@@ -27,17 +29,23 @@ type Undo =
   | {
       readonly key: Bytes;
       readonly previous: StoredValue | null | undefined;
+      /** The size of `previous` and the position of its draft, which may have been edited since. */
+      readonly previousBytes: number;
+      readonly position: number;
       readonly tagBytes: number;
     }
   | { readonly key: undefined; readonly written: Written; readonly flushed: number };
 
+export type Footprint = Pick<StoredValue, 'dataBytes' | 'expireAtMs'>;
+
 export class Overlay {
   readonly view: KeyView;
-  /** Encoded effects, in order. */
-  readonly effects: Bytes[] = [];
+  readonly effects: EffectList = new EffectList();
   readonly publications: Publication[] = [];
   /** The size of all effects and publications. */
   outputBytes = 0;
+  /** Changes whenever the result of a `lookup` may change. */
+  version = 0;
   #written: Written = new Map();
   /**
    * A bit set of the databases that a buffered flush has emptied. Their keys in the store are
@@ -45,8 +53,10 @@ export class Overlay {
    */
   #flushed = 0;
   readonly #undo: Undo[] = [];
-  /** Maps that were forked after the last savepoint, and so may be changed in place. */
-  readonly #forks = new Set<OrderedMap>();
+  /** The index in `#undo` of the first write after the last savepoint. */
+  #undoStart = 0;
+  /** How many keys the buffered writes add to each database. Kept from the first `size` on. */
+  #addedKeys: Int32Array | undefined;
 
   constructor(view: KeyView) {
     this.view = view;
@@ -69,18 +79,27 @@ export class Overlay {
    * `tagBytes` is the memory for any tags that the write adds.
    */
   set(key: Bytes, value: StoredValue | null, tagBytes: number = 0): void {
-    this.#undo.push({ key, previous: this.#written.get(key), tagBytes });
+    const previous = this.#written.get(key);
+    const previousBytes = previous?.dataBytes ?? 0;
+    const position = previous instanceof CollectionValue ? previous.draft.position : 0;
+    this.#undo.push({ key, previous, previousBytes, position, tagBytes });
+    if (value === previous) return;
+    if (this.#addedKeys !== undefined) this.#countKey(this.#addedKeys, key, previous, value);
     this.#written.set(key, value);
+    this.version++;
   }
 
-  /** Returns the elements of the key's collection `value`, in a form that may be changed. */
-  editable(key: Bytes, value: StoredValue): OrderedMap {
-    const elements = value.elements!;
-    if (this.#forks.has(elements)) return elements;
-    const fork = elements.fork();
-    this.#forks.add(fork);
-    this.set(key, new CollectionValue(value.type, fork, value.expireAtMs));
-    return fork;
+  /** Returns the draft through which to edit the key's collection `value`. */
+  editable(key: Bytes, value: StoredValue): Draft {
+    if (value instanceof CollectionValue && !value.draft.isClosed) {
+      // A rollback must find the key among the writes after its savepoint.
+      const isListed = this.#undo.length > this.#undoStart && this.#undo.at(-1)!.key === key;
+      if (!isListed) this.set(key, value);
+      return value.draft;
+    }
+    const draft = new Draft(value.elements!);
+    this.set(key, new CollectionValue(value.type, draft, value.expireAtMs));
+    return draft;
   }
 
   record(effect: Bytes): void {
@@ -104,28 +123,49 @@ export class Overlay {
     }
     this.#written = kept;
     this.#flushed |= 1 << database;
+    this.#addedKeys = undefined;
+    this.version++;
   }
 
-  /** The number of keys with buffered writes, which `flush`, `size` and `scan` iterate over. */
+  /** The number of keys with buffered writes, which `flush` and the end of a `scan` iterate over. */
   get writtenCount(): number {
     return this.#written.size;
   }
 
+  /** The number of keys that the next `size` iterates over. */
+  get uncountedKeys(): number {
+    return this.#addedKeys === undefined ? this.#written.size : 0;
+  }
+
   size(database: number): number {
-    const isFlushed = this.#isFlushed(database);
-    let size = isFlushed ? 0 : this.view.size(database);
-    for (const [key, value] of this.#written) {
-      if (databaseOfStored(key) !== database) continue;
-      if (value !== null) size++;
-      if (!isFlushed && this.view.lookup(key, false) !== undefined) size--;
+    const stored = this.#isFlushed(database) ? 0 : this.view.size(database);
+    if (this.#written.size === 0) return stored;
+    if (this.#addedKeys === undefined) {
+      const added = new Int32Array(DATABASE_COUNT);
+      for (const [key, value] of this.#written) this.#countKey(added, key, undefined, value);
+      this.#addedKeys = added;
     }
-    return size;
+    return stored + this.#addedKeys[database]!;
+  }
+
+  #countKey(
+    added: Int32Array,
+    key: Bytes,
+    previous: StoredValue | null | undefined,
+    value: StoredValue | null,
+  ): void {
+    const database = databaseOfStored(key);
+    const isStored = previous === undefined && !this.#isFlushed(database);
+    const before = isStored ? this.view.lookup(key, false) : previous;
+    added[database]! += (value ? 1 : 0) - (before ? 1 : 0);
   }
 
   /** Keys that exist only in the overlay are returned with the last page. */
-  scan(database: number, cursor: number, count: number): KeyPage {
+  scan(database: number, cursor: number, count: number, prefix: Bytes): KeyPage {
     const isFlushed = this.#isFlushed(database);
-    const page = isFlushed ? { keys: [], cursor: 0 } : this.view.scan(database, cursor, count);
+    const page = isFlushed
+      ? { keys: [], cursor: 0 }
+      : this.view.scan(database, cursor, count, prefix);
     if (this.#written.size === 0) return page;
     const keys = page.keys.filter((key) => this.#written.get(key) !== null);
     if (page.cursor !== 0) return { keys, cursor: page.cursor };
@@ -137,28 +177,41 @@ export class Overlay {
   }
 
   savepoint(): Savepoint {
-    if (this.#forks.size > 0) this.#forks.clear();
+    this.#undoStart = this.#undo.length;
     return {
       undoCount: this.#undo.length,
-      effectCount: this.effects.length,
+      effectBytes: this.effects.length,
       publicationCount: this.publications.length,
       outputBytes: this.outputBytes,
     };
   }
 
   rollBack(savepoint: Savepoint): void {
-    while (this.#undo.length > savepoint.undoCount) {
+    if (this.#undo.length > savepoint.undoCount) this.#undoWrites(savepoint.undoCount);
+    this.#undoStart = savepoint.undoCount;
+    this.effects.truncate(savepoint.effectBytes);
+    this.publications.length = savepoint.publicationCount;
+    this.outputBytes = savepoint.outputBytes;
+  }
+
+  #undoWrites(undoCount: number): void {
+    const restored = new Map<Bytes, readonly [Draft, position: number]>();
+    while (this.#undo.length > undoCount) {
       const undo = this.#undo.pop()!;
       if (undo.key === undefined) {
         this.#written = undo.written;
         this.#flushed = undo.flushed;
-      } else if (undo.previous === undefined) this.#written.delete(undo.key);
-      else this.#written.set(undo.key, undo.previous);
+        continue;
+      }
+      const { key, previous } = undo;
+      if (previous === undefined) this.#written.delete(key);
+      else this.#written.set(key, previous);
+      if (previous instanceof CollectionValue) restored.set(key, [previous.draft, undo.position]);
+      else restored.delete(key);
     }
-    this.#forks.clear();
-    this.effects.length = savepoint.effectCount;
-    this.publications.length = savepoint.publicationCount;
-    this.outputBytes = savepoint.outputBytes;
+    for (const [draft, position] of restored.values()) draft.rewind(position);
+    this.#addedKeys = undefined;
+    this.version++;
   }
 
   /**
@@ -167,7 +220,7 @@ export class Overlay {
    */
   forEachChange(
     savepoint: Savepoint,
-    visit: (key: Bytes, before: StoredValue | undefined, after: StoredValue | undefined) => void,
+    visit: (key: Bytes, before: Footprint | undefined, after: Footprint | undefined) => void,
   ): number {
     const seen = new Set<Bytes>();
     let tagBytes = 0;
@@ -178,7 +231,10 @@ export class Overlay {
       if (seen.has(undo.key)) continue;
       const { key, previous } = undo;
       seen.add(key);
-      const before = previous === undefined ? this.view.lookup(key, false) : previous;
+      const before =
+        previous === undefined
+          ? this.view.lookup(key, false)
+          : previous && { dataBytes: undo.previousBytes, expireAtMs: previous.expireAtMs };
       visit(key, before ?? undefined, this.#written.get(key) ?? undefined);
     }
     return tagBytes;
@@ -187,31 +243,4 @@ export class Overlay {
   #isFlushed(database: number): boolean {
     return (this.#flushed & (1 << database)) !== 0;
   }
-}
-
-export function stringValue(value: Bytes, expireAtMs: number): StoredValue {
-  return { type: 'string', value, elements: undefined, dataBytes: value.length, expireAtMs };
-}
-
-export class CollectionValue implements StoredValue {
-  readonly type: StoredValue['type'];
-  readonly value: Bytes = '';
-  readonly elements: OrderedMap;
-  readonly expireAtMs: number;
-
-  constructor(type: StoredValue['type'], elements: OrderedMap, expireAtMs: number) {
-    this.type = type;
-    this.elements = elements;
-    this.expireAtMs = expireAtMs;
-  }
-
-  get dataBytes(): number {
-    return this.elements.bytes;
-  }
-}
-
-/** Returns an independent copy of the value with another expiry. */
-export function withExpiry(stored: StoredValue, expireAtMs: number): StoredValue {
-  if (stored.type === 'string') return stringValue(stored.value, expireAtMs);
-  return new CollectionValue(stored.type, stored.elements!.fork(), expireAtMs);
 }

@@ -18,6 +18,7 @@ const SCAN_COUNT_DEFAULT = 10;
 /** The keys that KEYS examines between two checks of the work budget. */
 const KEYS_PAGE = 1024;
 const PATTERN_BYTES_PER_STEP = 8;
+const PREFIX_BYTES_MAX = 64;
 /** RANDOMKEY chooses among about this many neighbouring keys. */
 const RANDOM_PAGE = 32;
 
@@ -117,6 +118,11 @@ function matching(context: CommandContext, pattern: Bytes, keys: Bytes[]): Bytes
   return keys.filter((key) => globMatches(pattern, key, charge));
 }
 
+/** Returns a text with which every match of the pattern starts. */
+function prefixOf(pattern: Bytes): Bytes {
+  return pattern.slice(0, PREFIX_BYTES_MAX).split(/[*?[\\]/, 1)[0]!;
+}
+
 function allKeys(context: CommandContext, pattern: Bytes): Bytes[] {
   const { keyspace } = context;
   // Only a short pattern can be the literal name of a key: even with every byte escaped, a key
@@ -126,10 +132,11 @@ function allKeys(context: CommandContext, pattern: Bytes): Bytes[] {
   const literal = isShort ? literalOf(pattern) : undefined;
   if (literal !== undefined) return keyspace.peek(literal) === undefined ? [] : [literal];
   if (keyspace.size() === 0) return [];
+  const prefix = prefixOf(pattern);
   const found: Bytes[] = [];
   let cursor = 0;
   do {
-    const page = keyspace.scan(cursor, KEYS_PAGE);
+    const page = keyspace.scan(cursor, KEYS_PAGE, prefix);
     for (const key of matching(context, pattern, page.keys)) found.push(key);
     cursor = page.cursor;
   } while (cursor !== 0);
@@ -151,7 +158,7 @@ function scan(context: CommandContext, args: CommandArgs): Reply {
     else throw new CommandError(SYNTAX_ERROR);
   }
   if (cursor > CURSOR_MAX || keyspace.size() === 0) return ['0', []];
-  const page = keyspace.scan(cursor, count);
+  const page = keyspace.scan(cursor, count, prefixOf(pattern));
   const keys = matching(context, pattern, page.keys);
   return [
     `${page.cursor}`,
@@ -173,7 +180,7 @@ function randomKey(context: CommandContext): Bytes | null {
   if (keyspace.size() === 0) return null;
   for (let cursor of [Math.floor(context.random() * CURSOR_MAX), 0]) {
     do {
-      const { keys, cursor: next } = keyspace.scan(cursor, RANDOM_PAGE);
+      const { keys, cursor: next } = keyspace.scan(cursor, RANDOM_PAGE, '');
       if (keys.length > 0) return keys[Math.floor(context.random() * keys.length)]!;
       cursor = next;
     } while (cursor !== 0);

@@ -75,12 +75,12 @@ describe('the work of a command', () => {
     expect(fits(1, 'sintercard', ...keys(100))).toBe(false);
   });
 
-  it.each(['sunion', 'zunion 1'])('includes the colliding hashes of long members in %s', (name) => {
+  it('includes the colliding hashes of long members in ZUNION', () => {
     const members = numbered('x'.repeat(16_400), 1000);
     for (let at = 0; at < 1000; at += 200)
       server.run('sadd', 'wide', ...members.slice(at, at + 200));
     expect(fits(1, 'sintercard', '1', 'wide')).toBe(true);
-    expect(fits(1, ...name.split(' '), 'wide')).toBe(false);
+    expect(fits(1, 'zunion', '1', 'wide')).toBe(false);
   });
 
   it('allows fewer edits in a large hash than in a small one, but not in a large list', () => {

@@ -53,7 +53,7 @@ export class Branch extends Totals {
       const isBefore =
         separator.length === SEPARATOR_BYTES_MAX && element.startsWith(separator)
           ? compareElement(firstLeaf(this.children[middle + 1]!).run, 0, element) > 0
-          : element < separator;
+          : isLess(element, separator);
       if (isBefore) end = middle;
       else index = middle + 1;
     }
@@ -167,7 +167,7 @@ function firstLeaf(node: Node): Leaf {
   return node instanceof Leaf ? node : firstLeaf(node.children[0]!);
 }
 
-function lastLeaf(node: Node): Leaf {
+export function lastLeaf(node: Node): Leaf {
   return node instanceof Leaf ? node : lastLeaf(node.children.at(-1)!);
 }
 
@@ -182,4 +182,14 @@ function separate(nodes: readonly Node[]): Bytes[] {
     while (common < last.length && last[common] === first[common]) common++;
     return elementAt(run, 0, Math.min(common + 1, SEPARATOR_BYTES_MAX));
   });
+}
+
+/** The operator `<` is several times slower for a string that is a slice or a concatenation. */
+function isLess(element: Bytes, separator: Bytes): boolean {
+  const common = Math.min(element.length, separator.length);
+  for (let at = 0; at < common; at++) {
+    const difference = element.charCodeAt(at) - separator.charCodeAt(at);
+    if (difference !== 0) return difference < 0;
+  }
+  return element.length < separator.length;
 }

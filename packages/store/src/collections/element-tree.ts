@@ -5,7 +5,7 @@
  */
 import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';
-import { Branch, type Node } from './branch.js';
+import { Branch, lastLeaf, type Node } from './branch.js';
 import { LEAF_BYTES_MAX, Leaf, type Owner } from './leaf.js';
 import { countEntries, elementAt, skipEntries, unpack, valueAt } from './packed.js';
 import type { SpareBuffers } from './spare-buffers.js';
@@ -111,9 +111,21 @@ export class ElementTree implements OrderedMap {
   }
 
   put(element: Bytes, value: Bytes): boolean {
+    if (this.putLast(element, value)) return true;
     const { size } = this.root;
     this.setRoot(this.root.put(this.owner, element, value));
     return this.root.size > size;
+  }
+
+  /** A shortcut for elements that arrive in order. A tree that owns a leaf owns the path to it. */
+  private putLast(element: Bytes, value: Bytes): boolean {
+    const leaf = lastLeaf(this.root);
+    const added = leaf.owner === this.owner ? leaf.append(element, value) : undefined;
+    if (added === undefined) return false;
+    for (let node = this.root; node instanceof Branch; node = node.children.at(-1)!) {
+      node.include(added);
+    }
+    return true;
   }
 
   /** Inserts or replaces all entries of `run`, a sorted sequence of encoded entries. */

@@ -52,6 +52,9 @@ export class Leaf extends Totals {
   readonly owner: Owner | undefined;
   /** The entries, followed by unused space. */
   run: Uint8Array;
+  /** The entry at which the last search ended. The next one is often for the same or the next. */
+  private lastIndex = 0;
+  private lastOffset = 0;
 
   constructor(owner: Owner | undefined, run: Uint8Array) {
     super();
@@ -77,22 +80,36 @@ export class Leaf extends Totals {
     const { run } = this;
     let index = 0;
     let offset = 0;
-    for (let end = this.size; index < end; ) {
-      const middle = (index + end) >>> 1;
-      const entry = skipEntries(run, offset, middle - index);
-      const order = compareElement(run, entry, element);
-      if (order === 0) return { index: middle, offset: entry, isFound: true };
-      if (order > 0) end = middle;
-      else {
-        index = middle + 1;
-        offset = skipEntries(run, entry, 1);
+    let end = this.size;
+    // The first probes are at and after the last position, and the others in the middle.
+    let probe = this.lastIndex;
+    let entry = this.lastOffset;
+    for (let isFirst = true; index < end; isFirst = false) {
+      if (probe < end) {
+        const order = compareElement(run, entry, element);
+        if (order === 0) return this.remember(probe, entry, true);
+        if (order > 0) end = probe;
+        else {
+          index = probe + 1;
+          offset = skipEntries(run, entry, 1);
+        }
       }
+      probe = isFirst && index > 0 ? index : (index + end) >>> 1;
+      entry = skipEntries(run, offset, probe - index);
     }
-    return { index, offset, isFound: false };
+    return this.remember(index, offset, false);
+  }
+
+  private remember(index: number, offset: number, isFound: boolean): Position {
+    this.lastIndex = index;
+    this.lastOffset = offset;
+    return { index, offset, isFound };
   }
 
   offsetOf(index: number): number {
-    return index === this.size ? this.bytes : skipEntries(this.run, 0, index);
+    if (index === this.size) return this.bytes;
+    if (index < this.lastIndex) return skipEntries(this.run, 0, index);
+    return skipEntries(this.run, this.lastOffset, index - this.lastIndex);
   }
 
   /** Sets the element. Returns the updated leaf, or several leaves if it had to split. */
@@ -119,6 +136,27 @@ export class Leaf extends Totals {
     const after = Leaf.of(owner, this.run, end, this.bytes, this.size - index - replaced);
     this.release(owner);
     return [before, single, after].filter((leaf) => leaf.size > 0);
+  }
+
+  /**
+   * Appends the entry in place, if the last search ended at the last entry, the new one is greater
+   * and the buffer has room. Returns the totals of the added entry.
+   */
+  append(element: Bytes, value: Bytes): Totals | undefined {
+    const { bytes, run, size } = this;
+    if (this.lastIndex !== size - 1) return undefined;
+    const end = bytes + entryBytes(element, value);
+    if (end > run.length || end > LEAF_BYTES_MAX) return undefined;
+    if (compareElement(run, this.lastOffset, element) >= 0) return undefined;
+    writeEntry(run, bytes, element, value);
+    const added = new Totals();
+    added.size = 1;
+    added.bytes = end - bytes;
+    if (this.owner?.isStored) added.add(digestOfRun(run, bytes, end));
+    this.include(added);
+    this.lastIndex = size;
+    this.lastOffset = bytes;
+    return added;
   }
 
   /** Returns the leaf without the entries from index `start` up to `end`. */
@@ -159,6 +197,7 @@ export class Leaf extends Totals {
       if (end < bytes) leaf.run.set(run.subarray(end, bytes), start + gap);
       if (isOwned) owner.spares?.add(run);
     }
+    if (leaf.lastOffset > start) leaf.remember(0, 0, false);
     leaf.size -= count;
     leaf.bytes = length;
     return leaf;

@@ -2,7 +2,9 @@
 import {
   type Bytes,
   binaryOf,
+  EXTENDED_KEY_MARK,
   type KeyPage,
+  type KeySpan,
   type KeyView,
   type OrderedMap,
   type StoredValue,
@@ -43,16 +45,18 @@ class EngineView implements KeyView {
     return new RecordValue(engine, record, key.length);
   }
 
-  scan(database: number, cursor: number, count: number): KeyPage {
+  scan(database: number, cursor: number, count: number, prefix: Bytes = ''): KeyPage {
     const { databases, pages } = this.engine;
     const keys: Bytes[] = [];
     if (databases.size(database) === 0) return { keys, cursor: 0 };
     const found: number[] = [];
     const next = this.engine.indexOf(database).scan(cursor, count, found);
-    for (const record of found) {
-      if (!this.isLive(record)) continue;
+    for (let at = 0, prefetched = 0; at < found.length; at++) {
+      if (at === prefetched) prefetched = this.engine.prefetch.items(found, at);
+      const record = found[at]!;
       const item = pages.peek(record);
-      if (this.engine.isForeign?.(item)) continue;
+      if (!hasPrefix(item, prefix) || !this.isLive(record) || this.engine.isForeign?.(item))
+        continue;
       keys.push(binaryOf(item.bytes, item.keyStart, item.keyEnd));
     }
     return { keys, cursor: next };
@@ -96,6 +100,15 @@ class EngineView implements KeyView {
     if (!engine.isExpired(record, engine.nowMs)) this.metUnloggedExpiry = true;
     return false;
   }
+}
+
+function hasPrefix({ bytes, keyStart, keyEnd }: KeySpan, prefix: Bytes): boolean {
+  const start = bytes[keyStart] === EXTENDED_KEY_MARK ? keyStart + 2 : keyStart;
+  if (keyEnd - start < prefix.length) return false;
+  for (let at = 0; at < prefix.length; at++) {
+    if (bytes[start + at] !== prefix.charCodeAt(at)) return false;
+  }
+  return true;
 }
 
 const noEntries: Uint8Array = new Uint8Array(0);

@@ -66,4 +66,14 @@ export class Prefetch {
     if (isMoved) this.read ^= records.readNeighbours(found, known);
     return end;
   }
+
+  /** Like `next`, for the keys and values of records that are known already. */
+  items(all: readonly number[], first: number): number {
+    const { found, offsets, places } = this;
+    const count = Math.min(PREFETCHED_MAX, all.length - first);
+    for (let at = 0; at < count; at++) found[at] = all[first + at]!;
+    this.read ^= this.records.places(found, places, offsets, count);
+    this.read ^= this.pages.read(places, offsets, count);
+    return first + count;
+  }
 }

@@ -13,9 +13,8 @@ export function positionAt(list: Collection, index: number): Bytes | undefined {
 }
 
 export function valuesIn(list: Collection, start: number, end: number): Bytes[] {
-  const items = list.range(start, end);
   const values: Bytes[] = [];
-  for (let at = 1; at < items.length; at += 2) values.push(items[at]!);
+  list.forEach(start, end, (_, value) => values.push(value));
   return values;
 }
 

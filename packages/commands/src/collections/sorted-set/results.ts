@@ -23,8 +23,7 @@ export function storeResult(
   event: string,
 ): number {
   clearDestination(context, key, scored.length);
-  const destination = new SortedSet(context, key);
-  for (const { member, score } of scored) destination.put(member, score, undefined);
+  new SortedSet(context, key).fill(scored, sortByScore(context, [...scored]));
   if (scored.length > 0) context.notify('z', event, key);
   return scored.length;
 }

@@ -5,9 +5,11 @@
  */
 import type { Bytes, Reply } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';
-import { doubleReply, scoreSteps } from '../shared/double.js';
-import { afterPrefix, elementOf } from '../shared/names.js';
+
+import { doubleReply, formatDouble, scoreSteps } from '../shared/double.js';
+import { afterPrefix, elementOf, nameOf } from '../shared/names.js';
 import type { Span } from '../shared/options.js';
+import { deleteRanks } from '../shared/runs.js';
 
 export interface Scored {
   readonly member: Bytes;
@@ -20,6 +22,8 @@ export interface Scored {
  */
 export const BY_SCORE = '\x80';
 const SCORE_BYTES = 8;
+/** A range of more than one in this many members is deleted in a pass over the whole set. */
+const SWEPT_FROM_PART = 8;
 const SIGN_BIT = 1 << 31;
 /** Scratch space for converting between a score and its bytes. */
 const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
@@ -80,12 +84,10 @@ export class SortedSet {
 
   range({ start, end }: Span): Scored[] {
     const { size } = this;
-    const items = this.elements.range(size + start, size + end);
     const scored: Scored[] = [];
-    for (let at = 0; at < items.length; at += 2) {
-      const element = items[at]!;
+    this.elements.forEach(size + start, size + end, (element) => {
       scored.push({ member: element.slice(1 + SCORE_BYTES), score: decodeScore(element, 1) });
-    }
+    });
     return scored;
   }
 
@@ -95,6 +97,16 @@ export class SortedSet {
     const encoded = encodeScore(score);
     this.elements.put(elementOf(this.#context, member), encoded);
     this.elements.put(BY_SCORE + encoded + member, '');
+  }
+
+  /** Adds distinct members to an empty set. `byScore` has them sorted, for quick appends. */
+  fill(scored: readonly Scored[], byScore: readonly Scored[]): void {
+    for (const { member, score } of scored) {
+      this.elements.put(elementOf(this.#context, member), encodeScore(score));
+    }
+    for (const { member, score } of byScore) {
+      this.elements.put(BY_SCORE + encodeScore(score) + member, '');
+    }
   }
 
   delete(member: Bytes): boolean {
@@ -113,9 +125,34 @@ export class SortedSet {
       this.elements.deleteRange(0, 2 * size);
       return;
     }
+    if (span.end - span.start > size / SWEPT_FROM_PART) {
+      this.#sweep(span);
+      return;
+    }
     const members = scored ?? this.range(span);
     this.elements.deleteRange(size + span.start, size + span.end);
     for (const { member } of members) this.#deleteExisting(elementOf(this.#context, member));
+  }
+
+  /** Deletes a range in one pass over all members, instead of one search for each deleted one. */
+  #sweep({ start, end }: Span): void {
+    const { elements, size } = this;
+    const [first, last] = [start, end - 1].map(
+      (rank) => this.range({ start: rank, end: rank + 1 })[0],
+    ) as [Scored, Scored];
+    const ranks: number[] = [];
+    let rank = 0;
+    elements.forEach(0, size, (element, encoded) => {
+      const score = decodeScore(encoded);
+      const isAfter =
+        score > first.score || (score === first.score && nameOf(element) >= first.member);
+      const isBefore =
+        score < last.score || (score === last.score && nameOf(element) <= last.member);
+      if (isAfter && isBefore) ranks.push(rank);
+      rank++;
+    });
+    elements.deleteRange(size + start, size + end);
+    deleteRanks(elements, ranks.reverse());
   }
 
   #deleteExisting(element: Bytes): void {
@@ -140,7 +177,7 @@ export function scoredReply(
   const items: Reply[] = [];
   for (const { member, score } of scored) {
     if (isNested) items.push([member, doubleReply(score)]);
-    else items.push(member, doubleReply(score));
+    else items.push(member, context.protocol === 2 ? formatDouble(score) : doubleReply(score));
   }
   return items;
 }
