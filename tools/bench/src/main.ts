@@ -3,6 +3,7 @@ import { runSubcommand } from './common/command-line.js';
 
 await runSubcommand(process.argv.slice(2), () => import('./throughput/main.js'), {
   redis: () => import('./port/main.js'),
+  long: () => import('./long/main.js'),
   memory: () => import('./memory/main.js'),
   stalls: () => import('./stalls/main.js'),
   engine: () => import('./engine/main.js'),
