@@ -218,7 +218,7 @@ export interface Keyspace {
   scan(
     cursor: number,
     count: number,
-    prefix: Bytes,
+    prefix?: Bytes,
   ): { readonly cursor: number; readonly keys: Bytes[] };
   /**
    * Like `type`, for an `isGlobal` command. The key may be in any slot, and counts as missing if it

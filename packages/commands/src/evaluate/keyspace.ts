@@ -183,7 +183,7 @@ export class OverlayKeyspace implements Keyspace {
   scan(
     cursor: number,
     count: number,
-    prefix: Bytes,
+    prefix: Bytes = '',
   ): { readonly cursor: number; readonly keys: Bytes[] } {
     const user = this.#user;
     const examined = Math.min(count, RANGE_RUN * 8);

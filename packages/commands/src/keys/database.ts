@@ -180,7 +180,7 @@ function randomKey(context: CommandContext): Bytes | null {
   if (keyspace.size() === 0) return null;
   for (let cursor of [Math.floor(context.random() * CURSOR_MAX), 0]) {
     do {
-      const { keys, cursor: next } = keyspace.scan(cursor, RANDOM_PAGE, '');
+      const { keys, cursor: next } = keyspace.scan(cursor, RANDOM_PAGE);
       if (keys.length > 0) return keys[Math.floor(context.random() * keys.length)]!;
       cursor = next;
     } while (cursor !== 0);
