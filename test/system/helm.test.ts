@@ -217,6 +217,45 @@ describe('on a control plane', () => {
     await expect(issue(configMap)).rejects.toThrow('the Secret cashe-ca is missing');
   });
 
+  slow('keeps a deleted pod running until the majority can do without it', async () => {
+    const overview = (...others: Manifest[]): string => {
+      const nodes = [{}, ...others].map((node, at) => {
+        return { nodeId: `cashe-${at}`, ready: true, uptimeMs: 9_000, lagEntries: 0, ...node };
+      });
+      const replicas = nodes.map(({ nodeId, lagEntries }) => ({ nodeId, voter: true, lagEntries }));
+      return JSON.stringify({ nodes, shards: [{ group: 0, replicas }] });
+    };
+    // This stand-in for `cashe top` prints the next line of a file on each call.
+    const cashe = '#!/bin/sh\necho >>"$0.calls"\nsed -n "$(wc -l <"$0.calls")p" "$0.lines"';
+    const hook = async (pod: string, ...lines: string[]) => {
+      const bin = plane.write({ cashe, 'cashe.lines': lines.join('\n'), log: '' });
+      chmodSync(join(bin, 'cashe'), 0o755);
+      const flags = [`--log=${bin}/log`, '--delay-seconds=0', '--settled-seconds=5'];
+      await plane.run([process.execPath, join(chart, 'files/pre-stop.mjs'), ...flags], {
+        ...(await plane.credentials('cashe')),
+        PATH: `${bin}:${process.env['PATH']}`,
+        POD_NAME: pod,
+      });
+      const calls = readFileSync(join(bin, 'cashe.calls'), 'utf8').length;
+      return { calls, log: readFileSync(join(bin, 'log'), 'utf8') };
+    };
+    const recovery = [{ ready: false }, { uptimeMs: 1_000 }, { lagEntries: 50_000 }, {}];
+    expect(await hook('cashe-0', ...recovery.map((node) => overview({}, node)))).toEqual({
+      calls: 4,
+      log: expect.stringMatching(/^.*needs this node for its majority until cashe-2 .*\n$/),
+    });
+
+    // Of two pods that are deleted while all nodes are healthy, only the first may stop.
+    const held = '--patch={"metadata":{"finalizers":["example.com/held"]}}';
+    for (const pod of ['cashe-2', 'cashe-0']) {
+      await plane.kubectl('patch', 'pod', pod, held);
+      await plane.kubectl('delete', 'pod', pod, '--wait=false');
+    }
+    expect(await hook('cashe-2', overview({}, {}))).toEqual({ calls: 1, log: '' });
+    const second = await hook('cashe-0', overview({}, {}), overview({}, {}, {}, {}));
+    expect(second).toEqual({ calls: 2, log: expect.stringContaining('until cashe-2 ') });
+  });
+
   slow('leaves the cluster in the preStop hook only if the pod was scaled away', async () => {
     // This stand-in for the CLI reports an unfinished removal first, and then a rejection.
     const cashe =
@@ -233,7 +272,6 @@ describe('on a control plane', () => {
     const hook = (pod: string): Promise<string> =>
       plane.run([...command, ...flags], { ...variables, POD_NAME: pod });
 
-    await hook('cashe-3');
     await expect(hook('cashe-4')).rejects.toThrow();
     await expect(hook('other-4')).rejects.toThrow('forbidden');
     await plane.kubectl('scale', 'sts/cashe', '--replicas=0');

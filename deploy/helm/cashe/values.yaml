@@ -74,8 +74,10 @@ shutdown:
   delaySeconds: 5
   # The time limit for draining a pod that a scale-down removes.
   drainSeconds: 600
+  # The time limit for a deleted pod to keep running because a majority depends on it.
+  waitSeconds: 86400
 
-# A rolling upgrade continues once a pod has been ready for this long.
+# A rolling upgrade continues once a restarted pod is ready and has run for this long.
 minReadySeconds: 5
 
 probes:

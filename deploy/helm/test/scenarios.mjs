@@ -184,6 +184,17 @@ async function rollingUpgrade() {
   }
 }
 
+/** The clients fail unless the hooks keep a majority running throughout. */
+async function deleteAllPods() {
+  const [before, pods] = [await settled(3), podsOf(3)];
+  await run('kubectl', 'delete', 'pod', '--wait=false', ...podNames(3));
+  for (const pod of pods) equal(await pod.container.exited, 0);
+  await eventually('all pods are replaced', () =>
+    podsOf(3).every((pod) => pod?.isReady && !pods.includes(pod)),
+  );
+  equal(identities(await settled(3)), identities(before));
+}
+
 async function scaleUp() {
   const pods = podsOf(3);
   await helm('upgrade', { replicas: 5, autoSplit: 'on' });
@@ -273,6 +284,7 @@ const scenarios = {
   'install with late DNS: three members in three zones, sized from the memory limit': install,
   'outside clients: the CLI by port-forward, REST and Redis by load balancer': outsideClients,
   'a rolling upgrade replaces every pod and no member': rollingUpgrade,
+  'pods that are deleted together stop one at a time': deleteAllPods,
   'scale 3 to 5: the new pods join, the cluster shards, no pod restarts': scaleUp,
   'scale 5 to 3: the departing pods are drained and removed': scaleDown,
   'scale to 0 and back: all addresses change, DNS is stale, no member changes': newAddresses,

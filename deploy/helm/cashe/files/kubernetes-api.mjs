@@ -36,7 +36,7 @@ async function attempt(method, path, body) {
 
 /**
  * Returns the response's object, or undefined if a GET finds none. Retries network errors and
- * overload, and throws on any other failure.
+ * overload, and throws on any other failure. The error's `isTemporary` tells the two apart.
  */
 export async function callApi(method, path, body) {
   for (let attempts = 1; ; attempts += 1) {
@@ -46,7 +46,8 @@ export async function callApi(method, path, body) {
     if (status === 404 && method === 'GET') return undefined;
     const isTemporary = status === 429 || status >= 500;
     if (!isTemporary || attempts === ATTEMPTS_MAX) {
-      throw new Error(`Kubernetes API: ${method} ${path}: ${response.body.message}`);
+      const error = new Error(`Kubernetes API: ${method} ${path}: ${response.body.message}`);
+      throw Object.assign(error, { isTemporary });
     }
     await sleep(RETRY_MS);
   }

@@ -1,10 +1,12 @@
 // The preStop hook. If a scale-down is removing this pod, it drains the node and removes it from
-// the cluster. In every other case, and when in doubt, the node stays a member.
+// the cluster. In every other case, and when in doubt, the node stays a member, and keeps running
+// for as long as a majority depends on it.
 import { spawnSync } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { callApi, namespace } from './kubernetes-api.mjs';
+import { stoppingBefore, whyNeeded } from './need.mjs';
 
 /** The exit codes of `cashe leave` for an unavailable cluster and for an unfinished removal. */
 const RETRYABLE_EXIT_CODES = [3, 4];
@@ -13,11 +15,24 @@ const RETRY_MS = 1_000;
 /** How long a removed node gets to learn of its removal, write its tombstone and exit. */
 const EXIT_MS = 5_000;
 
+/** A node that is not ready this many times in a row serves nobody, and a rollout may cure it. */
+const FAILURES_MAX = 5;
+const POLL_MS = 2_000;
+
 const string = { type: 'string' };
 const { values: flags } = parseArgs({
-  options: { service: string, log: string, 'delay-seconds': string, 'drain-seconds': string },
+  options: {
+    service: string,
+    log: string,
+    'delay-seconds': string,
+    'drain-seconds': string,
+    // Pods of an earlier chart run this script without these flags.
+    'wait-seconds': { ...string, default: '600' },
+    'settled-seconds': { ...string, default: '0' },
+  },
 });
 const nodeId = process.env['POD_NAME'];
+const [, statefulSet, ordinal] = /^(.+)-(\d+)$/.exec(nodeId);
 
 /** Kubernetes discards a hook's output, so --log names the container's standard error. */
 function log(level, message) {
@@ -29,12 +44,50 @@ function log(level, message) {
   }
 }
 
-/** Scaling to 0 and uninstalling stop the whole cluster, which keeps its members. */
-async function isScaledAway() {
-  const [, statefulSet, ordinal] = /^(.+)-(\d+)$/.exec(nodeId);
+/** Returns the StatefulSet's size, and the pods that stop before this one. */
+async function readPlan() {
   const path = `/apis/apps/v1/namespaces/${namespace()}/statefulsets/${statefulSet}/scale`;
-  const replicas = (await callApi('GET', path))?.spec.replicas ?? 0;
-  return replicas > 0 && Number(ordinal) >= replicas;
+  try {
+    const replicas = (await callApi('GET', path))?.spec.replicas ?? 0;
+    const pods = Array.from({ length: Number(ordinal) < replicas ? replicas : 0 }, (_, at) =>
+      callApi('GET', `/api/v1/namespaces/${namespace()}/pods/${statefulSet}-${at}`),
+    );
+    return { replicas, stopping: stoppingBefore(nodeId, await Promise.all(pods)) };
+  } catch (error) {
+    // Uninstalling the chart takes the permissions away. An outage of the API is no reason to stop.
+    if (!error.isTemporary) throw error;
+    log('warn', `assuming a restart: ${error.message}`);
+    return { replicas: Number.POSITIVE_INFINITY, stopping: [] };
+  }
+}
+
+/** Returns undefined if this node does not respond. */
+function readOverview() {
+  const args = ['top', '--json', `--endpoint=${process.env['CASHE_ENDPOINT']}`];
+  const { status, stdout } = spawnSync('cashe', args, { encoding: 'utf8', maxBuffer: 2 ** 26 });
+  // Exit code 1 means that the overview lists problems.
+  return status <= 1 && stdout ? JSON.parse(stdout) : undefined;
+}
+
+/** Resolves to true if a scale-down removes this pod, and otherwise once the node may stop. */
+async function awaitTurn() {
+  const deadlineMs = performance.now() + flags['wait-seconds'] * 1000;
+  for (let failures = 0, logged; ; await sleep(POLL_MS)) {
+    // The pods are read first: one that restarts in between is then still seen as stopping.
+    const { replicas, stopping } = await readPlan();
+    // Scaling to 0 and uninstalling stop the whole cluster, which keeps its members.
+    if (Number(ordinal) >= replicas) return replicas > 0;
+    const overview = readOverview();
+    const isReady = overview?.nodes.some((node) => node.nodeId === nodeId && node.ready);
+    failures = isReady ? 0 : failures + 1;
+    if (failures === FAILURES_MAX) return false;
+    if (overview === undefined) continue;
+    const reason = whyNeeded(nodeId, overview, stopping, flags['settled-seconds'] * 1000);
+    if (reason === undefined) return false;
+    if (performance.now() > deadlineMs) throw new Error(`shutdown.waitSeconds is over: ${reason}`);
+    if (reason !== logged) log('info', `not stopping yet: ${reason}`);
+    logged = reason;
+  }
 }
 
 async function leave(deadlineMs) {
@@ -54,11 +107,11 @@ async function leave(deadlineMs) {
 }
 
 try {
-  await sleep(flags['delay-seconds'] * 1000);
-  const deadlineMs = performance.now() + flags['drain-seconds'] * 1000;
-  if (await isScaledAway()) {
+  // Deletion times are in whole seconds. After one second, no other pod can get ahead of this one.
+  await sleep(Math.max(1, flags['delay-seconds']) * 1000);
+  if (await awaitTurn()) {
     log('info', 'scale-down: draining this node');
-    await leave(deadlineMs);
+    await leave(performance.now() + flags['drain-seconds'] * 1000);
     // The node's exit ends the container, and this hook with it.
     await sleep(EXIT_MS);
   }

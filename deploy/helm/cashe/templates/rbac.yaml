@@ -6,7 +6,8 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "cashe.labels" . | nindent 4 }}
 ---
-# The preStop hook reads the number of replicas to tell a scale-down from a restart.
+# The preStop hook reads the number of replicas to tell a scale-down from a restart, and the
+# pods to learn which others are stopping.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -15,6 +16,7 @@ metadata:
   labels: {{- include "cashe.labels" . | nindent 4 }}
 rules:
   - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}], verbs: [get] }
+  - { apiGroups: [""], resources: [pods], verbs: [get] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

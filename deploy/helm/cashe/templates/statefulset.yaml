@@ -2,6 +2,8 @@
 {{- $host := printf "$(POD_NAME).%s" (include "cashe.peerDomain" .) -}}
 {{- $readsNode := eq .Values.zone.source "node" -}}
 {{- $shutdown := .Values.shutdown -}}
+{{- /* helm upgrade --reuse-values does not add the defaults of a newer chart. */ -}}
+{{- $waitSeconds := dig "waitSeconds" 86400 $shutdown | int -}}
 {{- $drainMs := dig "node" "drain_ms" 10000 (.Values.config | default dict) | int -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -30,8 +32,9 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       {{- include "cashe.podSettings" . | nindent 6 }}
-      # An upper limit, which only a scale-down can reach. A restarting pod exits within seconds.
-      terminationGracePeriodSeconds: {{ add $shutdown.delaySeconds $shutdown.drainSeconds (div $drainMs 1000) 10 }}
+      # An upper limit, for a scale-down and for a pod that the majority depends on. Any other pod
+      # exits within seconds.
+      terminationGracePeriodSeconds: {{ add $shutdown.delaySeconds $shutdown.drainSeconds $waitSeconds (div $drainMs 1000) 10 }}
       topologySpreadConstraints:
         - topologyKey: {{ .Values.zone.label | quote }}
           maxSkew: 1
@@ -121,6 +124,8 @@ spec:
                   - --log=/proc/1/fd/2
                   - --delay-seconds={{ int $shutdown.delaySeconds }}
                   - --drain-seconds={{ int $shutdown.drainSeconds }}
+                  - --wait-seconds={{ $waitSeconds }}
+                  - --settled-seconds={{ int .Values.minReadySeconds }}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/cashe/data }
