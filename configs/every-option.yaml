@@ -107,9 +107,9 @@ cache:
   # CASHE_CACHE_ENTRY_BYTES: bytes charged per entry in addition to its key and value; 28 more
   # with a TTL; cluster-wide, read only at bootstrap.
   entry_bytes: 72
-  # --reads, CASHE_CACHE_READS: quorum (a majority confirms each read) or lease (faster; it relies
-  # on clocks); cluster-wide, read only at bootstrap.
-  reads: quorum
+  # --reads, CASHE_CACHE_READS: lease (fastest; it relies on clocks) or quorum (a majority
+  # confirms each read); cluster-wide, read only at bootstrap.
+  reads: lease
   # --notify-keyspace-events, CASHE_CACHE_NOTIFY_KEYSPACE_EVENTS: keyspace events to publish to
   # Redis subscribers, in the letters of Redis, such as KEA; cluster-wide, read only at bootstrap.
   notify_keyspace_events: none

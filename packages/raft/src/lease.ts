@@ -54,6 +54,8 @@ export function grantLease(state: RaftState, readRound: number): number {
 
 /** Blocks voting after a restart, until any lease granted before the restart has expired. */
 export function waitOutLeaseGrants(state: RaftState): void {
+  // A group that has never had a second member has had no other leader either.
+  if (state.log.configuration.replicaIdMax === 1 && state.config.replicaId === 1) return;
   state.promisedTicks = longestGrantTicks(state.config);
 }
 

@@ -77,8 +77,14 @@ describe('a lease grant', () => {
     expect(node.raft.status().role).toBe('preCandidate');
   });
 
-  it('also binds a replica that has become the only voter', () => {
+  it('does not delay the only member that a group has ever had', () => {
     const node = voter(configuration([1]), true);
+    node.tick();
+    expect(node.raft.status().role).toBe('leader');
+  });
+
+  it('also binds a replica that has become the only voter', () => {
+    const node = voter({ ...configuration([1]), replicaIdMax: 2 }, true);
     node.tick(15);
     expect(node.raft.status().role).toBe('follower');
     node.tick();

@@ -218,12 +218,13 @@ export const settingRules: SettingRules = {
     requestMin: 64,
     about: 'Overhead charged per entry in addition to its key and value; 0: legacy accounting.',
   },
+  // A cluster created before this setting existed reads it as `quorum`.
   reads: {
     key: 'cache.reads',
     field: 11,
     format: 6,
     kind: 'choice',
-    initial: 'quorum',
+    initial: 'lease',
     choices: ['quorum', 'lease'],
     about: 'How a leader confirms its leadership before serving a read.',
   },

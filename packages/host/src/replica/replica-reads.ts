@@ -17,6 +17,7 @@ import {
 } from '../requests/read-queue.js';
 import type { BarrierDone } from '../requests/reads.js';
 import { FollowerBarrier } from './follower-barrier.js';
+import { LeaseClock } from './lease-clock.js';
 import { ReadIndexClient } from './read-index-client.js';
 import type { ReadIndexRequest, ReadIndexResponse } from './read-index-messages.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
@@ -40,6 +41,8 @@ interface ReadsPorts {
 }
 
 export class ReplicaReads {
+  /** Every time that is passed to the Raft core must come from this clock. */
+  readonly leaseClock: LeaseClock;
   readonly #replica: ReadsOwner;
   readonly #context: ReplicaContext;
   readonly #ports: ReadsPorts;
@@ -55,6 +58,7 @@ export class ReplicaReads {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;
+    this.leaseClock = new LeaseClock(context.clock);
     this.#client = new ReadIndexClient(replica, context, ports.hints);
     this.#queue = new ReadQueue(context.config, {
       get store() {
@@ -87,10 +91,10 @@ export class ReplicaReads {
   }
 
   #admit(read: PendingRead): boolean {
-    const { clock, observer } = this.#context;
-    const state = this.#replica.raft.readIndexNow(clock.nowMs());
+    const { leads, raft } = this.#replica;
+    const state = leads ? raft.readIndexNow(this.leaseClock.nowMs()) : undefined;
     if (state === undefined) return this.#enqueue(read);
-    observer?.confirmed(state.by, 1);
+    this.#context.observer?.confirmed(state.by, 1);
     if (!this.#queue.pushConfirmed(read, state.index)) return false;
     if (this.#queue.hasConfirmed) this.#context.wake();
     return true;
@@ -183,7 +187,7 @@ export class ReplicaReads {
       queue.started(this.#client.request(), 'accepted');
     } else {
       const context = ++this.#lastContext;
-      queue.started(context, this.#replica.raft.readIndex(context, nowMs));
+      queue.started(context, this.#replica.raft.readIndex(context, this.leaseClock.nowMs()));
     }
     this.#pacing.started(queue.unconfirmedOps - inFlight, nowMs);
   }

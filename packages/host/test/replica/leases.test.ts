@@ -43,6 +43,26 @@ describe('a leader lease', () => {
     await sim.time.until(() => sim.leader() !== leader, 1_000, 'another leader');
   });
 
+  it('ends when the wall clock shows that the machine was suspended', async () => {
+    sim.isolate(leader, true);
+    leader.wallOffsetMs += 130;
+    expect(await answersAlone()).toBe(false);
+  });
+
+  it('is not extended by a wall clock that goes back', async () => {
+    sim.isolate(leader, true);
+    leader.wallOffsetMs -= 60_000;
+    expect(await answersAlone()).toBe(true);
+    await sim.time.run(120);
+    expect(await answersAlone()).toBe(false);
+  });
+
+  it('is renewed by the next heartbeat after the wall clock has jumped', async () => {
+    leader.wallOffsetMs += 3_600_000;
+    await sim.time.run(50);
+    expect(await answersAlone()).toBe(true);
+  });
+
   it('is enabled and disabled by the setting, as are lease grants', async () => {
     change('quorum');
     await sim.time.run(500);

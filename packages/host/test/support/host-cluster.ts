@@ -74,7 +74,13 @@ export class HostCluster {
     const founders = founding.map(({ index, nodeId, nodeUid }) => {
       return { nodeId, nodeUid, ...addressesOf(nodeId), zone: options.zones?.[index] ?? '' };
     });
-    const settings = { ...initialSettings, valueBytesMax: 1 << 20, ...options.settings };
+    // Most tests time elections or count on a read to need a majority. Those of leases enable them.
+    const settings = {
+      ...initialSettings,
+      valueBytesMax: 1 << 20,
+      reads: 'quorum' as const,
+      ...options.settings,
+    };
     const { access = openPolicy, groups = 1 } = options;
     const groupCount = groups === 1 ? 1 : groups + 1;
     this.#genesis = readGenesis(newGenesisRecord(founders, { settings, access, groupCount }));

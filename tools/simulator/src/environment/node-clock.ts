@@ -40,7 +40,12 @@ export class NodeClock implements Clock {
   }
 
   wallMs(): number {
-    return Math.max(0, this.#frozenWallMs ?? this.#wallOffsetMs + this.nowMs());
+    return Math.max(0, this.#frozenWallMs ?? this.#wallOffsetMs + this.nowMs() + this.#pausedMs());
+  }
+
+  /** The time since the monotonic clock was paused, during which wall time goes on. */
+  #pausedMs(): number {
+    return this.#rate === 0 ? this.#time.nowMs - this.#sinceMs : 0;
   }
 
   /**
@@ -48,8 +53,8 @@ export class NodeClock implements Clock {
    * time is unaffected.
    */
   restart(startMs: number, ownRate: number): void {
-    const wallMs = this.#wallOffsetMs + this.nowMs();
     this.#turnTo((this.#rate / this.#ownRate) * ownRate);
+    const wallMs = this.#wallOffsetMs + this.nowMs();
     this.#ownRate = ownRate;
     this.#localMs = startMs;
     this.#wallOffsetMs = wallMs - startMs;
@@ -68,6 +73,7 @@ export class NodeClock implements Clock {
 
   #turnTo(rate: number): void {
     this.#errorMs = this.errorMs();
+    this.#wallOffsetMs += this.#pausedMs();
     this.#localMs = this.nowMs();
     this.#sinceMs = this.#time.nowMs;
     this.#rate = rate;

@@ -3,6 +3,13 @@ import type { Mutant } from './mutant.js';
 
 export const leaseMutants: readonly Mutant[] = [
   {
+    name: 'lease-survives-suspension',
+    breaks: 'a lease goes on after the machine was suspended',
+    test: 'ends when the wall clock shows that the machine was suspended',
+    find: 'return nowMs + this.#gainedMs;',
+    put: 'return nowMs;',
+  },
+  {
     name: 'lease-from-latest-round',
     breaks: 'a lease starts at a later heartbeat round than the acknowledged one',
     test: 'runs from when the acknowledged round was sent, allowing for drift',

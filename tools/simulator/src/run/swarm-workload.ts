@@ -116,7 +116,7 @@ function limitsOf(
 /** The cluster's initial settings. */
 export function settingsOf(swarm: WorkloadSwarm, replicationFactor: number): Settings {
   const { entriesMax, bytesMax, eviction, sessionWindow, sessionsMax, sessionIdleMs } = swarm;
-  const [reads = initialSettings.reads] = swarm.reads;
+  const [reads = 'quorum'] = swarm.reads;
   return {
     ...initialSettings,
     valueBytesMax: 1024 * 1024,

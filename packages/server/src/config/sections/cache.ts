@@ -65,7 +65,7 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   'cache.reads': {
     ...settingOption('reads'),
     flag: { name: '--reads', argument: 'MODE' },
-    help: 'quorum (a majority confirms each read) or lease (faster; it relies on clocks)',
+    help: 'lease (fastest; it relies on clocks) or quorum (a majority confirms each read)',
   },
   'cache.notify_keyspace_events': {
     ...settingOption('notifyKeyspaceEvents'),

@@ -1,0 +1,30 @@
+/**
+ * The clock by which a leader's lease runs out. It advances with the monotonic clock, and also when
+ * the wall clock gets ahead of that, as after the machine was suspended. A lease thus ends when
+ * either clock says so, and a wrong wall clock can only shorten it.
+ */
+import type { Clock } from '../ports.js';
+
+/** The wall clock has a resolution of 1 ms, so it seems to get ahead by less than this. */
+const WALL_NOISE_MS = 2;
+
+export class LeaseClock {
+  readonly #clock: Clock;
+  /** The lowest offset of the wall clock from the monotonic one since the last gain. */
+  #offsetMs = Number.POSITIVE_INFINITY;
+  /** The sum of all that the wall clock has gained. */
+  #gainedMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  nowMs(): number {
+    const nowMs = this.#clock.nowMs();
+    const offsetMs = this.#clock.wallMs() - nowMs;
+    const gainMs = offsetMs - this.#offsetMs;
+    if (gainMs >= WALL_NOISE_MS) this.#gainedMs += gainMs;
+    if (gainMs >= WALL_NOISE_MS || gainMs < 0) this.#offsetMs = offsetMs;
+    return nowMs + this.#gainedMs;
+  }
+}
