@@ -284,6 +284,7 @@ class ClientCore implements Core {
       limits: () => this.#limits,
       batchBytesMax: () => this.#batchBytesMax,
       route: (group) => this.#links.route(group),
+      routeRead: (group) => this.#links.routeRead(group),
       routeStale: () => this.#links.routeStale(),
       termOf: (group) => this.#leaders.termOf(group),
       nextTransmission: () => {

@@ -26,6 +26,8 @@ export interface LaneContext {
   batchBytesMax(): number;
   /** The connection to use for the group's batches; undefined while no node is connected. */
   route(group: number): NodeLink | undefined;
+  /** The connection for the group's next batch of reads, if `readFrom` chooses a replica. */
+  routeRead(group: number): NodeLink | undefined;
   /** The connection to use for stale reads. */
   routeStale(): NodeLink | undefined;
   termOf(group: number): number;

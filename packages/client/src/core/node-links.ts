@@ -2,6 +2,7 @@ import { Consistency, type GroupLeader, type ServerHello } from '@cashe/codec';
 import { ReadBatchCalls } from './batch.js';
 import { NodeLink, type NodeLinkContext } from './node-link.js';
 import type { LinkFailure, Topology } from './ports.js';
+import { ReadReplicas } from './read-replicas.js';
 import type { LeaderTable } from './routing.js';
 
 /** Events that the links report to the core. */
@@ -41,6 +42,7 @@ export class NodeLinks {
    */
   #forwarder = 0;
   #staleReader: number;
+  readonly #readReplicas: ReadReplicas;
 
   constructor(base: LinkBase, leaders: LeaderTable, events: NodeLinksEvents) {
     this.#leaders = leaders;
@@ -48,6 +50,8 @@ export class NodeLinks {
     this.#linksMax = base.options.linksMax;
     // Start at a random node, so that clients spread their stale reads.
     this.#staleReader = Math.floor(base.ports.random.fraction() * this.#linksMax);
+    const { readFrom = 'leader' } = base.options;
+    this.#readReplicas = new ReadReplicas(readFrom, base.ports.clock, this.#staleReader);
     this.#clusterId = base.options.clusterId ?? '';
     this.#context = {
       ports: base.ports,
@@ -64,6 +68,7 @@ export class NodeLinks {
         const isStale = batch instanceof ReadBatchCalls && batch.consistency === Consistency.STALE;
         if (isStale && node === this.routeStale()) this.#staleReader += 1;
         if (!isStale && node === this.#any(this.#forwarder)) this.#forwarder += 1;
+        if (!isStale && batch instanceof ReadBatchCalls) this.#readReplicas.avoid(node);
       },
       onTopology: (topology) => this.#onTopology(topology),
       onRoom: base.onRoom,
@@ -118,6 +123,10 @@ export class NodeLinks {
       }
     }
     return this.#any(this.#forwarder);
+  }
+
+  routeRead(group: number): NodeLink | undefined {
+    return this.#readReplicas.pick(group, this.#ready);
   }
 
   /** Returns the node for stale reads, which stays the same as long as it serves them. */
@@ -222,6 +231,7 @@ export class NodeLinks {
       const isConnected = this.#ready.some((node) => node.nodeUid === nodeUid);
       if (!isConnected) this.#add(clientAddress, false);
     }
+    this.#readReplicas.onTopology(topology);
     this.#events.onTopology(topology);
   }
 

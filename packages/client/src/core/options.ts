@@ -1,3 +1,6 @@
+/** The replicas that get linearizable reads: the leader, all in turn, or those of one zone. */
+export type ReadFrom = 'leader' | 'any' | { readonly zone: string };
+
 /** The limits and timeouts of the client core. */
 export interface CoreOptions {
   /** Seed addresses as host:port, at least one. Other nodes are discovered from the cluster. */
@@ -9,6 +12,8 @@ export interface CoreOptions {
   readonly clusterId: string | undefined;
   /** Free text for the server's log, at most 64 bytes. */
   readonly clientName: string;
+  /** Default: `leader`. */
+  readonly readFrom?: ReadFrom | undefined;
   /** Maximum ops waiting to be batched. Further calls fail with RESOURCE_EXHAUSTED. */
   readonly waitingOpsMax: number;
   /** Maximum bytes of ops waiting to be batched. Further calls fail with RESOURCE_EXHAUSTED. */

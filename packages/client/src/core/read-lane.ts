@@ -68,11 +68,13 @@ export class ReadLane implements TransmissionOwner {
     this.#sendNew(link, nowMs);
   }
 
-  #sendNew(link: NodeLink, nowMs: number): void {
+  /** Retries always go to `fallback`, the leader. New batches may go to another replica. */
+  #sendNew(fallback: NodeLink, nowMs: number): void {
     const limits = this.#context.limits();
     for (;;) {
       const first = this.#queue.peek();
       if (first === undefined || !this.#mayRead(first)) return;
+      const link = this.#replicaFor(first.bytes) ?? fallback;
       if (!this.#hasRoom(link, first.bytes)) return;
       const bytesMax = Math.min(this.#context.batchBytesMax(), link.roomBytes);
       const bounds = { limits, bytesMax, position: this.#writes?.numberedBefore() ?? Infinity };
@@ -83,6 +85,16 @@ export class ReadLane implements TransmissionOwner {
       this.#outstanding.add(batch);
       this.#transmit(batch, link, nowMs);
     }
+  }
+
+  #replicaFor(bytes: number): NodeLink | undefined {
+    const writes = this.#writes;
+    const { readFrom = 'leader' } = this.#context.options;
+    if (writes === undefined || readFrom === 'leader') return undefined;
+    // A follower would forward a read that has to wait for this client's writes.
+    if (writes.after(writes.mark()).afterSequence > 0) return undefined;
+    const link = this.#context.routeRead(this.#group);
+    return link?.hasRoom(bytes) === true ? link : undefined;
   }
 
   #mayRead(call: OpCall | undefined): boolean {

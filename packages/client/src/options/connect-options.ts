@@ -66,6 +66,11 @@ const connectRules: OptionRules<ConnectOptions> = {
   }),
   lazy: flag,
   failOpen: flag,
+  readFrom: rule(`'leader', 'any' or { zone: 'name' }`, (value) => {
+    if (!isObject(value)) return value === 'leader' || value === 'any';
+    const zone: unknown = Reflect.get(value, 'zone');
+    return typeof zone === 'string' && zone !== '';
+  }),
   tuning: rule('an object', isObject),
 };
 
@@ -148,6 +153,7 @@ export function coreOptionsOf(given: ConnectOptions, endpoints: readonly string[
     ...given.tuning,
     endpoints,
     clusterId: given.clusterId,
+    readFrom: given.readFrom,
     clientName: given.clientName ?? coreDefaults.clientName,
     waitingOpsMax: given.waitingOpsMax ?? coreDefaults.waitingOpsMax,
     waitingBytesMax: given.waitingBytesMax ?? coreDefaults.waitingBytesMax,

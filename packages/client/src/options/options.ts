@@ -36,6 +36,12 @@ export interface ConnectOptions<F extends ValueFormat = ValueFormat> {
    */
   readonly breakAfterMs?: number | undefined;
   /**
+   * The replicas that serve this client's reads, which are linearizable on all of them. `'any'`
+   * spreads reads over all replicas. `{ zone }` uses those on nodes with that `node.zone`, and the
+   * leader if none is available. Default: `'leader'`, which has the lowest latency.
+   */
+  readonly readFrom?: 'leader' | 'any' | { readonly zone: string } | undefined;
+  /**
    * The expected cluster id; nodes of any other cluster are rejected. Default: the cluster id of
    * the first node that responds.
    */
