@@ -9,6 +9,8 @@ type Setup = (redis: Redis) => Promise<unknown>;
 
 export interface BenchmarkLoadCase extends BenchmarkLoad {
   readonly kind: 'redis-benchmark';
+  /** The nodes that get `connections` connections each. Default: the leader. */
+  readonly via?: 'follower' | 'all';
   /** Runs once, before the warm-up. */
   readonly fill?: Setup;
   /** Runs before every run. */
@@ -60,13 +62,16 @@ function benchmark(
 
 const set = ['SET', `key:${random}`, value64];
 
-function stringCases(suffix: string, shape: Partial<BenchmarkLoad>): PortCase[] {
+function get(shape: Partial<BenchmarkLoadCase>): BenchmarkLoadCase {
   const fill: Setup = (redis) =>
     addElements(redis, ['MSET'], keyCount, (index) => [`key:${twelveDigits(index)}`, value64]);
-  const get = benchmark(['GET', `key:${random}`], { ...shape, fill });
+  return benchmark(['GET', `key:${random}`], { ...shape, fill });
+}
+
+function stringCases(suffix: string, shape: Partial<BenchmarkLoad>): PortCase[] {
   return [
     { name: `set-${suffix}`, group: 'strings', load: benchmark(set, shape) },
-    { name: `get-${suffix}`, group: 'strings', load: get },
+    { name: `get-${suffix}`, group: 'strings', load: get(shape) },
   ];
 }
 
@@ -106,9 +111,13 @@ const limiter = benchmark(['EVALSHA', limiterSha, '1', `limit:${random}`, '60000
 
 /** The large collections come last, so that no other group of cases runs with them in memory. */
 const portCases: readonly PortCase[] = [
+  ...stringCases('1', { connections: 1 }),
   ...stringCases('50', {}),
   ...stringCases('500', { connections: 500 }),
   ...stringCases('pipelined', { pipeline: 16 }),
+  { name: 'get-leader', group: 'followers', load: get({}) },
+  { name: 'get-follower', group: 'followers', load: get({ via: 'follower' }) },
+  { name: 'get-spread', group: 'followers', load: get({ via: 'all' }) },
   { name: 'ioredis-writes', group: 'ioredis', load: { kind: 'ioredis', op: 'set' } },
   {
     name: 'ioredis-mixed',

@@ -1,6 +1,6 @@
 /** `npm run bench -- redis`: the Redis port of a three-node cluster, next to one Redis. */
 import { withRedis } from '../clients/redis-client.js';
-import { parseCommand, runCommand } from '../common/command-line.js';
+import { parseCommand, runCommand, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { redisVersion } from '../compare/rival-server.js';
 import { LoadProcess } from '../load/load-process.js';
@@ -20,7 +20,7 @@ import { type BenchmarkLoadCase, type PortCase, selectCases } from './cases.js';
 import { CountedRuns } from './counted-runs.js';
 import { value64 } from './fill.js';
 import { type PortServer, portSystemsOf, startPortServer } from './port-servers.js';
-import { redisBenchmark } from './redis-benchmark.js';
+import { redisBenchmark, redisBenchmarks } from './redis-benchmark.js';
 import { streamLoad } from './streams.js';
 
 const usage = `usage: npm run bench -- redis [options]
@@ -28,8 +28,10 @@ const usage = `usage: npm run bench -- redis [options]
 Measures the Redis port on the leader of three nodes, next to one Redis that syncs every write.
 Values have 64 bytes. Needs redis-server and redis-benchmark. The groups and their cases are:
 
-  strings   set-50, get-50, set-500, get-500: redis-benchmark with that many connections
+  strings   set-N, get-N: redis-benchmark with N connections, for N = 1, 50 and 500
             set-pipelined, get-pipelined: 50 connections with pipelines of 16
+  followers get-leader, get-follower: 50 connections to the leader, or to one follower
+            get-spread: 50 connections to each node, with the same number of requests
   ioredis   ioredis-writes, ioredis-mixed (90% reads): one connection, 100 concurrent requests
   bullmq    bullmq-1, bullmq-50: jobs added and completed, with that worker concurrency
   streams   xadd: entries added by 50 connections
@@ -41,6 +43,7 @@ Values have 64 bytes. Needs redis-server and redis-benchmark. The groups and the
 For the memory of an idle connection, see: npm run bench -- memory --cases connections
 
   --cases LIST        cases or groups, to which their reference cases are added; default all
+  --nodes N           the size of the cluster, which keeps one shard; default 3
   --no-redis          leaves Redis out
   --bullmq DIR        a project that has BullMQ installed; default test/system/redis-libraries
 ${roundUsage}`;
@@ -55,14 +58,17 @@ type Load = Pick<Trial, 'client' | 'prepare' | 'run'>;
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
 async function benchmarkLoad(server: PortServer, load: BenchmarkLoadCase): Promise<Load> {
-  let endpoint = await server.endpoint();
-  if (load.fill !== undefined) await withRedis(endpoint, load.fill);
+  let endpoints = await server.endpoints();
+  if (load.fill !== undefined) await withRedis(endpoints[0]!, load.fill);
   const countMin = requestsPerConnectionMin * load.connections * load.pipeline;
-  const runs = new CountedRuns(countMin, (count) => redisBenchmark(endpoint, load, count));
+  const runs = new CountedRuns(countMin, (count) => {
+    if (load.via === 'all') return redisBenchmarks(endpoints, load, count);
+    return redisBenchmark(endpoints.at(load.via === 'follower' ? -1 : 0)!, load, count);
+  });
   return {
     prepare: async () => {
-      endpoint = await server.endpoint();
-      if (load.reset !== undefined) await withRedis(endpoint, load.reset);
+      endpoints = await server.endpoints();
+      if (load.reset !== undefined) await withRedis(endpoints[0]!, load.reset);
     },
     run: (seconds) => runs.run(seconds),
   };
@@ -80,11 +86,11 @@ class PortBench {
     this.#bullMq = bullMq;
   }
 
-  async start(hasRedis: boolean): Promise<void> {
+  async start(hasRedis: boolean, nodes: number): Promise<void> {
     const { baseline, dataDir } = this.#options;
     // Redis starts first, so that a missing installation is reported at once.
     for (const system of portSystemsOf(baseline, hasRedis).toReversed()) {
-      this.#servers.unshift(await startPortServer(system, { baseline, dataDir, nodes: 3 }));
+      this.#servers.unshift(await startPortServer(system, { baseline, dataDir, nodes }));
     }
   }
 
@@ -155,6 +161,7 @@ async function run(args: readonly string[]): Promise<number> {
     args: [...args],
     options: {
       cases: { type: 'string' },
+      nodes: { type: 'string', default: '3' },
       'no-redis': flag,
       bullmq: { type: 'string', default: librariesDir },
       ...roundFlags,
@@ -180,7 +187,7 @@ async function run(args: readonly string[]): Promise<number> {
   const bench = new PortBench(options, bullMq);
   const series: Series[] = [];
   try {
-    await bench.start(!values['no-redis']);
+    await bench.start(!values['no-redis'], wholeNumber('nodes', values.nodes, 1, 9));
     for (const name of new Set(cases.map(({ group }) => group))) {
       series.push(...(await bench.measure(cases.filter(({ group }) => group === name))));
       process.stderr.write(`measured ${name}\n`);

@@ -11,6 +11,8 @@ export interface PortServer {
   readonly servers: ClusterProcess | RivalServer;
   /** The Redis address of the current leader. */
   endpoint(): Promise<string>;
+  /** The Redis addresses of all nodes, the leader's first. */
+  endpoints(): Promise<readonly string[]>;
   stop(): Promise<void>;
 }
 
@@ -35,6 +37,7 @@ export async function startPortServer(
       system,
       servers: redis,
       endpoint: async () => redis.endpoint,
+      endpoints: async () => [redis.endpoint],
       stop: () => redis.stop(),
     };
   }
@@ -45,12 +48,20 @@ export async function startPortServer(
     parentDir: dataDir,
     routes: ports,
     // A data set that does not fit must fail the benchmark instead of shrinking.
-    config: { cache: { eviction: 'noeviction', max_bytes: '1GiB' } },
+    config: {
+      cache: { eviction: 'noeviction', max_bytes: '1GiB' },
+      cluster: { auto_split: 'off' },
+    },
   });
   return {
     system,
     servers: cluster,
     endpoint: async () => ports.of((await cluster.leader()).clientAddress),
+    endpoints: async () => {
+      const leader = await cluster.leader();
+      const nodes = [leader, ...cluster.nodes.filter((node) => node !== leader)];
+      return nodes.map(({ clientAddress }) => ports.of(clientAddress));
+    },
     stop: () => cluster.stop('kill'),
   };
 }

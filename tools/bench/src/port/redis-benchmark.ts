@@ -35,6 +35,20 @@ export async function redisBenchmark(
   }
 }
 
+/** Runs one redis-benchmark per endpoint at the same time. They share the `count` requests. */
+export async function redisBenchmarks(
+  endpoints: readonly string[],
+  load: BenchmarkLoad,
+  count: number,
+): Promise<Work> {
+  const share = Math.ceil(count / endpoints.length);
+  const runs = await Promise.all(endpoints.map((one) => redisBenchmark(one, load, share)));
+  return {
+    ops: runs.reduce((sum, { ops }) => sum + ops, 0),
+    seconds: Math.max(...runs.map(({ seconds }) => seconds)),
+  };
+}
+
 /** The last columns are the rate, then the mean, minimum, p50, p95, p99 and maximum latency. */
 export function parseBenchmarkCsv(output: string, ops: number): Work {
   const cells = output.trimEnd().replaceAll('"', '').split(',');

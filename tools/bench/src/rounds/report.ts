@@ -43,8 +43,9 @@ export function rateTable(all: readonly Series[], ratios: readonly RatioColumn[]
 export function costTable(all: readonly Series[]): string {
   const ms = (value: number): string => value.toFixed(2);
   const micros = (value: number): string => value.toFixed(1);
+  const cpuOf = ['Client', 'Leader', 'Each follower', 'Busiest node'];
   return filledColumns(
-    ['Case', 'System', 'p50 ms', 'p99 ms', 'Client µs/op', 'Leader µs/op', 'Each follower µs/op'],
+    ['Case', 'System', 'p50 ms', 'p99 ms', ...cpuOf.map((name) => `${name} µs/op`)],
     all.map((series) => [
       series.caseName,
       series.system,
@@ -53,6 +54,7 @@ export function costTable(all: readonly Series[]): string {
       medianText(series, 'clientMicros', micros),
       medianText(series, 'leaderMicros', micros),
       medianText(series, 'followerMicros', micros),
+      medianText(series, 'busiestMicros', micros),
     ]),
   );
 }

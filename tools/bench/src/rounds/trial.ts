@@ -38,6 +38,8 @@ export interface Sample {
   readonly leaderMicros: number | undefined;
   /** CPU time per op, averaged over the followers. */
   readonly followerMicros: number | undefined;
+  /** CPU time per op of the node that used the most, if there are several. */
+  readonly busiestMicros?: number | undefined;
 }
 
 export async function sampleOf(trial: Trial, seconds: number): Promise<Sample> {
@@ -45,14 +47,23 @@ export async function sampleOf(trial: Trial, seconds: number): Promise<Sample> {
   const serverCpu = await cpuReader(trial.servers);
   const read = async (): Promise<readonly (number | undefined)[]> => {
     const [client, servers] = await Promise.all([trial.client?.usage(), serverCpu()]);
-    return [client?.cpuMicros, servers?.leader, meanOf(servers?.followers ?? [])];
+    return [client?.cpuMicros, servers?.leader, ...(servers?.followers ?? [])];
   };
   const before = await read();
   const { ops, p50Ms, p99Ms, seconds: elapsed } = await trial.run(seconds);
-  const [clientMicros, leaderMicros, followerMicros] = (await read()).map((micros, index) =>
+  const [clientMicros, leaderMicros, ...others] = (await read()).map((micros, index) =>
     micros === undefined ? undefined : (micros - (before[index] ?? 0)) / ops,
   );
-  return { rate: ops / elapsed, p50Ms, p99Ms, clientMicros, leaderMicros, followerMicros };
+  const followers = others.map((micros) => micros ?? 0);
+  return {
+    rate: ops / elapsed,
+    p50Ms,
+    p99Ms,
+    clientMicros,
+    leaderMicros,
+    followerMicros: meanOf(followers),
+    busiestMicros: followers.length === 0 ? undefined : Math.max(leaderMicros ?? 0, ...followers),
+  };
 }
 
 /** Looks up the leader once, so that both readings of a run come from the same processes. */
