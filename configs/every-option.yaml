@@ -90,9 +90,19 @@ cache:
   # 268435456 or 256MiB, so nodes beyond the replication factor add capacity; cluster-wide, read
   # only at bootstrap. Default: sized to the memory of the initial members.
   # max_bytes: 256MiB
-  # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 8MiB;
-  # cannot be changed after bootstrap; cluster-wide, read only at bootstrap.
-  max_value_bytes: 1MiB
+  # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 64MiB;
+  # cluster-wide, read only at bootstrap.
+  max_value_bytes: 16MiB
+  # CASHE_CACHE_MAX_REQUEST_BYTES: size limit of the arguments of one command or transaction, up
+  # to 256MiB and never below max_value_bytes; 0: 128MiB, or a 32nd of the node's memory if that
+  # is less; cluster-wide, read only at bootstrap.
+  max_request_bytes: 0
+  # CASHE_CACHE_MAX_REPLY_BYTES: size limit of the reply and the changes of one command or
+  # transaction; as max_request_bytes; cluster-wide, read only at bootstrap.
+  max_reply_bytes: 0
+  # CASHE_CACHE_MAX_COMMAND_MS: time limit of one command, transaction or script, from 100 to
+  # 60000; its node serves nothing else meanwhile; 0: 3000; cluster-wide, read only at bootstrap.
+  max_command_ms: 0
   # --eviction, CASHE_CACHE_EVICTION: when full: lru or allkeys-lru (evict the least recently used
   # keys), volatile-lru (only those with a TTL) or noeviction (reject writes); cluster-wide, read
   # only at bootstrap.
@@ -276,7 +286,7 @@ limits:
   streams_max: 20000
   # CASHE_LIMITS_CONNECTION_BYTES_MAX: request and response bytes buffered per connection; above
   # this its streams are closed.
-  connection_bytes_max: 256MiB
+  connection_bytes_max: 768MiB
   # CASHE_LIMITS_HELD_BYTES_MAX: request and response bytes buffered across all connections.
   held_bytes_max: 1GiB
 

@@ -37,6 +37,7 @@ export {
   changeableSettings,
   changedSettings,
   changesWithin,
+  commandLimitMs,
   formatOfSettings,
   formatOfValues,
   initialSettings,

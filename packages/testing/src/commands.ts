@@ -5,6 +5,7 @@ import {
   binaryOf,
   bytesOfBinary,
   Code,
+  commandLimitMs,
   type DecodedOp,
   decodeCommandRequest,
   encodeCommandResult,
@@ -86,7 +87,7 @@ export class TestCommands {
         replyBytesLeft: bytesLeft,
         unitBytesMax: this.#bytesMax,
         isOverdue: () => false,
-        workLimit: timeLimit(this.#store.settings()),
+        workLimit: timeLimit(commandLimitMs(this.#store.settings())),
       },
     );
   }
@@ -123,8 +124,7 @@ export class TestCommands {
  * Gives every command the long budget at once. Only its counted work is limited, so that a test's
  * result does not depend on the speed of the machine.
  */
-function timeLimit(settings: object): WorkLimit {
-  const msMax = (settings as { commandMsMax?: number }).commandMsMax || 3000;
+function timeLimit(msMax: number): WorkLimit {
   return {
     check: (_unit, steps, pendingSteps) => {
       if (exceedsTime(msMax, 0, steps, pendingSteps)) throw new LimitError(overTime(msMax));

@@ -85,6 +85,7 @@ export interface SettingRules {
   readonly notifyKeyspaceEvents: NumberRule<'cache.notify_keyspace_events'>;
   readonly requestBytesMax: NumberRule<'cache.max_request_bytes'>;
   readonly replyBytesMax: NumberRule<'cache.max_reply_bytes'>;
+  readonly commandMsMax: NumberRule<'cache.max_command_ms'>;
 }
 
 export type SettingRule = NumberRule | ChoiceRule;
@@ -325,6 +326,16 @@ export const settingRules: SettingRules = {
     max: PAYLOAD_BYTES_LIMIT,
     about: "Maximum size of a command's reply and changes; 0: sized to the node's memory.",
   },
+  commandMsMax: {
+    key: 'cache.max_command_ms',
+    field: 43,
+    format: LARGE_FORMAT,
+    kind: 'ms',
+    initial: 0,
+    min: 0,
+    max: MINUTE_MS,
+    about: 'Maximum time of one command, transaction or script; 0: 3 s.',
+  },
 };
 
 export type SettingName = keyof SettingRules;
@@ -469,4 +480,13 @@ export function requestedSettingsError(changes: SettingsChanges): string | undef
 function rangeError(name: string, value: unknown, min: number, max: number): string | undefined {
   if (Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max) return undefined;
   return `${name} is ${value}; it must be an integer from ${min} to ${max}`;
+}
+
+const COMMAND_MS_DEFAULT = 3_000;
+/** A command gets about this much time without a pause, whatever the setting says. */
+const COMMAND_MS_MIN = 100;
+
+/** The time limit of one command, transaction or script. */
+export function commandLimitMs({ commandMsMax }: Pick<Settings, 'commandMsMax'>): number {
+  return commandMsMax === 0 ? COMMAND_MS_DEFAULT : Math.max(commandMsMax, COMMAND_MS_MIN);
 }

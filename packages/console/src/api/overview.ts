@@ -87,6 +87,14 @@ export interface Samples {
     readonly ops: number;
     readonly key?: KeyName;
   }[];
+  readonly pauses: readonly {
+    readonly node_id: string;
+    readonly time_ms: number;
+    readonly duration_us: number;
+    readonly reason: string;
+    readonly command: string;
+    readonly failed: boolean;
+  }[];
   readonly keys_examined: number;
 }
 

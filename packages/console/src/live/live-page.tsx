@@ -18,6 +18,7 @@ export function LivePage({ api, overview }: { api: Api; overview: Overview | und
             <LargestKeys samples={overview.samples} keyCount={keyCountOf(overview)} />
           </div>
           <SlowRequests samples={overview.samples} />
+          <Pauses samples={overview.samples} />
         </>
       )}
     </>
@@ -113,6 +114,38 @@ function SlowRequests({ samples }: { samples: Samples }): VNode {
           { title: 'Commands', cell: ({ commands }) => commands.join(', ') },
           { title: 'First key', class: 'wide', cell: ({ key }) => key && <KeyCell name={key} /> },
           { title: 'Ops', class: 'number', cell: ({ ops }) => count(ops) },
+          { title: 'Duration', class: 'number', cell: (row) => latency(row.duration_us) },
+        ]}
+      />
+    </Card>
+  );
+}
+
+const PAUSE_CAUSES: Readonly<Record<string, string>> = {
+  command: 'A long command',
+  apply: 'Applying a large change',
+  transfer: 'Handling a large message',
+};
+
+function Pauses({ samples }: { samples: Samples }): VNode {
+  return (
+    <Card title="Pauses" note="Last hour; a paused node serves nothing else">
+      <Table
+        label="Pauses"
+        rows={samples.pauses}
+        empty="No node has paused in the last hour."
+        columns={[
+          { title: 'Time', cell: (row) => <span class="muted">{timeOfDay(row.time_ms)}</span> },
+          { title: 'Node', cell: (row) => row.node_id },
+          {
+            title: 'Cause',
+            class: 'wide',
+            cell: ({ command, failed, reason }) => (
+              <>
+                {command || (PAUSE_CAUSES[reason] ?? reason)} {failed && <Badge>rolled back</Badge>}
+              </>
+            ),
+          },
           { title: 'Duration', class: 'number', cell: (row) => latency(row.duration_us) },
         ]}
       />

@@ -205,8 +205,10 @@ export class Round {
     if (budget.isOverdue()) return leftUndone;
     const request = requestOf(op);
     if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
+    const mayRunLong = this.#longRun?.isFree === true;
     const evaluated = this.#evaluator.evaluate(request, caller, budget);
-    if (evaluated.needsLongRun) this.#deferLongCommand(write, evaluated.replies.length);
+    if (evaluated.needsLongRun) this.#deferLongCommand(write, evaluated.replies.length, budget);
+    else if (mayRunLong && this.#longRun?.unit !== undefined) budget.renew();
     if (this.#isParked) return leftUndone;
     this.#leader.commands.evaluated(request, evaluated.replies.length);
     this.#attribute(request.writer, evaluated.changes.length);
@@ -222,9 +224,12 @@ export class Round {
     return { code: Code.OK, group: 0, result, changes: evaluated.changes };
   }
 
-  #deferLongCommand(write: QueuedWrite, replyCount: number): void {
+  #deferLongCommand(write: QueuedWrite, replyCount: number, budget: BatchBudget): void {
     // Parking would discard the result of this round's long run, if this batch has used it.
-    if (this.#longRun?.unit !== undefined) return;
+    if (this.#longRun?.unit !== undefined) {
+      budget.exhaust();
+      return;
+    }
     const isAlone = write.ops.length === 1 && replyCount === 0;
     this.#isParked = this.#leader.longWrites.parks(write, isAlone);
   }

@@ -25,8 +25,8 @@ export class BatchBudget implements RequestBudget {
   readonly workLimit: WorkLimit | undefined;
   readonly #evaluator: Evaluator;
   readonly #commands: ReplicaCommands;
-  readonly #firstStep: number;
-  readonly #startedMs: number;
+  #firstStep: number;
+  #startedMs: number;
   #clockStep: number;
   #isLate = false;
 
@@ -46,6 +46,18 @@ export class BatchBudget implements RequestBudget {
     this.#firstStep = evaluator.steps;
     this.#clockStep = evaluator.steps;
     this.#startedMs = commands.nowMs();
+  }
+
+  /** Starts the budget afresh, so that a long run does not use up that of the commands after it. */
+  renew(): void {
+    this.#firstStep = this.#evaluator.steps;
+    this.#startedMs = this.#commands.nowMs();
+    this.#isLate = false;
+  }
+
+  /** Ends the batch. Its remaining commands are skipped. */
+  exhaust(): void {
+    this.#firstStep = Number.NEGATIVE_INFINITY;
   }
 
   isOverdue(): boolean {

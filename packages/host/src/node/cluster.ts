@@ -3,6 +3,7 @@
  * stable storage and ports, so the simulator runs exactly this code.
  */
 import {
+  commandLimitMs,
   type DerivedLimits,
   type GroupLeader,
   isOpenPolicy,
@@ -146,8 +147,7 @@ export class Cluster {
     const host: Host = new Host({
       ...ports,
       members: () => metaOf(host).store.nodes(),
-      commandMsMax: () =>
-        (metaOf(host).store.settings() as { commandMsMax?: number }).commandMsMax || 3000,
+      commandMsMax: () => commandLimitMs(metaOf(host).store.settings()),
       replicaId: identity.replicaId,
       peers: () => (cluster === undefined ? [] : cluster.#peers.others()),
       isKnown: (replica) => cluster?.knows(replica) === true,

@@ -1,6 +1,7 @@
 /** One node of a host cluster: the real host, replicas and log, over ports the test controls. */
 import { crc32 } from 'node:zlib';
 import { Code } from '@cashe/codec';
+import type { Publication } from '@cashe/commands';
 import type { ReplicaId } from '@cashe/raft';
 import { configurationCodec, type FileWal, openSnapshotStore } from '@cashe/server/simulation';
 import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
@@ -70,6 +71,8 @@ export class SimNode {
   reachesOthers = true;
   /** The end of the synchronous work that `block` has simulated. */
   blockedUntilMs = 0;
+  /** The messages that commands have published on this node. */
+  readonly published: Publication[] = [];
   freeBytes: () => number = () => Number.POSITIVE_INFINITY;
   calls: NodeCalls | undefined;
   cluster: Cluster | undefined;
@@ -133,6 +136,12 @@ export class SimNode {
       commands: {
         scripts: this.sim.hasScripts ? spinScripts((ms) => this.block(ms)) : undefined,
         freeBytes: () => this.freeBytes(),
+        pubsub: {
+          wantsEvents: false,
+          subscribers: () => 0,
+          publish: (publications) => void this.published.push(...publications),
+          keyChanged: ignore,
+        },
       },
       random: this.sim.random,
       fatal: (error) => {

@@ -51,7 +51,9 @@ function rejectionOf(client: Client, change: object): Promise<ServiceError> {
   const request = AppendEntriesRequest.fromPartial({ hello, messages: [] });
   const stream = openStream(client, 'appendEntries');
   stream.on('data', () => undefined);
-  stream.write(Buffer.from(AppendEntriesRequest.encode(request).finish()));
+  stream.write(
+    Buffer.from(AppendEntriesRequest.encode({ pauseMessages: [], ...request }).finish()),
+  );
   return new Promise((resolve) => stream.once('error', resolve));
 }
 

@@ -71,7 +71,9 @@ function say(clusterId: string, term: number, kind: Kind): Promise<ServiceError>
   const stream = openStream(stranger, 'appendEntries');
   const ended = new Promise<ServiceError>((resolve) => stream.on('error', resolve));
   stream.on('data', () => undefined);
-  stream.write(Buffer.from(AppendEntriesRequest.encode(request).finish()));
+  stream.write(
+    Buffer.from(AppendEntriesRequest.encode({ pauseMessages: [], ...request }).finish()),
+  );
   return ended;
 }
 

@@ -223,12 +223,27 @@ describe('frames', () => {
   it('are the bytes the generated code writes, in both directions', () => {
     fc.assert(
       fc.property(anyFrame, (messages) => {
-        const frame = { hello: undefined, messages: messages.map(generated) };
+        const frame = { hello: undefined, messages: messages.map(generated), pauseMessages: [] };
         const bytes = hex(encodeFrame(messages));
         expect(bytes).toBe(hex(AppendEntriesRequest.encode(frame).finish()));
         expect(bytes).toBe(hex(AppendEntriesResponse.encode(frame).finish()));
       }),
     );
+  });
+
+  it('carry pause messages in a field that older releases skip', () => {
+    const head = { from: 1, to: 2, term: 0 };
+    const [notice, response] = [{ number: 7, ms: 3000, overrun: 2 ** 32 - 1 }, { number: 7 }];
+    const messages = [
+      { group: 0, message: { kind: 'pauseNotice', ...head, ...notice } },
+      { group: 0, message: { kind: 'pauseResponse', ...head, ...response } },
+    ];
+    const frame = encodeFrame(messages);
+    expect(decodeFrame(frame).messages).toEqual(messages);
+    expect(AppendEntriesRequest.decode(frame)).toMatchObject({
+      messages: [],
+      pauseMessages: [{ kind: { value: notice } }, { kind: { value: response } }],
+    });
   });
 
   it('round-trip', () => {
@@ -264,7 +279,9 @@ describe('frames', () => {
       roomBytes: 2 ** 40,
     };
     const bytes = encodeHelloFrame(hello);
-    expect(hex(bytes)).toBe(hex(AppendEntriesRequest.encode({ hello, messages: [] }).finish()));
+    expect(hex(bytes)).toBe(
+      hex(AppendEntriesRequest.encode({ hello, messages: [], pauseMessages: [] }).finish()),
+    );
     expect(decodeFrame(bytes).hello).toEqual(hello);
   });
 

@@ -36,7 +36,9 @@ function helloFrame(to: TestNode, change: object = {}): Buffer {
     roomBytes: 0,
     ...change,
   };
-  return Buffer.from(AppendEntriesRequest.encode({ hello, messages: [] }).finish());
+  return Buffer.from(
+    AppendEntriesRequest.encode({ hello, messages: [], pauseMessages: [] }).finish(),
+  );
 }
 
 describe('a stream is rejected when its hello', () => {
@@ -65,7 +67,7 @@ describe('a stream is rejected when its hello', () => {
   it('is missing', async () => {
     const node = await nodes.start(1);
     const empty = Buffer.from(
-      AppendEntriesRequest.encode({ hello: undefined, messages: [] }).finish(),
+      AppendEntriesRequest.encode({ hello: undefined, messages: [], pauseMessages: [] }).finish(),
     );
     const error = await endOfStream(node.port, [empty]);
     expect(error.code).toBe(status.INVALID_ARGUMENT);

@@ -82,7 +82,9 @@ const calls: Readonly<Record<string, (client: Client, ended: Ended) => void>> = 
     const stream = openStream(client, 'appendEntries');
     stream.on('data', () => ended(null));
     stream.once('error', ended);
-    stream.write(Buffer.from(AppendEntriesRequest.encode({ hello, messages: [] }).finish()));
+    stream.write(
+      Buffer.from(AppendEntriesRequest.encode({ hello, messages: [], pauseMessages: [] }).finish()),
+    );
   },
   forward: (client, ended) => {
     const stream = openStream(client, 'forward');

@@ -114,6 +114,8 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
       appliedIndex: 3,
     },
     goneNotice: {},
+    pauseNotice: { number: 1, ms: 100, overrun: 7 },
+    pauseResponse: { number: 1 },
     digestReport: { digest },
     digestVerdict: { digest, agreed: true },
     groupNotice: {
@@ -133,9 +135,10 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
   };
   const head = { group: 0, from: 77, to: 1, term: 3 };
   const messages = casesOf<GroupKind>(kinds).map((kind) => ({ ...head, kind }));
+  const isPause = ({ kind }: { kind: GroupKind }): boolean => kind.$case.startsWith('pause');
   return [
-    { hello, messages: [] },
-    { hello: undefined, messages },
+    { hello, messages: [], pauseMessages: [] },
+    { hello: undefined, messages, pauseMessages: messages.filter(isPause) },
   ];
 }
 

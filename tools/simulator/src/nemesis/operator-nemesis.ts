@@ -127,6 +127,7 @@ export class OperatorNemesis {
       valueBytesMax: undefined,
       requestBytesMax: undefined,
       replyBytesMax: undefined,
+      commandMsMax: undefined,
     };
     const isEmpty = Object.values(changes).every((value) => value === undefined);
     return { kind: 'changeSettings', changes: isEmpty ? { entriesMax: room } : changes };

@@ -33,6 +33,7 @@ export {
   type KeyName,
   type LargeKey,
   type SlowRequest,
+  type NodePause,
   type ListMembersRequest,
   type ListMembersResponse,
   type ReplicaPlace,

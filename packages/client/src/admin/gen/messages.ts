@@ -206,6 +206,11 @@ export interface GroupLeader {
   nodeId: string;
   /** Client address of the leader, host:port. */
   clientAddress: string;
+  /**
+   * Session streams only. If set, the message names no leader, but announces that a pause may delay
+   * all responses for this many ms. 0 ends the pause.
+   */
+  pauseMs?: number | undefined;
 }
 
 /**
@@ -330,6 +335,8 @@ export interface CacheSettings {
   requestBytesMax?: number | undefined;
   /** Maximum bytes of the reply and the changes of one command or transaction; otherwise as above. */
   replyBytesMax?: number | undefined;
+  /** Maximum time of one command, transaction or script, in ms. 0 means 3,000. */
+  commandMsMax?: number | undefined;
 }
 
 /** GetOverviewRequest selects the details of an overview. */
@@ -469,6 +476,8 @@ export interface Samples {
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
+  /** The latest pauses of the last hour, newest first. */
+  pauses: NodePause[];
 }
 
 /** HotKey estimates a key's use over about the last five seconds. */
@@ -506,6 +515,20 @@ export interface SlowRequest {
   ops: number;
   /** Its first key; absent if it has none, or if the caller may not read it. */
   key: KeyName | undefined;
+}
+
+/** NodePause is a time in which a node served nothing else, and which it announced to its peers. */
+export interface NodePause {
+  nodeId: string;
+  /** When it began, in ms since 1970. */
+  timeMs: number;
+  durationUs: number;
+  /** "command" for a long command; "apply" or "transfer" for a very large change or message. */
+  reason: string;
+  /** The name of the long command, or of the first command of its transaction. */
+  command: string;
+  /** The command reached a limit and was rolled back. */
+  failed: boolean;
 }
 
 export interface ListMembersRequest {
@@ -842,6 +865,8 @@ export interface SettingsChanges {
   requestBytesMax?: number | undefined;
   /** The limit on a command's reply and changes, as in CacheSettings; at most 268,435,456. */
   replyBytesMax?: number | undefined;
+  /** The time limit of a command, as in CacheSettings; at most 60,000. */
+  commandMsMax?: number | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */

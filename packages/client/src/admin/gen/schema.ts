@@ -50,6 +50,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":2,"name":"term","kind":"uint64"},
     {"number":3,"name":"nodeId","kind":"string"},
     {"number":4,"name":"clientAddress","kind":"string"},
+    {"number":5,"name":"pauseMs","kind":"uint32","isOptional":true},
   ],
   ArrivingSnapshot: [
     {"number":1,"name":"receivedBytes","kind":"uint64"},
@@ -94,6 +95,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":24,"name":"notifyKeyspaceEvents","kind":"uint32","isOptional":true},
     {"number":41,"name":"requestBytesMax","kind":"uint32","isOptional":true},
     {"number":42,"name":"replyBytesMax","kind":"uint32","isOptional":true},
+    {"number":43,"name":"commandMsMax","kind":"uint32","isOptional":true},
   ],
   GetOverviewRequest: [
     {"number":1,"name":"historySeconds","kind":"uint32"},
@@ -167,6 +169,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":2,"name":"largestKeys","kind":"message","message":"LargeKey","isRepeated":true},
     {"number":3,"name":"slowRequests","kind":"message","message":"SlowRequest","isRepeated":true},
     {"number":4,"name":"keysExamined","kind":"uint64"},
+    {"number":5,"name":"pauses","kind":"message","message":"NodePause","isRepeated":true},
   ],
   HotKey: [
     {"number":1,"name":"key","kind":"message","message":"KeyName","isOptional":true},
@@ -189,6 +192,14 @@ export const messageSchemas: MessageSchemas = {
     {"number":3,"name":"commands","kind":"string","isRepeated":true},
     {"number":4,"name":"ops","kind":"uint32"},
     {"number":5,"name":"key","kind":"message","message":"KeyName","isOptional":true},
+  ],
+  NodePause: [
+    {"number":1,"name":"nodeId","kind":"string"},
+    {"number":2,"name":"timeMs","kind":"uint64"},
+    {"number":3,"name":"durationUs","kind":"uint64"},
+    {"number":4,"name":"reason","kind":"string"},
+    {"number":5,"name":"command","kind":"string"},
+    {"number":6,"name":"failed","kind":"bool"},
   ],
   ListMembersRequest: [
   ],
@@ -340,6 +351,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":40,"name":"valueBytesMax","kind":"uint32","isOptional":true},
     {"number":41,"name":"requestBytesMax","kind":"uint32","isOptional":true},
     {"number":42,"name":"replyBytesMax","kind":"uint32","isOptional":true},
+    {"number":43,"name":"commandMsMax","kind":"uint32","isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},

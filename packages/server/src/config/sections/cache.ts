@@ -39,6 +39,12 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
     ...settingOption('replyBytesMax'),
     help: 'size limit of the reply and the changes of one command or transaction; as max_request_bytes',
   },
+  'cache.max_command_ms': {
+    ...settingOption('commandMsMax'),
+    help:
+      'time limit of one command, transaction or script, from 100 to 60000; its node serves ' +
+      'nothing else meanwhile; 0: 3000',
+  },
   'cache.eviction': {
     ...settingOption('eviction'),
     flag: { name: '--eviction', argument: 'POLICY' },

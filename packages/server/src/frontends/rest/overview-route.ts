@@ -105,6 +105,15 @@ const point = record('ActivityPoint', {
   bytes: integer('Accounted bytes on the fullest node.'),
 });
 
+const pause = {
+  node_id: text(),
+  time_ms: integer(),
+  duration_us: integer(),
+  reason: text('`command`, `apply` or `transfer`.'),
+  command: text('The name of the long command, if the reason is one.'),
+  failed: flag('The command reached a limit and was rolled back.'),
+};
+
 const slowRequest = {
   time_ms: integer(),
   duration_us: integer(),
@@ -119,6 +128,7 @@ const samples = record('Samples', {
   ),
   largest_keys: list(record('LargeKey', { key, type: text(), bytes: integer() })),
   slow_requests: list(record('SlowRequest', slowRequest, 'key')),
+  pauses: list(record('NodePause', pause), 'The latest pauses of the last hour, newest first.'),
   keys_examined: integer('How many keys the search for the largest has covered.'),
 });
 

@@ -1,17 +1,12 @@
 /** The node's most recent announced pauses. */
 import { commandNamed } from '@cashe/commands';
 import type { Pause } from '@cashe/host';
+import type { NodePause } from '@cashe/proto';
 
 const PAUSES_MAX = 20;
 const KEPT_MS = 3_600_000;
 
-interface RecentPause {
-  readonly timeMs: number;
-  readonly durationUs: number;
-  readonly reason: string;
-  readonly command: string;
-  readonly failed: boolean;
-}
+type RecentPause = Omit<NodePause, 'nodeId'>;
 
 export class RecentPauses {
   /** Newest first. */

@@ -105,6 +105,7 @@ export interface SettingsChanges {
   valueBytesMax?: number | undefined;
   requestBytesMax?: number | undefined;
   replyBytesMax?: number | undefined;
+  commandMsMax?: number | undefined;
 }
 
 function createBaseAccessGrant(): AccessGrant {
@@ -426,6 +427,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     valueBytesMax: undefined,
     requestBytesMax: undefined,
     replyBytesMax: undefined,
+    commandMsMax: undefined,
   };
 }
 
@@ -493,6 +495,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.replyBytesMax !== undefined) {
       writer.uint32(336).uint32(message.replyBytesMax);
+    }
+    if (message.commandMsMax !== undefined) {
+      writer.uint32(344).uint32(message.commandMsMax);
     }
     return writer;
   },
@@ -676,6 +681,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             }
 
             message.replyBytesMax = reader.uint32();
+            continue;
+          }
+          case 43: {
+            if (tag !== 344) {
+              break;
+            }
+
+            message.commandMsMax = reader.uint32();
             continue;
           }
         }

@@ -569,7 +569,11 @@ export interface CacheSettings {
     | number
     | undefined;
   /** Maximum bytes of the reply and the changes of one command or transaction; otherwise as above. */
-  replyBytesMax?: number | undefined;
+  replyBytesMax?:
+    | number
+    | undefined;
+  /** Maximum time of one command, transaction or script, in ms. 0 means 3,000. */
+  commandMsMax?: number | undefined;
 }
 
 /** GroupStatus describes one replica. */
@@ -1176,7 +1180,11 @@ export interface SettingsChanges {
     | number
     | undefined;
   /** The limit on a command's reply and changes, as in CacheSettings; at most 268,435,456. */
-  replyBytesMax?: number | undefined;
+  replyBytesMax?:
+    | number
+    | undefined;
+  /** The time limit of a command, as in CacheSettings; at most 60,000. */
+  commandMsMax?: number | undefined;
 }
 
 export interface GetSettingsRequest {
@@ -1376,6 +1384,22 @@ export interface Samples {
   slowRequests: SlowRequest[];
   /** How many keys the search for the largest has covered. */
   keysExamined: number;
+  /** The latest pauses of the last hour, newest first. */
+  pauses: NodePause[];
+}
+
+/** NodePause is a time in which a node served nothing else, and which it announced to its peers. */
+export interface NodePause {
+  nodeId: string;
+  /** When it began, in ms since 1970. */
+  timeMs: number;
+  durationUs: number;
+  /** "command" for a long command; "apply" or "transfer" for a very large change or message. */
+  reason: string;
+  /** The name of the long command, or of the first command of its transaction. */
+  command: string;
+  /** The command reached a limit and was rolled back. */
+  failed: boolean;
 }
 
 /** KeyName names a key of any database. */
@@ -1844,6 +1868,7 @@ function createBaseCacheSettings(): CacheSettings {
     notifyKeyspaceEvents: undefined,
     requestBytesMax: undefined,
     replyBytesMax: undefined,
+    commandMsMax: undefined,
   };
 }
 
@@ -1896,6 +1921,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.replyBytesMax !== undefined) {
       writer.uint32(336).uint32(message.replyBytesMax);
+    }
+    if (message.commandMsMax !== undefined) {
+      writer.uint32(344).uint32(message.commandMsMax);
     }
     return writer;
   },
@@ -2041,6 +2069,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.replyBytesMax = reader.uint32();
             continue;
           }
+          case 43: {
+            if (tag !== 344) {
+              break;
+            }
+
+            message.commandMsMax = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2127,6 +2163,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.reply_bytes_max)
         ? globalThis.Number(object.reply_bytes_max)
         : undefined,
+      commandMsMax: isSet(object.commandMsMax)
+        ? globalThis.Number(object.commandMsMax)
+        : isSet(object.command_ms_max)
+        ? globalThis.Number(object.command_ms_max)
+        : undefined,
     };
   },
 
@@ -2180,6 +2221,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.replyBytesMax !== undefined) {
       obj.replyBytesMax = Math.round(message.replyBytesMax);
     }
+    if (message.commandMsMax !== undefined) {
+      obj.commandMsMax = Math.round(message.commandMsMax);
+    }
     return obj;
   },
 
@@ -2204,6 +2248,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.notifyKeyspaceEvents = object.notifyKeyspaceEvents ?? undefined;
     message.requestBytesMax = object.requestBytesMax ?? undefined;
     message.replyBytesMax = object.replyBytesMax ?? undefined;
+    message.commandMsMax = object.commandMsMax ?? undefined;
     return message;
   },
 };
@@ -7076,6 +7121,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     valueBytesMax: undefined,
     requestBytesMax: undefined,
     replyBytesMax: undefined,
+    commandMsMax: undefined,
   };
 }
 
@@ -7143,6 +7189,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.replyBytesMax !== undefined) {
       writer.uint32(336).uint32(message.replyBytesMax);
+    }
+    if (message.commandMsMax !== undefined) {
+      writer.uint32(344).uint32(message.commandMsMax);
     }
     return writer;
   },
@@ -7328,6 +7377,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.replyBytesMax = reader.uint32();
             continue;
           }
+          case 43: {
+            if (tag !== 344) {
+              break;
+            }
+
+            message.commandMsMax = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7439,6 +7496,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.reply_bytes_max)
         ? globalThis.Number(object.reply_bytes_max)
         : undefined,
+      commandMsMax: isSet(object.commandMsMax)
+        ? globalThis.Number(object.commandMsMax)
+        : isSet(object.command_ms_max)
+        ? globalThis.Number(object.command_ms_max)
+        : undefined,
     };
   },
 
@@ -7507,6 +7569,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.replyBytesMax !== undefined) {
       obj.replyBytesMax = Math.round(message.replyBytesMax);
     }
+    if (message.commandMsMax !== undefined) {
+      obj.commandMsMax = Math.round(message.commandMsMax);
+    }
     return obj;
   },
 
@@ -7536,6 +7601,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.valueBytesMax = object.valueBytesMax ?? undefined;
     message.requestBytesMax = object.requestBytesMax ?? undefined;
     message.replyBytesMax = object.replyBytesMax ?? undefined;
+    message.commandMsMax = object.commandMsMax ?? undefined;
     return message;
   },
 };
@@ -9431,7 +9497,7 @@ export const ActivityPoint: MessageFns<ActivityPoint> = {
 };
 
 function createBaseSamples(): Samples {
-  return { hotKeys: [], largestKeys: [], slowRequests: [], keysExamined: 0 };
+  return { hotKeys: [], largestKeys: [], slowRequests: [], keysExamined: 0, pauses: [] };
 }
 
 export const Samples: MessageFns<Samples> = {
@@ -9447,6 +9513,9 @@ export const Samples: MessageFns<Samples> = {
     }
     if (message.keysExamined !== 0) {
       writer.uint32(32).uint64(message.keysExamined);
+    }
+    for (const v of message.pauses) {
+      NodePause.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -9496,6 +9565,14 @@ export const Samples: MessageFns<Samples> = {
             message.keysExamined = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.pauses.push(NodePause.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -9530,6 +9607,9 @@ export const Samples: MessageFns<Samples> = {
         : isSet(object.keys_examined)
         ? globalThis.Number(object.keys_examined)
         : 0,
+      pauses: globalThis.Array.isArray(object?.pauses)
+        ? object.pauses.map((e: any) => NodePause.fromJSON(e))
+        : [],
     };
   },
 
@@ -9547,6 +9627,9 @@ export const Samples: MessageFns<Samples> = {
     if (message.keysExamined !== 0) {
       obj.keysExamined = Math.round(message.keysExamined);
     }
+    if (message.pauses?.length) {
+      obj.pauses = message.pauses.map((e) => NodePause.toJSON(e));
+    }
     return obj;
   },
 
@@ -9559,6 +9642,168 @@ export const Samples: MessageFns<Samples> = {
     message.largestKeys = object.largestKeys?.map((e) => LargeKey.fromPartial(e)) || [];
     message.slowRequests = object.slowRequests?.map((e) => SlowRequest.fromPartial(e)) || [];
     message.keysExamined = object.keysExamined ?? 0;
+    message.pauses = object.pauses?.map((e) => NodePause.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseNodePause(): NodePause {
+  return { nodeId: "", timeMs: 0, durationUs: 0, reason: "", command: "", failed: false };
+}
+
+export const NodePause: MessageFns<NodePause> = {
+  encode(message: NodePause, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(16).uint64(message.timeMs);
+    }
+    if (message.durationUs !== 0) {
+      writer.uint32(24).uint64(message.durationUs);
+    }
+    if (message.reason !== "") {
+      writer.uint32(34).string(message.reason);
+    }
+    if (message.command !== "") {
+      writer.uint32(42).string(message.command);
+    }
+    if (message.failed !== false) {
+      writer.uint32(48).bool(message.failed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodePause {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodePause();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.timeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.durationUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.command = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.failed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): NodePause {
+    return {
+      nodeId: isSet(object.nodeId)
+        ? globalThis.String(object.nodeId)
+        : isSet(object.node_id)
+        ? globalThis.String(object.node_id)
+        : "",
+      timeMs: isSet(object.timeMs)
+        ? globalThis.Number(object.timeMs)
+        : isSet(object.time_ms)
+        ? globalThis.Number(object.time_ms)
+        : 0,
+      durationUs: isSet(object.durationUs)
+        ? globalThis.Number(object.durationUs)
+        : isSet(object.duration_us)
+        ? globalThis.Number(object.duration_us)
+        : 0,
+      reason: isSet(object.reason) ? globalThis.String(object.reason) : "",
+      command: isSet(object.command) ? globalThis.String(object.command) : "",
+      failed: isSet(object.failed) ? globalThis.Boolean(object.failed) : false,
+    };
+  },
+
+  toJSON(message: NodePause): unknown {
+    const obj: any = {};
+    if (message.nodeId !== "") {
+      obj.nodeId = message.nodeId;
+    }
+    if (message.timeMs !== 0) {
+      obj.timeMs = Math.round(message.timeMs);
+    }
+    if (message.durationUs !== 0) {
+      obj.durationUs = Math.round(message.durationUs);
+    }
+    if (message.reason !== "") {
+      obj.reason = message.reason;
+    }
+    if (message.command !== "") {
+      obj.command = message.command;
+    }
+    if (message.failed !== false) {
+      obj.failed = message.failed;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<NodePause>): NodePause {
+    return NodePause.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodePause>): NodePause {
+    const message = createBaseNodePause();
+    message.nodeId = object.nodeId ?? "";
+    message.timeMs = object.timeMs ?? 0;
+    message.durationUs = object.durationUs ?? 0;
+    message.reason = object.reason ?? "";
+    message.command = object.command ?? "";
+    message.failed = object.failed ?? false;
     return message;
   },
 };

@@ -1716,6 +1716,11 @@ export interface GroupLeader {
   nodeId: string;
   /** Client address of the leader, host:port. */
   clientAddress: string;
+  /**
+   * Session streams only. If set, the message names no leader, but announces that a pause may delay
+   * all responses for this many ms. 0 ends the pause.
+   */
+  pauseMs?: number | undefined;
 }
 
 function createBaseGetRequest(): GetRequest {
@@ -12040,7 +12045,7 @@ export const SessionAnswer: MessageFns<SessionAnswer> = {
 };
 
 function createBaseGroupLeader(): GroupLeader {
-  return { group: 0, term: 0, nodeId: "", clientAddress: "" };
+  return { group: 0, term: 0, nodeId: "", clientAddress: "", pauseMs: undefined };
 }
 
 export const GroupLeader: MessageFns<GroupLeader> = {
@@ -12056,6 +12061,9 @@ export const GroupLeader: MessageFns<GroupLeader> = {
     }
     if (message.clientAddress !== "") {
       writer.uint32(34).string(message.clientAddress);
+    }
+    if (message.pauseMs !== undefined) {
+      writer.uint32(40).uint32(message.pauseMs);
     }
     return writer;
   },
@@ -12105,6 +12113,14 @@ export const GroupLeader: MessageFns<GroupLeader> = {
             message.clientAddress = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.pauseMs = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -12131,6 +12147,11 @@ export const GroupLeader: MessageFns<GroupLeader> = {
         : isSet(object.client_address)
         ? globalThis.String(object.client_address)
         : "",
+      pauseMs: isSet(object.pauseMs)
+        ? globalThis.Number(object.pauseMs)
+        : isSet(object.pause_ms)
+        ? globalThis.Number(object.pause_ms)
+        : undefined,
     };
   },
 
@@ -12148,6 +12169,9 @@ export const GroupLeader: MessageFns<GroupLeader> = {
     if (message.clientAddress !== "") {
       obj.clientAddress = message.clientAddress;
     }
+    if (message.pauseMs !== undefined) {
+      obj.pauseMs = Math.round(message.pauseMs);
+    }
     return obj;
   },
 
@@ -12160,6 +12184,7 @@ export const GroupLeader: MessageFns<GroupLeader> = {
     message.term = object.term ?? 0;
     message.nodeId = object.nodeId ?? "";
     message.clientAddress = object.clientAddress ?? "";
+    message.pauseMs = object.pauseMs ?? undefined;
     return message;
   },
 };

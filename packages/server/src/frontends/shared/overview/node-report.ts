@@ -23,7 +23,7 @@ export function nodeReport(
   request: GetOverviewRequest,
 ): NodeReport {
   const { activity, calls, version } = sources;
-  const { groups, uptimeMs } = calls.status();
+  const { groups, nodeId, uptimeMs } = calls.status();
   return {
     version,
     uptimeMs,
@@ -40,11 +40,15 @@ export function nodeReport(
       bytes: stats.bytes,
     })),
     history: activity.history.slice(-Math.max(1, request.historySeconds)),
-    samples: request.samples ? samplesOf(activity, sources.readableBy(origin)) : undefined,
+    samples: request.samples ? samplesOf(nodeId, activity, sources.readableBy(origin)) : undefined,
   };
 }
 
-function samplesOf(activity: Activity, mayRead: (key: Bytes) => boolean): NodeReport['samples'] {
+function samplesOf(
+  nodeId: string,
+  activity: Activity,
+  mayRead: (key: Bytes) => boolean,
+): NodeReport['samples'] {
   const isVisible = ({ key }: { readonly key: Bytes }): boolean => mayRead(keyOfStored(key));
   const largest = activity.largestKeys();
   return {
@@ -61,6 +65,7 @@ function samplesOf(activity: Activity, mayRead: (key: Bytes) => boolean): NodeRe
       .slice(0, LISTED_MAX)
       .map(({ key, type, bytes }) => ({ key: nameOf(key), type, bytes })),
     keysExamined: largest.examinedCount,
+    pauses: activity.traffic.pauses.all(Date.now()).map((pause) => ({ nodeId, ...pause })),
     slowRequests: activity.traffic.slowBatches
       .all()
       .slice(0, LISTED_MAX)

@@ -11,6 +11,8 @@ import { summarize } from './summary.js';
 
 /** How long the overview waits for a member's report, and for the leader's list of moves. */
 const REPORT_MS = 1_500;
+const PAUSED_REPORT_MS = 2_500;
+const CHECK_MS = 100;
 const MOVES_MS = 500;
 
 export class Overview {
@@ -69,10 +71,16 @@ export class Overview {
   ): Promise<NodeReport | undefined> {
     return new Promise((resolve) => {
       let cancel = (): void => undefined;
-      const timer = setTimeout(() => {
+      const { calls } = this.#sources;
+      const deadlineMs = performance.now() + REPORT_MS;
+      // A node in an announced pause is not reported as unresponsive, unless the pause is very long.
+      const timer = setInterval(() => {
+        const lateMs = performance.now() - deadlineMs;
+        if (calls.deadlineClockMs() < deadlineMs && lateMs < PAUSED_REPORT_MS) return;
+        clearInterval(timer);
         cancel();
         resolve(undefined);
-      }, REPORT_MS);
+      }, CHECK_MS);
       this.#relay(nodeId, { $case: 'report', value }, origin, {
         write: (response, written) => {
           if (response.$case === 'report') resolve(response.value);
@@ -80,7 +88,7 @@ export class Overview {
         },
         unsupported: () => outdated.add(nodeId),
         end: () => {
-          clearTimeout(timer);
+          clearInterval(timer);
           resolve(undefined);
         },
         onClosed: (listener) => {

@@ -191,6 +191,10 @@ function samplesOf(reports: readonly NodeReport[]): Samples | undefined {
     hotKeys: top([...hot.values()], (key) => key.readsPerMinute + key.writesPerMinute),
     largestKeys: top(largest, ({ bytes }) => bytes),
     slowRequests: top(slow, ({ durationUs }) => durationUs),
+    pauses: top(
+      all.flatMap(({ pauses }) => pauses),
+      ({ timeMs }) => timeMs,
+    ),
     keysExamined: sum(all, ({ keysExamined }) => keysExamined),
   };
 }

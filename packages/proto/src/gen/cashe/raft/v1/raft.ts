@@ -167,6 +167,8 @@ export interface AppendEntriesRequest {
     | undefined;
   /** Heartbeats first, then replication. */
   messages: GroupMessage[];
+  /** Pause notices and their responses. They have a field of their own, which older releases skip. */
+  pauseMessages: GroupMessage[];
 }
 
 /** AppendEntriesResponse holds the responses that one loop iteration sends to one peer. */
@@ -177,6 +179,8 @@ export interface AppendEntriesResponse {
     | undefined;
   /** Raft responses and notifications. */
   messages: GroupMessage[];
+  /** Pause notices and their responses. They have a field of their own, which older releases skip. */
+  pauseMessages: GroupMessage[];
 }
 
 /** GroupMessage is one Raft message. */
@@ -211,7 +215,26 @@ export interface GroupMessage {
     /** A follower asks for a read index. Sent only to a leader that set `serves_read_index`. */
     { $case: "readIndexRequest"; value: ReadIndexRequest }
     | { $case: "readIndexResponse"; value: ReadIndexResponse }
+    | //
+    /** Sent between replicas of group 0, without a term, and only in pause_messages. */
+    { $case: "pauseNotice"; value: PauseNotice }
+    | { $case: "pauseResponse"; value: PauseResponse }
     | undefined;
+}
+
+/** PauseNotice asks the receiver not to count the silence of the sender's node as a failure. */
+export interface PauseNotice {
+  /** Counts the sender's pauses. */
+  number: number;
+  /** The longest time for which the node will be silent; 0 ends the pause. */
+  ms: number;
+  /** A hash of the command that reached the time limit in the sender's last pause, or 0. */
+  overrun: number;
+}
+
+export interface PauseResponse {
+  /** Copied from the notice. */
+  number: number;
 }
 
 /** Entry is one log entry. Its index follows from its position in the message. */
@@ -1205,7 +1228,7 @@ export const PeerHello: MessageFns<PeerHello> = {
 };
 
 function createBaseAppendEntriesRequest(): AppendEntriesRequest {
-  return { hello: undefined, messages: [] };
+  return { hello: undefined, messages: [], pauseMessages: [] };
 }
 
 export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
@@ -1215,6 +1238,9 @@ export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
     }
     for (const v of message.messages) {
       GroupMessage.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.pauseMessages) {
+      GroupMessage.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -1248,6 +1274,14 @@ export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
             message.messages.push(GroupMessage.decode(reader, reader.uint32()));
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.pauseMessages.push(GroupMessage.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1266,6 +1300,11 @@ export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
       messages: globalThis.Array.isArray(object?.messages)
         ? object.messages.map((e: any) => GroupMessage.fromJSON(e))
         : [],
+      pauseMessages: globalThis.Array.isArray(object?.pauseMessages)
+        ? object.pauseMessages.map((e: any) => GroupMessage.fromJSON(e))
+        : globalThis.Array.isArray(object?.pause_messages)
+        ? object.pause_messages.map((e: any) => GroupMessage.fromJSON(e))
+        : [],
     };
   },
 
@@ -1276,6 +1315,9 @@ export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
     }
     if (message.messages?.length) {
       obj.messages = message.messages.map((e) => GroupMessage.toJSON(e));
+    }
+    if (message.pauseMessages?.length) {
+      obj.pauseMessages = message.pauseMessages.map((e) => GroupMessage.toJSON(e));
     }
     return obj;
   },
@@ -1289,12 +1331,13 @@ export const AppendEntriesRequest: MessageFns<AppendEntriesRequest> = {
       ? PeerHello.fromPartial(object.hello)
       : undefined;
     message.messages = object.messages?.map((e) => GroupMessage.fromPartial(e)) || [];
+    message.pauseMessages = object.pauseMessages?.map((e) => GroupMessage.fromPartial(e)) || [];
     return message;
   },
 };
 
 function createBaseAppendEntriesResponse(): AppendEntriesResponse {
-  return { hello: undefined, messages: [] };
+  return { hello: undefined, messages: [], pauseMessages: [] };
 }
 
 export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
@@ -1304,6 +1347,9 @@ export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
     }
     for (const v of message.messages) {
       GroupMessage.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.pauseMessages) {
+      GroupMessage.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -1337,6 +1383,14 @@ export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
             message.messages.push(GroupMessage.decode(reader, reader.uint32()));
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.pauseMessages.push(GroupMessage.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1355,6 +1409,11 @@ export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
       messages: globalThis.Array.isArray(object?.messages)
         ? object.messages.map((e: any) => GroupMessage.fromJSON(e))
         : [],
+      pauseMessages: globalThis.Array.isArray(object?.pauseMessages)
+        ? object.pauseMessages.map((e: any) => GroupMessage.fromJSON(e))
+        : globalThis.Array.isArray(object?.pause_messages)
+        ? object.pause_messages.map((e: any) => GroupMessage.fromJSON(e))
+        : [],
     };
   },
 
@@ -1365,6 +1424,9 @@ export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
     }
     if (message.messages?.length) {
       obj.messages = message.messages.map((e) => GroupMessage.toJSON(e));
+    }
+    if (message.pauseMessages?.length) {
+      obj.pauseMessages = message.pauseMessages.map((e) => GroupMessage.toJSON(e));
     }
     return obj;
   },
@@ -1378,6 +1440,7 @@ export const AppendEntriesResponse: MessageFns<AppendEntriesResponse> = {
       ? PeerHello.fromPartial(object.hello)
       : undefined;
     message.messages = object.messages?.map((e) => GroupMessage.fromPartial(e)) || [];
+    message.pauseMessages = object.pauseMessages?.map((e) => GroupMessage.fromPartial(e)) || [];
     return message;
   },
 };
@@ -1430,6 +1493,12 @@ export const GroupMessage: MessageFns<GroupMessage> = {
         break;
       case "readIndexResponse":
         ReadIndexResponse.encode(message.kind.value, writer.uint32(122).fork()).join();
+        break;
+      case "pauseNotice":
+        PauseNotice.encode(message.kind.value, writer.uint32(162).fork()).join();
+        break;
+      case "pauseResponse":
+        PauseResponse.encode(message.kind.value, writer.uint32(170).fork()).join();
         break;
     }
     return writer;
@@ -1560,6 +1629,22 @@ export const GroupMessage: MessageFns<GroupMessage> = {
             message.kind = { $case: "readIndexResponse", value: ReadIndexResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.kind = { $case: "pauseNotice", value: PauseNotice.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.kind = { $case: "pauseResponse", value: PauseResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1618,6 +1703,14 @@ export const GroupMessage: MessageFns<GroupMessage> = {
         ? { $case: "readIndexResponse", value: ReadIndexResponse.fromJSON(object.readIndexResponse) }
         : isSet(object.read_index_response)
         ? { $case: "readIndexResponse", value: ReadIndexResponse.fromJSON(object.read_index_response) }
+        : isSet(object.pauseNotice)
+        ? { $case: "pauseNotice", value: PauseNotice.fromJSON(object.pauseNotice) }
+        : isSet(object.pause_notice)
+        ? { $case: "pauseNotice", value: PauseNotice.fromJSON(object.pause_notice) }
+        : isSet(object.pauseResponse)
+        ? { $case: "pauseResponse", value: PauseResponse.fromJSON(object.pauseResponse) }
+        : isSet(object.pause_response)
+        ? { $case: "pauseResponse", value: PauseResponse.fromJSON(object.pause_response) }
         : undefined,
     };
   },
@@ -1656,6 +1749,10 @@ export const GroupMessage: MessageFns<GroupMessage> = {
       obj.readIndexRequest = ReadIndexRequest.toJSON(message.kind.value);
     } else if (message.kind?.$case === "readIndexResponse") {
       obj.readIndexResponse = ReadIndexResponse.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "pauseNotice") {
+      obj.pauseNotice = PauseNotice.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "pauseResponse") {
+      obj.pauseResponse = PauseResponse.toJSON(message.kind.value);
     }
     return obj;
   },
@@ -1730,7 +1827,187 @@ export const GroupMessage: MessageFns<GroupMessage> = {
         }
         break;
       }
+      case "pauseNotice": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "pauseNotice", value: PauseNotice.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "pauseResponse": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "pauseResponse", value: PauseResponse.fromPartial(object.kind.value) };
+        }
+        break;
+      }
     }
+    return message;
+  },
+};
+
+function createBasePauseNotice(): PauseNotice {
+  return { number: 0, ms: 0, overrun: 0 };
+}
+
+export const PauseNotice: MessageFns<PauseNotice> = {
+  encode(message: PauseNotice, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.ms !== 0) {
+      writer.uint32(16).uint64(message.ms);
+    }
+    if (message.overrun !== 0) {
+      writer.uint32(24).uint32(message.overrun);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseNotice {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseNotice();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ms = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.overrun = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PauseNotice {
+    return {
+      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
+      ms: isSet(object.ms) ? globalThis.Number(object.ms) : 0,
+      overrun: isSet(object.overrun) ? globalThis.Number(object.overrun) : 0,
+    };
+  },
+
+  toJSON(message: PauseNotice): unknown {
+    const obj: any = {};
+    if (message.number !== 0) {
+      obj.number = Math.round(message.number);
+    }
+    if (message.ms !== 0) {
+      obj.ms = Math.round(message.ms);
+    }
+    if (message.overrun !== 0) {
+      obj.overrun = Math.round(message.overrun);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PauseNotice>): PauseNotice {
+    return PauseNotice.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PauseNotice>): PauseNotice {
+    const message = createBasePauseNotice();
+    message.number = object.number ?? 0;
+    message.ms = object.ms ?? 0;
+    message.overrun = object.overrun ?? 0;
+    return message;
+  },
+};
+
+function createBasePauseResponse(): PauseResponse {
+  return { number: 0 };
+}
+
+export const PauseResponse: MessageFns<PauseResponse> = {
+  encode(message: PauseResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PauseResponse {
+    return { number: isSet(object.number) ? globalThis.Number(object.number) : 0 };
+  },
+
+  toJSON(message: PauseResponse): unknown {
+    const obj: any = {};
+    if (message.number !== 0) {
+      obj.number = Math.round(message.number);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PauseResponse>): PauseResponse {
+    return PauseResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PauseResponse>): PauseResponse {
+    const message = createBasePauseResponse();
+    message.number = object.number ?? 0;
     return message;
   },
 };
