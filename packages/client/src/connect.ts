@@ -5,6 +5,7 @@ import { CasheError, type CasheErrorCode, type Core, createCore } from './core/i
 import { realTimers } from './core/real-timers.js';
 import { endpointsFrom } from './options/cluster-file.js';
 import { connectOptionsOf, coreOptionsOf } from './options/connect-options.js';
+import { ignoredVariableHint } from './options/connection-url.js';
 import { invalid } from './options/known-options.js';
 import type { ConnectOptions } from './options/options.js';
 import { NodeRandom, nodeClock, nodeScheduler } from './platform/node-ports.js';
@@ -57,11 +58,12 @@ export async function connect(
     },
     coreOptions,
   );
+  const hint = ignoredVariableHint(endpoints, process.env);
   // The commands load while the connection opens. Loading them on first use would let a later call
   // overtake the first command.
   const [{ createCommands }] = await Promise.all([
     import('./commands/commands.js'),
-    options.lazy || firstNode(core, options.connectTimeoutMs ?? timeoutMsDefault),
+    options.lazy || firstNode(core, options.connectTimeoutMs ?? timeoutMsDefault, hint),
   ]);
   return new Cashe(core, {
     values: options.values ?? 'string',
@@ -90,12 +92,12 @@ export async function endpointsOf({ endpoints = [], config }: ConnectOptions): P
   if (all.length === 0) throw invalid('connect needs endpoints or a config file');
   const unreadable = all.find((one) => endpointOf(one) === undefined);
   if (unreadable === undefined) return [...new Set(all)];
-  const hint = /^cashes?:\/\//i.test(unreadable) ? '; pass a URL as the first argument' : '';
+  const hint = /^\w+:\/\//.test(unreadable) ? '; pass a cashe:// URL as the first argument' : '';
   const shown = quoted(redactAddress(unreadable));
   throw invalid(`${shown} is not a valid endpoint: use host:port, such as localhost:3000${hint}`);
 }
 
-function firstNode(core: Core, timeoutMs: number): Promise<void> {
+function firstNode(core: Core, timeoutMs: number, hint: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (code: CasheErrorCode, message: string): void => {
       settle();
@@ -105,7 +107,7 @@ function firstNode(core: Core, timeoutMs: number): Promise<void> {
       const failure = core.lastFailure();
       const code = failure?.code === 'CLUSTER_MISMATCH' ? failure.code : 'UNAVAILABLE';
       const reason = failure === undefined ? '' : ` (${failure.message})`;
-      fail(code, `no node responded within ${timeoutMs} ms${reason}`);
+      fail(code, `no node responded within ${timeoutMs} ms${reason}${hint}`);
     };
     const cancelTimer = realTimers.after(timeoutMs, expire, true);
     // Fail immediately if the nodes reject the credentials, since retrying cannot help.

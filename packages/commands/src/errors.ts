@@ -38,6 +38,6 @@ export function unknownCommand(args: readonly Bytes[]): Bytes {
     quoted += `'${args[at]!.slice(0, QUOTED_BYTES_MAX - quoted.length)}' `;
   }
   const name = (args[0] ?? '').slice(0, QUOTED_BYTES_MAX);
-  const pointer = '(docs/redis.md lists the commands that Cashe supports)';
+  const pointer = '(COMMAND LIST on the Redis port shows what Cashe supports)';
   return `ERR unknown command '${name}', with args beginning with: ${quoted}${pointer}`;
 }

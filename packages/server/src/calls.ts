@@ -5,6 +5,7 @@
  */
 
 export { ConfigError } from './config/errors.js';
+export { redisFlagHint } from './config/redis-directives.js';
 export { describeFailure } from './failure.js';
 export { formatAddress, parseAddress } from './net/address.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './net/errors.js';

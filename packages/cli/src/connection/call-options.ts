@@ -94,7 +94,8 @@ export function callOptions<T extends object>(
 
 type Target = ReturnType<typeof parseConnectionUrl>;
 
-const urlPattern = /^cashes?:\/\//i;
+/** Includes Redis URLs, because the URL parser explains what is wrong with them. */
+const urlPattern = /^(cashe|redis|valkey)s?:\/\//i;
 
 function targetOf(word: string): Target {
   if (urlPattern.test(word)) return urlTarget(word, '--endpoint');

@@ -1,6 +1,8 @@
 /** Adapts the SDK's admin client to the commands: one node per client, errors with exit codes. */
+
 import { CasheError } from '@cashe/client';
 import { type AdminConnection, connectAdmin, RpcError } from '@cashe/client/admin';
+import { ignoredVariableHint } from '@cashe/client/url';
 import { type AccessPolicy, printable, type Settings, type SettingsChanges } from '@cashe/codec';
 import type {
   BackupResponse,
@@ -159,7 +161,7 @@ async function waitForConnection(
     if (!(error instanceof CasheError && error.cause instanceof RpcError)) throw error;
     const reason = plainReason(error.cause.message);
     const problem = tlsHint(reason) ? reason : `no connection within ${timeoutMs} ms: ${reason}`;
-    const message = `${endpoint}: ${withTlsHint(problem)}`;
+    const message = `${endpoint}: ${withTlsHint(problem)}${ignoredVariableHint([endpoint], process.env)}`;
     throw new CommandError(exitCodes.unavailable, message, { cause: error });
   }
 }

@@ -85,7 +85,7 @@ export function addServe(program: Command, actions: Actions, finish: Finish): vo
     .allowExcessArguments();
   addConfigFlags(serve);
   serve.action(async (options: { config?: string }) => {
-    rejectUnknownCommand(program, serve);
+    await rejectUnknownCommand(program, serve);
     await finish(actions.serve(flagSource(serve), options.config));
   });
 }
@@ -94,10 +94,14 @@ export function addServe(program: Command, actions: Actions, finish: Finish): vo
  * `serve` is the default command, so a typo such as `cashe sett k v` arrives as its arguments. This
  * reports it as an unknown command.
  */
-function rejectUnknownCommand(program: Command, serve: Command): void {
+async function rejectUnknownCommand(program: Command, serve: Command): Promise<void> {
   const [word] = serve.args;
   if (word === undefined) return;
+  const { commandNamed } = await import('@cashe/commands');
   const names = program.commands.map((command) => command.name());
-  const hint = didYouMean(word, names) || `; commands: ${names.join(', ')}`;
+  const hint =
+    commandNamed(word) === undefined
+      ? didYouMean(word, names) || `; commands: ${names.join(', ')}`
+      : `; to run this Redis command, use cashe exec ${word.toUpperCase()}`;
   throw new CommandError(exitCodes.usage, `unknown command ${JSON.stringify(word)}${hint}`);
 }

@@ -1,7 +1,7 @@
 /** Builds the command tree, runs a command line, and reports any error as one line. */
 
 import { didYouMean } from '@cashe/codec';
-import { ConfigError } from '@cashe/server/calls';
+import { ConfigError, redisFlagHint } from '@cashe/server/calls';
 import { Command, CommanderError } from 'commander';
 import type { Io } from '../io/io.js';
 import type { Actions } from './actions.js';
@@ -122,7 +122,9 @@ function reportError(error: unknown, program: Command, argv: readonly string[], 
 function flagHint(text: string, program: Command, argv: readonly string[]): string {
   const flag = /^unknown option '([^'=]+)/.exec(text)?.[1];
   if (flag === undefined) return '';
-  const known = calledCommand(program, argv).options.filter((option) => !option.hidden);
+  const called = calledCommand(program, argv);
+  if (called.name() === 'serve' && redisFlagHint(flag) !== '') return redisFlagHint(flag);
+  const known = called.options.filter((option) => !option.hidden);
   return didYouMean(
     flag,
     known.map((option) => option.long ?? ''),
@@ -133,7 +135,7 @@ function flagHint(text: string, program: Command, argv: readonly string[]): stri
 function calledCommand(program: Command, argv: readonly string[]): Command {
   let called = program;
   for (const word of argv) {
-    const next = called.commands.find((one) => one.name() === word);
+    const next = called.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
     if (next === undefined) break;
     called = next;
   }

@@ -7,6 +7,17 @@ import { invalid } from './known-options.js';
 const DEFAULT_PORT = 3000;
 export const LOCAL_URL: string = `cashe://localhost:${DEFAULT_PORT}`;
 
+const REDIS_URL_ADVICE = `but this client uses a node's gRPC port (${DEFAULT_PORT} by default)`;
+
+/** Explains a failure to connect to the default address, in an environment made for Redis. */
+export function ignoredVariableHint(
+  endpoints: readonly string[],
+  variables: Readonly<Record<string, string | undefined>>,
+): string {
+  const isDefault = endpoints.join() === `localhost:${DEFAULT_PORT}` && !variables['CASHE_URL'];
+  return isDefault && variables['REDIS_URL'] ? '; REDIS_URL is ignored: set CASHE_URL' : '';
+}
+
 interface ConnectionUrl {
   readonly endpoints: readonly string[];
   readonly isTls: boolean;
@@ -21,6 +32,8 @@ export function parseConnectionUrl(url: string, source: string): ConnectionUrl {
   const malformed = (problem: string): Error =>
     invalid(`${source} ${problem}; expected cashe://host:port,host:port, or cashes:// for TLS`);
   const [, scheme, userInfo, hosts] = /^(cashes?):\/\/(?:(.*)@)?(.*?)\/?$/i.exec(url.trim()) ?? [];
+  if (/^(redis|valkey)s?:/i.test(url.trim()))
+    throw malformed(`is a Redis URL, ${REDIS_URL_ADVICE}`);
   if (scheme === undefined || hosts === undefined) throw malformed('is not a Cashe URL');
   if (/[/?#]/.test(hosts)) throw malformed('has a path or parameters, which are not supported');
   const endpoints = hosts.split(',').map((given, index) => {

@@ -41,10 +41,13 @@ function withTls(text: string): string | undefined {
 }
 
 /**
- * Explains an error on a plaintext connection. An HTTP/2 protocol error may mean that the server
- * expects TLS. (A Cashe node says so explicitly, but other TLS servers do not.)
+ * Explains an error on a plaintext connection. An HTTP/2 protocol error usually means a wrong port.
+ * A node that expects TLS says so explicitly, but a proxy in front of it does not.
  */
 function withoutTls(text: string): string | undefined {
   if (text !== 'Protocol error') return undefined;
-  return 'SERVER does not speak HTTP/2 in plain text; if it speaks TLS, connect with tls';
+  return (
+    "SERVER does not speak gRPC: it may be a Redis or HTTP port, so use the node's client port " +
+    '(3000 by default); only a proxy that expects TLS fails in the same way'
+  );
 }

@@ -23,7 +23,8 @@ describe('a connection URL', () => {
   });
 
   it.each([
-    ['redis://app:secret@a:1', /is not a Cashe URL/],
+    ['redis://app:secret@a:1', /is a Redis URL/],
+    ['http://app:secret@a:1', /is not a Cashe URL/],
     ['a:3000', /expected cashe:\/\/host:port/],
     ['', /is not a Cashe URL/],
     ['cashe://', /invalid host or port at position 1/],

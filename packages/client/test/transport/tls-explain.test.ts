@@ -17,7 +17,7 @@ describe('a failed connection', () => {
   });
 
   it.each([
-    ['Protocol error', /^the server at h:1 does not speak HTTP\/2 in plain text; if it speaks TLS/],
+    ['Protocol error', /^the server at h:1 does not speak gRPC: it may be a Redis .* TLS/],
     ['connect ECONNREFUSED 1.2.3.4:5', /^connect ECONNREFUSED 1.2.3.4:5$/],
     ['Stream closed with error code NGHTTP2_ENHANCE_YOUR_CALM', /exceeded a resource limit/],
     ['Session closed with error code 11', /exceeded a resource limit/],

@@ -4,6 +4,7 @@ import { Lexer } from 'yaml';
 import { readTextFile } from '../text-file.js';
 import { ConfigError } from './errors.js';
 import { isMinicache, minicacheSource } from './minicache.js';
+import { redisConfError } from './redis-directives.js';
 import { sectionsSource } from './sections-file.js';
 import type { Source } from './source.js';
 import { Tree } from './tree.js';
@@ -39,6 +40,10 @@ export function parseConfig(content: string, file: string): Source {
 
 /** Like `parseConfig`, but returns all errors instead of throwing the first. */
 export function examineConfig(content: string, file: string): ConfigFile {
+  const foreign = redisConfError(content);
+  if (foreign !== undefined) {
+    return { source: new Map(), errors: [new ConfigError({ key: '', file }, foreign)] };
+  }
   const tree = new Tree(content, file);
   const broken = tree.syntaxErrors();
   if (broken.length > 0) return { source: new Map(), errors: broken };

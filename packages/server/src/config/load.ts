@@ -34,5 +34,22 @@ export function loadConfig(input: LoadInput): Loaded {
     terminal: input.terminal,
     memoryBytes: nodeMemory().bytes,
   });
-  return { ...resolved, warnings: [...environment.warnings, ...notes] };
+  const warnings = [...environment.warnings, ...notes, ...portWarnings(resolved, input.flags)];
+  return { ...resolved, warnings };
+}
+
+const REDIS_PORT = 6379;
+
+/** `--port` is raft-cache's flag for HTTP, where its value has a colon, and Redis's without one. */
+function portWarnings({ options }: Resolved, flags: Source): string[] {
+  const { http, listen, redis } = options;
+  if (redis.listen !== undefined) return [];
+  const warning = (port: number, protocol: string): string[] => [
+    `port ${port} serves ${protocol}, not Redis clients; for those, use --redisaddr=:${port}`,
+  ];
+  const isRedisFlag = /^\d+$/.test(String(flags.get('--port')?.value));
+  if (http.rest && (isRedisFlag || http.rest.port === REDIS_PORT)) {
+    return warning(http.rest.port, 'HTTP');
+  }
+  return listen.port === REDIS_PORT ? warning(REDIS_PORT, 'gRPC') : [];
 }

@@ -143,7 +143,9 @@ function kindOf(stats: Stats): string {
 
 function foreignFormat(first: Buffer): string {
   const text = first.toString('latin1');
-  if (first[0] === 0x1f && first[1] === 0x8b) return 'it is gzip data; decompress it first';
+  if (/^(REDIS|VALKEY)\d/.test(text)) return 'it is an RDB file; use cashe import';
+  if (first[0] === 0x1f && first[1] === 0x8b)
+    return 'it is gzip data; decompress it first, or use cashe import for an RDB file';
   if (/^cashe backup \d\r|^\xff\xfec.a.|^\xef\xbb\xbfcashe/.test(text)) {
     return 'it was damaged by being copied as text';
   }

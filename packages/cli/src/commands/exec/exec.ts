@@ -35,13 +35,34 @@ export async function exec(
     if (options.json) await io.write(`${JSON.stringify(replyJson(reply))}\n`);
     else if (typeof reply === 'string') await printValue(bytesOfBinary(reply), io);
     else if (error === undefined) await io.write(`${replyLines(reply).join('\n')}\n`);
-    if (error !== undefined) throw new CommandError(exitCodes.refused, partsOfError(error).message);
+    if (error !== undefined) {
+      throw new CommandError(exitCodes.refused, explained(partsOfError(error).message));
+    }
     if (unit.isTransaction && isArrayReply(reply) && reply.some(errorTextOf)) {
       const message = 'a command of the transaction failed; the others have run';
       throw new CommandError(exitCodes.refused, message);
     }
     return reply === null ? exitCodes.negative : exitCodes.ok;
   });
+}
+
+/** What replaces the commands that concern a connection or a node, and so need the Redis port. */
+const portCommands: readonly (readonly [names: RegExp, alternative: string])[] = [
+  [/^(info|role|slowlog|client|cluster|sentinel|monitor)$/i, 'cashe status or cashe top'],
+  [/^config$/i, 'cashe config get or cashe config set'],
+  [/^[ps]?(un)?subscribe$/i, 'cashe watch for changes of keys'],
+  [/^(multi|exec|discard|watch|unwatch)$/i, 'cashe exec --transaction'],
+  [/^select$/i, 'cashe exec --database'],
+  [/^(auth|hello|acl)$/i, '--token-file and cashe access'],
+  [/^command$/i, 'cashe --help'],
+];
+
+function explained(message: string): string {
+  const name = /^ERR unknown command '(\w+)'/.exec(message)?.[1] ?? '';
+  const alternative = portCommands.find(([names]) => names.test(name))?.[1];
+  if (alternative === undefined) return message;
+  const port = 'works only on the Redis port (--redisaddr)';
+  return `${name.toUpperCase()} ${port}: use redis-cli, or ${alternative}`;
 }
 
 async function unitFrom(words: readonly string[], flags: ExecFlags, io: Io): Promise<CommandUnit> {

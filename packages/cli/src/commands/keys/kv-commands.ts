@@ -64,9 +64,9 @@ export function keyActions(open: OpenKv, io: Io) {
     get: (key: string, options: CallOptions & GetFlags): Promise<number> =>
       withKv(open, options, async (kv) => {
         const consistency = options.stale ? 'stale' : 'linearizable';
-        const entry = await kv.call((cashe, left) => {
-          return cashe.getEntry(key, { ...left, consistency });
-        });
+        const entry = await kv
+          .call((cashe, left) => cashe.getEntry(key, { ...left, consistency }))
+          .catch((error: unknown) => explainWrongType(error, kv, key));
         if (entry === undefined) return notFound(key, io);
         if (options.json) await io.write(entryJson(key, entry));
         else await printValue(entry.value, io);
@@ -170,6 +170,7 @@ export function addKeyCommands(
         ),
     );
   withCallOptions(program.command('delete'), callTimeoutMs)
+    .alias('del')
     .description('remove a key; exit code 1 when nothing was removed')
     .argument('<key>')
     .addOption(revisionOption('delete only if the key is at this revision'))
@@ -278,4 +279,22 @@ export async function withKv(
   } finally {
     await kv.close();
   }
+}
+
+const readers: ReadonlyMap<string, string> = new Map([
+  ['hash', 'HGETALL KEY'],
+  ['list', 'LRANGE KEY 0 -1'],
+  ['set', 'SMEMBERS KEY'],
+  ['zset', 'ZRANGE KEY 0 -1 WITHSCORES'],
+  ['stream', 'XRANGE KEY - +'],
+]);
+
+/** Rethrows the error. If the key is a collection, it names the type and the command that reads it. */
+async function explainWrongType(error: unknown, kv: KvApi, key: string): Promise<never> {
+  if (!(error instanceof CommandError && error.message.includes('WRONGTYPE'))) throw error;
+  const type = await kv.call((cashe, left) => cashe.commands.execute(['TYPE', key], left));
+  const reader = readers.get(String(type));
+  if (reader === undefined) throw error;
+  const message = `WRONGTYPE the key holds a ${type}; read it with cashe exec ${reader}`;
+  throw new CommandError(error.exitCode, `INVALID_ARGUMENT: ${message}`);
 }

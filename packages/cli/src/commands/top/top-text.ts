@@ -63,11 +63,14 @@ function measurements({ history, bytesMax }: GetOverviewResponse, width: number)
     name: string,
     value: (point: ActivityPoint) => number,
     text: (value: number) => string,
+    limit = 0,
   ): string => {
     const values = history.map(value);
     const last = values.at(-1) ?? Number.NaN;
     const shown = `${name.padEnd(12)}${Number.isNaN(last) ? '-' : text(last)}`;
-    return shown.padEnd(MEASUREMENT_COLUMNS) + (width > 0 ? sparkline(values.slice(-width)) : '');
+    return (
+      shown.padEnd(MEASUREMENT_COLUMNS) + (width > 0 ? sparkline(values.slice(-width), limit) : '')
+    );
   };
   const perSecond = (value: number): string => `${count(value)}/s`;
   const ms = (us: number): string => `${(us / 1000).toFixed(2)} ms`;
@@ -85,14 +88,15 @@ function measurements({ history, bytesMax }: GetOverviewResponse, width: number)
       'memory',
       ({ bytes }) => bytes,
       (bytes) => `${sizeText(bytes)} of ${sizeText(bytesMax)}`,
+      bytesMax,
     ),
     line('evictions', ({ evictions }) => evictions, perSecond),
   ];
 }
 
-/** Draws one bar per value, scaled to the highest. A NaN value is drawn as a space. */
-function sparkline(values: readonly number[]): string {
-  const highest = Math.max(...values.map((value) => value || 0)) || 1;
+/** Draws one bar per value, scaled to the limit or else the highest. NaN is drawn as a space. */
+function sparkline(values: readonly number[], limit: number): string {
+  const highest = Math.max(limit, ...values.map((value) => value || 0)) || 1;
   return values.map((value) => BARS[Math.round((value / highest) * 7)] ?? ' ').join('');
 }
 

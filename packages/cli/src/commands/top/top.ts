@@ -66,6 +66,12 @@ function jsonOf(seen: Seen): string {
   return `${escaped}\n`;
 }
 
+function explainOldNode(error: unknown): never {
+  if (!(error instanceof CommandError && error.code === 'UNIMPLEMENTED')) throw error;
+  const advice = "this node's release has no overview: use an upgraded node, or cashe status";
+  throw new CommandError(error.exitCode, `${error.message}; ${advice}`);
+}
+
 /** Keeps one connection, and fails over to the other endpoints and members when it fails. */
 class Poller {
   readonly #open: OpenCluster;
@@ -83,7 +89,9 @@ class Poller {
   }
 
   async first(): Promise<GetOverviewResponse> {
-    const overview = await withNode(this.#open, this.#options, (api) => this.#ask(api));
+    const overview = await withNode(this.#open, this.#options, (api) => this.#ask(api)).catch(
+      explainOldNode,
+    );
     const members = overview.nodes.map(({ clientAddress }) => clientAddress);
     this.#endpoints = [...new Set([...this.#endpoints, ...members])];
     this.#clusterId = overview.clusterId;

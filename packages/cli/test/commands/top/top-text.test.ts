@@ -25,7 +25,7 @@ it('shows the problems, measurements, nodes and hot keys', () => {
   expect(text).toMatch(/^reads +1,000\/s +▁█$/m);
   expect(text).toMatch(/^p99 +2\.50 ms /m);
   expect(text).toMatch(/^hit rate +75\.0% /m);
-  expect(text).toMatch(/^memory +2 KiB of 1 GiB /m);
+  expect(text).toMatch(/^memory +2 KiB of 1 GiB +▁▁$/m);
   expect(text).toMatch(/^a +ready +leader +0 +1,200 /m);
   expect(text).toMatch(/^b +unreachable$/m);
   expect(text).toMatch(/^ +10 +0 {2}x\\u001b\[2J\\u000a! fake\\u009b\\u202e \(database 2\)$/m);
