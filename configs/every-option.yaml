@@ -183,14 +183,18 @@ redis:
   # --redisaddr, CASHE_REDIS_LISTEN: address to serve Redis clients on; the host defaults as for
   # --listenaddr. Default: no Redis port.
   # listen: ":6379"
-  # CASHE_REDIS_ADVERTISE: the Redis address that the SENTINEL commands report. Default: the host
-  # of the advertised client address, with the Redis port.
+  # CASHE_REDIS_ADVERTISE: the Redis address that the SENTINEL and CLUSTER commands report.
+  # Default: the host of the advertised client address, with the Redis port.
   # advertise: "127.0.0.1:6379"
   # CASHE_REDIS_CLIENT_AUTH: client certificates on the Redis port: none, request or require.
   # Default: as --client-auth.
   # client_auth: require
-  # CASHE_REDIS_SENTINEL_NAME: the name that SENTINEL MASTERS reports.
+  # CASHE_REDIS_SENTINEL_NAME: the name of the primary for Sentinel clients, or several separated
+  # by commas.
   sentinel_name: mymaster
+  # CASHE_REDIS_CLUSTER_MODE: auto: serve clients that are configured for a Redis Cluster; on:
+  # also announce a cluster in INFO and HELLO; off: reject CLUSTER.
+  cluster_mode: auto
 
 raft:
   # CASHE_RAFT_TICK_MS: Raft tick length; the other Raft times must be multiples of it and equal

@@ -44,6 +44,7 @@ export type {
   AppliedEntry,
   BatchResponse,
   ChangeObserver,
+  DatabaseCounts,
   DecodedEntry,
   KeyRange,
   NodeRecord,

@@ -117,6 +117,7 @@ function checkCollections(engine: Engine, live: readonly number[]): void {
 function checkDatabases(engine: Engine, live: readonly number[]): void {
   const { databases, pages, records, slotCounts } = engine;
   const sizes = new Array<number>(DATABASE_COUNT).fill(0);
+  const expiring = [...sizes];
   let flushed = 0;
   for (const record of live) {
     const { bytes, keyStart } = pages.peek(record);
@@ -124,9 +125,11 @@ function checkDatabases(engine: Engine, live: readonly number[]): void {
     equal('the database of a record', records.databaseOf(record), database);
     if (databases.isFlushed(record)) flushed++;
     else sizes[database]!++;
+    if (!databases.isFlushed(record) && records.ttlIdOf(record) !== NONE) expiring[database]!++;
   }
   for (const [database, size] of sizes.entries()) {
     equal('keys of a database', databases.size(database), size);
+    equal('TTLs of a database', databases.expiring[database]!, expiring[database]!);
     const inSlots = slotCounts.count(database, () => true);
     equal('keys in the slots of a database', inSlots, size);
   }

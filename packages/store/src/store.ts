@@ -42,6 +42,7 @@ import { Changes } from './engine/changes.js';
 import { Engine } from './engine/engine.js';
 import type { KeyListener } from './engine/key-listener.js';
 import { createKeyView } from './engine/key-view.js';
+import { keyspaceOf } from './engine/keyspace.js';
 import { serveRead, useAll } from './engine/ops.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
@@ -64,6 +65,7 @@ import type {
   AppliedEntry,
   BatchResponse,
   ChangeObserver,
+  DatabaseCounts,
   DecodedEntry,
   IdleSession,
   KeyRange,
@@ -324,6 +326,10 @@ export class Store implements StateMachine {
 
   isWithinLimits(): boolean {
     return this.engine.capacity.isWithin;
+  }
+
+  keyspace(): readonly DatabaseCounts[] {
+    return keyspaceOf(this.engine);
   }
 
   keyCount(): number {

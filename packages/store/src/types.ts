@@ -94,6 +94,14 @@ export interface DecodedEntry {
   readonly outcomes?: readonly (readonly DecodedOutcome[])[];
 }
 
+export interface DatabaseCounts {
+  readonly keys: number;
+  /** The keys that have a TTL. */
+  readonly expiring: number;
+  /** Their mean remaining lifetime, from a sample. Undefined if none of them was sampled. */
+  readonly averageTtlMs: number | undefined;
+}
+
 export interface StoreStats {
   readonly entries: number;
   readonly bytes: number;
@@ -279,6 +287,8 @@ export interface StateMachine {
    * copies in slots that this group does not serve.
    */
   keyCount(): number;
+  /** Returns the counts of each database. */
+  keyspace(): readonly DatabaseCounts[];
   /** False while usage still exceeds limits that were lowered. */
   isWithinLimits(): boolean;
   /**

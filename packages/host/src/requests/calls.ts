@@ -22,7 +22,7 @@ import type {
   WriteBatch,
 } from '@cashe/codec';
 import type { RaftStatus } from '@cashe/raft';
-import type { StoreStats } from '@cashe/store';
+import type { DatabaseCounts, StoreStats } from '@cashe/store';
 import type { AccessRejection } from '../access/access-guard.js';
 import type { Changes } from '../access/audited-changes.js';
 import type { KeyFeed } from '../commands/key-feed.js';
@@ -191,6 +191,8 @@ export interface Calls {
    */
   checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined;
   status(): NodeView;
+  /** The counts of each database, for each of this node's replicas. */
+  keyspace(): readonly (readonly DatabaseCounts[])[];
   topology(): TopologyView;
   /** Whether at least one local replica has heard from its leader within the election timeout. */
   serving(): boolean;

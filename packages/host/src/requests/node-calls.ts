@@ -145,6 +145,9 @@ export class NodeCalls implements Calls {
   status(): NodeView {
     return this.#ports.status();
   }
+  keyspace(): ReturnType<Calls['keyspace']> {
+    return [...(this.#cluster?.replicas.values() ?? [])].map(({ store }) => store.keyspace());
+  }
   topology(): TopologyView {
     const nobody = { members: [], leaders: [], replicas: [], slots: [] };
     const none = { clusterId: '', appliedIndex: 0, groupCount: 0, ...nobody };

@@ -20,6 +20,7 @@ type FallbackKey =
   | 'http.allowed_hosts'
   | 'http.trusted_origins'
   | 'redis.sentinel_name'
+  | 'redis.cluster_mode'
   | 'logging.level'
   | 'logging.file_bytes_max'
   | 'logging.files_max'

@@ -62,8 +62,13 @@ interface RedisOptions {
   readonly advertise: string | undefined;
   /** Whether the port asks for client certificates when TLS is on. */
   readonly clientAuth: ClientAuth;
+  /** One name, or several separated by commas. */
   readonly sentinelName: string;
+  readonly clusterMode: ClusterMode;
 }
+
+/** Which clients see the Redis port as a Redis Cluster. */
+export type ClusterMode = 'auto' | 'on' | 'off';
 
 /** Raft timing and log size limits. The timing must be the same on every node. */
 export interface RaftOptions {

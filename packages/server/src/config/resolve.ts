@@ -187,6 +187,7 @@ function nodeOptions(stated: Stated, around: Surroundings): NodeOptions {
       listen: stated['redis.listen'],
       advertise: stated['redis.advertise'],
       clientAuth: stated['redis.client_auth'] ?? tls?.clientAuth ?? 'none',
+      clusterMode: withFallback(stated, 'redis.cluster_mode'),
       sentinelName: withFallback(stated, 'redis.sentinel_name'),
     },
     access: {

@@ -28,6 +28,12 @@ export const nodeId: { readonly schema: z.ZodType<string>; readonly allowed: str
   allowed: nodeIdAllowed,
 };
 
+/** Names with the syntax of node ids, separated by commas. */
+export const nodeIds: z.ZodType<string> = text(nodeIdAllowed).refine(
+  (names) => names.split(',').every(isNodeId),
+  { error: `must be ${nodeIdAllowed}, or several such names separated by commas` },
+);
+
 export const zone: { readonly schema: z.ZodType<string>; readonly allowed: string } = {
   schema: z
     .string(must(zoneAllowed))

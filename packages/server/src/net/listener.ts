@@ -12,6 +12,8 @@ import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';
 
 interface BindOptions {
+  /** Called for each connection over the limit, with its socket if that can still be written to. */
+  readonly reject?: (socket: Socket | undefined) => void;
   /** With port 0, every address uses the port that the system picked for the first one. */
   readonly addresses: readonly HostPort[];
   /** Maximum connections per listen address. Each client address also has a fair-share quota. */
@@ -119,12 +121,16 @@ function bindOne(
         accept(connection);
       } else {
         connection.on('error', () => undefined); // The connection is being dropped anyway.
+        options.reject?.(connection);
         connection.destroy();
         onRefused();
       }
     });
     socket.maxConnections = options.connectionsMax;
-    socket.on('drop', onRefused);
+    socket.on('drop', () => {
+      options.reject?.(undefined);
+      onRefused();
+    });
     const onError = (error: Error): void => {
       const inUse = errorCode(error) === 'EADDRINUSE';
       reject(inUse ? new AddressInUseError(address, error) : new BindError(address, error));

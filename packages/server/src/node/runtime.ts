@@ -629,7 +629,7 @@ export class NodeRuntime implements RunningNode {
 
   async #closePorts(graceMs: number): Promise<void> {
     this.#grpc.forceClose();
-    this.#redis?.server.close();
+    this.#redis?.close();
     this.#pubsub.close();
     await this.#transport.stop(graceMs);
     await this.#http?.close();

@@ -23,6 +23,16 @@ function textOf(name: Bytes): string {
   return textOfBinary(name) ?? Buffer.from(name, 'latin1').toString('utf8');
 }
 
+/**
+ * Whether a channel or pattern covers only Sentinel's events. Every client may subscribe to those,
+ * as it may send SENTINEL. Sentinel clients do so by themselves, and fail if they are denied.
+ */
+export function isSentinelTopic(name: Bytes): boolean {
+  return /^(\+switch-master|switch-master|([-+]|\[-\+\])[so]down|\+(slave|sentinel|slave-reconf-done))$/.test(
+    name,
+  );
+}
+
 export class ChannelAccess {
   /** The policy that this node has applied. It is the same object until it changes. */
   readonly policy: () => AccessPolicy | undefined;

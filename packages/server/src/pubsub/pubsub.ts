@@ -12,7 +12,7 @@ import {
   subscriptionKinds,
 } from '../wire/pubsub.js';
 import { Backlog } from './backlog.js';
-import type { ChannelAccess } from './channel-access.js';
+import { type ChannelAccess, isSentinelTopic } from './channel-access.js';
 import { eventOf, type KeyChange, messagesOf, publishesEvents } from './keyspace-events.js';
 import { ITEM_BYTES, type PubSubLimits } from './limits.js';
 import { type MessageStream, messageBytes } from './message-stream.js';
@@ -163,8 +163,14 @@ export class PubSub {
     this.#checkedPolicy = policy;
     for (const [subscriber, subscriptions] of this.#subscribers) {
       const mayRead = (kind: SubscriptionKind): boolean =>
-        [...subscriptions[kind]].every((name) =>
-          access.allows(subscriber.origin, 'read', kind === 'pattern' ? literalPrefix(name) : name),
+        [...subscriptions[kind]].every(
+          (name) =>
+            isSentinelTopic(name) ||
+            access.allows(
+              subscriber.origin,
+              'read',
+              kind === 'pattern' ? literalPrefix(name) : name,
+            ),
         );
       if (subscriptionKinds.every(mayRead)) continue;
       this.unsubscribeAll(subscriber);
@@ -183,6 +189,20 @@ export class PubSub {
     else if (!this.#whenSynchronized(messageBytes(message), () => done(this.#send(message)))) {
       done(BUSY);
     }
+  }
+
+  /** Sends a message from this node itself to its own subscribers. */
+  publishLocally(channel: Bytes, message: Bytes): void {
+    this.#receive({ channel, message, isSharded: false, key: undefined });
+  }
+
+  hasLocalSubscribers(channel: Bytes): boolean {
+    return this.#topics.matching(channel, false).some(({ local }) => local.size > 0);
+  }
+
+  /** The number of channels or patterns that have subscribers, as far as this node knows now. */
+  topicCount(kind: SubscriptionKind): number {
+    return this.#topics.of(kind).size;
   }
 
   /** Whether the leader should collect keyspace events. */
@@ -354,6 +374,7 @@ export class PubSub {
   /** A pattern needs permission for every channel that it could match. */
   #checkRead(origin: Origin, kind: SubscriptionKind, name: Bytes): Bytes | undefined {
     const { access } = this.#options;
+    if (isSentinelTopic(name)) return undefined;
     if (kind !== 'pattern') return access.check(origin, 'read', name);
     return access.check(origin, 'read', literalPrefix(name), 'prefix');
   }

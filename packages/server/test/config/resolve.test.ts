@@ -31,7 +31,7 @@ describe('without any flag', () => {
       waitForJoin: false,
       insecure: false,
       leaveOnExit: false,
-      redis: { clientAuth: 'none', sentinelName: 'mymaster' },
+      redis: { clientAuth: 'none', sentinelName: 'mymaster', clusterMode: 'auto' },
       rejoin: false,
       zone: '',
       audit: 'denials',

@@ -25,6 +25,8 @@ export interface PendingFlushes {
 }
 
 export class Databases {
+  /** The number of each database's records that have a TTL and are not flushed. */
+  readonly expiring: number[] = new Array<number>(DATABASE_COUNT).fill(0);
   private readonly records: Records;
   private readonly list: RecencyList;
   /** The number of records in each database. Database 0 is not counted, to keep its ops fast. */
@@ -65,6 +67,7 @@ export class Databases {
     if (size === 0) return;
     if (!this.isFlushing) this.startWalk();
     this.flushed[database]! += size;
+    this.expiring[database] = 0;
     this.boundaries[database] = this.list.moves;
     this.boundaryMax = this.list.moves;
     this.records.arePlain = false;
@@ -75,6 +78,11 @@ export class Databases {
     const database = this.records.databaseOf(record);
     if (database > 0) this.stored[database]!++;
     if (this.isFlushed(record)) this.flushed[database]!++;
+  }
+
+  /** Called when a record that is not flushed gains a TTL (1) or loses it (-1). */
+  countTtl(record: number, change: 1 | -1): void {
+    this.expiring[this.records.databaseOf(record)]! += change;
   }
 
   /** Called before a record is removed. */

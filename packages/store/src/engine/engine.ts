@@ -494,6 +494,7 @@ export class Engine {
     if (restored.expireAtMs !== 0) {
       const ttlId = ttlTable.create(record, restored.ttlMs, restored.expireAtMs);
       records.setTtlId(record, ttlId);
+      if (!this.databases.isFlushed(record)) this.databases.countTtl(record, 1);
       if (!this.restart.awaits(record)) ttlTable.put(ttlId);
     }
     if (this.restart.awaits(record)) this.list.continueWalk(record);
@@ -613,11 +614,13 @@ export class Engine {
       if (ttlId === NONE) return;
       ttlTable.release(ttlId);
       records.setTtlId(record, NONE);
+      this.databases.countTtl(record, -1);
       return;
     }
     if (ttlId === NONE) {
       ttlId = ttlTable.create(record, ttlMs, expireAtMs);
       records.setTtlId(record, ttlId);
+      this.databases.countTtl(record, 1);
     } else {
       ttlTable.change(ttlId, ttlMs, expireAtMs);
     }
@@ -679,6 +682,7 @@ export class Engine {
     const treeBytes = ttlId === NONE ? 0 : this.collections.bytesOf(record);
     if (ttlId !== NONE) this.ttlTable.release(ttlId);
     if (ttlId !== NONE) this.locks.remove(record);
+    if (ttlId !== NONE && !this.databases.isFlushed(record)) this.databases.countTtl(record, -1);
     if (!arePlain) {
       this.tags.release(record);
       this.collections.replace(record, undefined);

@@ -83,6 +83,11 @@ export class TtlTable {
     return this.heap.length === 0 ? NONE : this.owners.get(this.heap.get(0));
   }
 
+  /** Returns the record at a position of the heap. */
+  recordAt(place: number): number {
+    return this.owners.get(this.heap.get(place));
+  }
+
   has(ttlId: number): boolean {
     const place = this.places.get(ttlId);
     return place >= 0 && place < this.heap.length && this.heap.get(place) === ttlId;

@@ -2,13 +2,15 @@
 import { addressText, type HostPort } from '../../net/address.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { OptionSpecs } from '../option.js';
-import { addresses, nodeId, oneOf } from '../values.js';
+import type { ClusterMode } from '../options.js';
+import { addresses, nodeIds, oneOf } from '../values.js';
 
 export interface RedisValues {
   readonly 'redis.listen': HostPort;
   readonly 'redis.advertise': string;
   readonly 'redis.client_auth': ClientAuth;
   readonly 'redis.sentinel_name': string;
+  readonly 'redis.cluster_mode': ClusterMode;
 }
 
 export const redisOptions: OptionSpecs<RedisValues> = {
@@ -22,7 +24,7 @@ export const redisOptions: OptionSpecs<RedisValues> = {
   },
   'redis.advertise': {
     schema: addresses.advertised,
-    help: 'the Redis address that the SENTINEL commands report',
+    help: 'the Redis address that the SENTINEL and CLUSTER commands report',
     defaultText: 'the host of the advertised client address, with the Redis port',
     example: '"127.0.0.1:6379"',
   },
@@ -33,8 +35,13 @@ export const redisOptions: OptionSpecs<RedisValues> = {
     example: 'require',
   },
   'redis.sentinel_name': {
-    schema: nodeId.schema,
-    help: 'the name that SENTINEL MASTERS reports',
+    schema: nodeIds,
+    help: 'the name of the primary for Sentinel clients, or several separated by commas',
     fallback: 'mymaster',
+  },
+  'redis.cluster_mode': {
+    schema: oneOf(['auto', 'on', 'off']),
+    help: 'auto: serve clients that are configured for a Redis Cluster; on: also announce a cluster in INFO and HELLO; off: reject CLUSTER',
+    fallback: 'auto',
   },
 };

@@ -4,6 +4,7 @@
  */
 import type { Bytes, CommandArgs, Origin, Protocol, Reply } from '@cashe/codec';
 import type { Command } from '@cashe/commands';
+import type { SubscriptionKind } from '../../wire/pubsub.js';
 
 /**
  * What a command returns if its reply is not known yet. Only the code that ran the command can
@@ -47,13 +48,18 @@ export interface ConnectionCommand<Caller = Client>
   readonly run: (client: Caller, args: CommandArgs) => Reply | Later;
 }
 
+export type SubscriptionCounts = Readonly<Record<SubscriptionKind, number>>;
+
+export const noSubscriptions: SubscriptionCounts = { channel: 0, pattern: 0, shard: 0 };
+
 export interface Client {
   readonly id: number;
   readonly origin: Origin;
   readonly protocol: Protocol;
   readonly database: number;
   /** The number of channels and patterns. Above 0, a RESP2 connection is in subscriber mode. */
-  subscriptions: number;
+  readonly subscriptions: number;
+  subscriptionCounts: SubscriptionCounts;
   /** Set during a blocking command. Ends its wait, and returns whether it was still waiting. */
   unblock: ((withError: boolean) => boolean) | undefined;
   /** Closes the connection once the commands that it has parsed have their replies. */

@@ -14,7 +14,14 @@ import { ANONYMOUS } from '@cashe/host';
 import { errorText } from '../../net/errors.js';
 import { realClock } from '../../real-time.js';
 import type { Authenticated } from '../shared/authenticate.js';
-import type { Client, ConnectionCommand, Later, Responder } from './client.js';
+import {
+  type Client,
+  type ConnectionCommand,
+  type Later,
+  noSubscriptions,
+  type Responder,
+  type SubscriptionCounts,
+} from './client.js';
 import { encodeError, tooLarge } from './error-replies.js';
 import { ProtocolError, RequestParser, TOO_LARGE } from './parser.js';
 import { PendingUnit } from './pending-unit.js';
@@ -22,6 +29,7 @@ import { Pipeline, type PipelineOwner } from './pipeline.js';
 import type { PortState } from './port-state.js';
 import type { Route, Routes } from './routes.js';
 import { SocketOutput } from './socket-output.js';
+import type { CommandStatistics } from './statistics.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
 import type { Transaction, Watches } from './transaction.js';
 
@@ -44,7 +52,9 @@ export class Connection implements Client, PipelineOwner {
   caller: Authenticated;
   protocol: Protocol = 2;
   database = 0;
-  subscriptions = 0;
+  subscriptionCounts: SubscriptionCounts = noSubscriptions;
+  /** Set by CLIENT REPLY. Replies are dropped unless it is `on`. */
+  replyMode: 'on' | 'off' | 'skipNext' | 'skipping' = 'on';
   unblock: Client['unblock'] = undefined;
   name: Bytes = '';
   libraryName: Bytes = '';
@@ -60,6 +70,8 @@ export class Connection implements Client, PipelineOwner {
   #held: { readonly local: ConnectionCommand<Connection>; readonly args: CommandArgs } | undefined;
   /** True while a command that this node runs itself has started but not replied. */
   #isWaiting = false;
+  /** The counters of the command that this node has last started itself. */
+  #running: CommandStatistics | undefined;
   #closeHooks: Set<() => void> | undefined;
   /** The close hooks have run, so a waiting command may never reply. */
   #isAbandoned = false;
@@ -118,6 +130,16 @@ export class Connection implements Client, PipelineOwner {
     return this.#state === 'closed';
   }
 
+  /** The connection takes no more commands, although its socket may still be open. */
+  get isClosing(): boolean {
+    return this.#state === 'closing' || this.#state === 'closed';
+  }
+
+  get subscriptions(): number {
+    const { channel, pattern, shard } = this.subscriptionCounts;
+    return channel + pattern + shard;
+  }
+
   get inputBytes(): number {
     const queued = (this.transaction?.heldBytes ?? 0) + (this.watches?.bytes ?? 0);
     return this.#parser.heldBytes + this.pipeline.heldBytes + queued;
@@ -137,11 +159,11 @@ export class Connection implements Client, PipelineOwner {
    * pending. The connection resumes once there is memory for the reply.
    */
   admit(replyBytes: number): boolean {
-    return this.#output.admit(replyBytes);
+    return this.replyMode !== 'on' || this.#output.admit(replyBytes);
   }
 
   write(replies: Bytes): void {
-    this.#output.add(replies);
+    if (this.replyMode === 'on') this.#output.add(replies);
   }
 
   push(message: Bytes): void {
@@ -254,7 +276,8 @@ export class Connection implements Client, PipelineOwner {
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#state === 'closing' || this.#state === 'closed') return;
+    this.port.statistics.inputBytes += chunk.length;
+    if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
     this.#parser.push(chunk.toString('latin1'));
     this.resume();
@@ -293,10 +316,16 @@ export class Connection implements Client, PipelineOwner {
       }
       if (pipeline.length >= pendingCommandsMax || pipeline.heldBytes >= pendingBytesMax) break;
       parser.commandBytesMax = port.requestBytesMax;
+      if (this.replyMode === 'skipping') {
+        if (pipeline.length > 0) break;
+        this.replyMode = 'on';
+      }
       parser.isAuthenticated = this.isAuthenticated;
       const parsed = parser.next();
       if (parsed === undefined) return true;
-      if (parsed === TOO_LARGE) this.#reject(tooLarge('command', port.requestBytesMax));
+      if (this.replyMode === 'skipNext') this.replyMode = 'skipping';
+      if (parsed === TOO_LARGE)
+        this.#reject(tooLarge('command', port.requestBytesMax), parser.skipped);
       else if (parsed instanceof ProtocolError) this.#onMalformed(parsed);
       else this.#dispatch(parsed);
     }
@@ -304,10 +333,9 @@ export class Connection implements Client, PipelineOwner {
   }
 
   #dispatch(args: CommandArgs): void {
-    this.port.commandCount += 1;
     const route = this.routes.named(args[0]!);
     if (route === undefined) {
-      this.#reject(unknownCommand(args));
+      this.#reject(unknownCommand(args), args);
       return;
     }
     const rejection = this.#rejection(route, args);
@@ -315,15 +343,23 @@ export class Connection implements Client, PipelineOwner {
     this.lastCommand = route.definition.name;
     if (this.transaction === undefined) this.tracking?.startCommand(this.lastCommand);
     if (rejection !== undefined) {
-      this.#reject(rejection);
-    } else if (this.transaction !== undefined && local?.inTransaction !== 'run') {
+      this.#reject(rejection, args);
+      return;
+    }
+    const { monitors, statistics } = this.port;
+    statistics.commands += 1;
+    route.statistics.calls += 1;
+    if (monitors.clients.size > 0) monitors.show(this, this.lastCommand, args);
+    if (this.transaction !== undefined && local?.inTransaction !== 'run') {
       this.#queue(this.transaction, route, args);
     } else if (command !== undefined && this.#needsLeader(route, args)) {
       const unit = new PendingUnit(false);
       unit.add(command, args, this.port.scripts);
       unit.heldBytes = this.#parser.lastBytes;
+      unit.statistics = route.statistics;
       this.pipeline.add(unit);
     } else if (local !== undefined) {
+      this.#running = route.statistics;
       if (local.isImmediate || this.pipeline.length === 0) this.#runLocal(local, args);
       else this.#held = { local, args };
     }
@@ -334,9 +370,14 @@ export class Connection implements Client, PipelineOwner {
     return this.pipeline.publishesViaLeader && command?.group === 'pubsub';
   }
 
-  #rejection({ definition, local }: Route<Connection>, args: CommandArgs): Bytes | undefined {
+  #rejection(
+    { definition, local, command }: Route<Connection>,
+    args: CommandArgs,
+  ): Bytes | undefined {
     const { arity, name } = definition;
     if (arity < 0 ? args.length < -arity : args.length !== arity) return wrongArity(name);
+    const resolved = command?.subcommands && local === undefined ? resolveCommand(args) : command;
+    if (typeof resolved === 'string') return resolved;
     if (!this.isAuthenticated && !local?.isAllowedUnauthenticated) {
       return 'NOAUTH Authentication required.';
     }
@@ -353,18 +394,25 @@ export class Connection implements Client, PipelineOwner {
         ? 'ERR Command not allowed inside a transaction'
         : transaction.queue(command, args, this.#parser.lastBytes, this.port);
     if (error === undefined) this.pipeline.append('+QUEUED\r\n');
-    else this.#reject(error);
+    else this.#reject(error, args);
   }
 
   #runLocal(local: ConnectionCommand<Connection>, args: CommandArgs): void {
     if (!local.isImmediate) this.#work += 1;
     this.#isWaiting = true;
+    const statistics = this.#running;
+    const startedMs = realClock.nowMs();
     this.call(local, args, this.#onLocalReply);
+    if (statistics !== undefined) statistics.totalMs += realClock.nowMs() - startedMs;
   }
 
   readonly #onLocalReply = (replies: Bytes): void => {
     this.#isWaiting = false;
     this.#work += replies.length / WORK_BYTES;
+    if (replies.startsWith('-')) {
+      this.port.statistics.countError(replies);
+      if (this.#running !== undefined) this.#running.failed += 1;
+    }
     this.pipeline.append(replies);
     this.resume();
   };
@@ -399,10 +447,15 @@ export class Connection implements Client, PipelineOwner {
     this.port.log.error('a Redis command failed', { name, error: errorText(error) });
   }
 
-  #reject(text: Bytes): void {
+  /** `args` may be incomplete. */
+  #reject(text: Bytes, args: CommandArgs): void {
     const reply = encodeError(text);
     this.#work += reply.length / WORK_BYTES;
-    this.port.limitLog.failed(reply, undefined, this.origin);
+    const route = this.routes.named(args[0] ?? '');
+    if (route !== undefined) route.statistics.rejected += 1;
+    const key = route?.command?.keys.first === 1 ? args[1] : undefined;
+    this.port.limitLog.failed(reply, { command: route?.definition.name, key }, this.origin);
+    this.port.statistics.countError(reply);
     this.transaction?.abort();
     this.pipeline.append(reply);
   }
@@ -449,7 +502,7 @@ export class Connection implements Client, PipelineOwner {
     // Waiting cannot help, so fail the partly received command and any open transaction.
     dispatcher.reporters?.refused('bytesInFlight');
     this.transaction?.abort();
-    if (this.#parser.skip()) this.#reject(`TRYAGAIN ${input.refusal}`);
+    if (this.#parser.skip()) this.#reject(`TRYAGAIN ${input.refusal}`, this.#parser.skipped);
     this.resume();
   }
 
@@ -474,6 +527,7 @@ export class Connection implements Client, PipelineOwner {
 
   #dropSlowReader(): void {
     this.port.dispatcher.reporters?.refused('slowReader');
+    this.port.statistics.droppedReaders += 1;
     this.#state = 'closed';
     this.socket.destroy();
   }

@@ -19,8 +19,10 @@ const prefixes: Partial<Record<FailureCode, string>> = {
 
 /** The text of the error for one command of a failed request. A read has no outcome to report. */
 export function failureText({ code, outcome, message }: CallFailure, isWrite: boolean): Bytes {
-  const reason = binaryOfText(message);
+  // One request carries reads and writes, and its error describes the writes.
+  const reason = binaryOfText(message.replace(/; the write may still take effect$/, ''));
   if (!isWrite || outcome === 'notCommitted') return `${prefixes[code] ?? 'ERR'} ${reason}`;
+  if (outcome === 'committed') return `UNKNOWN the command ran, but its reply is lost: ${reason}`;
   return `UNKNOWN the outcome is unknown, so the command may have taken effect: ${reason}`;
 }
 

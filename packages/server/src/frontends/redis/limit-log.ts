@@ -24,6 +24,19 @@ export function limitOf(reply: Bytes): string | undefined {
   return limits.find(([, pattern]) => pattern.test(reply))?.[0];
 }
 
+interface LimitSubject {
+  readonly command: string | undefined;
+  /** The command's first key. */
+  readonly key: Bytes | undefined;
+}
+
+const KEY_BYTES_SHOWN = 128;
+
+function shownKey(key: Bytes): string {
+  const text = Buffer.from(key.slice(0, KEY_BYTES_SHOWN), 'latin1').toString('utf8');
+  return key.length > KEY_BYTES_SHOWN ? `${text}…` : text;
+}
+
 export class LimitLog {
   readonly #log: Logger;
   readonly #nowMs: () => number;
@@ -34,8 +47,8 @@ export class LimitLog {
     this.#nowMs = nowMs;
   }
 
-  /** Takes any encoded error reply. `command` is the name of a known command, if there is one. */
-  failed(reply: Bytes, command: string | undefined, { principal, address }: Origin): void {
+  /** Takes any encoded error reply. `command` and `key` are undefined if they are not known. */
+  failed(reply: Bytes, { command, key }: LimitSubject, { principal, address }: Origin): void {
     const limit = limitOf(reply);
     if (limit === undefined) return;
     const count = this.#counts.get(limit) ?? { total: 0, quietUntilMs: Number.NEGATIVE_INFINITY };
@@ -44,7 +57,14 @@ export class LimitLog {
     const nowMs = this.#nowMs();
     if (nowMs < count.quietUntilMs) return;
     count.quietUntilMs = nowMs + INTERVAL_MS;
-    const fields = { limit, command: command ?? '', principal, address, total: count.total };
+    const fields = {
+      limit,
+      ...(command !== undefined && { command }),
+      ...(key !== undefined && { key: shownKey(key) }),
+      principal,
+      address,
+      total: count.total,
+    };
     this.#log.warn('a Redis command exceeded a limit', fields);
   }
 }

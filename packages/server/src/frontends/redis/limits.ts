@@ -36,6 +36,8 @@ export interface RedisLimits {
   readonly pushBytesMax: number;
   /** How long a closing connection waits for the client to read its replies. */
   readonly lingerMs: number;
+  /** A node without contact to a leader for this long closes its connections. */
+  readonly isolationMs: number;
   readonly scriptsMax: number;
   readonly scriptBytesMax: number;
   /** A request that takes longer is added to the slow log. */
@@ -52,6 +54,7 @@ export const defaultRedisLimits: RedisLimits = {
   outputPauseBytes: 64 * MIB,
   pushBytesMax: 32 * MIB,
   lingerMs: 2_000,
+  isolationMs: 5_000,
   scriptsMax: 4096,
   scriptBytesMax: 32 * MIB,
   slowMs: 100,

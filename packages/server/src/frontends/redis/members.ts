@@ -1,76 +1,154 @@
-/** Finds the members that serve the Redis port, by asking each for its status. */
+/**
+ * Finds the members that serve the Redis port, by asking each for its status, and chooses the
+ * primary to which Sentinel and cluster clients are sent.
+ */
 import { byNode, type Calls } from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
 import { realClock } from '../../real-time.js';
 import type { Relay } from '../../wire/relay.js';
-import type { RedisMember } from './commands/sentinel.js';
 
-/** A member that takes longer to respond counts as down. */
+export interface RedisMember {
+  readonly nodeId: string;
+  readonly nodeUid: string;
+  readonly host: string;
+  readonly port: number;
+  readonly isSelf: boolean;
+}
+
+/** What this node last learned of a peer. */
+export interface PeerHealth {
+  /** From its last response. Undefined if it has no Redis port or has never responded. */
+  readonly member: RedisMember | undefined;
+  /** How many probes in a row found it silent or not serving. An announced pause is neither. */
+  readonly failures: number;
+  /** When its process started, on this node's clock. */
+  readonly startedMs: number;
+}
+
+type MemberCalls = Pick<Calls, 'status' | 'topology' | 'serving' | 'isPaused'>;
+type PeerStatus = { redisAddress: string; nodeUid: string; waitingFor: string; uptimeMs: number };
+
+/** A probe fails if the member takes longer to respond. */
 const RESPONSE_MS = 500;
-/** How long the addresses are reused, so that a burst of clients costs one round of calls. */
+/** How long a probe's result is reused, so that a burst of clients costs one round of calls. */
 const REUSE_MS = 250;
-/** The most members that are asked. A client needs only a few. */
+/** How long a client waits for an election before it is told to ask another node. */
+const ELECTION_MS = 2000;
+const ELECTION_POLL_MS = 25;
+/** The most members that are listed. A client needs only a few. */
 const PEERS_MAX = 8;
-
-type Addresses = ReadonlyMap<string, string | undefined>;
+const UNKNOWN: PeerHealth = { member: undefined, failures: 0, startedMs: Number.POSITIVE_INFINITY };
 
 export class RedisMembers {
-  readonly #calls: Pick<Calls, 'status' | 'topology'>;
+  readonly #calls: MemberCalls;
   readonly #relay: Relay;
   readonly #ownAddress: () => string;
-  #addresses: Promise<Addresses> | undefined;
-  #expiresMs = 0;
+  readonly #health = new Map<string, PeerHealth>();
+  readonly #probes = new Map<string, { result: Promise<PeerHealth>; expiresMs: number }>();
 
-  constructor(calls: Pick<Calls, 'status' | 'topology'>, relay: Relay, ownAddress: () => string) {
+  constructor(calls: MemberCalls, relay: Relay, ownAddress: () => string) {
     this.#calls = calls;
     this.#relay = relay;
     this.#ownAddress = ownAddress;
   }
 
-  /** Returns this node and the members that respond. */
-  async live(): Promise<readonly RedisMember[]> {
-    if (this.#addresses === undefined || realClock.nowMs() > this.#expiresMs) {
-      this.#expiresMs = Number.POSITIVE_INFINITY;
-      this.#addresses = this.#askPeers();
-    }
-    const addresses = await this.#addresses;
-    const self = this.#calls.status();
-    const peers = self.members.filter(({ nodeId }) => nodeId !== self.nodeId);
-    const leaderId = this.#leaderId();
-    return [self, ...peers].flatMap(({ nodeId, nodeUid }) => {
-      const isSelf = nodeId === self.nodeId;
-      const text = isSelf ? this.#ownAddress() : addresses.get(nodeId);
-      const parsed = parseAddress(text ?? '', 'advertise');
-      if (!parsed.ok) return [];
-      return [{ ...parsed.address, nodeUid, isSelf, isLeader: nodeId === leaderId }];
-    });
-  }
-
   /** The leader of the meta group, which holds all keys unless the cluster is sharded. */
-  #leaderId(): string | undefined {
-    return this.#calls.topology().leaders.find(({ group }) => group === 0)?.nodeId;
+  get leaderId(): string | undefined {
+    return this.#calls.topology().leaders.find(({ group }) => group === 0)?.nodeId || undefined;
   }
 
-  async #askPeers(): Promise<Addresses> {
+  /** The other members, the leader first. */
+  get peerIds(): readonly string[] {
     const { nodeId: ownId, members } = this.#calls.status();
-    const leaderId = this.#leaderId();
-    const asked = members
+    const { leaderId } = this;
+    return members
       .map(({ nodeId }) => nodeId)
       .filter((nodeId) => nodeId !== ownId)
       .sort((a, b) => Number(b === leaderId) - Number(a === leaderId))
       .slice(0, PEERS_MAX);
-    const addresses = await Promise.all(asked.map((nodeId) => this.#ask(nodeId, ownId)));
-    this.#expiresMs = realClock.nowMs() + REUSE_MS;
-    return new Map(asked.map((nodeId, at) => [nodeId, addresses[at]]));
   }
 
-  #ask(nodeId: string, ownId: string): Promise<string | undefined> {
+  /** Whether the node is leaving the cluster or has left it. */
+  isLeaving(nodeId: string): boolean {
+    return this.#calls.topology().members.find((one) => one.nodeId === nodeId)?.leaving !== false;
+  }
+
+  /**
+   * Returns the leader, which saves a hop, or this node if the leader has no Redis port. Returns
+   * undefined if this node has no contact with a leader, so that clients try another node.
+   */
+  async primary(): Promise<RedisMember | undefined> {
+    const untilMs = realClock.nowMs() + ELECTION_MS;
+    while (realClock.nowMs() < untilMs) {
+      const { leaderId } = this;
+      const self = this.#self();
+      if (leaderId !== undefined && this.#calls.serving()) {
+        if (leaderId === self?.nodeId) return self;
+        const { member, failures } = await this.#recent(leaderId);
+        if (failures === 0 && leaderId === this.leaderId) return member ?? self;
+      }
+      await new Promise((resolve) => setTimeout(resolve, ELECTION_POLL_MS));
+    }
+    if (!this.#calls.serving()) return undefined;
+    // The leader is too busy to respond to a probe, but its Raft messages arrive.
+    return this.#health.get(this.leaderId ?? '')?.member ?? this.#self();
+  }
+
+  /** Returns this node and the members that serve. */
+  async live(): Promise<readonly RedisMember[]> {
+    const peers = await Promise.all(this.peerIds.map((nodeId) => this.#recent(nodeId)));
+    const up = peers.map(({ member, failures }) => (failures === 0 ? member : undefined));
+    return [this.#self(), ...up].filter((member) => member !== undefined);
+  }
+
+  /** Asks a peer for its status. Concurrent and closely following calls share the result. */
+  probe(nodeId: string): Promise<PeerHealth> {
+    const known = this.#probes.get(nodeId);
+    if (known !== undefined && realClock.nowMs() < known.expiresMs) return known.result;
+    const result = this.#ask(nodeId).then((status) => {
+      probe.expiresMs = realClock.nowMs() + REUSE_MS;
+      const health = this.#healthOf(nodeId, status);
+      this.#health.set(nodeId, health);
+      return health;
+    });
+    const probe = { result, expiresMs: Number.POSITIVE_INFINITY };
+    this.#probes.set(nodeId, probe);
+    return result;
+  }
+
+  /** Like `probe`, but does not wait for a peer that is paused or was down the last time. */
+  async #recent(nodeId: string): Promise<PeerHealth> {
+    const last = this.#health.get(nodeId);
+    const result = this.probe(nodeId);
+    return last !== undefined && (last.failures > 0 || this.#calls.isPaused(nodeId))
+      ? last
+      : result;
+  }
+
+  #healthOf(nodeId: string, status: PeerStatus | undefined): PeerHealth {
+    const last = this.#health.get(nodeId) ?? UNKNOWN;
+    if (status === undefined) {
+      return { ...last, failures: this.#calls.isPaused(nodeId) ? 0 : last.failures + 1 };
+    }
+    return {
+      member: memberAt(status.redisAddress, { nodeId, nodeUid: status.nodeUid, isSelf: false }),
+      failures: status.waitingFor === '' ? 0 : last.failures + 1,
+      startedMs: realClock.nowMs() - status.uptimeMs,
+    };
+  }
+
+  #self(): RedisMember | undefined {
+    const { nodeId, nodeUid } = this.#calls.status();
+    return memberAt(this.#ownAddress(), { nodeId, nodeUid, isSelf: true });
+  }
+
+  #ask(nodeId: string): Promise<PeerStatus | undefined> {
     return new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(undefined), RESPONSE_MS);
-      this.#relay(nodeId, { $case: 'status', value: {} }, byNode(ownId), {
+      // If this node was stalled itself, the response may already wait in the socket.
+      const timer = setTimeout(() => setImmediate(resolve, undefined), RESPONSE_MS);
+      this.#relay(nodeId, { $case: 'status', value: {} }, byNode(this.#calls.status().nodeId), {
         write: (response, written) => {
-          const status = response.$case === 'status' ? response.value : undefined;
-          resolve(status?.waitingFor === '' ? status.redisAddress : undefined);
+          resolve(response.$case === 'status' ? response.value : undefined);
           written();
         },
         end: () => {
@@ -82,4 +160,12 @@ export class RedisMembers {
       });
     });
   }
+}
+
+function memberAt(
+  address: string,
+  node: Omit<RedisMember, 'host' | 'port'>,
+): RedisMember | undefined {
+  const parsed = parseAddress(address, 'advertise');
+  return parsed.ok ? { ...parsed.address, ...node } : undefined;
 }

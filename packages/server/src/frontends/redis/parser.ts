@@ -33,6 +33,7 @@ const LENGTH_CHARACTERS_MAX = 20;
  */
 const PIECES_MAX = 256;
 
+const SKIPPED_BYTES_MAX = 256;
 const INCOMPLETE = Number.POSITIVE_INFINITY;
 const INVALID = Number.NEGATIVE_INFINITY;
 const [CR, LF, STAR, DOLLAR, MINUS, ZERO] = [13, 10, 42, 36, 45, 48];
@@ -56,6 +57,8 @@ export class RequestParser {
   isAuthenticated = true;
   /** The input bytes that the last command consumed, including blank lines before it. */
   lastBytes = 0;
+  /** The name and first argument of the last skipped command, as far as they had arrived. */
+  skipped: CommandArgs = [];
   #input: Bytes = '';
   #pos = 0;
   #pieces = 0;
@@ -114,6 +117,7 @@ export class RequestParser {
   skip(): boolean {
     if (this.#argumentsLeft === 0 || this.#isSkipping) return false;
     this.#isSkipping = true;
+    this.skipped = this.#args.slice(0, 2).map((arg) => detached(arg.slice(0, SKIPPED_BYTES_MAX)));
     this.#args = [];
     this.#takenBytes = 0;
     return true;

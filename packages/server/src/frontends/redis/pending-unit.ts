@@ -6,6 +6,7 @@ import type { Bytes, CommandArgs, CommandUnit } from '@cashe/codec';
 import { type Command, keysOf } from '@cashe/commands';
 import { ARGUMENT_BYTES } from './parser.js';
 import type { Script, ScriptCache } from './script-cache.js';
+import type { CommandStatistics } from './statistics.js';
 
 /** The most bytes that encoding adds per unit and per command in the request to the leader. */
 const UNIT_BYTES = 8;
@@ -33,6 +34,8 @@ export class PendingUnit implements CommandUnit {
   scripts: readonly Script[] = none;
   /** If set, the reply goes to this callback and is not written to the client. */
   done: ((reply: Bytes) => void) | undefined = undefined;
+  /** The counters of the client's command that this unit completes, if it has no `done`. */
+  statistics: CommandStatistics | undefined = undefined;
   /** Replies to later commands that this node ran itself. They are sent after this reply. */
   after: Bytes = '';
 

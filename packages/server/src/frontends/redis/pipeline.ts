@@ -37,7 +37,13 @@ export interface PipelineOwner {
   readonly protocol: Protocol;
   readonly name: Bytes;
   readonly tracking: ClientTracking | undefined;
+  /** How many bytes of replies may be written now without asking `admit`. */
+  readonly replyRoom: number;
+  /** Whether a read's reply may be written. If not, the owner resumes once it may. */
+  admit(replyBytes: number): boolean;
   write(replies: Bytes): void;
+  /** Handles an exception, which must not reach the session or the replica that called back. */
+  crash(error: unknown): void;
   /** Called after a request has ended. The owner must call `send` again. */
   resume(): void;
 }
@@ -70,6 +76,8 @@ export class Pipeline implements Caller {
   #sentCount = 0;
   #isQuery = false;
   #startedMs = 0;
+  /** How long the request whose replies are to be delivered took. */
+  #durationMs = 0;
   #call: OpCall | undefined;
   #core: Core | undefined;
   /** The request in flight, if the local replica has it. */
@@ -98,6 +106,8 @@ export class Pipeline implements Caller {
   /** How many times in a row the leader has reported missing scripts. */
   #misses = 0;
   #suppliesScripts = true;
+  /** Lowered when replies had to be dropped, so that few are built in vain. */
+  #unitsMax = Number.POSITIVE_INFINITY;
   /**
    * True while replies are being delivered. Other connections whose commands shared the batch may
    * not have received their results yet.
@@ -178,7 +188,7 @@ export class Pipeline implements Caller {
     ) {
       this.#fail(timedOut);
     } else if (this.#mustFanOut || this.#fansOut(units[0]!)) {
-      void this.#fanOut(units[0]!);
+      this.#fanOut(units[0]!).catch((error: unknown) => this.#owner.crash(error));
     } else if (this.#isQuery && !this.#wasDeclined) {
       this.#readLocally(units);
     } else {
@@ -198,7 +208,7 @@ export class Pipeline implements Caller {
     const shard = this.#port.isSharded ? this.#shardOf(first) : undefined;
     let bytes = first.bytes;
     let count = 1;
-    for (; count < units.length; count++) {
+    for (; count < units.length && count < this.#unitsMax; count++) {
       const unit = units[count]!;
       bytes += unit.bytes;
       if (bytes > this.#port.requestBytesMax || (onlyReads && !unit.isReadOnly)) break;
@@ -234,9 +244,15 @@ export class Pipeline implements Caller {
       this.#fail(failureOf(error) ?? { code: 'UNKNOWN_OUTCOME', outcome: 'unknown', message });
       return;
     }
+    const replies = [encodeReply(reply, protocol)];
+    if (this.#admitted(replies).length === 0) {
+      this.#sentCount = 0;
+      this.#owner.resume();
+      return;
+    }
     this.#report('OK');
     const { tracking } = this.#owner;
-    const finish = (): void => this.#finish([encodeReply(reply, protocol)]);
+    const finish = (): void => this.#finish(replies);
     if (tracking === undefined || unit.isReadOnly) finish();
     else tracking.afterWrite(finish);
   }
@@ -330,7 +346,14 @@ export class Pipeline implements Caller {
 
   onFailed(_index: number, error: CasheError): void {
     this.#call = undefined;
-    const failure = failureOfOp(error);
+    try {
+      this.#onFailure(failureOfOp(error));
+    } catch (bug) {
+      this.#owner.crash(bug);
+    }
+  }
+
+  #onFailure(failure: CallFailure): void {
     // One forbidden write gets the whole request denied. Resend its commands one by one, so that
     // the permitted reads still succeed.
     if (failure.code === 'PERMISSION_DENIED' && this.#sentCount > 1) {
@@ -357,13 +380,48 @@ export class Pipeline implements Caller {
   }
 
   #onResult(result: CommandResult): void {
+    try {
+      this.#accept(result);
+    } catch (error) {
+      this.#owner.crash(error);
+    }
+  }
+
+  /**
+   * Returns the replies that there is memory for. The others belong to reads, which stay pending
+   * and run again with a new deadline.
+   */
+  #admitted(replies: readonly Bytes[]): readonly Bytes[] {
+    const owner = this.#owner;
+    let count = 0;
+    for (let room = owner.replyRoom; count < replies.length; count++) {
+      room -= replies[count]!.length;
+      if (room < 0) break;
+    }
+    if (count === replies.length) {
+      this.#unitsMax *= 2;
+      return replies;
+    }
+    const isRepeatable = (unit: PendingUnit): boolean => unit.isReadOnly && !unit.mayPublish;
+    const last = this.#units.slice(0, replies.length).findLastIndex((unit) => !isRepeatable(unit));
+    count = Math.max(count, last + 1);
+    if (count === 0 && owner.admit(replies[0]!.length)) count = 1;
+    if (count === 0) this.deadlineMs = 0;
+    this.#unitsMax = Math.max(1, count);
+    return replies.slice(0, count);
+  }
+
+  #accept(result: CommandResult): void {
     const { missingScripts } = result;
     // A command that got CROSSSLOT changed nothing, so if it is the last one, it can be resent per
     // shard without breaking the order.
     const last = this.#units[result.replies.length - 1];
-    const mustFanOut =
+    const isCross =
       last?.mayFanOut === true && !last.isTransaction && result.replies.at(-1)!.startsWith(CROSS);
-    const replies = mustFanOut ? result.replies.slice(0, -1) : result.replies;
+    const evaluated = isCross ? result.replies.slice(0, -1) : result.replies;
+    const replies = this.#admitted(evaluated);
+    const isWhole = replies.length === evaluated.length;
+    const mustFanOut = isCross && isWhole;
     const wasCut = replies.length < this.#sentCount;
     const units = this.#units;
     if (replies.length > 0) {
@@ -373,7 +431,7 @@ export class Pipeline implements Caller {
     this.#sentCount = 0;
     this.#wasCut = wasCut;
     this.#mustFanOut = mustFanOut;
-    if (wasCut && !mustFanOut && missingScripts.length > 0) this.#supply(missingScripts);
+    if (wasCut && isWhole && !mustFanOut && missingScripts.length > 0) this.#supply(missingScripts);
     this.#isDelivering = replies.length > 0;
     this.#deliver(units, replies);
     this.#isDelivering = false;
@@ -432,8 +490,11 @@ export class Pipeline implements Caller {
 
   /** A `done` callback may start the next request, so call this after all changes of state. */
   #deliver(units: readonly PendingUnit[], replies: readonly Bytes[]): void {
+    const shareMs = this.#durationMs / replies.length;
+    this.#durationMs = 0;
     for (let at = 0; at < replies.length; at++) {
-      const { done, after, heldBytes } = units[at]!;
+      const { done, after, heldBytes, statistics } = units[at]!;
+      if (statistics !== undefined) statistics.totalMs += shareMs;
       this.heldBytes -= heldBytes;
       if (replies[at]!.charCodeAt(0) === MINUS) this.#noteError(units[at]!, replies[at]!);
       if (done === undefined) this.#owner.write(replies[at]! + after);
@@ -444,14 +505,18 @@ export class Pipeline implements Caller {
     this.#owner.resume();
   }
 
-  #noteError({ isTransaction, commands }: PendingUnit, reply: Bytes): void {
-    const name = isTransaction ? 'exec' : commands[0]?.[0]?.toLowerCase();
-    this.#port.limitLog.failed(reply, name, this.#owner.origin);
+  #noteError({ isTransaction, commands, key, statistics }: PendingUnit, reply: Bytes): void {
+    const command = isTransaction ? 'exec' : (statistics?.name ?? commands[0]?.[0]?.toLowerCase());
+    this.#port.limitLog.failed(reply, { command, key }, this.#owner.origin);
+    if (statistics === undefined) return;
+    statistics.failed += 1;
+    this.#port.statistics.countError(reply);
   }
 
   #report(code: string): void {
     const { reporter, limits, slowLog } = this.#port;
     const durationMs = realClock.nowMs() - this.#startedMs;
+    this.#durationMs = durationMs;
     reporter?.answered(this.#isQuery ? 'read' : 'write', code, durationMs);
     if (durationMs < limits.slowMs) return;
     const { origin, name: clientName } = this.#owner;

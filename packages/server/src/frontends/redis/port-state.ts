@@ -11,6 +11,7 @@ import {
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import { ANONYMOUS, grantedText, type Logger, Quotas } from '@cashe/host';
+import type { ClusterMode } from '../../config/options.js';
 import { realClock } from '../../real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
 import { ClusterReader } from '../shared/changed-keys/cluster-reader.js';
@@ -19,8 +20,10 @@ import { FanOut } from '../shared/commands/fan-out.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
+import { Monitors } from './monitors.js';
 import { ScriptCache } from './script-cache.js';
 import { SlowLog } from './slow-log.js';
+import { PortStatistics } from './statistics.js';
 import { TrackingTable } from './tracking/tracking-table.js';
 
 export interface PortStateOptions {
@@ -29,6 +32,7 @@ export interface PortStateOptions {
   readonly portLimits: PortLimits;
   readonly limits: RedisLimits;
   readonly isTls: boolean;
+  readonly clusterMode: ClusterMode;
   readonly pollChangedKeys: ChangedKeysPoll;
 }
 
@@ -63,11 +67,15 @@ export class PortState {
    */
   readonly idBase: number = randomInt(2 ** 47);
   connectionCount = 0;
-  commandCount = 0;
+  readonly statistics: PortStatistics = new PortStatistics();
+  readonly monitors: Monitors = new Monitors();
+  readonly clusterMode: ClusterMode;
   readonly #checks: AccessChecks;
   #policy: AccessPolicy | undefined;
 
-  constructor({ dispatcher, log, portLimits, limits, isTls, pollChangedKeys }: PortStateOptions) {
+  constructor(options: PortStateOptions) {
+    const { dispatcher, log, portLimits, limits, isTls, pollChangedKeys } = options;
+    this.clusterMode = options.clusterMode;
     this.dispatcher = dispatcher;
     this.log = log;
     this.portLimits = portLimits;
@@ -84,6 +92,11 @@ export class PortState {
     );
     this.#checks = new AccessChecks(isTls);
     this.refresh();
+  }
+
+  /** The mode that INFO and HELLO report, from which some clients choose their own. */
+  get redisMode(): string {
+    return this.clusterMode === 'on' ? 'cluster' : 'standalone';
   }
 
   /** Call this when the topology or the access policy has changed. */
@@ -112,6 +125,10 @@ export class PortState {
 
   /** Whether `principal` may see and close the connections and slow requests of `owner`. */
   mayInspect(principal: string, owner: string): boolean {
-    return principal === owner || this.permissionsOf(principal)?.allows('admin', '') === true;
+    return principal === owner || this.isAdmin(principal);
+  }
+
+  isAdmin(principal: string): boolean {
+    return this.permissionsOf(principal)?.allows('admin', '') === true;
   }
 }

@@ -15,7 +15,13 @@ import {
   type SubscriptionKind,
   subscriptionKinds,
 } from '../../wire/pubsub.js';
-import type { Client, ConnectionCommand, Later, Responder } from './client.js';
+import {
+  type Client,
+  type ConnectionCommand,
+  type Later,
+  noSubscriptions,
+  type Responder,
+} from './client.js';
 
 /** The prefix of command and message names for each kind of subscription, as in PSUBSCRIBE. */
 const LETTERS: Record<SubscriptionKind, string> = { channel: '', pattern: 'p', shard: 's' };
@@ -114,12 +120,19 @@ class ClientSubscriber implements Subscriber {
 
   /** Redis counts shard channels apart from channels and patterns. */
   #countFor(kind: SubscriptionKind): number {
-    const count = (one: SubscriptionKind): number => this.#pubsub.namesOf(this, one).size;
-    return kind === 'shard' ? count('shard') : count('channel') + count('pattern');
+    return kind === 'shard' ? this.#count(kind) : this.#count('channel') + this.#count('pattern');
+  }
+
+  #count(kind: SubscriptionKind): number {
+    return this.#pubsub.namesOf(this, kind).size;
   }
 
   #updateMode(): void {
-    this.#client.subscriptions = this.#countFor('channel') + this.#countFor('shard');
+    this.#client.subscriptionCounts = {
+      channel: this.#count('channel'),
+      pattern: this.#count('pattern'),
+      shard: this.#count('shard'),
+    };
   }
 
   #encode(items: readonly Reply[]): Bytes {
@@ -137,7 +150,7 @@ export function pubsubCommands(pubsub: PubSub): ConnectionCommand[] {
     client.onClose(() => {
       subscribers.delete(client);
       pubsub.unsubscribeAll(subscriber);
-      client.subscriptions = 0;
+      client.subscriptionCounts = noSubscriptions;
     });
     return subscriber;
   };

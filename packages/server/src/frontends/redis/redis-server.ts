@@ -12,6 +12,7 @@ import { RejectionLog } from '../../net/rejections.js';
 import { type PortTls, TlsAcceptor } from '../../net/tls-acceptor.js';
 import { realClock } from '../../real-time.js';
 import { type CommandParts, connectionCommands } from './commands/index.js';
+import { usedBytesOf } from './commands/info-sections.js';
 import { Connection } from './connection.js';
 import { encodeError } from './error-replies.js';
 import { PortState, type PortStateOptions } from './port-state.js';
@@ -23,7 +24,7 @@ interface RedisServerOptions
   readonly tls: PortTls | undefined;
 }
 
-/** How often connections are checked for an overdue AUTH or an expired certificate. */
+/** How often the statistics are sampled and the connections are checked. */
 const SWEEP_MS = 1_000;
 const DRAIN_POLL_MS = 5;
 /** TCP keepalive finds the connections of clients whose machine has gone. */
@@ -45,6 +46,9 @@ export class RedisServer {
   readonly #unsubscribe: () => void;
   #listeners: readonly Server[] = [];
   #isStopping = false;
+  #isShedding = false;
+  /** When this node last had contact with a leader, or was not in a cluster yet. */
+  #servedMs = realClock.nowMs();
 
   constructor(options: RedisServerOptions) {
     const { dispatcher, log, tls, portLimits } = options;
@@ -60,11 +64,18 @@ export class RedisServer {
         onRefused: (socket, { message }) => this.#refuse(socket, `NOAUTH ${message}`),
         onRejected: (rejection) => this.#rejections.note(rejection),
       });
-    this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    this.#sweeper = setInterval(
+      () => dispatcher.contain('redis', () => this.#sweep()),
+      SWEEP_MS,
+    ).unref();
+    const refresh = (): void => dispatcher.contain('redis', () => this.#refresh());
     // The topology listener also fires when the access policy changes.
     const stops = [
-      dispatcher.calls.onTopology(() => this.#refresh()),
-      dispatcher.calls.onServing(() => this.#refresh()),
+      dispatcher.calls.onTopology(refresh),
+      dispatcher.calls.onServing(() => {
+        this.#servedMs = realClock.nowMs();
+        refresh();
+      }),
       dispatcher.calls.onPaused((pause) => this.#port.slowLog.addPause(pause)),
     ];
     this.#unsubscribe = () => {
@@ -84,7 +95,12 @@ export class RedisServer {
       dispatcher.reporters?.refused('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
-    const bound = await bindAll({ addresses, connectionsMax, onRefused }, (socket) =>
+    const refusal = this.#acceptor ? '' : encodeError('ERR max number of clients reached');
+    const reject = (socket: Socket | undefined): void => {
+      this.#port.statistics.rejectedConnections += 1;
+      socket?.write(refusal);
+    };
+    const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, (socket) =>
       this.#accept(socket),
     );
     this.#listeners = bound.sockets;
@@ -171,7 +187,7 @@ export class RedisServer {
   }
 
   #refresh(): void {
-    const { dispatcher, needsAuthentication } = this.#port;
+    const { dispatcher, needsAuthentication, monitors } = this.#port;
     this.#port.refresh();
     // Suspend automatic shard splits. Redis clients use arbitrary keys together in transactions and
     // scripts, which fail once those keys are on different shards.
@@ -180,13 +196,42 @@ export class RedisServer {
     for (const connection of this.#connections) {
       const isRevoked = dispatcher.authenticator.revocation(connection.caller) !== undefined;
       const hasSubscribed = connection.subscriptions > 0 && !connection.isAuthenticated;
-      if (isRevoked || (isNowClosed && hasSubscribed)) connection.close();
+      const hasLostAdmin =
+        monitors.clients.has(connection) && !this.#port.isAdmin(connection.origin.principal);
+      if (isRevoked || hasLostAdmin || (isNowClosed && hasSubscribed)) connection.close();
     }
   }
 
   #sweep(): void {
+    const { statistics, dispatcher } = this.#port;
+    const nowMs = realClock.nowMs();
+    statistics.sample(nowMs);
+    statistics.noteUsage(usedBytesOf(dispatcher.calls.status()));
+    this.#shedIfIsolated(nowMs);
+    this.#checkCredentials(nowMs);
+  }
+
+  /**
+   * A node that is cut off from the majority closes its connections, because their clients look for
+   * another node only then. A new connection gets the same time, so that tools can still inspect it.
+   */
+  #shedIfIsolated(nowMs: number): void {
+    const { dispatcher, limits, log } = this.#port;
+    const { calls } = dispatcher;
+    const wasShedding = this.#isShedding;
+    if (calls.serving() || calls.hello() === undefined) this.#servedMs = nowMs;
+    this.#isShedding = nowMs - this.#servedMs > limits.isolationMs;
+    if (!this.#isShedding) return;
+    const connections = this.#connections.size;
+    if (!wasShedding) log.warn('closing Redis connections: no leader', { connections });
+    for (const connection of this.#connections) {
+      if (nowMs - connection.openedMs > limits.isolationMs) connection.retire();
+    }
+  }
+
+  #checkCredentials(nowMs: number): void {
     const { firstRequestTimeoutMs } = this.#port.portLimits;
-    const [nowMs, wallMs] = [realClock.nowMs(), realClock.wallMs()];
+    const wallMs = realClock.wallMs();
     if (!this.#port.needsAuthentication && this.#acceptor === undefined) return;
     for (const connection of this.#connections) {
       const { isAuthenticated, peer } = connection;

@@ -2,12 +2,14 @@
 import type { Bytes } from '@cashe/codec';
 import { type Command, commands } from '@cashe/commands';
 import type { ConnectionCommand } from './client.js';
+import { CommandStatistics } from './statistics.js';
 
 /** At least one of `local` and `command` is defined. */
 export interface Route<Caller> {
   readonly definition: Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'>;
   readonly local: ConnectionCommand<Caller> | undefined;
   readonly command: Command | undefined;
+  readonly statistics: CommandStatistics;
 }
 
 const NAME_BYTES_MAX = 32;
@@ -19,11 +21,13 @@ export class Routes<Caller> {
   constructor(locals: readonly ConnectionCommand<Caller>[]) {
     const routes = new Map<string, Route<Caller>>();
     for (const command of commands) {
-      routes.set(command.name, { definition: command, local: undefined, command });
+      const statistics = new CommandStatistics(command.name);
+      routes.set(command.name, { definition: command, local: undefined, command, statistics });
     }
     for (const local of locals) {
       const { command } = routes.get(local.name) ?? {};
-      routes.set(local.name, { definition: command ?? local, local, command });
+      const statistics = new CommandStatistics(local.name);
+      routes.set(local.name, { definition: command ?? local, local, command, statistics });
     }
     this.all = [...routes.values()];
     for (const [name, route] of routes) {

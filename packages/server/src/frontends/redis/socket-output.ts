@@ -53,6 +53,7 @@ export class SocketOutput {
     if (text === '') return;
     this.#text = '';
     if (!socket.writable) return;
+    this.#port.statistics.outputBytes += text.length;
     const account = this.#account;
     // Small writes finish unobserved, so the account may be out of date.
     account.update(socket.writableLength);

@@ -308,7 +308,7 @@ export class CallContext {
   ): Promise<readonly SettledOp[]> {
     const settled: SettledOp[] = [];
     for (const slice of runs) {
-      settled.push(...(await this.#runCharged(slice, options)));
+      settled.push(...(await laterSlice(slice, settled, () => this.#runCharged(slice, options))));
     }
     return settled;
   }
@@ -384,6 +384,26 @@ export class CallContext {
   }
 }
 
+/**
+ * Runs one of several slices of a call's ops. Once earlier ops have run, a rejection fails only the
+ * slice's ops, because a failure of the whole call would say that nothing was written.
+ */
+async function laterSlice(
+  slice: readonly Op[],
+  earlier: readonly SettledOp[],
+  run: () => Promise<readonly SettledOp[]>,
+): Promise<readonly SettledOp[]> {
+  try {
+    return await run();
+  } catch (thrown) {
+    const failure = failureOf(thrown);
+    if (earlier.length === 0 || failure === undefined) throw thrown;
+    const code = failure.code === 'RESOURCE_EXHAUSTED' ? failure.code : 'UNAVAILABLE';
+    const error = new CasheError(code, failure.message, { outcome: failure.outcome });
+    return slice.map(() => ({ kind: 'failed', error }));
+  }
+}
+
 interface NodeDispatcherOptions extends Omit<DispatcherOptions, 'sessions' | 'load'> {
   readonly limits: CallLimits & SessionLimits;
 }
@@ -428,7 +448,8 @@ async function runWithin(
       settled.push({ kind: 'failed', error: responseLimitError(ops[end]?.key, answerBytesMax) });
       continue;
     }
-    const done = await run(ops.slice(settled.length, end));
+    const slice = ops.slice(settled.length, end);
+    const done = await laterSlice(slice, settled, () => run(slice));
     for (const op of done) {
       if (op.kind !== 'written' || op.previous === undefined) continue;
       bytes += RESULT_BYTES + op.previous.value.length;

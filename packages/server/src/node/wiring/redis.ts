@@ -4,6 +4,7 @@ import type { Logger } from '@cashe/host';
 import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { NodeOptions } from '../../config/options.js';
 import { blockingCommands } from '../../frontends/redis/blocking.js';
+import { FailoverEvents } from '../../frontends/redis/failover-events.js';
 import type { RedisLimits } from '../../frontends/redis/limits.js';
 import { defaultRedisLimits, type PortLimits } from '../../frontends/redis/limits.js';
 import { RedisMembers } from '../../frontends/redis/members.js';
@@ -21,7 +22,8 @@ import type { Relay } from '../../wire/relay.js';
 export interface RedisPort {
   /** The advertised address, as HOST:PORT. */
   readonly address: string;
-  readonly server: Pick<RedisServer, 'connectionCount' | 'drain' | 'close'>;
+  readonly server: Pick<RedisServer, 'connectionCount' | 'drain'>;
+  close(): void;
 }
 
 interface RedisWiring {
@@ -40,9 +42,13 @@ interface RedisWiring {
 
 export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
   const { options, listen, log, dispatcher, material, portLimits } = wiring;
-  const { advertise, clientAuth, sentinelName } = options.redis;
+  const { advertise, clientAuth, sentinelName, clusterMode } = options.redis;
+  const { pubsub } = wiring;
+  const sentinelNames = sentinelName.split(',');
   let address = '';
   const members = new RedisMembers(dispatcher.calls, wiring.relay, () => address);
+  const { calls } = dispatcher;
+  const events = new FailoverEvents({ calls, members, pubsub, log, names: sentinelNames });
   const server = new RedisServer({
     dispatcher,
     log,
@@ -50,12 +56,19 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     limits: { ...defaultRedisLimits, ...wiring.tuning },
     tls: material && { material, clientAuth },
     version: packageVersion(),
-    sentinelName,
+    sentinelNames,
+    onSentinelName: (name) => events.noteName(name),
+    clusterMode,
+    pubsub,
     pollChangedKeys: changedKeysPoll(dispatcher.calls, wiring.relay),
-    members: () => members.live(),
-    commands: [...pubsubCommands(wiring.pubsub), ...blockingCommands(dispatcher.blocking)],
+    members,
+    commands: [...pubsubCommands(pubsub), ...blockingCommands(dispatcher.blocking)],
     parameters: settingParameters(dispatcher.calls),
   });
+  const close = (): void => {
+    events.close();
+    server.close();
+  };
   const plan = bindPlan(listen, options.insecure || material !== undefined, thisMachine());
   try {
     const port = await server.bind(plan.addresses);
@@ -65,9 +78,9 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
       : formatAddress(bound, port);
     address = advertise ?? derived;
     log.info('Redis listening', { address, scope: plan.reason, tls: material !== undefined });
-    return { address, server };
+    return { address, server, close };
   } catch (error) {
-    server.close();
+    close();
     throw error;
   }
 }

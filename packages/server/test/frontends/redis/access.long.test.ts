@@ -103,6 +103,29 @@ it('identifies a client by its certificate, and hides other principals from it',
   expect(await stranger.call('PING')).toMatch(/^-NOAUTH the certificate .* does not verify/);
 });
 
+it('denies MONITOR to an ordinary user, and allows it the events of Sentinel', async () => {
+  const replies = await cluster
+    .connect(undefined, tls)
+    .pipeline(
+      'AUTH reader-secret',
+      'ACL WHOAMI',
+      'MONITOR',
+      'PUBLISH +switch-master x',
+      'SUBSCRIBE +switch-master',
+      'PSUBSCRIBE [-+]odown',
+      'PSUBSCRIBE +*',
+    );
+  const denied = expect.stringMatching(/^-NOPERM/);
+  expect(replies.slice(1)).toEqual([
+    'token/reader',
+    denied,
+    denied,
+    ['subscribe', '+switch-master', 1],
+    ['psubscribe', '[-+]odown', 2],
+    denied,
+  ]);
+});
+
 it('closes a connection whose certificate expires', async () => {
   const client = cluster.connect(undefined, { ...tls, ...ca.client('app', { validMs: 3000 }) });
   expect(await client.call('PING')).toBe('+PONG');

@@ -1,5 +1,6 @@
 // The connection's ordering, retries and limits, with the leader's results scripted.
 import { afterEach, describe, expect, it } from '@jest/globals';
+import { whenSettled } from '../../../src/frontends/redis/client.js';
 import { encodeCommand } from '../../support/resp-client.js';
 import { until } from '../../support/until.js';
 import { scriptedLeader } from './scripted-leader.js';
@@ -214,8 +215,8 @@ describe('limits', () => {
     (await leader.next()).answer(['-ERR the command exceeds its work budget\r\n']);
     await replies;
     expect(leader.log.lines.filter((line) => line.includes('exceeded a limit'))).toEqual([
-      expect.stringContaining('"limit":"request size"'),
-      expect.stringContaining('"limit":"work","command":"hgetall"'),
+      expect.stringContaining('"limit":"request size","command":"set","key":"a"'),
+      expect.stringContaining('"limit":"work","command":"hgetall","key":"a"'),
     ]);
   });
 
@@ -251,6 +252,17 @@ describe('limits', () => {
     expect([leader.refusals, leader.untaken.total]).toEqual([['slowReader'], 0]);
   });
 
+  it('repeat the reads whose replies have no room, but never a write', async () => {
+    const client = await start({ portLimits: { untakenBytesMax: 100_000 } });
+    const big = `$50000\r\n${'v'.repeat(50_000)}\r\n`;
+    const replies = client.pipeline('GET a', 'GETDEL b', 'GET c');
+    (await leader.next()).answer([big, big, big]);
+    const again = await leader.next();
+    expect(again.lines).toEqual(['GET c']);
+    again.answer([':3\r\n']);
+    expect((await replies).map((reply) => reply.length ?? reply)).toEqual([50_000, 50_000, 3]);
+  });
+
   it('disconnect a subscriber whose messages pile up', async () => {
     let hookCalls = 0;
     const run = (subscriber) => {
@@ -263,6 +275,63 @@ describe('limits', () => {
     await expect(client.call('FLOOD')).rejects.toThrow('closed');
     await until(() => hookCalls === 1, 'the close hook');
     expect(leader.refusals).toEqual(['slowReader']);
+  });
+});
+
+describe('an exception', () => {
+  const fail = () => {
+    throw new Error('a bug');
+  };
+  const afterCommit = (client) => () => client.execute([['INCR', 'a']], fail);
+  const inHook = (client) => {
+    client.onClose(fail);
+    client.close();
+    return 1;
+  };
+
+  it('after a commit closes only its connection', async () => {
+    const client = await start({ commands: [{ name: 'bug', arity: 1, run: afterCommit }] });
+    const reply = client.call('BUG');
+    (await leader.next()).answer([':1\r\n']);
+    await expect(reply).rejects.toThrow('closed');
+    expect(await leader.connect().call('PING')).toBe('+PONG');
+    expect(leader.log.lines.join()).toContain('a bug');
+  });
+
+  it('in a close hook is logged', async () => {
+    const client = await start({ commands: [{ name: 'bug', arity: 1, run: inHook }] });
+    client.write('BUG\r\n');
+    await client.closed;
+    expect(leader.log.lines.join()).toContain('a bug');
+  });
+
+  it('in a promise becomes the reply, also in a transaction', async () => {
+    const run = () => whenSettled(Promise.resolve().then(fail));
+    const client = await start({
+      commands: [{ name: 'bug', arity: 1, inTransaction: 'queue', run }],
+    });
+    const replies = client.pipeline('MULTI', 'BUG', 'INCR a', 'EXEC');
+    (await leader.next()).answer(['*1\r\n:1\r\n']);
+    expect((await replies).at(-1)).toEqual([expect.stringMatching(/^-ERR internal error/), 1]);
+  });
+});
+
+describe('an error', () => {
+  it('does not tell a read that it may take effect', async () => {
+    const client = await start();
+    const replies = client.pipeline('GET a', 'INCR a');
+    (await leader.next()).fail(
+      'UNKNOWN_OUTCOME',
+      'unknown',
+      'late; the write may still take effect',
+    );
+    expect(await replies).toEqual(['-TRYAGAIN late', expect.stringMatching(/^-UNKNOWN .*: late$/)]);
+  });
+
+  it('tells a client over the connection limit why it is closed', async () => {
+    await start({ portLimits: { connectionsMax: 20 } });
+    const replies = Array.from({ length: 19 }, () => leader.connect().read().catch(String));
+    expect(await Promise.race(replies)).toBe('-ERR max number of clients reached');
   });
 });
 

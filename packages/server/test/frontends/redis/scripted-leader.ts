@@ -1,6 +1,12 @@
 /** A Redis port whose requests a test responds to, in place of the leader. */
 import { CasheError } from '@cashe/client/core';
-import { bytesOfBinary, decodeCommandRequest, encodeCommandResult, openPolicy } from '@cashe/codec';
+import {
+  bytesOfBinary,
+  decodeCommandRequest,
+  deriveLimits,
+  encodeCommandResult,
+  openPolicy,
+} from '@cashe/codec';
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
 import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
@@ -30,7 +36,8 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
           if (op.kind === 'query') caller.onRead(0, { value: result }, 0);
           else caller.onWritten(0, 1, true, true, { result });
         },
-        fail: (code, outcome) => caller.onFailed(0, new CasheError(code, 'scripted', { outcome })),
+        fail: (code, outcome, message = 'scripted') =>
+          caller.onFailed(0, new CasheError(code, message, { outcome })),
       };
       requests.push(call);
       return call;
@@ -42,14 +49,19 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
   const dispatcher = {
     core: () => core,
     output,
+    contain: (_where, callback) => callback(),
     reporters: { calls: () => undefined, refused: (reason) => refusals.push(reason) },
     calls: {
-      hello: () => undefined,
+      hello: () => ({ limits: deriveLimits(1024 * 1024), groupCount: 1, slots: [] }),
+      serving: () => true,
+      status: () => ({ groups: [] }),
       readLocal: (read) => read.done(undefined),
       access: () => openPolicy,
       topology: () => ({ groupCount: 1 }),
       onTopology: subscribe,
       onServing: subscribe,
+      deadlineClockMs: realClock.nowMs,
+      onPaused: subscribe,
     },
   };
   const log = fakeLogger();

@@ -38,7 +38,9 @@ const ignoredSwitch: Subcommand = {
 
 export function clientCommand(connections: ReadonlySet<Connection>): PortCommand {
   const visibleTo = ({ port, origin }: Connection): Connection[] =>
-    [...connections].filter((other) => port.mayInspect(origin.principal, other.origin.principal));
+    [...connections].filter(
+      (other) => !other.isClosing && port.mayInspect(origin.principal, other.origin.principal),
+    );
   return {
     group: 'connection',
     summary: 'Names, lists and closes the connections of this node, and tracks their keys.',
@@ -62,6 +64,7 @@ export function clientCommand(connections: ReadonlySet<Connection>): PortCommand
       kill: { arity: -3, run: (client, args) => kill(client, visibleTo(client), args) },
       unblock: { arity: -3, run: (client, args) => unblock(visibleTo(client), args) },
       ...trackingSubcommands((client, id) => visibleTo(client).find((other) => other.id === id)),
+      reply: { arity: 3, run: setReplyMode },
       'no-evict': ignoredSwitch,
       'no-touch': ignoredSwitch,
     }),
@@ -76,6 +79,14 @@ function setInfo(client: Connection, args: CommandArgs): Reply {
   return OK_REPLY;
 }
 
+function setReplyMode(client: Connection, args: CommandArgs): Reply {
+  const mode = args[2]!.toLowerCase();
+  if (mode === 'on' || mode === 'off') client.replyMode = mode;
+  else if (mode !== 'skip') throw new CommandError(SYNTAX_ERROR);
+  else if (client.replyMode !== 'off') client.replyMode = 'skipNext';
+  return OK_REPLY;
+}
+
 function localAddressOf({ socket }: Connection): string {
   return formatAddress(socket.localAddress ?? '', socket.localPort ?? 0);
 }
@@ -84,6 +95,7 @@ function describe(client: Connection): Bytes {
   const nowMs = realClock.nowMs();
   const { transaction, subscriptions } = client;
   const flags =
+    (client.port.monitors.clients.has(client) ? 'O' : '') +
     (subscriptions > 0 ? 'P' : '') +
     (transaction === undefined ? '' : 'x') +
     (client.unblock === undefined ? '' : 'b');
@@ -97,9 +109,9 @@ function describe(client: Connection): Bytes {
     idle: Math.floor((nowMs - client.activeMs) / 1000),
     flags: flags + trackingFlagsOf(client) || 'N',
     db: client.database,
-    sub: subscriptions,
-    psub: 0,
-    ssub: 0,
+    sub: client.subscriptionCounts.channel,
+    psub: client.subscriptionCounts.pattern,
+    ssub: client.subscriptionCounts.shard,
     multi: transaction === undefined ? -1 : (transaction.unit?.commands.length ?? 0),
     qbuf: client.inputBytes,
     'qbuf-free': 0,

@@ -26,7 +26,7 @@ export interface ConfigParameter {
 }
 
 /** Limits on the patterns of CONFIG GET, which bound the time that matching takes. */
-const PATTERNS_MAX = 64;
+const PATTERNS_MAX = 256;
 const PATTERN_BYTES_MAX = 128;
 
 function fixedParameters(port: PortState): readonly ConfigParameter[] {
@@ -43,7 +43,7 @@ function fixedParameters(port: PortState): readonly ConfigParameter[] {
     { name: 'appendonly', get: () => 'yes' },
     { name: 'appendfsync', get: () => 'always' },
     { name: 'save', get: () => '' },
-    { name: 'cluster-enabled', get: () => 'no' },
+    { name: 'cluster-enabled', get: () => (port.clusterMode === 'on' ? 'yes' : 'no') },
   ];
 }
 
@@ -70,8 +70,12 @@ export function configCommand(port: PortState, more: readonly ConfigParameter[])
   };
 }
 
-function get(parameters: readonly ConfigParameter[], args: CommandArgs): Reply {
-  const patterns = args.slice(0, PATTERNS_MAX).filter(({ length }) => length <= PATTERN_BYTES_MAX);
+function get(parameters: readonly ConfigParameter[], patterns: CommandArgs): Reply {
+  if (patterns.length > PATTERNS_MAX || patterns.some(({ length }) => length > PATTERN_BYTES_MAX)) {
+    throw new CommandError(
+      `ERR at most ${PATTERNS_MAX} patterns of ${PATTERN_BYTES_MAX} bytes each`,
+    );
+  }
   const matching = parameters.filter(({ name }) =>
     patterns.some((pattern) => globMatches(pattern.toLowerCase(), name, () => undefined)),
   );

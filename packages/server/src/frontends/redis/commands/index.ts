@@ -1,9 +1,12 @@
 /** The table of connection commands, which the connected node runs itself, without the leader. */
 import type { ConnectionCommand } from '../client.js';
 import { clientCommand, slowLogCommand } from './clients.js';
+import { clusterCommands } from './cluster.js';
 import { type ConfigParameter, configCommand } from './config.js';
-import { type InfoParts, infoCommands } from './info.js';
+import { infoCommands } from './info.js';
+import type { InfoParts } from './info-sections.js';
 import { introspectionCommand } from './introspection.js';
+import { monitoringCommands } from './monitoring.js';
 import { scriptCommand } from './scripts.js';
 import { type SentinelParts, sentinelCommand } from './sentinel.js';
 import { sessionCommands } from './session.js';
@@ -27,6 +30,8 @@ export function connectionCommands(parts: CommandParts): readonly PortCommand[] 
     introspectionCommand,
     scriptCommand,
     sentinelCommand(parts),
+    ...clusterCommands(parts.members),
+    ...monitoringCommands,
     ...parts.commands,
   ];
 }

@@ -13,7 +13,7 @@ import { realClock } from '../../../real-time.js';
 import type { Connection } from '../connection.js';
 import { failureText } from '../error-replies.js';
 import { checkedName } from './clients.js';
-import { REDIS_VERSION } from './info.js';
+import { REDIS_VERSION } from './info-sections.js';
 import { type PortCommand, quoted } from './subcommands.js';
 
 const PONG = statusReply('PONG');
@@ -111,8 +111,8 @@ export const sessionCommands: readonly PortCommand[] = [
       client.caller = { ok: true, origin: client.peer, tokenSha256: undefined };
       client.protocol = 2;
       client.database = 0;
-      client.subscriptions = 0;
       client.name = '';
+      client.replyMode = 'on';
       client.transaction = undefined;
       client.watches = undefined;
       return statusReply('RESET');
@@ -168,7 +168,7 @@ function hello(client: Connection, args: CommandArgs): Reply {
     version: REDIS_VERSION,
     proto: protocol,
     id: client.id,
-    mode: 'standalone',
+    mode: client.port.redisMode,
     role: 'master',
     modules: [],
   };

@@ -112,6 +112,7 @@ function exec(client: Connection): Reply | Later {
   return (responder) => {
     client.pipeline.add(unit);
     if (locals.length === 0 && !hasSelect) {
+      unit.statistics = client.routes.named('exec')?.statistics;
       responder.replyEncoded('');
       return;
     }

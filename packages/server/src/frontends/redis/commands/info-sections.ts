@@ -1,0 +1,184 @@
+/** The sections of INFO. A field of Redis is left out if Cashe has no true value for it. */
+import { machine, release, type } from 'node:os';
+import { DATABASE_COUNT } from '@cashe/codec';
+import type { NodeView } from '@cashe/host';
+import { nodeMemory } from '../../../config/memory.js';
+import type { PubSub } from '../../../pubsub/pubsub.js';
+import { realClock } from '../../../real-time.js';
+import type { Connection } from '../connection.js';
+import type { PortState } from '../port-state.js';
+import { redisPolicyName } from '../setting-parameters.js';
+
+/** The release of Redis whose replies the port follows. */
+export const REDIS_VERSION = '7.0.15';
+
+export interface InfoParts {
+  readonly port: PortState;
+  readonly connections: ReadonlySet<Connection>;
+  readonly pubsub: Pick<PubSub, 'topicCount'>;
+  /** The version of Cashe. */
+  readonly version: string;
+}
+
+interface InfoSource extends InfoParts {
+  readonly client: Connection;
+  readonly node: NodeView;
+}
+
+export type Section = Readonly<Record<string, string | number>>;
+
+/** By title, in Redis's order. */
+export const infoSections: Readonly<Record<string, (source: InfoSource) => Section>> = {
+  Server: server,
+  Clients: clients,
+  Memory: memory,
+  Persistence: ({ node }) => ({ loading: node.settings === undefined ? 1 : 0, aof_enabled: 1 }),
+  Stats: stats,
+  Replication: () => ({ role: 'master', connected_slaves: 0 }),
+  CPU: cpu,
+  Commandstats: commandStats,
+  Errorstats: ({ port }) =>
+    Object.fromEntries(
+      [...port.statistics.errorsByCode].map(([code, count]) => [
+        `errorstat_${code}`,
+        `count=${count}`,
+      ]),
+    ),
+  Cluster: ({ port }) => ({ cluster_enabled: port.clusterMode === 'on' ? 1 : 0 }),
+  Keyspace: keyspace,
+};
+
+/** Redis identifies a server by 40 hex digits. */
+export function runIdOf(nodeUid: string): string {
+  return nodeUid.padEnd(40, '0');
+}
+
+export function usedBytesOf(node: NodeView): number {
+  return sum(node, ({ stats }) => stats.bytes);
+}
+
+function sum({ groups }: NodeView, of: (group: NodeView['groups'][number]) => number): number {
+  return groups.reduce((total, group) => total + of(group), 0);
+}
+
+function server({ node, client, port, version }: InfoSource): Section {
+  const uptimeSeconds = Math.floor(node.uptimeMs / 1000);
+  return {
+    redis_version: REDIS_VERSION,
+    redis_mode: port.redisMode,
+    cashe_version: version,
+    cashe_node_id: node.nodeId,
+    os: `${type()} ${release()} ${machine()}`,
+    arch_bits: /64|s390x/.test(process.arch) ? 64 : 32,
+    process_id: process.pid,
+    run_id: runIdOf(node.nodeUid),
+    tcp_port: client.socket.localPort ?? 0,
+    server_time_usec: realClock.wallMs() * 1000,
+    uptime_in_seconds: uptimeSeconds,
+    uptime_in_days: Math.floor(uptimeSeconds / 86_400),
+  };
+}
+
+function clients({ connections, port }: InfoSource): Section {
+  const open = [...connections].filter(({ isClosing }) => !isClosing);
+  const count = (has: (client: Connection) => boolean): number => open.filter(has).length;
+  return {
+    connected_clients: open.length,
+    maxclients: port.portLimits.connectionsMax,
+    blocked_clients: port.dispatcher.blocking.blockedCount,
+    tracking_clients: count(({ tracking }) => tracking !== undefined),
+    pubsub_clients: count(({ subscriptions }) => subscriptions > 0),
+  };
+}
+
+function memory({ node, port, connections }: InfoSource): Section {
+  const [used, rss] = [usedBytesOf(node), process.memoryUsage.rss()];
+  port.statistics.noteUsage(used);
+  const peak = port.statistics.peakUsedBytes;
+  const sizes = (name: string, bytes: number): Section => ({
+    [name]: bytes,
+    [`${name}_human`]: humanSize(bytes),
+  });
+  let clientBytes = 0;
+  for (const { inputBytes, outputBytes } of connections) clientBytes += inputBytes + outputBytes;
+  return {
+    ...sizes('used_memory', used),
+    ...sizes('used_memory_rss', rss),
+    ...sizes('used_memory_peak', peak),
+    used_memory_peak_perc: `${(peak === 0 ? 100 : (100 * used) / peak).toFixed(2)}%`,
+    ...sizes('total_system_memory', nodeMemory().bytes),
+    number_of_cached_scripts: port.scripts.size,
+    ...sizes('maxmemory', node.settings?.bytesMax ?? 0),
+    maxmemory_policy: redisPolicyName(node.settings?.eviction ?? 'lru'),
+    ...(used === 0 ? {} : { mem_fragmentation_ratio: (rss / used).toFixed(2) }),
+    mem_clients_normal: clientBytes,
+  };
+}
+
+function humanSize(bytes: number): string {
+  if (bytes < 1024) return `${bytes}B`;
+  const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
+  return `${(bytes / 1024 ** power).toFixed(2)}${' KMGT'[power]}`;
+}
+
+function stats({ node, port, pubsub }: InfoSource): Section {
+  const { statistics } = port;
+  const { perSecond } = statistics;
+  return {
+    total_connections_received: port.connectionCount,
+    total_commands_processed: statistics.commands,
+    instantaneous_ops_per_sec: Math.round(perSecond.commands),
+    total_net_input_bytes: statistics.inputBytes,
+    total_net_output_bytes: statistics.outputBytes,
+    instantaneous_input_kbps: (perSecond.inputBytes / 1024).toFixed(2),
+    instantaneous_output_kbps: (perSecond.outputBytes / 1024).toFixed(2),
+    rejected_connections: statistics.rejectedConnections,
+    expired_keys: sum(node, ({ stats }) => stats.expiries),
+    evicted_keys: sum(node, ({ stats }) => stats.evictions),
+    evicted_clients: statistics.droppedReaders,
+    keyspace_hits: sum(node, ({ hits }) => hits),
+    keyspace_misses: sum(node, ({ misses }) => misses),
+    pubsub_channels: pubsub.topicCount('channel'),
+    pubsub_patterns: pubsub.topicCount('pattern'),
+    pubsubshard_channels: pubsub.topicCount('shard'),
+    total_error_replies: statistics.errors,
+  };
+}
+
+function cpu(): Section {
+  const { system, user } = process.cpuUsage();
+  return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) };
+}
+
+function commandStats({ client }: InfoSource): Section {
+  const section: Record<string, string> = {};
+  for (const { statistics } of client.routes.all) {
+    const { name, calls, totalMs, rejected, failed } = statistics;
+    if (calls + rejected === 0) continue;
+    const usec = Math.round(totalMs * 1000);
+    const times = `usec=${usec},usec_per_call=${(usec / Math.max(1, calls)).toFixed(2)}`;
+    section[`cmdstat_${name}`] =
+      `calls=${calls},${times},rejected_calls=${rejected},failed_calls=${failed}`;
+  }
+  return section;
+}
+
+function keyspace({ port }: InfoSource): Section {
+  const shards = port.dispatcher.calls.keyspace();
+  const section: Record<string, string> = {};
+  for (let database = 0; database < DATABASE_COUNT; database++) {
+    let [keys, expires, sampled, ttlMs] = [0, 0, 0, 0];
+    for (const shard of shards) {
+      const counts = shard[database]!;
+      keys += counts.keys;
+      expires += counts.expiring;
+      if (counts.averageTtlMs === undefined) continue;
+      sampled += counts.expiring;
+      ttlMs += counts.expiring * counts.averageTtlMs;
+    }
+    // As in Redis, 0 stands for an unknown average.
+    const average = sampled === 0 ? 0 : Math.round(ttlMs / sampled);
+    if (keys > 0) section[`db${database}`] = `keys=${keys},expires=${expires},avg_ttl=${average}`;
+  }
+  return section;
+}

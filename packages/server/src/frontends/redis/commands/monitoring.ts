@@ -1,0 +1,48 @@
+/** MONITOR, ACL WHOAMI and LATENCY. */
+import { binaryOfText, mapReply, OK_REPLY } from '@cashe/codec';
+import { CommandError } from '@cashe/commands';
+import { ANONYMOUS } from '@cashe/host';
+import { type PortCommand, withSubcommands } from './subcommands.js';
+
+export const monitoringCommands: readonly PortCommand[] = [
+  {
+    name: 'monitor',
+    group: 'server',
+    summary: 'Streams the commands that this node receives on its Redis port.',
+    syntax: '',
+    arity: 1,
+    run: (client) => {
+      const { port, origin } = client;
+      const denial = port.dispatcher.calls.checkNodeAdmin(origin, 'monitor');
+      if (denial !== undefined) {
+        const code = port.permissionsOf(origin.principal) === undefined ? 'TRYAGAIN' : 'NOPERM';
+        throw new CommandError(binaryOfText(`${code} ${denial.message}`));
+      }
+      port.monitors.add(client);
+      return OK_REPLY;
+    },
+  },
+  {
+    group: 'server',
+    summary: 'Returns the principal of the connection, or `default` if it is anonymous.',
+    inTransaction: 'queue',
+    ...withSubcommands('acl', {
+      whoami: {
+        arity: 2,
+        run: ({ origin: { principal } }) =>
+          principal === ANONYMOUS ? 'default' : binaryOfText(principal),
+      },
+    }),
+  },
+  {
+    group: 'server',
+    summary: 'Replies as Redis does with its latency monitor and latency tracking turned off.',
+    inTransaction: 'queue',
+    ...withSubcommands('latency', {
+      latest: { arity: 2, run: () => [] },
+      history: { arity: 3, run: () => [] },
+      histogram: { arity: -2, run: () => mapReply([]) },
+      reset: { arity: -2, run: () => 0 },
+    }),
+  },
+];

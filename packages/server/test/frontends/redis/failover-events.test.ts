@@ -1,0 +1,116 @@
+// The choice of the primary and Sentinel's events, with scripted peers on virtual time.
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { FailoverEvents } from '../../../src/frontends/redis/failover-events.js';
+import { RedisMembers } from '../../../src/frontends/redis/members.js';
+import { fakeLogger } from '../../support/fake-logger.js';
+
+const pass = (ms: number) => jest.advanceTimersByTimeAsync(ms);
+let events: FailoverEvents;
+
+beforeEach(() => {
+  jest.useFakeTimers();
+});
+afterEach(() => {
+  events.close();
+  jest.useRealTimers();
+});
+
+/** This node is `self`. Its peers `a` and `b` listen on the ports 1 and 2, and `a` leads. */
+async function start({ peerUptimeMs = 0 } = {}) {
+  const peers = { a: { port: 1, state: 'up' }, b: { port: 2, state: 'up' } };
+  const node = { leaderId: '', isServing: true };
+  const switches: string[] = [];
+  const startedMs = Date.now();
+  let onLeader = (_leader: object) => undefined;
+  const members = () =>
+    ['self', 'a', 'b'].map((nodeId) => ({ nodeId, leaving: peers[nodeId]?.state === 'leaving' }));
+  const uptimeMs = () => Date.now() - startedMs;
+  const calls = {
+    status: () => ({ nodeId: 'self', nodeUid: '', members: members(), uptimeMs: uptimeMs() }),
+    topology: () => ({ members: members(), leaders: [{ group: 0, nodeId: node.leaderId }] }),
+    serving: () => node.isServing,
+    isPaused: (nodeId) => peers[nodeId].state === 'paused',
+    onLeader: (listener) => {
+      onLeader = listener;
+      return () => undefined;
+    },
+  };
+  const relay = (nodeId, _call, _origin, sink) => {
+    const { port, state } = peers[nodeId];
+    if (state === 'hung' || state === 'paused') return;
+    const waitingFor = state === 'cut off' ? 'a leader' : '';
+    const value = { redisAddress: `h:${port}`, waitingFor, uptimeMs: uptimeMs() + peerUptimeMs };
+    if (state !== 'crashed') sink.write({ $case: 'status', value }, () => undefined);
+    sink.end();
+  };
+  const redisMembers = new RedisMembers(calls, relay, () => 'h:9');
+  const pubsub = {
+    hasLocalSubscribers: () => true,
+    publishLocally: (channel, message) => channel === '+switch-master' && switches.push(message),
+  };
+  const log = fakeLogger();
+  events = new FailoverEvents({ calls, members: redisMembers, pubsub, log, names: ['main'] });
+  const elect = (nodeId) => {
+    node.leaderId = nodeId;
+    onLeader({ group: 0, nodeId });
+  };
+  elect('a');
+  await pass(1000);
+  return { peers, node, switches, elect, members: redisMembers };
+}
+
+it.each(['crashed', 'hung', 'cut off', 'leaving'])(
+  'a former leader that is %s is announced once, under every name in use',
+  async (state) => {
+    const { peers, switches, elect } = await start();
+    for (const name of ['asked', 'forged h 6 h 6\n']) events.noteName(name);
+    peers.a.state = state;
+    elect('b');
+    await pass(30_000);
+    expect(switches).toEqual(['main h 1 h 2', 'asked h 1 h 2']);
+  },
+);
+
+it('a leader transfer is announced only when the former leader stops serving later', async () => {
+  const { peers, switches, elect } = await start();
+  elect('self');
+  await pass(30_000);
+  expect(switches).toEqual([]);
+  peers.a.state = 'crashed';
+  await pass(5000);
+  expect(switches).toEqual(['main h 1 h 9']);
+});
+
+it('an announced pause is no failure, and delays no client', async () => {
+  const { peers, switches, elect, members } = await start();
+  peers.a.state = 'paused';
+  expect(await members.primary()).toMatchObject({ port: 1 });
+  elect('b');
+  await pass(30_000);
+  expect(switches).toEqual([]);
+});
+
+it.each([
+  ['was never the primary is not announced', 0, []],
+  ['may have led before this node started is announced', 3_600_000, ['main h 2 h 1']],
+])('the crash of a follower that %s', async (_, peerUptimeMs, expected) => {
+  const { peers, switches } = await start({ peerUptimeMs });
+  peers.b.state = 'crashed';
+  await pass(30_000);
+  expect(switches).toEqual(expected);
+});
+
+it('a node without a leader waits for an election, and then names no primary', async () => {
+  const { node, peers, switches, elect, members } = await start();
+  node.isServing = false;
+  peers.a.state = 'hung';
+  const late = members.primary();
+  await pass(30_000);
+  expect([await late, switches]).toEqual([undefined, []]);
+  const early = members.primary();
+  await pass(300);
+  node.isServing = true;
+  elect('b');
+  await pass(100);
+  expect(await early).toMatchObject({ port: 2 });
+});
