@@ -182,6 +182,14 @@ export function windowBytesFor(batchBytes: number): number {
   return batchBytes > wholeEntryLimitsMax.batchBytesMax ? 1 : batchBytes;
 }
 
+/** Copying a payload of this size a few times may stall a node beyond its election timeout. */
+export const STALLING_BYTES_MIN: number = 24 * MIB;
+
+/** The time that deadlines allow for moving a payload through a cluster, at 8 MiB per second. */
+export function transferMs(bytes: number): number {
+  return Math.floor(bytes / (8 * KIB));
+}
+
 /** The least memory that a shard gets, unless the whole cache has less. Part of the log format. */
 export function shardBytesMin(valueBytesMax: number): number {
   // Room for a very large value in each of many shards would exceed the node's memory.

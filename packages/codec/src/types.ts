@@ -171,6 +171,8 @@ export interface EntryPayload {
 export interface EntryPart {
   readonly offset: number;
   readonly totalBytes: number;
+  /** The number of effects in the whole entry, from which a replica estimates its apply time. */
+  readonly effectCount: number;
   readonly bytes: Uint8Array;
 }
 

@@ -42,3 +42,11 @@ export function decodeCommitted(data: Uint8Array): DecodedEntry {
     throw new StateMachineError(error.message, { cause: error });
   }
 }
+
+export function effectCountOf({ outcomes = [] }: DecodedEntry): number {
+  let count = 0;
+  for (const batch of outcomes) {
+    for (const { changes } of batch) for (const effects of changes) count += effects.length;
+  }
+  return count;
+}

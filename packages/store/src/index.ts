@@ -1,6 +1,6 @@
 export { slotsPerNode } from './cluster/group-budget.js';
 export { beginHistory, type ClusterStart } from './cluster/new-history.js';
-export { decodeForApply, decodeRound } from './decoded-entry.js';
+export { decodeCommitted, decodeForApply, decodeRound, effectCountOf } from './decoded-entry.js';
 export type { KeyEvent, KeyListener } from './engine/key-listener.js';
 export { StateMachineError } from './error.js';
 export { checkInvariants } from './invariants.js';

@@ -169,6 +169,10 @@ export class Store implements StateMachine {
     return { answers, command: answer, metaChanged, digest: header.digest };
   }
 
+  get isStaging(): boolean {
+    return this.staged.parts.length > 0;
+  }
+
   skip(index: number): void {
     this.advanceTo(index);
     this.staged.discard();

@@ -190,6 +190,8 @@ export interface StateMachine {
    * after which the state machine must not be used.
    */
   apply(index: number, data: Uint8Array, known: DecodedEntry | undefined): AppliedEntry;
+  /** Whether the last applied entry was a part that did not complete its entry. */
+  readonly isStaging: boolean;
   /** Advances past an entry that carries nothing for the state machine (no-op, configuration). */
   skip(index: number): void;
   /**

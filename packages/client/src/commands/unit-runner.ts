@@ -11,6 +11,7 @@ import {
   RoutingKeys,
   slotOfBinary,
   textOfBinary,
+  transferMs,
 } from '@cashe/codec';
 import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api/callers.js';
 import { type Caller, CasheError, type Core, type SlotRange } from '../core/index.js';
@@ -89,7 +90,7 @@ export class UnitRunner {
     ownWrites.startedCommand(written);
 
     const ticket = this.#order.started(slots, isWrite);
-    const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs);
+    const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs + transferMs(bytesOf(unit)));
     const trace = startSpan?.('execute', unit.commands.length);
     const shards: Shards = {
       shardOf: (slot) => this.#shardOf(slot),
@@ -227,4 +228,10 @@ function overtaken(): CasheError {
     'the command would have run after a later call of this client on the same keys; ' +
     'try again, or await it before the next call';
   return new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
+}
+
+function bytesOf({ commands }: CommandUnit): number {
+  let bytes = 0;
+  for (const args of commands) for (const arg of args) bytes += arg.length;
+  return bytes;
 }

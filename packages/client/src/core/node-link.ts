@@ -1,9 +1,11 @@
 import {
+  BATCH_BYTES_TARGET,
   Code,
   Consistency,
   type ServerHello,
   type SessionRequest,
   type SessionResponse,
+  transferMs,
   windowBytesFor,
 } from '@cashe/codec';
 import { Backoff } from './backoff.js';
@@ -203,7 +205,9 @@ export class NodeLink {
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
     const oldest = this.#inFlight.values().next().value;
-    const since = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs, this.#pausedUntilMs);
+    const heardMs = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs, this.#pausedUntilMs);
+    // Large requests take a while to arrive and to replicate.
+    const since = heardMs + transferMs(Math.max(0, this.#inFlightBytes - BATCH_BYTES_TARGET));
     const { silenceMs, silenceMaxMs } = this.#context.options;
     this.#isSilent = oldest !== undefined && nowMs - since >= silenceMs;
     if (!this.#isSilent) return;
@@ -221,6 +225,9 @@ export class NodeLink {
     return {
       onMessage: (response) => this.#enter(attempt, () => this.#receive(response)),
       onDrain: () => this.#enter(attempt, () => this.#context.onRoom()),
+      onReceiving: () => {
+        if (attempt === this.#attempt) this.#receivedMs = this.#context.ports.clock.nowMs();
+      },
       onTopology: (topology) => this.#enter(attempt, () => this.#context.onTopology(topology)),
       onClosed: (failure) => this.#enter(attempt, () => this.#onClosed(failure)),
     };

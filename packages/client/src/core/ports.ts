@@ -59,6 +59,8 @@ export interface Link {
 export interface LinkHandler {
   onMessage(response: SessionResponse): void;
   onDrain(): void;
+  /** A part of a large response has arrived, so the node is not silent. */
+  onReceiving?(): void;
   onTopology(topology: Topology): void;
   /** Called at most once; the link is dead. */
   onClosed(failure: LinkFailure): void;

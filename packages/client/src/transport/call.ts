@@ -15,6 +15,8 @@ interface CallHandler<T> {
   decode(message: Uint8Array): T;
   onMessage(message: T): void;
   onDrain(): void;
+  /** Called for a chunk that completes no message. */
+  onReceiving?(): void;
   /** The last callback of a call. It is not called after `cancel`. */
   onEnded(end: CallEnd): void;
 }
@@ -115,7 +117,9 @@ export class GrpcCall<T> {
 
   #receive(chunk: Buffer): void {
     if (this.#isEnded) return;
-    for (const message of this.#decode(chunk)) {
+    const messages = this.#decode(chunk);
+    if (messages.length === 0 && !this.#isEnded) this.#handler.onReceiving?.();
+    for (const message of messages) {
       // The handler may have cancelled the call.
       if (!this.#isEnded) this.#handler.onMessage(message);
     }

@@ -1,5 +1,6 @@
 /** gRPC message framing: a one-byte compression flag, a four-byte length, then the message. */
 const prefixBytes = 5;
+const largeBytesMin = 1024 * 1024;
 
 export function framed(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(prefixBytes + message.length);
@@ -15,6 +16,8 @@ export class OversizedMessage extends Error {}
 export class FrameReader {
   readonly #messageBytesMax: number;
   #chunks: Buffer[] = [];
+  /** A large frame is filled as it arrives, because joining its chunks would stall the process. */
+  #large: Buffer | undefined;
   #length = 0;
   /** How many bytes must be buffered before parsing can continue. */
   #needed = prefixBytes;
@@ -27,9 +30,14 @@ export class FrameReader {
    * Returns the messages that this chunk completes. Throws for a compressed or oversized message.
    */
   read(chunk: Buffer): Uint8Array[] {
+    if (this.#large !== undefined) return this.#fill(this.#large, chunk);
     this.#chunks.push(chunk);
     this.#length += chunk.length;
-    if (this.#length < this.#needed) return [];
+    if (this.#length < this.#needed) {
+      // Wait for a part of the message, so that a mere length prefix cannot allocate much.
+      if (this.#length > Math.max(largeBytesMin, this.#needed / 8)) this.#beginLarge();
+      return [];
+    }
     const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks, this.#length);
     const messages: Uint8Array[] = [];
     let start = 0;
@@ -46,6 +54,24 @@ export class FrameReader {
     this.#chunks = start === bytes.length ? [] : [bytes.subarray(start)];
     this.#length = bytes.length - start;
     return messages;
+  }
+
+  #beginLarge(): void {
+    this.#large = Buffer.allocUnsafe(this.#needed);
+    let at = 0;
+    for (const chunk of this.#chunks) at += chunk.copy(this.#large, at);
+    this.#chunks = [];
+  }
+
+  #fill(frame: Buffer, chunk: Buffer): Uint8Array[] {
+    const copied = chunk.copy(frame, this.#length);
+    this.#length += copied;
+    if (this.#length < frame.length) return [];
+    this.#large = undefined;
+    this.#length = 0;
+    this.#needed = prefixBytes;
+    const later = copied === chunk.length ? [] : this.read(chunk.subarray(copied));
+    return [frame.subarray(prefixBytes), ...later];
   }
 
   #messageBytes(bytes: Buffer, start: number): number {

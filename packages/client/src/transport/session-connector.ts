@@ -130,6 +130,7 @@ class GrpcLink implements Link {
         this.#isWritable = true;
         handler.onDrain();
       },
+      onReceiving: () => handler.onReceiving?.(),
       onEnded: (end) => this.#end(end),
     });
   }

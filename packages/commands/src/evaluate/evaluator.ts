@@ -58,6 +58,8 @@ const FRAMING_BYTES = 12;
 const SMALL_REPLY_BYTES = 256;
 /** A request ends after the command that takes its replies and writes above this size. */
 const REQUEST_BYTES_TARGET = 4 * 1024 * 1024;
+/** A large reply or change is copied several times after evaluation, which counts as its work. */
+const ENCODED_BYTES_PER_STEP = 80;
 const MISROUTED =
   "CROSSSLOT the keys are in another shard than the command: list all of a script's keys in KEYS";
 /** A result lists at most this many missing scripts. */
@@ -201,6 +203,9 @@ export class Evaluator {
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
       if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax));
+      if (bytes > REQUEST_BYTES_TARGET && budget.workLimit !== undefined) {
+        evaluation.charge(bytes / ENCODED_BYTES_PER_STEP);
+      }
       if (evaluation.wasChecked) budget.workLimit?.finished?.();
       return reply;
     } catch (error) {
@@ -264,7 +269,8 @@ function fansOut({ commands, isTransaction }: CommandUnit): boolean {
 function tooLarge(bytesMax: number): Bytes {
   return (
     `ERR the reply and the changes exceed ${bytesMax} bytes (cache.max_reply_bytes), ` +
-    'so nothing has changed: use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range to work incrementally'
+    'so nothing has changed: use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range ' +
+    'to work incrementally'
   );
 }
 

@@ -3,7 +3,7 @@
  * session's later batches, while other sessions go on. When its turn has come, the leader stops
  * proposing, so that it has applied its whole log when the pause begins.
  */
-import type { Origin } from '@cashe/codec';
+import { type Origin, STALLING_BYTES_MIN } from '@cashe/codec';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import type { QueuedWrite, Writes } from '../requests/writes.js';
 import type { LongRun, LongRunTicket } from './long-runs.js';
@@ -45,7 +45,9 @@ export class LongWrites {
   parks(write: QueuedWrite, isAlone: boolean): boolean {
     this.#request(write.origin);
     const isShared = write.origin.address === '';
-    const mayWait = !isShared || (isAlone && !this.#writes.hasLater(write));
+    // Sending a very large command again would delay the others even more.
+    const isLarge = write.batch.ops.length >= STALLING_BYTES_MIN;
+    const mayWait = !isShared || isLarge || (isAlone && !this.#writes.hasLater(write));
     if (this.#calledMs === undefined && !mayWait) return false;
     this.#parking = write;
     return true;

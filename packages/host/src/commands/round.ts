@@ -9,6 +9,7 @@ import {
   type DecodedOp,
   type DerivedLimits,
   type EntryPayload,
+  STALLING_BYTES_MIN,
 } from '@cashe/codec';
 import type { Caller, Evaluator } from '@cashe/commands';
 import {
@@ -203,6 +204,11 @@ export class Round {
     const owner = this.#leader.commands.otherOwnerOf(op);
     if (owner !== undefined) return rejected(Code.WRONG_GROUP, owner);
     if (budget.isOverdue()) return leftUndone;
+    if (op.valueEnd - op.valueStart >= STALLING_BYTES_MIN && this.#longRun === undefined) {
+      // Even decoding the request takes too long.
+      this.#deferLongCommand(write, 0, budget);
+      return leftUndone;
+    }
     const request = requestOf(op);
     if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
     const mayRunLong = this.#longRun?.isFree === true;

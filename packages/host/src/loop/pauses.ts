@@ -139,6 +139,14 @@ export class Pauses {
     return Math.max(this.#suspendedSinceMs, nowMs - PAUSE_MS_MAX);
   }
 
+  /** Keeps deadlines from passing for `ms`, because large work that delays others makes progress. */
+  holdDeadlines(ms: number): void {
+    const nowMs = this.#ports.clock.nowMs();
+    const isRunning = this.#pausedSinceMs === undefined && nowMs >= this.#graceUntilMs;
+    if (isRunning) this.#suspendedSinceMs = nowMs;
+    this.#graceUntilMs = Math.max(this.#graceUntilMs, nowMs + ms);
+  }
+
   receive(message: PauseMessage): void {
     const { clock, onOverrun, self, transport, wake } = this.#ports;
     const { from, number } = message;

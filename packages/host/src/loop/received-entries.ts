@@ -55,6 +55,11 @@ export class DecodedEntries {
   }
 }
 
+/** Returns the entry's cached decoded form, if it still has one. */
+export function peekDecoded(entry: Entry): DecodedEntry | undefined {
+  return isReceived(entry) ? entry.decoded : undefined;
+}
+
 /** Removes and returns the entry's cached decoded form, if it still has one. */
 export function takeDecoded(entry: Entry): DecodedEntry | undefined {
   if (!isReceived(entry)) return undefined;

@@ -53,8 +53,8 @@ export class CatchUp {
   /**
    * Whether there are entries to apply now. While the replica sleeps, they wait for a later tick.
    */
-  hasWork({ hasSome }: CommittedEntries, { clock }: Context): boolean {
-    return hasSome && !this.#isSleeping(clock.nowMs());
+  hasWork({ hasReady }: CommittedEntries, { clock }: Context): boolean {
+    return hasReady && !this.#isSleeping(clock.nowMs());
   }
 
   /** Applies one bounded batch of entries and returns their count. */

@@ -8,6 +8,22 @@ export class CommittedEntries {
   #head = 0;
   /** Total data bytes of the queued entries. */
   bytes = 0;
+  readonly #admits: (entry: Entry) => boolean;
+  #isHeld = false;
+
+  /** If `admits` rejects the next entry, none is applied until `release`. */
+  constructor(admits: (entry: Entry) => boolean = () => true) {
+    this.#admits = admits;
+  }
+
+  /** Whether an entry is ready to be applied. */
+  get hasReady(): boolean {
+    return this.hasSome && !this.#isHeld;
+  }
+
+  release(): void {
+    this.#isHeld = false;
+  }
 
   get hasSome(): boolean {
     return this.#head < this.#entries.length;
@@ -34,8 +50,10 @@ export class CommittedEntries {
   apply(unitsMax: number, isOver: () => boolean, apply: (entry: Entry) => void): number {
     let units = unitsMax;
     let count = 0;
-    while (units > 0 && this.hasSome) {
+    while (units > 0 && this.hasReady) {
       const entry = this.#entries[this.#head] as Entry;
+      this.#isHeld = !this.#admits(entry);
+      if (this.#isHeld) break;
       this.#head += 1;
       this.bytes -= entry.data.length;
       units -= 16 + (entry.data.length >> 6);

@@ -55,7 +55,7 @@ export interface ReplicaContext {
   readonly log: Logger;
   readonly transport: Pick<Transport, 'sendSnapshot' | 'forward'>;
   readonly commit: GroupCommit;
-  readonly pauses: Pick<Pauses, 'run' | 'deadlineClockMs'>;
+  readonly pauses: Pick<Pauses, 'run' | 'deadlineClockMs' | 'holdDeadlines'>;
   readonly longRuns: LongRuns;
   readonly access: AccessPorts;
   readonly commands: CommandPorts;

@@ -28,7 +28,7 @@ import { ReplicaCommands } from '../commands/replica-commands.js';
 import { Round } from '../commands/round.js';
 import { isForCore } from '../loop/message-delay.js';
 import { Outbox } from '../loop/outbox.js';
-import { takeDecoded } from '../loop/received-entries.js';
+import { peekDecoded, takeDecoded } from '../loop/received-entries.js';
 import { SizeLimits } from '../node/size-limits.js';
 import { knownToAll } from '../node/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
@@ -57,6 +57,7 @@ import { LeaderStamp } from './leader-stamp.js';
 import { LeasePermission } from './lease-permission.js';
 import { StoredReads } from './log-reads.js';
 import type { LogStamp } from './log-stamp.js';
+import { LongApplies } from './long-applies.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 import { ReplicaDigests } from './replica-digests.js';
 import { ReplicaReads } from './replica-reads.js';
@@ -93,7 +94,7 @@ export class Replica implements ReplicaView {
   #store: StateMachine;
   readonly #limits: SizeLimits;
   #inbox: PeerMessage[] = [];
-  readonly #committed = new CommittedEntries();
+  readonly #committed: CommittedEntries;
   readonly #catchUp = new CatchUp();
   readonly #writePacing = new Pacing(PACED_WRITE_BYTES_MAX);
   #held: BuiltEntry[] = [];
@@ -130,6 +131,11 @@ export class Replica implements ReplicaView {
     this.#writes = new Writes(options.context.config);
     this.snapshots = new Snapshots(this, options.context, options.snapshotPorts, options.marker);
     this.#storedReads = new StoredReads(this, options.context, options.snapshotPorts.wal);
+    const longApplies = new LongApplies(this, options.context, () => this.#committed.release());
+    this.#committed = new CommittedEntries((entry) => {
+      const known = this.#writes.decodedAt(entry.index, entry.term) ?? peekDecoded(entry);
+      return longApplies.admits(entry, known);
+    });
     this.#outbox = new Outbox(this, options.context, this.snapshots);
     this.#digests = new ReplicaDigests(this, options.context);
     this.#leaderStamp = new LeaderStamp(this, options.context, this.#digests, options.stamp);

@@ -20,7 +20,7 @@ export function inParts(
   if (!allowsParts || !built.some(isLarge)) return built;
   return built.flatMap((entry) => {
     if (!isLarge(entry)) return entry;
-    const parts = partsOf(entry.decoded.payload, entry.data, partBytes);
+    const parts = partsOf(entry.decoded, entry.data, partBytes);
     return parts.map((payload, at): BuiltEntry => {
       const data = encodeEntry(payload);
       // A view of the part's own entry lets the whole entry be freed.

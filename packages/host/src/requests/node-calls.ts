@@ -48,6 +48,7 @@ import { type Lineage, lineageOf } from '../watch/group-lineage.js';
 import type { Calls, HelloView, LocalRead, NodeView, TopologyView } from './calls.js';
 import { ExpectedSilence } from './expected-silence.js';
 import { notServed } from './forward-rejections.js';
+import { pausingIfLarge } from './large-responses.js';
 import type { Leaderless } from './leaderless.js';
 import { submitLocalRead } from './local-reads.js';
 import { rejectedRead } from './reads.js';
@@ -189,7 +190,7 @@ export class NodeCalls implements Calls {
   }
 
   write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void {
-    this.#write(batch, origin, 0, done);
+    this.#write(batch, origin, 0, pausingIfLarge(this, done));
   }
 
   #write(
@@ -246,7 +247,8 @@ export class NodeCalls implements Calls {
       submitRead(target.replica, this.#submitContext(target.replica), batch, origin, done);
     } else {
       target.forward({ kind: 'read', batch, origin }, (response) => {
-        done(response?.kind === 'read' ? response : rejectedRead(batch, Code.NOT_LEADER, LOST));
+        if (response?.kind === 'read') pausingIfLarge(this, done)(response);
+        else done(rejectedRead(batch, Code.NOT_LEADER, LOST));
       });
     }
   }
@@ -407,7 +409,7 @@ export class NodeCalls implements Calls {
     switch (call.kind) {
       case 'write':
         this.#cluster?.replicas.get(call.batch.group)?.reads.noteHints(call.recencyHints ?? []);
-        this.#write(call.batch, origin, 1, respond);
+        this.#write(call.batch, origin, 1, pausingIfLarge(this, respond));
         return;
       case 'read':
         this.#read(call.batch, origin, 1, respond);

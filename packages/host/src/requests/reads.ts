@@ -94,6 +94,7 @@ export class BatchRead implements PendingRead {
 const SCANS_PER_BATCH_MAX = 4;
 /** The cost of one scan, in single-key reads of about 0.5 µs each. */
 const OPS_PER_SCAN = 4096;
+const RESPONSE_FULL = 'the response size limit was reached: retry this op';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
@@ -149,12 +150,16 @@ export function serveRead(
       results.push(opRejection(Code.RETRY, 'too many scans in one batch: retry this scan'));
       continue;
     }
+    if (bytes >= bytesMax) {
+      results.push(opRejection(Code.RETRY, RESPONSE_FULL));
+      continue;
+    }
     const result =
       queries !== undefined && op.kind === 'query'
         ? queries.serve(op)
         : view.store.read(op, view.clusterTimeMs, view.hints);
     if (bytes > 0 && bytes + result.value.length > bytesMax) {
-      results.push(opRejection(Code.RETRY, 'the response size limit was reached: retry this op'));
+      results.push(opRejection(Code.RETRY, RESPONSE_FULL));
       continue;
     }
     if (isUse) view.looked(result.found);

@@ -40,7 +40,7 @@ const BASE_BYTES_MAX = 112;
 /** Upper bound on a batch's fixed overhead: framing and its envelope's scalar fields. */
 const ENVELOPE_BASE_BYTES_MAX = 64;
 const VERDICT_BYTES_MAX = 10;
-const PART_FRAMING_BYTES_MAX = 24;
+const PART_FRAMING_BYTES_MAX = 32;
 const STRING_FRAMING_BYTES_MAX = 6;
 
 /** Returns an upper bound on the bytes that a batch's envelope and framing add to an entry. */
@@ -241,13 +241,15 @@ function writePart(writer: WireWriter, field: number, part: EntryPart): void {
   writer.begin(field, part.bytes.length);
   writer.uint(1, part.offset);
   writer.uint(2, part.totalBytes);
-  writer.bytesAlways(3, part.bytes);
+  writer.uint(3, part.effectCount);
+  writer.bytesAlways(4, part.bytes);
   writer.end();
 }
 
 function readPart(reader: WireReader): EntryPart {
   let offset = 0;
   let totalBytes = 0;
+  let effectCount = 0;
   let bytes = reader.bytes.subarray(0, 0);
   let seen = 0;
   const outer = reader.enter();
@@ -255,11 +257,12 @@ function readPart(reader: WireReader): EntryPart {
     seen = seenOnce(seen, tag);
     if (tag === 0x08) offset = reader.uint32();
     else if (tag === 0x10) totalBytes = reader.uint32();
-    else if (tag === 0x1a) bytes = reader.view();
+    else if (tag === 0x18) effectCount = reader.uint32();
+    else if (tag === 0x22) bytes = reader.view();
     else throw unknownField('EntryPart', tag);
   }
   reader.leave(outer);
-  return { offset, totalBytes, bytes };
+  return { offset, totalBytes, effectCount, bytes };
 }
 
 function writeStateDigest(writer: WireWriter, field: number, digest: StateDigest): void {

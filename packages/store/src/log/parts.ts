@@ -3,12 +3,15 @@
  * parts, and apply the entry at the last one. See docs/internals.md#large-payloads.
  */
 import { allocate, type EntryPayload, LARGE_FORMAT } from '@cashe/codec';
+import { effectCountOf } from '../decoded-entry.js';
+import type { DecodedEntry } from '../types.js';
 
 type PartPayload = Required<EntryPayload>;
 
 /** Cuts the encoded entry `data`, whose decoded form is `whole`, into parts of `partBytes`. */
-export function partsOf(whole: EntryPayload, data: Uint8Array, partBytes: number): PartPayload[] {
-  const { clusterTimeMs, formatVersion, restartLeases } = whole.header;
+export function partsOf(whole: DecodedEntry, data: Uint8Array, partBytes: number): PartPayload[] {
+  const { clusterTimeMs, formatVersion, restartLeases } = whole.payload.header;
+  const effectCount = effectCountOf(whole);
   const parts: PartPayload[] = [];
   for (let offset = 0; offset < data.length; offset += partBytes) {
     const bytes = data.subarray(offset, offset + partBytes);
@@ -23,7 +26,7 @@ export function partsOf(whole: EntryPayload, data: Uint8Array, partBytes: number
         command: undefined,
       },
       batches: [],
-      part: { offset, totalBytes: data.length, bytes },
+      part: { offset, totalBytes: data.length, effectCount, bytes },
     });
   }
   return parts;

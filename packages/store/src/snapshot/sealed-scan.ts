@@ -121,10 +121,8 @@ export class SealedScan {
       if (this.slots !== undefined) writeSlots(writer, this.slots);
       if (this.groups !== undefined) writeGroups(writer, this.groups);
     }
-    while (writer.length < bytesMax) {
-      const part = this.parts.shift();
-      if (part === undefined) break;
-      writer.bytesAlways(SnapshotField.stagedPart, encodeEntry(part));
+    while (this.parts.length > 0 && writer.length < bytesMax) {
+      writer.bytesAlways(SnapshotField.stagedPart, encodeEntry(this.parts.shift()!));
     }
     while (!this.sessionsDone && writer.length < bytesMax) this.writeNextSession(writer);
     while (writer.length < bytesMax) {

@@ -5,6 +5,7 @@
  */
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
+  BATCH_BYTES_TARGET,
   type Bytes,
   type CommandRequest,
   type CommandResult,
@@ -18,6 +19,8 @@ import {
   type Protocol,
   type ReadResult,
   type Reply,
+  STALLING_BYTES_MIN,
+  transferMs,
 } from '@cashe/codec';
 import type { LocalRead } from '@cashe/host';
 import { errorText } from '../../net/errors.js';
@@ -175,8 +178,9 @@ export class Pipeline implements Caller {
     if (this.deadlineMs === 0) {
       this.#startedMs = nowMs;
       const { callDeadlineMs, callDeadlineMsMax } = port.portLimits;
-      const isLong = this.#units[0]!.hasLongDeadline;
-      this.deadlineMs = nowMs + (isLong ? callDeadlineMsMax : callDeadlineMs);
+      const { hasLongDeadline, bytes } = this.#units[0]!;
+      const timeoutMs = hasLongDeadline ? callDeadlineMsMax : callDeadlineMs;
+      this.deadlineMs = nowMs + timeoutMs + transferMs(bytes);
     }
     const units = this.#nextUnits();
     this.#sentCount = units.length;
@@ -191,6 +195,11 @@ export class Pipeline implements Caller {
       this.#fanOut(units[0]!).catch((error: unknown) => this.#owner.crash(error));
     } else if (this.#isQuery && !this.#wasDeclined) {
       this.#readLocally(units);
+    } else if (units[0]!.bytes >= STALLING_BYTES_MIN) {
+      // Encoding and forwarding the request copies it several times.
+      const request = { reason: 'transfer', msMax: transferMs(units[0]!.bytes) } as const;
+      const sent = units.slice();
+      port.dispatcher.calls.pause(request, () => this.#submit(sent));
     } else {
       this.#submit(units);
     }
@@ -206,12 +215,13 @@ export class Pipeline implements Caller {
     if (this.#mustFanOut || this.#fansOut(first)) return [first];
     const onlyReads = this.#wasCut && first.isReadOnly;
     const shard = this.#port.isSharded ? this.#shardOf(first) : undefined;
+    const bytesMax = Math.min(this.#port.requestBytesMax, BATCH_BYTES_TARGET);
     let bytes = first.bytes;
     let count = 1;
     for (; count < units.length && count < this.#unitsMax; count++) {
       const unit = units[count]!;
       bytes += unit.bytes;
-      if (bytes > this.#port.requestBytesMax || (onlyReads && !unit.isReadOnly)) break;
+      if (bytes > bytesMax || (onlyReads && !unit.isReadOnly)) break;
       if (this.#fansOut(unit) || (this.#port.isSharded && this.#shardOf(unit) !== shard)) break;
       this.#isQuery &&= unit.isReadOnly;
     }

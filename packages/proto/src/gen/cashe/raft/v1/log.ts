@@ -126,6 +126,8 @@ export interface EntryPart {
   offset: number;
   /** Size of the whole payload. */
   totalBytes: number;
+  /** Number of effects in the whole payload, from which a replica estimates the time to apply it. */
+  effectCount: number;
   /** The piece; not empty. */
   data: Uint8Array;
 }
@@ -681,7 +683,7 @@ export const EntryPayload: MessageFns<EntryPayload> = {
 };
 
 function createBaseEntryPart(): EntryPart {
-  return { offset: 0, totalBytes: 0, data: new Uint8Array(0) };
+  return { offset: 0, totalBytes: 0, effectCount: 0, data: new Uint8Array(0) };
 }
 
 export const EntryPart: MessageFns<EntryPart> = {
@@ -692,8 +694,11 @@ export const EntryPart: MessageFns<EntryPart> = {
     if (message.totalBytes !== 0) {
       writer.uint32(16).uint32(message.totalBytes);
     }
+    if (message.effectCount !== 0) {
+      writer.uint32(24).uint32(message.effectCount);
+    }
     if (message.data.length !== 0) {
-      writer.uint32(26).bytes(message.data);
+      writer.uint32(34).bytes(message.data);
     }
     return writer;
   },
@@ -728,7 +733,15 @@ export const EntryPart: MessageFns<EntryPart> = {
             continue;
           }
           case 3: {
-            if (tag !== 26) {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.effectCount = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
               break;
             }
 
@@ -755,6 +768,11 @@ export const EntryPart: MessageFns<EntryPart> = {
         : isSet(object.total_bytes)
         ? globalThis.Number(object.total_bytes)
         : 0,
+      effectCount: isSet(object.effectCount)
+        ? globalThis.Number(object.effectCount)
+        : isSet(object.effect_count)
+        ? globalThis.Number(object.effect_count)
+        : 0,
       data: isSet(object.data) ? bytesFromBase64(object.data) : new Uint8Array(0),
     };
   },
@@ -766,6 +784,9 @@ export const EntryPart: MessageFns<EntryPart> = {
     }
     if (message.totalBytes !== 0) {
       obj.totalBytes = Math.round(message.totalBytes);
+    }
+    if (message.effectCount !== 0) {
+      obj.effectCount = Math.round(message.effectCount);
     }
     if (message.data.length !== 0) {
       obj.data = base64FromBytes(message.data);
@@ -780,6 +801,7 @@ export const EntryPart: MessageFns<EntryPart> = {
     const message = createBaseEntryPart();
     message.offset = object.offset ?? 0;
     message.totalBytes = object.totalBytes ?? 0;
+    message.effectCount = object.effectCount ?? 0;
     message.data = object.data ?? new Uint8Array(0);
     return message;
   },
