@@ -51,6 +51,8 @@ ${roundUsage}`;
 const ioredisCallers = 100;
 /** With fewer requests per connection, a run would mostly measure the opening of connections. */
 const requestsPerConnectionMin = 10;
+/** redis-benchmark reports a rate of 0 for a run that takes less than a millisecond. */
+const requestsMin = 500;
 const jobsMin = 100;
 
 type Load = Pick<Trial, 'client' | 'prepare' | 'run'>;
@@ -60,7 +62,10 @@ const say = (text: string): void => void process.stdout.write(`${text}\n`);
 async function benchmarkLoad(server: PortServer, load: BenchmarkLoadCase): Promise<Load> {
   let endpoints = await server.endpoints();
   if (load.fill !== undefined) await withRedis(endpoints[0]!, load.fill);
-  const countMin = requestsPerConnectionMin * load.connections * load.pipeline;
+  const countMin = Math.max(
+    requestsMin,
+    requestsPerConnectionMin * load.connections * load.pipeline,
+  );
   const runs = new CountedRuns(countMin, (count) => {
     if (load.via === 'all') return redisBenchmarks(endpoints, load, count);
     return redisBenchmark(endpoints.at(load.via === 'follower' ? -1 : 0)!, load, count);
