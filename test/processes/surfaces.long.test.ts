@@ -192,7 +192,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
     const many = Array.from({ length: 1_025 }, (_, i) => ({ ...set, key: `k${i}` }));
     const failures = await Promise.all([
       failure(kv, kv.set, { ...set, key: '' }),
-      failure(kv, kv.set, { ...set, key: 'k'.repeat(1_025) }),
+      failure(kv, kv.set, { ...set, key: 'k'.repeat(16_385) }),
       failure(kv, kv.set, { ...set, value: new Uint8Array(mib + 1) }),
       failure(kv, kv.set, { ...set, ttlMs: 5, keepTtl: true }),
       failure(kv, kv.set, { ...set, ttlMs: 0 }),
@@ -234,7 +234,7 @@ describe('the SDK', () => {
     expect(
       await Promise.all([
         codeOf(cashe.set('', 'v')),
-        codeOf(cashe.set('k'.repeat(1_025), 'v')),
+        codeOf(cashe.set('k'.repeat(16_385), 'v')),
         codeOf(cashe.set('lone \ud800', 'v')),
         codeOf(cashe.set('k', new Uint8Array(mib + 1))),
         codeOf(cashe.set('k', new Uint8Array(mib))),
@@ -274,7 +274,7 @@ describe('the command line', () => {
       cashe('get', 'cli', at),
       cashe('get', 'cli-missing', at),
       here('delete', 'cli-missing', at),
-      here('set', 'k'.repeat(1_025), 'v', at),
+      here('set', 'k'.repeat(16_385), 'v', at),
       here('get', 'cli', '--endpoint=127.0.0.1:1', '--timeout=300'),
       here('status', at),
     ]);

@@ -174,6 +174,7 @@ export {
   RECENCY_HINTS_MAX,
   SESSION_WINDOW_DEFAULT,
   SESSION_WINDOW_MAX,
+  SHORT_KEY_BYTES_MAX,
   SNAPSHOT_CHUNK_BYTES,
   STALLING_BYTES_MIN,
   shardBytesMin,
@@ -273,6 +274,7 @@ export {
   type DecodeOpsOptions,
   decodeOps,
   decodeOpsForApply,
+  formatOfKeys,
   type RejectedOp,
 } from './ops/ops-decoder.js';
 export { encodedOpBytes, OpsEncoder } from './ops/ops-encoder.js';

@@ -10,7 +10,9 @@ const MIB = 1024 * KIB;
 /** The log format that added large keys, values and commands. */
 export const LARGE_FORMAT = 17;
 
-export const KEY_BYTES_MAX = 1024;
+export const KEY_BYTES_MAX: number = 16 * KIB;
+/** The longest key before LARGE_FORMAT, and still the limit of prefixes in roles and of channels. */
+export const SHORT_KEY_BYTES_MAX: number = KIB;
 export const VALUE_BYTES_MAX_MIN: number = KIB;
 export const VALUE_BYTES_MAX_DEFAULT: number = 16 * MIB;
 export const VALUE_BYTES_MAX_LIMIT: number = 64 * MIB;
@@ -153,7 +155,7 @@ function wholeEntryLimits(valueBytesMax: number): DerivedLimits {
   return {
     allowsParts: false,
     valueBytesMax,
-    keyBytesMax: KEY_BYTES_MAX,
+    keyBytesMax: SHORT_KEY_BYTES_MAX,
     opBytesMax,
     batchBytesMax,
     batchOpsMax: BATCH_OPS_MAX,
@@ -205,7 +207,7 @@ export function assertLimits(limits: DerivedLimits): void {
   check(Number.isInteger(valueBytesMax), 'valueBytesMax is an integer');
   check(valueBytesMax >= VALUE_BYTES_MAX_MIN, `valueBytesMax >= ${VALUE_BYTES_MAX_MIN}`);
   check(valueBytesMax <= VALUE_BYTES_MAX_LIMIT, `valueBytesMax <= ${VALUE_BYTES_MAX_LIMIT}`);
-  check(limits.keyBytesMax === KEY_BYTES_MAX, `keyBytesMax = ${KEY_BYTES_MAX}`);
+  check(limits.keyBytesMax <= KEY_BYTES_MAX, `keyBytesMax <= ${KEY_BYTES_MAX}`);
   check(limits.batchOpsMax <= BATCH_OPS_MAX, `batchOpsMax <= ${BATCH_OPS_MAX}`);
   check(limits.batchOpsMax <= ENTRY_OPS_MAX, 'batchOpsMax <= ENTRY_OPS_MAX');
   check(valueBytesMax < opBytesMax, 'value < op');

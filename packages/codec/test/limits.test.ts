@@ -53,7 +53,7 @@ describe('the limits table', () => {
   );
 
   it.each([
-    ['keyBytesMax', 2048],
+    ['keyBytesMax', KEY_BYTES_MAX + 1],
     ['opBytesMax', MIB],
     ['batchBytesMax', MIB + 4 * KIB + TAG_BYTES],
     ['batchOpsMax', BATCH_OPS_MAX + 1],

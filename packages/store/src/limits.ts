@@ -57,6 +57,7 @@ export const MIGRATION_CHUNK_BYTES: number = 128 * 1024;
  * Maximum deleted keys that a slot migration buffers between chunks. Beyond that, it starts over.
  */
 export const GONE_KEYS_MAX = 32_768;
+export const GONE_BYTES_MAX: number = 32 * 1024 * 1024;
 /**
  * Maximum snapshot records that one restore step inserts. Early in a restore, each takes about 20
  * µs.

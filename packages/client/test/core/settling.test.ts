@@ -86,7 +86,7 @@ describe('an op', () => {
 
   it('with a key that is too long is rejected immediately', () => {
     harness.start([node.address]);
-    expect(harness.get('k'.repeat(1_025)).summary).toBe('TOO_LARGE notCommitted');
+    expect(harness.get('k'.repeat(16_385)).summary).toBe('TOO_LARGE notCommitted');
   });
 });
 

@@ -3,7 +3,7 @@
  * every limit here is part of the log format: changing one requires a new FORMAT_VERSION.
  */
 
-import { KEY_BYTES_MAX } from '../limits.js';
+import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { quoted } from '../text/quoted.js';
 import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
 import type { AccessGrant, AccessPolicy } from './access-policy.js';
@@ -92,7 +92,8 @@ function grantsError(grants: readonly AccessGrant[]): string | undefined {
     if (!VERBS.includes(verb)) return `the verb ${quoted(verb)} must be one of ${VERBS.join(', ')}`;
     if (!isWellFormed(prefix)) return 'a prefix has a lone surrogate';
     const bytes = utf8Bytes(prefix);
-    if (bytes > KEY_BYTES_MAX) return `a prefix has ${bytes} bytes, more than ${KEY_BYTES_MAX}`;
+    if (bytes > SHORT_KEY_BYTES_MAX)
+      return `a prefix has ${bytes} bytes, more than ${SHORT_KEY_BYTES_MAX}`;
     const grant = `${verb} ${prefix}`;
     if (seen.has(grant)) return `${verb} on ${quoted(prefix)} is listed twice`;
     seen.add(grant);

@@ -4,7 +4,7 @@
  * prefix of two bytes, 0xff and the database. No UTF-8 text contains 0xff.
  */
 import { EXTENDED_KEY_MARK, SLOT_COUNT, slotOfKey, slotOfKeyAt } from '../cluster/slot.js';
-import { KEY_BYTES_MAX } from '../limits.js';
+import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { isUtf8 } from '../wire/utf8.js';
 import { type Bytes, bytesOfBinary, textOfBinary } from './binary.js';
 
@@ -37,7 +37,8 @@ export function slotOfBinary(key: Bytes): number {
 
 /**
  * Chooses the key of an `execute` or `query` op, which only routes the op to a slot. A Redis key
- * cannot always be used, because an op's key must be non-empty UTF-8.
+ * cannot always be used, because an op's key must be non-empty UTF-8, and short enough for a
+ * node of any release.
  */
 export class RoutingKeys {
   readonly #bySlot = new Map<number, string>();
@@ -45,7 +46,8 @@ export class RoutingKeys {
 
   /** Returns a routing key in the same slot as the command's key. */
   ofKey(key: Bytes): string {
-    const text = key.length > 0 && key.length <= KEY_BYTES_MAX ? textOfBinary(key) : undefined;
+    const text =
+      key.length > 0 && key.length <= SHORT_KEY_BYTES_MAX ? textOfBinary(key) : undefined;
     return text ?? this.ofSlot(slotOfBinary(key));
   }
 

@@ -15,7 +15,7 @@ import { COMMANDS_FORMAT } from '../commands/effects.js';
 import { LARGE_FORMAT } from '../limits.js';
 import { opsFormat } from '../ops/ops.js';
 import type { EntryCommand } from '../types.js';
-import { movesCommandKeys } from './moved-keys.js';
+import { movesCommandKeys, movesLongKeys } from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
 interface Place {
@@ -67,6 +67,7 @@ export function formatVersionOf(command: EntryCommand | undefined): number {
   }
   if (command?.kind === 'placeReplica' || command?.kind === 'dropReplica') return PLACES_FORMAT;
   if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
+  if (command?.kind === 'moveKeys' && movesLongKeys(command.keys)) return LARGE_FORMAT;
   if (command?.kind === 'moveKeys' && movesCommandKeys(command.keys)) return COMMANDS_FORMAT;
   if (command?.kind === 'setBudget') return COMMANDS_FORMAT;
   if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;

@@ -7,6 +7,7 @@ import { EXTENDED_KEY_MARK } from '../cluster/slot.js';
 import { valueTypes } from '../commands/key-view.js';
 import { isStoredKey } from '../commands/stored-key.js';
 import { CodecError } from '../errors.js';
+import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { tagsError } from '../ops/key.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
@@ -113,6 +114,19 @@ export function movesCommandKeys(bytes: Uint8Array): boolean {
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === COMMANDS_TAG) return true;
     reader.skip(tag);
+  }
+  return false;
+}
+
+/** Whether the chunk sets a key that is longer than releases before LARGE_FORMAT can store. */
+export function movesLongKeys(bytes: Uint8Array): boolean {
+  const reader = createReader(bytes);
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag !== 0x12) reader.skip(tag);
+    else {
+      const fields = createReader(bytes, reader.start(), reader.pos);
+      if (fields.next() === 0x0a && fields.view().length > SHORT_KEY_BYTES_MAX + 2) return true;
+    }
   }
   return false;
 }

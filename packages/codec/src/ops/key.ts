@@ -18,7 +18,7 @@ export function keyBytesOf(key: string): number {
   return utf8Bytes(key);
 }
 
-/** A key must be 1 to 1,024 bytes of UTF-8 with no lone surrogate. Returns undefined if valid. */
+/** A key must be 1 to 16,384 bytes of UTF-8 with no lone surrogate. Returns undefined if valid. */
 export function validateKey(key: string): Refusal | undefined {
   const bytes = utf8Bytes(key);
   if (bytes === 0) return { code: Code.INVALID_ARGUMENT, message: 'the key is empty' };

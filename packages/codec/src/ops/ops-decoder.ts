@@ -1,12 +1,18 @@
 import { slotOfKey } from '../cluster/slot.js';
 import { Code } from '../code.js';
 import { CodecError } from '../errors.js';
-import { type DerivedLimits, INTEGER_MAX, TAG_BYTES } from '../limits.js';
+import {
+  type DerivedLimits,
+  INTEGER_MAX,
+  LARGE_FORMAT,
+  SHORT_KEY_BYTES_MAX,
+  TAG_BYTES,
+} from '../limits.js';
 import { quoted } from '../text/quoted.js';
 import type { Verdict } from '../types.js';
 import { readLength } from '../wire/varint.js';
 import type { DecodedOp } from './decoded-op.js';
-import type { Refusal } from './key.js';
+import { keyBytesOf, type Refusal } from './key.js';
 import { decodeTransaction, kindOfTag, OpParser } from './op-parser.js';
 import { type OpsKind, opRule } from './ops.js';
 import { opWeight } from './transaction.js';
@@ -56,6 +62,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   const ops: (DecodedOp | undefined)[] = [];
   const verdicts: RejectedOp[] = [];
   let weight = 0;
+  let format = 1;
   for (let start = 0; start < end; ) {
     if (weight >= batchOpsMax) return tooLarge(`the batch has more than ${batchOpsMax} ops`);
     parser.pos = start;
@@ -73,12 +80,14 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
         length > opBytesMax ? opTooLarge(length, opBytesMax) : (misrouted ?? parser.refusal);
       verdicts.push({ index: ops.length, code: refusal.code, message: refusal.message });
     }
+    if (op !== undefined && length > SHORT_KEY_BYTES_MAX)
+      format = Math.max(format, formatOfKeys(op));
     ops.push(op);
     weight += op === undefined ? 1 : opWeight(op);
     start += length;
   }
   if (weight > batchOpsMax) return tooLarge(`the batch counts as more than ${batchOpsMax} ops`);
-  return { kind: 'ops', ops, verdicts, format: parser.format, weight };
+  return { kind: 'ops', ops, verdicts, format: Math.max(format, parser.format), weight };
 }
 
 /**
@@ -130,6 +139,15 @@ function routingRejection(op: DecodedOp): Refusal | undefined {
   const keys = `routing key ${quoted(op.key)} is not in the slot of its key ${quoted(first.key)}`;
   const message = `the transaction's ${keys}: route a transaction by its first key`;
   return { code: Code.INVALID_ARGUMENT, message };
+}
+
+/** Returns the oldest log format that supports the length of the op's keys. */
+export function formatOfKeys(op: DecodedOp): number {
+  if (op.keyEnd - op.keyStart > SHORT_KEY_BYTES_MAX) return LARGE_FORMAT;
+  if (op.kind !== 'transaction') return 1;
+  const { conditions, ops, elseOps } = decodeTransaction(op);
+  const keys = [...conditions, ...ops, ...elseOps];
+  return keys.some(({ key }) => keyBytesOf(key) > SHORT_KEY_BYTES_MAX) ? LARGE_FORMAT : 1;
 }
 
 function parseWrite(parser: OpParser, start: number, end: number, index: number): DecodedOp {

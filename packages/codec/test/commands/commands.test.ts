@@ -173,7 +173,7 @@ describe('effects', () => {
   it.each([
     ['an unknown kind', [99, 'k', '', '', 0, 0]],
     ['an empty key', [EffectKind.PUT, '', '', '', 0, 0]],
-    ['a key that is too long', [EffectKind.PUT, 'k'.repeat(1027), '', '', 0, 0]],
+    ['a key that is too long', [EffectKind.PUT, 'k'.repeat(16_387), '', '', 0, 0]],
     ['a collection of the type string', [EffectKind.CREATE, 'k', '', '', 0, 0]],
     ['a copy without a target', [EffectKind.COPY, 'k', '', '', 0, 0]],
     ['a reversed range', [EffectKind.DELETE_ELEMENTS, 'k', '', '', 2, 1]],

@@ -84,11 +84,6 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
     set([0x0a, ...paddedVarint(1, 6), 97]),
     'INVALID_ARGUMENT: the key is truncated',
   ],
-  [
-    'a key of 1,025 bytes',
-    set(textField(1, 'k'.repeat(1025))),
-    'TOO_LARGE: the key has 1025 bytes, more than 1024',
-  ],
   ['a key of stray bytes', set(bytesField(1, [0x80])), 'INVALID_ARGUMENT: the key is not UTF-8'],
   [
     'a key with a surrogate',
@@ -175,6 +170,13 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
 ];
 
 describe('a single op is rejected', () => {
+  it('a key of 16,385 bytes', () => {
+    const bytes = writeBatchOf(set(textField(1, 'k'.repeat(16_385))));
+    expect(decodeOps(bytes, { kind: 'write', limits: deriveLimits(65_536) })).toMatchObject({
+      verdicts: [{ message: 'the key has 16385 bytes, more than 16384' }],
+    });
+  });
+
   it.each(rejectedOps)('%s', (_, op, expected) => {
     const bytes = writeBatchOf(goodSet, op, goodDelete);
     expect(decode(bytes, 'write')).toContain(`1 ${expected}`);

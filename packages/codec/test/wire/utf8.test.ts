@@ -84,8 +84,8 @@ describe('isUtf8', () => {
 describe('validateKey', () => {
   it.each([
     ['an empty key', '', 'INVALID_ARGUMENT', 'the key is empty'],
-    ['1,025 bytes', 'k'.repeat(1025), 'TOO_LARGE', 'the key has 1025 bytes, more than 1024'],
-    ['513 two-byte characters', 'é'.repeat(513), 'TOO_LARGE', 'the key has 1026 bytes'],
+    ['16,385 bytes', 'k'.repeat(16_385), 'TOO_LARGE', 'the key has 16385 bytes, more than 16384'],
+    ['8,193 two-byte characters', 'é'.repeat(8193), 'TOO_LARGE', 'the key has 16386 bytes'],
     ['a high surrogate alone', 'a\ud800', 'INVALID_ARGUMENT', 'the key has a lone surrogate'],
     ['a low surrogate alone', '\udc00a', 'INVALID_ARGUMENT', 'the key has a lone surrogate'],
     ['surrogates the wrong way', '\udc00\ud800', 'INVALID_ARGUMENT', 'lone surrogate'],
@@ -95,7 +95,7 @@ describe('validateKey', () => {
     expect(refusal?.message).toContain(message);
   });
 
-  it.each(['k', 'k'.repeat(1024), 'é'.repeat(512), '𝒳'.repeat(256), '\u0000', '{}'])(
+  it.each(['k', 'k'.repeat(16_384), 'é'.repeat(8192), '𝒳'.repeat(4096), '\u0000', '{}'])(
     'accepts a good key (%#)',
     (key) => {
       expect(validateKey(key)).toBeUndefined();

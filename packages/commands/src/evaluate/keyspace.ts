@@ -12,7 +12,9 @@ import {
   INTEGER_MAX,
   KEY_BYTES_MAX,
   keyOfStored,
+  LARGE_FORMAT,
   type OrderedMap,
+  SHORT_KEY_BYTES_MAX,
   type StoredValue,
   slotOfBinary,
   storedKeyOf,
@@ -42,6 +44,7 @@ export interface KeyspaceUser {
   readonly environment: Environment;
   readonly overlay: Overlay;
   charge(steps: number): void;
+  requireFormat(format: number, feature: string): void;
   /** Called for every key that is accessed. Throws if its slot is not allowed. */
   useKey(key: Bytes): void;
   /** Reports a cache hit or miss. */
@@ -53,6 +56,8 @@ export interface KeyspaceUser {
 
 /** How far an element may exceed the value size limit, to allow for encoding such as a score. */
 const ELEMENT_OVERHEAD_BYTES = 64;
+/** A long key is hashed and compared several times, which costs one step per this many bytes. */
+const KEY_BYTES_PER_STEP = 32;
 /** Elements are read in chunks of this many, so that the work budget can stop a huge range. */
 const RANGE_RUN = 1024;
 /** Chunks are short in a collection that could copy more than this between two budget checks. */
@@ -214,12 +219,18 @@ export class OverlayKeyspace implements Keyspace {
   }
 
   #stored(key: Bytes, database: number = this.index): Bytes {
-    if (key.length > KEY_BYTES_MAX) {
-      throw new CommandError(`ERR the key has ${key.length} bytes, more than ${KEY_BYTES_MAX}`);
-    }
+    if (key.length > SHORT_KEY_BYTES_MAX) this.#checkLong(key);
     this.#user.charge(STEPS_PER_ACCESS);
     this.#user.useKey(key);
     return storedKeyOf(database, key);
+  }
+
+  #checkLong({ length }: Bytes): void {
+    if (length > KEY_BYTES_MAX) {
+      throw new CommandError(`ERR the key has ${length} bytes, more than ${KEY_BYTES_MAX}`);
+    }
+    this.#user.requireFormat(LARGE_FORMAT, `keys of more than ${SHORT_KEY_BYTES_MAX} bytes`);
+    this.#user.charge(length / KEY_BYTES_PER_STEP);
   }
 
   #use(stored: Bytes, type: ValueType): StoredValue | undefined {

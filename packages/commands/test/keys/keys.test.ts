@@ -55,7 +55,7 @@ describe('KEYS, SCAN and RANDOMKEY', () => {
     const server = Object.assign(serverWithKeys('a*', 'ab'), { view: endless });
     expect(server.run('KEYS', 'a\\*')).toEqual(['a*']);
     expect(server.run('KEYS', 'a')).toEqual([]);
-    expect(server.run('KEYS', 'a'.repeat(1025))).toEqual([]);
+    expect(server.run('KEYS', 'a'.repeat(16_385))).toEqual([]);
   });
 
   it('page through all keys', () => {

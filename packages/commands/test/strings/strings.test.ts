@@ -69,11 +69,11 @@ describe('limits', () => {
     expect(serverWith({ valueBytesMax: 8 }).run('SETBIT', 'k', 63, 1)).toBe(0);
   });
 
-  it('rejects a key of more than 1,024 bytes, also in MGET', () => {
+  it('rejects a key of more than 16 KiB, also in MGET', () => {
     const server = new ModelServer();
-    expect(server.run('SET', 'k'.repeat(1024), 'v')).toEqual(OK_REPLY);
-    expect(server.run('SET', 'k'.repeat(1025), 'v')).toEqual(errorWith('1025 bytes'));
-    expect(server.run('MGET', 'k'.repeat(1025))).toEqual(errorWith('1025 bytes'));
+    expect(server.run('SET', 'k'.repeat(16_384), 'v')).toEqual(OK_REPLY);
+    expect(server.run('SET', 'k'.repeat(16_385), 'v')).toEqual(errorWith('16385 bytes'));
+    expect(server.run('MGET', 'k'.repeat(16_385))).toEqual(errorWith('16385 bytes'));
   });
 
   it('ends LCS of long strings with the budget error', () => {

@@ -7,8 +7,9 @@ import type { Bytes } from '@cashe/codec';
 import type { WatchedKeys } from '@cashe/commands';
 import type { KeyChangeListener, KeyChanges } from './key-changes.js';
 
-/** Beyond this many keys, the one watched longest ago is dropped. */
+/** Beyond this many keys or bytes of keys, the one watched longest ago is dropped. */
 const WATCHED_KEYS_MAX = 65_536;
+const WATCHED_BYTES_MAX = 64 * 1024 * 1024;
 /** Clients do not report UNWATCH, so all keys are dropped after this long without a WATCH. */
 const IDLE_MS = 600_000;
 
@@ -27,6 +28,7 @@ export class WatchRegistry implements WatchedKeys {
    */
   readonly #stamps = new Map<Bytes, Bytes>();
   #count = 0;
+  #bytes = 0;
   #isUsed = false;
   #usedAtMs = 0;
 
@@ -40,10 +42,13 @@ export class WatchRegistry implements WatchedKeys {
     if (!leads) return 'stale';
     const stamps = this.#stamps;
     const stamp = stamps.get(key) ?? `${group}.${term}.${++this.#count}`;
-    stamps.delete(key);
+    this.#drop(key);
     // Copy the key: it is a substring that would keep its whole request in memory.
     stamps.set([...key].join(''), stamp);
-    if (stamps.size > WATCHED_KEYS_MAX) stamps.delete(stamps.keys().next().value!);
+    this.#bytes += key.length;
+    while (stamps.size > WATCHED_KEYS_MAX || this.#bytes > WATCHED_BYTES_MAX) {
+      this.#drop(stamps.keys().next().value!);
+    }
     this.#isUsed = true;
     this.#changes.listen(this.#changed, true);
     return stamp;
@@ -61,10 +66,15 @@ export class WatchRegistry implements WatchedKeys {
 
   clear(): void {
     if (this.#stamps.size > 0) this.#stamps.clear();
+    this.#bytes = 0;
     this.#changes.listen(this.#changed, false);
   }
 
+  #drop(key: Bytes): void {
+    if (this.#stamps.delete(key)) this.#bytes -= key.length;
+  }
+
   readonly #changed: KeyChangeListener = (kind, key) => {
-    if (kind !== 'flush') this.#stamps.delete(key);
+    if (kind !== 'flush') this.#drop(key);
   };
 }

@@ -10,6 +10,7 @@ import {
   decodeTransaction,
   type EntryCommand,
   formatOf,
+  formatOfKeys,
   formatOfNodes,
   formatVersionOf,
   SLOTS_FORMAT,
@@ -81,9 +82,9 @@ export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly Node
 
 /** The format version that an op needs, including the ops nested in a transaction. */
 function neededBy(op: DecodedOp): number {
-  if (op.kind !== 'transaction') return formatOf(op);
+  if (op.kind !== 'transaction') return Math.max(formatOf(op), formatOfKeys(op));
   const { ops, elseOps } = decodeTransaction(op);
-  return Math.max(...[op, ...ops, ...elseOps].map(formatOf));
+  return Math.max(formatOfKeys(op), ...[op, ...ops, ...elseOps].map(formatOf));
 }
 
 function olderThan<Node extends Release>(nodes: readonly Node[], format: number): Node | undefined {

@@ -1,6 +1,14 @@
 // An op that a member's older release could not apply is rejected individually, naming that member.
 // Once all members support it, the entry records the format version that it needs.
-import { Code, DecodedOp, deriveLimits, opFor } from '@cashe/codec';
+import {
+  Code,
+  DecodedOp,
+  decodeOps,
+  deriveLimits,
+  encodeTransaction,
+  OpsEncoder,
+  opFor,
+} from '@cashe/codec';
 import { decodeEntry, type NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
@@ -37,6 +45,19 @@ it('rejects only the op that some member could not apply', () => {
     weight: 3,
   });
   expect(knownToAll(batch, members(4, 4, 4))).toBe(batch);
+});
+
+it('rejects long keys, also inside a transaction, until all members have format 17', () => {
+  const long = '{a}'.padEnd(1025, 'k');
+  const encoder = new OpsEncoder();
+  encoder.add(opFor.set(long.slice(0, -1), value));
+  encoder.add(opFor.set(long, value));
+  const conditions = [{ key: long, exists: true }];
+  encoder.add(opFor.transaction('{a}', encodeTransaction({ conditions, ops: [], elseOps: [] })));
+  const limits = deriveLimits(4096);
+  const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
+  expect(knownToAll(batch, members(17, 17))).toMatchObject({ verdicts: [], format: 17 });
+  expect(knownToAll(batch, members(17, 16)).verdicts.map(({ index }) => index)).toEqual([1, 2]);
 });
 
 it('gives an entry the lowest format version that supports its ops', () => {

@@ -1,5 +1,5 @@
 /** The limits of pub/sub on one node. docs/redis.md lists those that users can run into. */
-import { KEY_BYTES_MAX } from '@cashe/codec';
+import { SHORT_KEY_BYTES_MAX } from '@cashe/codec';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -36,7 +36,7 @@ export interface PubSubLimits {
 }
 
 export const defaultPubSubLimits: PubSubLimits = {
-  nameBytesMax: KEY_BYTES_MAX + 64,
+  nameBytesMax: SHORT_KEY_BYTES_MAX + 64,
   subscriptionsMax: 100_000,
   patternsMax: 4096,
   patternStepsMax: 512,

@@ -105,7 +105,7 @@ describe('a watch by the SDK', () => {
     controller.abort();
     expect(await next).toEqual({ done: true, value: undefined });
     expect(() => cashe.watch({ key: 'a', prefix: 'b' })).toThrow('key cannot be combined');
-    const tooLong = cashe.watch({ prefix: 'x'.repeat(2_000) });
+    const tooLong = cashe.watch({ prefix: 'x'.repeat(20_000) });
     await expect(tooLong.next()).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 
@@ -174,7 +174,7 @@ describe('a watch over REST', () => {
   });
 
   it('returns an error status if it cannot start', async () => {
-    for (const query of ['key=a&prefix=b', 'after=x', `prefix=${'x'.repeat(1_025)}`]) {
+    for (const query of ['key=a&prefix=b', 'after=x', `prefix=${'x'.repeat(16_385)}`]) {
       const answered = await fetch(urlOf(nodes[0] as RunningNode, `/v1/watch?${query}`));
       expect([answered.status, query]).toEqual([query.startsWith('p') ? 413 : 400, query]);
     }

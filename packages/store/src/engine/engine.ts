@@ -12,6 +12,7 @@ import {
   EXTENDED_KEY_MARK,
   KEY_BYTES_MAX,
   type KeySpan,
+  LARGE_FORMAT,
   type Settings,
   writeBinary,
 } from '@cashe/codec';
@@ -135,6 +136,7 @@ export class Engine {
 
   /** The oldest snapshot format that can hold the current records. */
   get format(): number {
+    if (this.pages.hasLongKeys) return LARGE_FORMAT;
     if (this.records.kindCount > 0 || this.databases.isFlushing) return COMMANDS_FORMAT;
     return Math.max(this.tags.format, this.locks.format);
   }

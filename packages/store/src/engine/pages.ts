@@ -10,7 +10,7 @@
  * Item layout: two header words with the record number (0 once released) and both lengths, then the
  * key, then the value. Key and value are each padded to a multiple of four bytes.
  */
-import { allocate, type KeySpan } from '@cashe/codec';
+import { allocate, type KeySpan, RECENCY_HINTS_MAX, SHORT_KEY_BYTES_MAX } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import { NONE, PAGE_BYTES_MAX, PAGE_NUMBER_MAX, type Records } from './records.js';
@@ -20,6 +20,8 @@ const PAGE_BYTES: number = PAGE_BYTES_MAX - 4096;
 /** Larger items get a dedicated page, so at most 1/32 of a shared page is wasted. */
 const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 32;
 const ITEM_HEADER_BYTES = 8;
+/** With the prefix of an extended key. */
+const SHORT_STORED_KEY_BYTES_MAX: number = SHORT_KEY_BYTES_MAX + 2;
 /** The header's second word holds the key's length in this many bits, and then the value's. */
 const KEY_LENGTH_BITS = 15;
 const KEY_LENGTH_MASK: number = (1 << KEY_LENGTH_BITS) - 1;
@@ -44,6 +46,8 @@ const SPARE_BYTES: number = 2 * PAGE_BYTES;
 const EMPTY_PAGES_MAX = 2;
 /** Values up to this size are returned as copies, larger ones as views. */
 const COPIED_BYTES_MAX = 1024;
+/** Enough for a full list of recency hints, unless their keys are long. */
+const COPIED_KEY_BYTES_MAX: number = RECENCY_HINTS_MAX * SHORT_STORED_KEY_BYTES_MAX;
 /** Up to this size a loop beats the native copy, which needs a view to be allocated. */
 const LOOP_COPY_BYTES_MAX = 256;
 /** Moving an item costs one unit of compaction work, plus one per this many bytes. */
@@ -81,6 +85,8 @@ export interface Item extends KeySpan {
 export class Pages {
   /** Total size of all pages. */
   allocated = 0;
+  /** Whether any key so far has needed LARGE_FORMAT. */
+  hasLongKeys = false;
   private readonly records: Records;
   /** Indexed by page number; 0 means no page. */
   private readonly pages: (Page | undefined)[] = [undefined];
@@ -121,6 +127,7 @@ export class Pages {
     const at = old === undefined ? (page.used - size) >>> 2 : this.records.offsetOf(record);
     const { view, words } = page;
     const valueField = valueBytes < LONG_VALUE ? valueBytes : LONG_VALUE + (-valueBytes & 3);
+    if (keyEnd - keyStart > SHORT_STORED_KEY_BYTES_MAX) this.hasLongKeys = true;
     words[at] = record;
     words[at + 1] = (valueField << KEY_LENGTH_BITS) | (keyEnd - keyStart);
     const source = bytes === this.source ? this.sourceView : this.viewOf(bytes);
@@ -193,16 +200,17 @@ export class Pages {
     return page.bytes.subarray(valueStart, valueStart + length);
   }
 
-  /** Copies the records' keys into one buffer. */
+  /** Copies the keys of the last records into one buffer, up to about COPIED_KEY_BYTES_MAX. */
   keysOf(records: Int32Array): KeySpan[] {
     let size = 0;
-    for (let at = 0; at < records.length; at++) {
-      const { keyStart, keyEnd } = this.peek(records[at]!);
+    let first = records.length;
+    while (first > 0 && size < COPIED_KEY_BYTES_MAX) {
+      const { keyStart, keyEnd } = this.peek(records[--first]!);
       size += keyEnd - keyStart;
     }
     const copies = allocate(size);
     const keys: KeySpan[] = [];
-    for (let at = 0, to = 0; at < records.length; at++) {
+    for (let at = first, to = 0; at < records.length; at++) {
       const { bytes, keyStart, keyEnd } = this.peek(records[at]!);
       keys.push({ bytes: copies, keyStart: to, keyEnd: to + keyEnd - keyStart });
       for (let from = keyStart; from < keyEnd; from++) copies[to++] = bytes[from]!;

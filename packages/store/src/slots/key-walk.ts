@@ -15,6 +15,7 @@ import { Counter, NONE } from '../engine/records.js';
 import { itemFor } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
 import {
+  GONE_BYTES_MAX,
   GONE_KEYS_MAX,
   KEYS_PER_CHUNK_MAX,
   MIGRATION_CHUNK_BYTES,
@@ -50,6 +51,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   readonly #engine: Engine;
   readonly #options: KeyWalkOptions;
   #gone: KeyPlace[] = [];
+  #goneBytes = 0;
   #writer: MovedKeysWriter | undefined;
   readonly #sent = new Map<Bytes, Copy>();
   #transfer: Transfer | undefined;
@@ -91,12 +93,13 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     const { bytes, keyEnd, keyStart } = key;
     if (keysOnly || !isWanted(slotOfKeyAt(bytes, keyStart, keyEnd))) return;
     this.#forget(key);
-    if (this.#gone.length >= GONE_KEYS_MAX) {
+    if (this.#gone.length >= GONE_KEYS_MAX || this.#goneBytes >= GONE_BYTES_MAX) {
       this.isBroken = true;
       return;
     }
     const copy = new Uint8Array(bytes.subarray(keyStart, keyEnd));
     this.#gone.push({ bytes: copy, keyStart: 0, keyEnd: copy.length });
+    this.#goneBytes += copy.length;
   }
 
   /**
@@ -114,7 +117,9 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     // recreated.
     let written = 0;
     while (written < this.#gone.length && writer.length < MIGRATION_CHUNK_BYTES) {
-      writer.gone(this.#gone[written++]!);
+      const key = this.#gone[written++]!;
+      writer.gone(key);
+      this.#goneBytes -= key.keyEnd;
     }
     this.#gone = this.#gone.slice(written);
     if (this.#gone.length > 0) return this.#finish(writer, nowMs);

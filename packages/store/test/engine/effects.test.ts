@@ -121,6 +121,12 @@ describe('a flush', () => {
   });
 });
 
+it('a long key needs format 17 in a snapshot', () => {
+  const driver = opened();
+  driver.set('k'.repeat(16_384), 'v');
+  expect(formatOf(driver)).toBe(17);
+});
+
 describe('a scan of the key view', () => {
   it('misses no key while the index grows, and continues on another replica', () => {
     const driver = opened();

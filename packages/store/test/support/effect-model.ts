@@ -12,7 +12,7 @@ interface Value {
 }
 
 const KEYS = [0, 1, 15].flatMap((database) =>
-  ['a', 'b', 'c', 'd', '', '\xf0\xff', 'k'.repeat(1024)].map((key) => storedKeyOf(database, key)),
+  ['a', 'b', 'c', 'd', '', '\xf0\xff', 'k'.repeat(16_384)].map((key) => storedKeyOf(database, key)),
 );
 
 /** A keyspace without eviction, which generates random effects that are valid for its state. */

@@ -153,7 +153,9 @@ const fieldChanges: readonly FieldChange[] = [
   (_random, field) => [lengthField(field.number, Buffer.alloc(0))],
   /** Use a property name from Object.prototype. */
   (random, field) => [lengthField(field.number, Buffer.from(random.pick(objectNames)))],
-  (random, field) => [lengthField(field.number, Buffer.alloc(random.pick([1_025, 70_000]), 0x61))],
+  (random, field) => [
+    lengthField(field.number, Buffer.alloc(random.pick([1_025, 16_385, 70_000]), 0x61)),
+  ],
   /** Treat the field as a nested message and mutate one of its fields. */
   (random, field) => {
     const inner = parseFields(contentOf(field));

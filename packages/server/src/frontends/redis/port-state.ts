@@ -5,9 +5,9 @@ import {
   type AccessPolicy,
   type Bytes,
   deriveLimits,
-  KEY_BYTES_MAX,
   type Permissions,
   RoutingKeys,
+  SHORT_KEY_BYTES_MAX,
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import { ANONYMOUS, grantedText, type Logger, Quotas } from '@cashe/host';
@@ -103,7 +103,7 @@ export class PortState {
   refresh(): void {
     const { calls } = this.dispatcher;
     const { opBytesMax } = calls.hello()?.limits ?? deriveLimits(VALUE_BYTES_MAX_DEFAULT);
-    this.requestBytesMax = opBytesMax - KEY_BYTES_MAX - REQUEST_OVERHEAD_BYTES;
+    this.requestBytesMax = opBytesMax - SHORT_KEY_BYTES_MAX - REQUEST_OVERHEAD_BYTES;
     this.isSharded = calls.topology().groupCount > 1;
     // A client that has lost a permission hears no more of the keys that it has cached.
     if (calls.access() !== this.#policy) this.tracking.missed();

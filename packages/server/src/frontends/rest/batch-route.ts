@@ -166,7 +166,7 @@ function onlyOf(field: OpField): string {
 
 export const opProperties: Schema = {
   op: { type: 'string', enum: batchKinds },
-  key: { type: 'string', description: '1 to 1,024 bytes of UTF-8.' },
+  key: { type: 'string', description: '1 to 16,384 bytes of UTF-8.' },
   value: { type: 'string', description: `${onlyOf('value')}: base64 with padding.` },
   ttl_ms: {
     type: 'integer',

@@ -20,7 +20,10 @@ export interface HttpLimits {
    * waiting for this node to respond.
    */
   readonly stallMs: number;
-  /** Maximum size of the request line plus headers; exceeding it returns 431. */
+  /**
+   * Maximum size of the request line plus headers; exceeding it returns 431. The longest key takes
+   * 48 KiB if all its bytes are percent-encoded, and a scan has both a prefix and a start.
+   */
   readonly headBytesMax: number;
   readonly headersMax: number;
   /** Maximum pipelined requests awaiting a response on one connection. */
@@ -41,7 +44,7 @@ export const defaultHttpLimits: HttpLimits = {
   requestTimeoutMs: 30_000,
   keepAliveMs: 72_000,
   stallMs: 120_000,
-  headBytesMax: 16 * KIB,
+  headBytesMax: 112 * KIB,
   headersMax: 100,
   pipelinedMax: 64,
   uploadBytesMax: 256 * MIB,

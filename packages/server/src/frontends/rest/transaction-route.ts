@@ -124,7 +124,7 @@ const stepSchema = body(
 );
 const conditionSchema = body(
   {
-    key: text('1 to 1,024 bytes of UTF-8.'),
+    key: text('1 to 16,384 bytes of UTF-8.'),
     exists: flag('Whether the key must exist.'),
     revision: { ...revision, description: 'The expected revision; 0 if the key must not exist.' },
     version: { ...revision, description: 'The expected version; 0 if the key must not exist.' },

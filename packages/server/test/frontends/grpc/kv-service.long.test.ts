@@ -157,7 +157,7 @@ describe('many keys', () => {
 describe('bad arguments', () => {
   it.each([
     ['an empty key', set(''), 'INVALID_ARGUMENT', 'the key is empty'],
-    ['a long key', set('k'.repeat(1025)), 'TOO_LARGE', '1025 bytes, more than 1024'],
+    ['a long key', set('k'.repeat(16_385)), 'TOO_LARGE', '16385 bytes, more than 16384'],
     ['a large value', set('k', new Uint8Array(1024 * 1024 + 1)), 'TOO_LARGE', 'more than 1048576'],
     ['ttl 0', { ...set('k'), ttlMs: 0 }, 'INVALID_ARGUMENT', 'ttl_ms is 0; 1 to 2^53 - 1'],
     ['ttl and keep_ttl', { ...set('k'), ttlMs: 1, keepTtl: true }, 'INVALID_ARGUMENT', 'keep_ttl'],

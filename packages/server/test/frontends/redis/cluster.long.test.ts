@@ -102,7 +102,7 @@ describe('three nodes', () => {
         'MGET wide wide wide wide wide',
         'DEL wide',
         ['SET', 'k', 'v'.repeat(2 ** 20 + 1)],
-        ['SET', 'k'.repeat(1025), 'v'],
+        ['SET', 'k'.repeat(16_385), 'v'],
       );
     expect(replies.flatMap((reply) => limitOf(`${reply}`) ?? [])).toEqual([
       'work',

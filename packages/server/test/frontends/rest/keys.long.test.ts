@@ -262,7 +262,7 @@ describe('conditions', () => {
 });
 
 describe('an invalid key request', () => {
-  const long = 'k'.repeat(1025);
+  const long = 'k'.repeat(16_385);
   it.each([
     ['PUT', 'k?ttl=0', 400, 'INVALID_ARGUMENT', 'query/ttl must be >= 1'],
     ['PUT', 'k?ttl=1e3', 400, 'INVALID_ARGUMENT', 'query/ttl must be integer'],
@@ -277,8 +277,8 @@ describe('an invalid key request', () => {
     ['GET', '%FF', 400, 'INVALID_ARGUMENT', 'not percent-encoded UTF-8'],
     ['GET', '%ED%A0%80', 400, 'INVALID_ARGUMENT', 'not percent-encoded UTF-8'],
     ['GET', '%2', 400, 'INVALID_ARGUMENT', 'not percent-encoded UTF-8'],
-    ['GET', long, 413, 'TOO_LARGE', '1025 bytes'],
-    ['PUT', long, 413, 'TOO_LARGE', '1025 bytes'],
+    ['GET', long, 413, 'TOO_LARGE', '16385 bytes'],
+    ['PUT', long, 413, 'TOO_LARGE', '16385 bytes'],
   ])('%s %p: %d %s', async (method, path, status, code, message) => {
     const body = method === 'PUT' ? { body: 'v' } : {};
     const response = await ask(node, method, `/v1/keys/${path}`, body);

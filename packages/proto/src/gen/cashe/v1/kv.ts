@@ -22,7 +22,7 @@ import {
 
 /**
  * The public key-value service of Cashe: unary calls for any gRPC client, and the Session stream
- * that the SDK uses. Keys are 1 to 1,024 bytes of UTF-8. Values are 0 to `Limits.value_bytes_max`
+ * that the SDK uses. Keys are 1 to 16,384 bytes of UTF-8. Values are 0 to `Limits.value_bytes_max`
  * bytes (1 MiB by default). Any node accepts any call, and forwards it to the leader if necessary.
  * A group is a Raft group that holds one shard of the keys.
  */
@@ -468,7 +468,7 @@ export function gapReasonToJSON(object: GapReason): string {
 
 /** GetRequest names one key. */
 export interface GetRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** Default linearizable. */
   consistency: Consistency;
@@ -489,7 +489,7 @@ export interface GetResponse {
 
 /** SetRequest writes one key. */
 export interface SetRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** 0 to `Limits.value_bytes_max` bytes. */
   value: Uint8Array;
@@ -561,7 +561,7 @@ export interface SetResponse {
 
 /** DeleteRequest names one key. */
 export interface DeleteRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** Delete only if the current value has this revision. */
   ifRevision?:
@@ -595,7 +595,7 @@ export interface DeleteResponse {
  * match SetRequest.
  */
 export interface TouchRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** New TTL in ms, counted from now; 1 to 2^53 - 1. */
   ttlMs?:
@@ -615,7 +615,7 @@ export interface TouchResponse {
 
 /** GetAndTouchRequest sets a key's expiry, as TouchRequest does. */
 export interface GetAndTouchRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** New TTL in ms, counted from now; 1 to 2^53 - 1. */
   ttlMs?:
@@ -636,7 +636,7 @@ export interface GetAndTouchResponse {
 
 /** TtlRequest names one key. */
 export interface TtlRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** Default linearizable. */
   consistency: Consistency;
@@ -652,7 +652,7 @@ export interface TtlResponse {
 
 /** IncrementRequest changes one counter. Field numbers match SetRequest. */
 export interface IncrementRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** The delta and its bounds. If absent, 1 is added. */
   step:
@@ -749,7 +749,7 @@ export interface Tags {
 
 /** KeyCondition is a condition on one key. Every field that is set must match. */
 export interface KeyCondition {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** Whether the key exists. */
   exists?:
@@ -800,7 +800,7 @@ export interface StepResult {
 
 /** HasRequest names one key. */
 export interface HasRequest {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
   /** Default linearizable. */
   consistency: Consistency;
@@ -814,7 +814,7 @@ export interface HasResponse {
 
 /** GetManyRequest names up to 1,024 keys. */
 export interface GetManyRequest {
-  /** Each 1 to 1,024 bytes of UTF-8; duplicates are allowed. */
+  /** Each 1 to 16,384 bytes of UTF-8; duplicates are allowed. */
   keys: string[];
   /** Default linearizable. */
   consistency: Consistency;
@@ -873,7 +873,7 @@ export interface SetManyResult {
 
 /** DeleteManyRequest names up to 1,024 keys in total. */
 export interface DeleteManyRequest {
-  /** Each 1 to 1,024 bytes of UTF-8. */
+  /** Each 1 to 16,384 bytes of UTF-8. */
   keys: string[];
   /** Keys with options. They are processed after `keys`. */
   entries: DeleteRequest[];
@@ -905,7 +905,7 @@ export interface DeleteManyResult {
 
 /** ScanRequest requests one page of the keys with a prefix. */
 export interface ScanRequest {
-  /** Up to 1,024 bytes of UTF-8; empty matches all keys. */
+  /** Up to 16,384 bytes of UTF-8; empty matches all keys. */
   prefix: string;
   /** The range within the prefix, and the output options. */
   range: ScanRange | undefined;
@@ -967,7 +967,7 @@ export interface CountRequest {
 
 /** ClearRequest removes the next batch of keys with a prefix. */
 export interface ClearRequest {
-  /** Up to 1,024 bytes of UTF-8. Must not be empty unless `all` is set. */
+  /** Up to 16,384 bytes of UTF-8. Must not be empty unless `all` is set. */
   prefix: string;
   /** Remove every key. Cannot be combined with a prefix. */
   all: boolean;
@@ -1061,7 +1061,7 @@ export interface ScannedKey {
 export interface WatchRequest {
   /** Watch only this key. Cannot be combined with prefix, start or end. */
   key: string;
-  /** Watch the keys with this prefix, up to 1,024 bytes of UTF-8. */
+  /** Watch the keys with this prefix, up to 16,384 bytes of UTF-8. */
   prefix: string;
   /** First key of the range within the prefix, inclusive. */
   start: string;
@@ -1414,7 +1414,7 @@ export interface ChangesRange {
 
 /** OpKey names the key of a read op. */
 export interface OpKey {
-  /** 1 to 1,024 bytes of UTF-8. */
+  /** 1 to 16,384 bytes of UTF-8. */
   key: string;
 }
 
