@@ -130,7 +130,7 @@ eachSource('copies every type with its TTL from %s, and can be repeated', async 
 });
 
 eachSource('reports what it skips of %s, and leaves no part of a skipped key', async (source) => {
-  const huge = 'x'.repeat(2 * 1024 * 1024);
+  const huge = 'x'.repeat(17 * 1024 * 1024);
   await Promise.all(
     [
       ['SET', 'huge\x1b[2J', huge],
@@ -145,11 +145,34 @@ eachSource('reports what it skips of %s, and leaves no part of a skipped key', a
   const { code, text } = await importFrom(await sources[source](), `--report=${report}`);
   expect(readFileSync(report, 'utf8').match(/^database .*\tskipped: /gm)).toHaveLength(4);
   expect(text).toMatch(/^1 keys imported, 4 skipped\n/m);
-  expect(text).toContain('2 skipped: a value or element is too large');
+  expect(text.match(/^1 skipped: .*cache\.max_value_bytes/gm)).toHaveLength(2);
   expect(text).toContain('database 0, key "huge\\u001b[2J"');
   expect(text).toMatch(/1 skipped: the key has over \d+ bytes/);
   expect(text).toContain('1 skipped: Cashe has databases 0 to 15\n  database 17');
   expect([code, await cashe.commands.keys('*')]).toEqual([1, ['grouped']]);
+});
+
+it('carries values of 16 MiB through both kinds of import, a backup, DUMP and RESTORE', async () => {
+  const large = '0123456\xff'.repeat(2 * 1024 * 1024);
+  await Promise.all([redis.call('SET', 'a', large), redis.call('RPUSH', 'b', 'small', large)]);
+  const backup = join(directory, 'backup');
+  const steps = [
+    ...Object.values(sources).map((source) => async () => ['import', await source()]),
+    async () => {
+      expect((await run(['backup', backup, `--endpoint=${endpoint}`])).code).toBe(0);
+      return ['restore', backup];
+    },
+  ];
+  for (const step of steps) {
+    const args = await step();
+    await inCashe(['FLUSHALL']);
+    expect(await run([...args, `--endpoint=${endpoint}`])).toMatchObject({ code: 0 });
+    const found = [await inCashe(['GET', 'a']), await inCashe(['LINDEX', 'b', '1'])];
+    expect(found.map((value) => value === large)).toEqual([true, true]);
+  }
+  await inCashe(['RESTORE', 'c', '0', await redis.call('DUMP', 'b')]);
+  await redis.call('RESTORE', 'c', '0', await inCashe(['DUMP', 'c']));
+  expect((await redis.call('LINDEX', 'c', '1')) === large).toBe(true);
 });
 
 it('restores the dumps of Redis, and Redis restores its own', async () => {

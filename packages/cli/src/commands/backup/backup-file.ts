@@ -5,6 +5,7 @@
 import { createReadStream, type Stats } from 'node:fs';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
+import { VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import { BackupResponse } from '@cashe/proto';
 import {
   BACKUP_FIRST_LINE,
@@ -18,7 +19,7 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 const FIRST_LINE = Buffer.from(BACKUP_FIRST_LINE);
 const FIRST_LINE_WITH_PARTS = Buffer.from(BACKUP_FIRST_LINE_WITH_PARTS);
 /** Larger than any valid frame. A longer frame is reported as corrupt without being read. */
-const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+const FRAME_BYTES_MAX = 4 * VALUE_BYTES_MAX_LIMIT;
 
 export class BackupWriter {
   readonly #file: string;
