@@ -8,6 +8,7 @@ import { hostMutants } from './host-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { logMutants } from './log-mutants.js';
 import type { Mutant } from './mutant.js';
+import { partMutants } from './part-mutants.js';
 import { pauseMutants } from './pause-mutants.js';
 import { readMutants } from './read-mutants.js';
 import { regressionMutants } from './regression-mutants.js';
@@ -27,6 +28,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...transactionMutants,
   ...commandMutants,
+  ...partMutants,
   ...pauseMutants,
   ...watchMutants,
   ...clientMutants,

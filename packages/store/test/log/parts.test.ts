@@ -1,0 +1,82 @@
+import { Code, CodecError, LARGE_FORMAT } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { decodeEntry, decodeForApply, encodeEntry, partsOf } from '../../src/index.js';
+import { batchOf, Driver, payloadOf, restore, sealed, setOp } from '../support/driver.js';
+
+const PART_BYTES = 100;
+
+/** A driver with an open session, and the parts of an entry that sets two keys in it. */
+function prepared(fill = 'x') {
+  const driver = new Driver();
+  driver.session = driver.open();
+  const envelopes = [driver.envelope({ sequence: 1, opCount: 2 })];
+  const ops = batchOf([setOp('a', fill.repeat(200)), setOp('b', fill.repeat(200))]);
+  const whole = encodeEntry(payloadOf({ envelopes, clusterTimeMs: 50 }, [ops]));
+  const parts = partsOf(decodeForApply(whole), whole, PART_BYTES).map(encodeEntry);
+  const apply = (data) => driver.machine.apply(driver.machine.appliedIndex + 1, data, undefined);
+  const values = () => [driver.get('a')?.[0], driver.get('b')?.[0]];
+  return { driver, whole, parts, apply, values };
+}
+
+const cuts = [1, 2, 3, 4];
+const nothing = [undefined, undefined];
+
+describe('an entry in parts', () => {
+  it('changes nothing before its last part, and then as much as the whole entry', () => {
+    const { driver, whole, parts, apply, values } = prepared();
+    const before = driver.machine.digest();
+    expect(parts).toHaveLength(cuts.length + 1);
+    for (const part of parts.slice(0, -1)) expect(apply(part).answers).toEqual([]);
+    expect(driver.machine.digest()).toEqual({ ...before, index: before.index + cuts.length });
+    expect(apply(parts.at(-1)).answers).toMatchObject([{ code: Code.OK, firstRevision: 1 }]);
+    expect(values()).toEqual(['x', 'x']);
+
+    const other = prepared();
+    other.apply(whole);
+    expect(other.driver.machine.digest().low).toBe(driver.machine.digest().low);
+  });
+
+  it.each(cuts)("is discarded by a new leader's no-op after %d parts", (count) => {
+    const { driver, parts, apply, values } = prepared();
+    parts.slice(0, count).forEach(apply);
+    driver.machine.skip(driver.machine.appliedIndex + 1);
+    parts.slice(count).forEach(apply);
+    expect(values()).toEqual(nothing);
+  });
+
+  it.each(cuts)('is discarded by another entry after %d parts', (count) => {
+    const { driver, parts, apply, values } = prepared();
+    parts.slice(0, count).forEach(apply);
+    driver.entry({});
+    parts.slice(count).forEach(apply);
+    expect(values()).toEqual(nothing);
+  });
+
+  it.each(cuts)('is replaced by one that starts after %d parts', (count) => {
+    const { parts, apply, values } = prepared();
+    parts.slice(0, count).forEach(apply);
+    prepared('y').parts.forEach(apply);
+    expect(values()).toEqual(['y', 'y']);
+  });
+
+  it.each(cuts)('is completed on a snapshot that was taken after %d parts', (count) => {
+    const { driver, parts, apply, values } = prepared();
+    parts.slice(0, count).forEach(apply);
+    const snapshot = sealed(driver.machine);
+    expect([...snapshot.subarray(2, 5)]).toContain(LARGE_FORMAT);
+    driver.machine = restore([snapshot], driver.machine.appliedIndex);
+    expect(values()).toEqual(nothing);
+    parts.slice(count).forEach(apply);
+    expect(values()).toEqual(['x', 'x']);
+  });
+
+  it('is rejected if a part is empty, overlong or in an older format', () => {
+    const valid = decodeEntry(prepared().parts[0]);
+    const broken = [
+      { ...valid, part: { ...valid.part, bytes: new Uint8Array(0) } },
+      { ...valid, part: { ...valid.part, totalBytes: PART_BYTES - 1 } },
+      { ...valid, header: { ...valid.header, formatVersion: LARGE_FORMAT - 1 } },
+    ];
+    for (const payload of broken) expect(() => encodeEntry(payload)).toThrow(CodecError);
+  });
+});
