@@ -11,8 +11,14 @@ export function majorityReached(
   reached: (id: ReplicaId) => number,
 ): number {
   if (voters.length === 0) return Number.MAX_SAFE_INTEGER;
+  // An insertion sort, descending. This runs for every read, and a group has only a few voters.
   const values = voters.map(reached);
-  values.sort((a, b) => b - a);
+  for (let next = 1; next < values.length; next++) {
+    const value = values[next]!;
+    let at = next;
+    for (; at > 0 && values[at - 1]! < value; at--) values[at] = values[at - 1]!;
+    values[at] = value;
+  }
   return values[Math.floor(values.length / 2)] ?? 0;
 }
 

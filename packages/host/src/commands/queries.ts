@@ -14,6 +14,7 @@ import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongRun } from './long-runs.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
+import type { SharedEvaluator } from './shared-evaluator.js';
 import { BatchBudget } from './work-budget.js';
 
 /** The replica state that queries need. */
@@ -22,8 +23,9 @@ export interface QueryView {
   readonly access: AccessGuard;
   /** The current cluster time in ms, against which expiry is checked. */
   readonly clusterTimeMs: number;
-  /** Leader only: collects the keys that reads find, as LRU recency hints. */
+  /** Collects the keys that reads find, as LRU recency hints. Undefined for stale reads. */
   readonly hints: RecencyHints | undefined;
+  readonly shared?: SharedEvaluator;
 }
 
 /**
@@ -44,17 +46,19 @@ export class Queries {
   readonly #budget: BatchBudget;
   /** The long run that these commands may use. */
   readonly #longRun: LongRun | undefined;
+  readonly #firstStep: number;
   #decodedBytes = 0;
 
   /** `stale` reads cannot wait, so they have only the short budget. */
   constructor(
-    { access, clusterTimeMs, commands, hints }: QueryView,
+    { access, clusterTimeMs, commands, hints, shared }: QueryView,
     origin: Origin,
     run?: LongRun | 'stale',
   ) {
     const { unitBytesMax } = commands;
     this.#commands = commands;
-    this.#evaluator = commands.evaluator(clusterTimeMs, hints);
+    this.#evaluator = shared?.at(clusterTimeMs) ?? commands.evaluator(clusterTimeMs, hints);
+    this.#firstStep = this.#evaluator.steps;
     this.#caller = { authorizer: access.authorizer(origin), isReadOnly: true };
     this.#longRun = run !== 'stale' && run?.isFree === true ? run : undefined;
     const limit = run === 'stale' ? undefined : commands.workLimit(origin, this.#longRun);
@@ -63,7 +67,7 @@ export class Queries {
 
   /** The work so far, in steps of about 0.2 µs. */
   get steps(): number {
-    return this.#evaluator.steps + this.#decodedBytes / DECODED_BYTES_PER_STEP;
+    return this.#evaluator.steps - this.#firstStep + this.#decodedBytes / DECODED_BYTES_PER_STEP;
   }
 
   /** Whether a command read a key whose TTL has passed but whose expiry is not in the log yet. */

@@ -19,8 +19,8 @@ export class LeaseClock {
     this.#clock = clock;
   }
 
-  nowMs(): number {
-    const nowMs = this.#clock.nowMs();
+  /** Converts a fresh reading of the monotonic clock. */
+  at(nowMs: number): number {
     const offsetMs = this.#clock.wallMs() - nowMs;
     const gainMs = offsetMs - this.#offsetMs;
     if (gainMs >= WALL_NOISE_MS) this.#gainedMs += gainMs;

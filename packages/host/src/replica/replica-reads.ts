@@ -7,6 +7,7 @@ import type { HeartbeatRequest, Ready } from '@cashe/raft';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
+import { SharedEvaluator } from '../commands/shared-evaluator.js';
 import { Pacing } from '../requests/pacing.js';
 import {
   type Attempt,
@@ -47,6 +48,7 @@ export class ReplicaReads {
   readonly #context: ReplicaContext;
   readonly #ports: ReadsPorts;
   readonly #queue: ReadQueue;
+  readonly #evaluator: SharedEvaluator;
   readonly #client: ReadIndexClient;
   readonly #pacing = new Pacing(PACED_OPS_MAX);
   #lastContext = 0;
@@ -59,12 +61,13 @@ export class ReplicaReads {
     this.#context = context;
     this.#ports = ports;
     this.leaseClock = new LeaseClock(context.clock);
+    this.#evaluator = new SharedEvaluator(replica, ports.hints);
     this.#client = new ReadIndexClient(replica, context, ports.hints);
     this.#queue = new ReadQueue(context.config, {
       get store() {
         return replica.store;
       },
-      view: (clusterTimeMs) => this.#view(clusterTimeMs),
+      view: (clusterTimeMs, nowMs) => this.#view(clusterTimeMs, nowMs),
     });
   }
 
@@ -92,10 +95,12 @@ export class ReplicaReads {
 
   #admit(read: PendingRead): boolean {
     const { leads, raft } = this.#replica;
-    const state = leads ? raft.readIndexNow(this.leaseClock.nowMs()) : undefined;
+    if (!leads) return this.#enqueue(read);
+    const nowMs = this.#context.clock.nowMs();
+    const state = raft.readIndexNow(this.leaseClock.at(nowMs));
     if (state === undefined) return this.#enqueue(read);
     this.#context.observer?.confirmed(state.by, 1);
-    if (!this.#queue.pushConfirmed(read, state.index)) return false;
+    if (!this.#queue.pushConfirmed(read, state.index, nowMs)) return false;
     if (this.#queue.hasConfirmed) this.#context.wake();
     return true;
   }
@@ -156,6 +161,7 @@ export class ReplicaReads {
   tick(nowMs: number): void {
     this.#queue.expire(Math.min(nowMs, this.#context.pauses.deadlineClockMs()));
     this.#pacing.tick();
+    this.#evaluator.release();
     const { leads, leaderId, term } = this.#replica;
     if (leads) return;
     const hasLeader = leaderId !== 0 && this.#servedTerm === term;
@@ -187,7 +193,7 @@ export class ReplicaReads {
       queue.started(this.#client.request(), 'accepted');
     } else {
       const context = ++this.#lastContext;
-      queue.started(context, this.#replica.raft.readIndex(context, this.leaseClock.nowMs()));
+      queue.started(context, this.#replica.raft.readIndex(context, this.leaseClock.at(nowMs)));
     }
     this.#pacing.started(queue.unconfirmedOps - inFlight, nowMs);
   }
@@ -204,7 +210,7 @@ export class ReplicaReads {
   /** Serves the reads that are ready. Returns true if the work budget ran out first. */
   serve(): boolean {
     const queue = this.#queue;
-    const neededMs = queue.serve();
+    const neededMs = queue.serve(this.#context.clock);
     if (neededMs > 0 && this.#servesAsFollower) this.#client.requestLogTime(neededMs);
     else if (neededMs > 0) this.#ports.logTime();
     const { isIndexing, opsLeft } = queue.budget;
@@ -226,18 +232,17 @@ export class ReplicaReads {
   }
 
   /** The applied state at `clusterTimeMs`, or at the current cluster time if that is 0. */
-  #view(clusterTimeMs: number): ReadView {
+  #view(clusterTimeMs: number, nowMs: number): ReadView {
     const { access, clusterClock, commands, store } = this.#replica;
-    const { clock, config } = this.#context;
-    const nowMs = clock.nowMs();
     return {
       store,
       access,
       commands,
-      config,
+      config: this.#context.config,
       clusterTimeMs: clusterTimeMs || clusterClock.stamp(nowMs),
       nowMs,
       hints: this.#ports.hints,
+      shared: this.#evaluator,
       budget: this.#queue.budget,
       looked: this.#looked,
     };

@@ -377,7 +377,7 @@ export class Replica implements ReplicaView {
   /** Processes one Ready. Returns true if this replica leads and is sending new entries. */
   takeReady(): boolean {
     if (!this.raft.hasReady()) return false;
-    const ready = this.raft.ready(this.reads.leaseClock.nowMs());
+    const ready = this.raft.ready(this.reads.leaseClock.at(this.#context.clock.nowMs()));
     if (ready.softState !== undefined) this.#onSoftState(ready.softState);
     if (ready.entries.length > 0) this.#stamp.appended(ready.entries);
     this.#outbox.send(ready);

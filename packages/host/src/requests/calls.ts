@@ -120,6 +120,8 @@ export type LocalRead = { readonly origin: Origin; readonly deadlineMs: number }
       /** The first key of the first command, which selects the shard. */
       readonly key: Bytes | undefined;
       readonly request: CommandRequest;
+      /** When the commands arrived, for latency statistics. */
+      readonly startedMs: number;
       done(result: CommandResult | undefined): void;
     }
   | {

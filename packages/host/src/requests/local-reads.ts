@@ -25,20 +25,16 @@ import { BARRIER } from './reads.js';
 type LocalCommands = Extract<LocalRead, { readonly kind: 'commands' }>;
 
 /** Submits the read to the local replica of its shard. Returns false if that cannot serve it. */
-export function submitLocalRead(
-  replicas: ReadonlyMap<number, Replica>,
-  read: LocalRead,
-  nowMs: number,
-): boolean {
-  const slots = replicas.get(0)?.store.groups().slots;
-  if (slots === undefined) return false;
+export function submitLocalRead(replicas: ReadonlyMap<number, Replica>, read: LocalRead): boolean {
+  const meta = replicas.get(0);
+  if (meta === undefined) return false;
+  const { count, slots } = meta.store.groups();
   if (read.kind === 'commands') {
-    const slot = read.key === undefined ? 0 : slotOfBinary(read.key);
-    const replica = replicas.get(slots[slot]!);
+    const replica = count === 1 ? meta : replicas.get(slots[slotOf(read)]!);
     if (replica === undefined) return false;
     if (!replica.leads && (!replica.reads.servesAsFollower || needsLeader(read.request)))
       return false;
-    return replica.reads.submit(new CommandRead(read, slot, nowMs));
+    return replica.reads.submit(new CommandRead(read));
   }
   const group = groupOfOps(read.ops, slots);
   const replica = group === undefined ? undefined : replicas.get(group);
@@ -50,6 +46,10 @@ export function submitLocalRead(
   const done = replica.observed(ops, (response: ReadAnswer) => read.done(finalResults(response)));
   replica.read({ batch, origin, ops, verdicts: [], deadlineMs, done });
   return true;
+}
+
+function slotOf({ key }: LocalCommands): number {
+  return key === undefined ? 0 : slotOfBinary(key);
 }
 
 /** The group of all the ops' keys. Undefined unless all ops are valid reads of single keys in it. */
@@ -78,22 +78,19 @@ class CommandRead implements PendingRead {
   readonly deadlineMs: number;
   readonly opCount = 1;
   readonly #read: LocalCommands;
-  readonly #slot: number;
-  readonly #sinceMs: number;
   #long: LongRead | undefined;
 
-  constructor(read: LocalCommands, slot: number, nowMs: number) {
+  constructor(read: LocalCommands) {
     this.origin = read.origin;
     this.deadlineMs = read.deadlineMs;
     this.#read = read;
-    this.#slot = slot;
-    this.#sinceMs = nowMs;
   }
 
   serve(view: ReadView): Attempt {
-    const { access, commands } = view;
+    const { access, commands, store } = view;
+    const isOwned = !store.slots.isPartial || commands.ownsSlot(slotOf(this.#read));
     // Decline, so that the read gets its redirect or its permission error as a batch.
-    if (!commands.ownsSlot(this.#slot) || !access.mayUseKeys(this.origin)) {
+    if (!isOwned || !access.mayUseKeys(this.origin)) {
       this.fail();
       return 'served';
     }
@@ -108,7 +105,7 @@ class CommandRead implements PendingRead {
       return 'waiting';
     }
     if (queries.metUnloggedExpiry) return 'unloggedExpiry';
-    commands.served(request, this.#sinceMs);
+    commands.served(request, this.#read.startedMs);
     this.#read.done(result);
     return 'served';
   }

@@ -233,7 +233,7 @@ export class NodeCalls implements Calls {
 
   readLocal(read: LocalRead): void {
     const replicas = this.#isStopped ? undefined : this.#cluster?.replicas;
-    if (replicas && submitLocalRead(replicas, read, this.#ports.clock.nowMs())) return;
+    if (replicas && submitLocalRead(replicas, read)) return;
     read.done(undefined);
   }
 

@@ -14,6 +14,7 @@ import type { StateMachine } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
 import type { QueryView } from '../commands/queries.js';
 import type { HostConfig } from '../loop/host-config.js';
+import type { Clock } from '../ports.js';
 import { Deadlines } from './deadlines.js';
 
 /** What the reads of one loop iteration may still do. */
@@ -66,7 +67,7 @@ interface ConfirmedRead {
 interface ReadSource {
   readonly store: StateMachine;
   /** Returns the view at `clusterTimeMs`, or at the current time if that is 0. */
-  view(clusterTimeMs: number): ReadView;
+  view(clusterTimeMs: number, nowMs: number): ReadView;
 }
 
 export const NOT_LEADER = 'this node does not lead the group';
@@ -124,9 +125,9 @@ export class ReadQueue {
    * Serves a read whose barrier needs no messages, at once if possible. Returns false if it must
    * wait and its client is over quota.
    */
-  pushConfirmed(read: PendingRead, index: LogIndex): boolean {
+  pushConfirmed(read: PendingRead, index: LogIndex, nowMs: number): boolean {
     const confirmed = { read, index, timeMs: 0, awaitsLog: false };
-    if (this.#attempt(confirmed)) return true;
+    if (this.#attempt(confirmed, nowMs)) return true;
     if (!this.#admit(read)) return false;
     this.#confirmed.push(confirmed);
     return true;
@@ -214,15 +215,16 @@ export class ReadQueue {
    * Renews the work budget and serves the reads that are ready. Returns the cluster time that the
    * log must reach before all others can be served, or 0 if none waits for that.
    */
-  serve(): number {
+  serve(clock: Clock): number {
     this.budget.opsLeft = this.#config.readOpsPerStepMax;
     this.budget.isIndexing = false;
     if (this.#confirmed.length === 0) return 0;
     const reads = this.#confirmed;
     this.#confirmed = [];
+    const nowMs = clock.nowMs();
     let neededMs = 0;
     for (const confirmed of reads) {
-      if (this.#attempt(confirmed)) {
+      if (this.#attempt(confirmed, nowMs)) {
         this.#quotas.give(confirmed.read.origin, 1);
       } else {
         this.#confirmed.push(confirmed);
@@ -232,11 +234,11 @@ export class ReadQueue {
     return this.#isLogged(neededMs) ? 0 : neededMs;
   }
 
-  #attempt(confirmed: ConfirmedRead): boolean {
+  #attempt(confirmed: ConfirmedRead, nowMs: number): boolean {
     const { read, index, timeMs } = confirmed;
     if (this.budget.opsLeft <= 0 || index > this.#source.store.appliedIndex) return false;
     if (confirmed.awaitsLog && !this.#isLogged(timeMs)) return false;
-    const view = this.#source.view(timeMs);
+    const view = this.#source.view(timeMs, nowMs);
     const attempt = read.serve(view);
     if (attempt === 'unloggedExpiry') {
       confirmed.timeMs = view.clusterTimeMs;

@@ -23,6 +23,7 @@ async function start(options = {}) {
       kind: 'commands',
       origin: anonymous,
       deadlineMs: sim.time.nowMs + 5_000,
+      startedMs: sim.time.nowMs,
       key: args[1],
       request: { database: 0, protocol: 2, units, scripts: [], suppliesScripts: false },
       done: (result) => replies.push(result ? decodeReply(result.replies[0]) : DECLINED),

@@ -21,7 +21,7 @@ export const readMutants: readonly Mutant[] = [
     breaks: 'a leader gives a follower a read index without confirming its leadership',
     test: 'gets no read index from a deposed leader',
     find: 'this.#admit(barrier);',
-    put: 'this.#queue.pushConfirmed(barrier, 0);',
+    put: 'this.#queue.pushConfirmed(barrier, 0, this.#context.clock.nowMs());',
   },
   {
     name: 'read-index-commits',
@@ -55,7 +55,7 @@ export const readMutants: readonly Mutant[] = [
     name: 'local-read-of-moved-slot',
     breaks: 'a direct read stays with a shard that no longer owns its slot',
     test: 'is declined if its slot has moved by its read index',
-    find: 'if (!commands.ownsSlot(this.#slot) || !access',
+    find: 'if (!isOwned || !access',
     put: 'if (!access',
   },
   {

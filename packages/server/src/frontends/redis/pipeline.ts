@@ -280,6 +280,7 @@ export class Pipeline implements Caller {
       kind: 'commands',
       origin: this.#owner.origin,
       deadlineMs: this.deadlineMs,
+      startedMs: this.#startedMs,
       key: units[0]!.key,
       // A copy, because more units may be added to the array while the read waits.
       request: this.#requestOf(units.slice()),
