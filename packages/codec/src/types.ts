@@ -9,6 +9,7 @@
 import type { AccessPolicy } from './access/access-policy.js';
 import type { SettingsChanges } from './cluster/settings.js';
 import type { Code, Consistency, Outcome } from './code.js';
+import type { CommandRequest } from './commands/request.js';
 import type { Count } from './ops/counter.js';
 import type { KeySpan } from './ops/key-span.js';
 
@@ -256,6 +257,11 @@ export interface WriteBatch {
   readonly ops: Uint8Array;
   /** Trace context of the client's span, if sampled. It is never written to the Raft log. */
   readonly traceparent?: string;
+  /**
+   * Within one process only: the commands from which each op was encoded, if they are at hand. A
+   * leader in that process then need not decode them.
+   */
+  readonly requests?: readonly (CommandRequest | undefined)[];
 }
 export interface ReadBatch {
   readonly kind: 'read';

@@ -39,7 +39,7 @@ export function applyRound(
     const before = changes.length;
     for (const outcome of outcomes) for (const change of outcome.changes) changes.push(change);
     const firstRevision = changes.length > before ? engine.revision + before + 1 : 0;
-    const response = { code: Code.OK, firstRevision, exceptions: outcomes.map(resultOf) };
+    const response = { code: Code.OK, firstRevision, exceptions: resultsOf(outcomes) };
     sessions.remember(envelopes[at]!, response, engine.nowMs);
     return response;
   });
@@ -51,8 +51,20 @@ export function applyRound(
   });
 }
 
-/** The result is copied, because the cached response must not pin the log entry. */
-function resultOf({ code, group, result }: DecodedOutcome, index: number): OpException {
-  if (code !== Code.OK) return exceptionOf(index, code, group);
-  return { index, code, message: '', revision: 0, result: new Uint8Array(result) };
+/**
+ * The results are copied, because the cached response must not pin the log entry. They share one
+ * buffer, since allocating a buffer costs more than copying a result.
+ */
+function resultsOf(outcomes: readonly DecodedOutcome[]): OpException[] {
+  let size = 0;
+  for (const { result } of outcomes) size += result.length;
+  const copies = new Uint8Array(size);
+  let end = 0;
+  return outcomes.map(({ code, group, result }, index) => {
+    if (code !== Code.OK) return exceptionOf(index, code, group);
+    copies.set(result, end);
+    end += result.length;
+    const copy = result.length === size ? copies : copies.subarray(end - result.length, end);
+    return { index, code, message: '', revision: 0, result: copy };
+  });
 }

@@ -1,4 +1,11 @@
-import { type Op, type OpPayload, opRule, type ReadResult, slotOfKey } from '@cashe/codec';
+import {
+  type CommandRequest,
+  type Op,
+  type OpPayload,
+  opRule,
+  type ReadResult,
+  slotOfKey,
+} from '@cashe/codec';
 import type { CircuitBreaker } from './circuit-breaker.js';
 import type { CasheError, CasheOutcome } from './error.js';
 
@@ -25,6 +32,8 @@ export interface Caller {
   readonly isStale: boolean;
   /** The distinct hash slots of a command that uses others besides the slot of its op's key. */
   readonly slots?: readonly number[] | undefined;
+  /** The commands that the op being submitted encodes. See `WriteBatch.requests`. */
+  readonly request?: CommandRequest | undefined;
   /** Undefined if the call is not traced. */
   readonly trace?: CallTrace | undefined;
   /**
@@ -51,6 +60,7 @@ export interface Caller {
 export class OpCall {
   readonly caller: Caller;
   readonly op: Op;
+  readonly request: CommandRequest | undefined;
   readonly index: number;
   /** An upper bound on the op's encoded size. */
   readonly bytes: number;
@@ -78,6 +88,7 @@ export class OpCall {
   constructor(caller: Caller, op: Op, index: number, position: number) {
     this.caller = caller;
     this.op = op;
+    this.request = caller.request;
     this.index = index;
     this.position = position;
     const { does, isForAll, isRange, isEvaluated } = opRule(op.kind);

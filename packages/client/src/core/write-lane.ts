@@ -193,7 +193,8 @@ export class WriteLane implements TransmissionOwner {
     };
     const { traceparent } = batch;
     const transmission = { id, owner: this, batch, bytes: batch.ops.length, sentMs: nowMs };
-    link.send(traceparent === undefined ? message : { ...message, traceparent }, transmission);
+    const traced = traceparent === undefined ? message : { ...message, traceparent };
+    link.send(withRequests(traced, batch.calls), transmission);
   }
 
   #open(link: NodeLink, nowMs: number): void {
@@ -486,4 +487,10 @@ export class WriteLane implements TransmissionOwner {
 
 function withReason(message: string, reason: string): string {
   return reason === '' ? message : `${message} (${reason})`;
+}
+
+/** Attaches the commands that a frontend of the node has submitted together with their encoding. */
+function withRequests(message: WriteBatch, calls: readonly OpCall[]): WriteBatch {
+  if (calls[0]?.request === undefined) return message;
+  return { ...message, requests: calls.map(({ request }) => request) };
 }

@@ -1,3 +1,4 @@
+import type { CommandRequest } from '../commands/request.js';
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 import { keyText } from './key-span.js';
 import { alwaysHasPayload, noTags, type Op, type OpKind } from './ops.js';
@@ -24,6 +25,8 @@ export class DecodedOp implements Op {
   clearing = false;
   lock = false;
   tags: readonly string[] = noTags;
+  /** The commands that `value` encodes, if they came with the op and need no decoding. */
+  request: CommandRequest | undefined = undefined;
 
   constructor(kind: OpKind, bytes: Uint8Array) {
     this.kind = kind;

@@ -209,9 +209,9 @@ export class ReplicaCommands {
 }
 
 /** Returns the op's request, or undefined if it is malformed. */
-export function requestOf({ bytes, valueStart, valueEnd }: DecodedOp): CommandRequest | undefined {
+export function requestOf(op: DecodedOp): CommandRequest | undefined {
   try {
-    return decodeCommandRequest(bytes, valueStart, valueEnd);
+    return op.request ?? decodeCommandRequest(op.bytes, op.valueStart, op.valueEnd);
   } catch (error) {
     if (error instanceof CodecError) return undefined;
     throw error;

@@ -62,6 +62,10 @@ export function submitWrite(
     done(rejectedWrite({ batch }, Code.INVALID_ARGUMENT, message));
     return;
   }
+  batch.requests?.forEach((request, index) => {
+    const op = ops[index];
+    if (op !== undefined) op.request = request;
+  });
   const { quotas } = context;
   const released = quotas.takeWrite(origin, batch.ops.length);
   if (released === undefined) {

@@ -65,6 +65,8 @@ export class Pipeline implements Caller {
   readonly isStale = false;
   /** The deadline of the oldest pending command or transaction; 0 until it is sent. */
   deadlineMs = 0;
+  /** Set while the request's op is being submitted. */
+  request: CommandRequest | undefined = undefined;
   /** The bytes of client input that the pending commands keep in memory. */
   heldBytes = 0;
   /**
@@ -272,7 +274,8 @@ export class Pipeline implements Caller {
     const scripts = this.#sources;
     const suppliesScripts = this.#suppliesScripts;
     const writer = tracking === undefined || this.#isQuery ? 0 : tracking.writer;
-    return { database, protocol, units, scripts, suppliesScripts, writer };
+    // The units are copied, because more may be added to the array while the request waits.
+    return { database, protocol, units: units.slice(), scripts, suppliesScripts, writer };
   }
 
   #readLocally(units: readonly PendingUnit[]): void {
@@ -282,8 +285,7 @@ export class Pipeline implements Caller {
       deadlineMs: this.deadlineMs,
       startedMs: this.#startedMs,
       key: units[0]!.key,
-      // A copy, because more units may be added to the array while the read waits.
-      request: this.#requestOf(units.slice()),
+      request: this.#requestOf(units),
       done: (result) => {
         if (this.#localRead !== read) return;
         this.#localRead = undefined;
@@ -312,7 +314,8 @@ export class Pipeline implements Caller {
       this.#fail(failure);
       return;
     }
-    const request = encodeCommandRequest(this.#requestOf(units));
+    const commands = this.#requestOf(units);
+    const request = encodeCommandRequest(commands);
     // The margin covers the routing key and the op's framing.
     if (!core.hasRoom(request.length + 4096)) {
       this.#awaitRoom(core);
@@ -322,7 +325,9 @@ export class Pipeline implements Caller {
     const routingKey = key === undefined ? routingKeys.ofSlot(0) : routingKeys.ofKey(key);
     const op = (this.#isQuery ? opFor.query : opFor.execute)(routingKey, request);
     this.#core = core;
+    this.request = commands;
     const call = core.submit(this, op, 0);
+    this.request = undefined;
     if (!call.isSettled) this.#call = call;
   }
 
