@@ -28,6 +28,8 @@ it.each([
   ['config print --port 6379', 'port 6379 serves HTTP, not Redis clients'],
   ['config print --listenaddr=:6379', 'use --redisaddr=:6379'],
   ['--maxmemory 256mb', 'use --max-bytes'],
+  ['config print --max-bytes 256mb', 'max_bytes: 256MiB'],
+  ['config print --max-bytes 2G', 'max_bytes: 1953125KiB'],
   ['hset key field value', 'use cashe exec HSET'],
   [
     'exec info NODE',

@@ -84,30 +84,40 @@ export function keyspaceEventsText(flags: number): string {
 }
 
 const byteUnits: ReadonlyMap<string, number> = new Map([
-  ['', 1],
-  ['B', 1],
   ['KiB', 2 ** 10],
   ['MiB', 2 ** 20],
   ['GiB', 2 ** 30],
 ]);
 
-/** A number of bytes, plain or with a binary unit. */
+/** The units in lower case. As in redis.conf, `mb` is binary and `m` is decimal. */
+const acceptedUnits: ReadonlyMap<string, number> = new Map([
+  ['', 1],
+  ['b', 1],
+  ...['k', 'm', 'g'].flatMap((prefix, at): [string, number][] => [
+    [prefix, 1000 ** (at + 1)],
+    [`${prefix}b`, 1024 ** (at + 1)],
+    [`${prefix}i`, 1024 ** (at + 1)],
+    [`${prefix}ib`, 1024 ** (at + 1)],
+  ]),
+]);
+
+/** A number of bytes, plain or with a unit. */
 export function bytes(min: number, max: number = Number.MAX_SAFE_INTEGER): z.ZodType<number> {
   const range = max === Number.MAX_SAFE_INTEGER ? `from ${min}` : `from ${min} to ${max}`;
   const error = must(`a number of bytes ${range}, such as 268435456 or 256MiB (KiB, MiB, GiB)`);
   const sized = z
     .string()
-    .regex(/^[0-9]{1,16}(B|KiB|MiB|GiB)?$/)
+    .regex(/^[0-9]{1,16}(b|[kmg]i?b?)?$/i)
     .transform((word) => {
-      const [, count, unit] = /^([0-9]+)(.*)$/.exec(word) ?? [];
-      return Number(count) * (byteUnits.get(unit ?? '') ?? 1);
+      const [, count, unit = ''] = /^([0-9]+)(.*)$/.exec(word) ?? [];
+      return Number(count) * (acceptedUnits.get(unit.toLowerCase()) ?? 1);
     });
   return z.union([z.number(), sized], error).pipe(z.int(error).min(min, error).max(max, error));
 }
 
 /** Formats a byte count with the largest binary unit that divides it exactly. */
 export function bytesText(count: number): string | number {
-  const units = [...byteUnits].reverse().filter(([, size]) => size > 1);
+  const units = [...byteUnits].reverse();
   const [unit, size] = units.find(([, one]) => count > 0 && count % one === 0) ?? [];
   return unit === undefined || size === undefined ? count : `${count / size}${unit}`;
 }

@@ -112,7 +112,7 @@ describe('an invalid file is rejected with a one-line error', () => {
       /cache\.eviction: must be one of lru, noeviction, volatile-lru, not "LRU"$/,
     ],
     ['cache:\n  eviction:\n', /not null$/],
-    ['cache:\n  max_bytes: 1MB\n', /256MiB \(KiB, MiB, GiB\), not "1MB"$/],
+    ['cache:\n  max_bytes: 1.5GB\n', /256MiB \(KiB, MiB, GiB\), not "1.5GB"$/],
     ['listen:\n  client: 3000\n', /^x\.yaml:2: listen\.client: must be HOST:PORT, not 3000$/],
     ['listen:\n  insecure: 1\n', /must be true or false, not 1$/],
     ['node:\n  id: a b\n', /node\.id: must be 1 to 64 of A-Z a-z 0-9 \. _ -/],
