@@ -93,6 +93,7 @@ export {
   EffectKind,
   encodeEffect,
   encodeTags,
+  librariesOfEffect,
   tagsOfEffect,
 } from './commands/effects.js';
 export {
@@ -105,6 +106,15 @@ export {
   type ValueType,
   valueTypes,
 } from './commands/key-view.js';
+export {
+  decodeLibraries,
+  encodeLibraries,
+  LIBRARIES_FORMAT,
+  type Library,
+  type LibraryFunction,
+  LibraryTable,
+  NO_LIBRARIES,
+} from './commands/libraries.js';
 export {
   decodeReply,
   encodeReply,

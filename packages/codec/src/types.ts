@@ -111,6 +111,8 @@ export type EntryCommand =
       readonly attempt: number;
       readonly portions: number;
       readonly revision: number;
+      /** With 'open': the source's function libraries, if they are newer than the target's. */
+      readonly libraries?: Uint8Array | undefined;
     }
   /**
    * Sets the group's part of the cache limits to that of a shard with `slots` slots. With 0, it

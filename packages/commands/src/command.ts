@@ -6,6 +6,7 @@ import type {
   Bytes,
   CollectionType,
   CommandArgs,
+  LibraryTable,
   Protocol,
   ReadonlyOrderedMap,
   Reply,
@@ -128,6 +129,10 @@ export interface CommandContext {
   readonly nowMs: number;
   readonly valueBytesMax: number;
   readonly scripts: ScriptEngine | undefined;
+  /** The function libraries, with the changes of all earlier commands. */
+  readonly libraries: LibraryTable;
+  /** `table` must have a higher version. */
+  setLibraries(table: LibraryTable): void;
   /** Whether the keys are divided among shards, so that a command can use only one slot. */
   readonly isSharded: boolean;
   database(index: number): Keyspace;

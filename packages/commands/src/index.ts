@@ -12,7 +12,7 @@ export {
 } from './command.js';
 export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
 export type { Authorizer, Environment, Publication, WatchedKeys } from './evaluate/environment.js';
-export type { Caller } from './evaluate/evaluation.js';
+export type { Caller, KeyChange } from './evaluate/evaluation.js';
 export {
   type EvaluatedRequest,
   Evaluator,
@@ -31,5 +31,12 @@ export { STEPS_MAX, STEPS_PER_MS } from './limits.js';
 export { FIELD_TTLS_LOST, PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
 export { type RdbRecord, readRdbFile } from './rdb/read-file.js';
 export { RdbError, RdbReader } from './rdb/reader.js';
-export type { ScriptCall, ScriptContext, ScriptEngine } from './scripts/script-engine.js';
+export type {
+  FunctionCall,
+  LibrarySource,
+  ScriptCall,
+  ScriptContext,
+  ScriptEngine,
+} from './scripts/script-engine.js';
 export { commandNamed, commands, resolveCommand } from './table.js';
+export { asWoken } from './woken.js';

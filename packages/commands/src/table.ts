@@ -9,9 +9,11 @@ import { geoSearchCommands } from './geo/search.js';
 import { hyperLogLogCommands } from './hyperloglog/index.js';
 import { keyCommands } from './keys/index.js';
 import { scriptCommands } from './scripts/index.js';
+import { copyLibrariesCommand } from './scripts/libraries.js';
 import { serverCommands } from './server/index.js';
 import { stringCommands } from './strings/index.js';
 import { fitsArity, subcommandError } from './subcommands.js';
+import { wokenCommand } from './woken.js';
 
 /** The leader's part of WATCH. The caller keeps the tokens and sends them with its transaction. */
 export const watchCommand: Command = {
@@ -68,7 +70,14 @@ export const commands: readonly Command[] = [
 ];
 
 const byName: ReadonlyMap<string, Command> = new Map(
-  [...commands, shardCommand, describeCommand, restoreGroupCommand].flatMap((command) => [
+  [
+    ...commands,
+    shardCommand,
+    describeCommand,
+    restoreGroupCommand,
+    copyLibrariesCommand,
+    wokenCommand(resolveCommand),
+  ].flatMap((command) => [
     [command.name, command],
     [command.name.toUpperCase(), command],
   ]),

@@ -13,11 +13,13 @@
 import {
   type AccessPolicy,
   allowsAutoSplit,
+  binaryOf,
   COMMANDS_FORMAT,
   Code,
   type CountPage,
   DATABASE_COUNT,
   type DecodedOp,
+  decodeLibraries,
   type EntryCommand,
   type EntryPayload,
   type KeySpan,
@@ -417,6 +419,7 @@ export class Store implements StateMachine {
     sum.add(this.settingsTable.hash);
     sum.add(this.accessTable.hash);
     sum.add(this.hashOfNodes);
+    if (engine.libraries.hash !== undefined) sum.add(engine.libraries.hash);
     if (engine.databases.isFlushing) sum.add(engine.databases.hash());
     if (!this.slots.isInitial) sum.add(this.slots.hash());
     return sum;
@@ -510,6 +513,9 @@ export class Store implements StateMachine {
         slots: slots + Math.round(slotsFor(this.settings(), this.genesis.groupCount, imported)),
         imported: noUsage,
       }));
+    }
+    if (command.libraries !== undefined) {
+      this.engine.libraries.adopt(decodeLibraries(binaryOf(command.libraries)));
     }
     // When an import commits, the command carries the source group's revision. Continue from there,
     // so that a migrated key's revision never decreases.

@@ -1,6 +1,10 @@
 import { newEngine } from '../../../packages/server/test/support/script-server.js';
+import { functions } from './families/functions.js';
 import { scriptLibraries, scripts } from './families/scripts.js';
 import { compareWithRedis } from './harness/differential.js';
 import { StoreSubject } from './harness/store-subject.js';
 
-compareWithRedis([scripts, scriptLibraries], () => new StoreSubject({ scripts: newEngine() }));
+compareWithRedis(
+  [scripts, scriptLibraries, functions],
+  () => new StoreSubject({ scripts: newEngine() }),
+);

@@ -8,9 +8,10 @@ import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
 import { type Cursor, readLength, readVarint } from '../wire/varint.js';
 import { createReader } from '../wire/wire.js';
-import { type Bytes, binaryOfText } from './binary.js';
+import { type Bytes, binaryOf, binaryOfText } from './binary.js';
 import { bytesField, uintField } from './binary-fields.js';
 import { valueTypes } from './key-view.js';
+import { decodeLibraries, type LibraryTable } from './libraries.js';
 import { DATABASE_COUNT, isStoredKey } from './stored-key.js';
 
 /**
@@ -46,6 +47,8 @@ export const EffectKind = {
   FLUSH: 10,
   /** Replaces the tags of the existing `key` with those in `value`; see `encodeTags`. */
   TAG: 11,
+  /** Replaces the function libraries with the table in `value`; see `encodeLibraries`. */
+  LIBRARIES: 12,
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
 
@@ -78,6 +81,11 @@ export function tagsOfEffect({ bytes, valueStart, valueEnd }: DecodedEffect): st
     tags.push(reader.string());
   }
   return tags;
+}
+
+/** Returns the table of a LIBRARIES effect. Throws a CodecError if it is malformed. */
+export function librariesOfEffect({ bytes, valueStart, valueEnd }: DecodedEffect): LibraryTable {
+  return decodeLibraries(binaryOf(bytes, valueStart, valueEnd));
 }
 
 /** A zero-copy view of an effect in a log entry. */
@@ -145,7 +153,7 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
     else if (tag === 0x30) effect.second = number;
     else throw new CodecError(`Effect: tag ${tag} is unknown`);
   }
-  if (kind < EffectKind.PUT || kind > EffectKind.TAG) {
+  if (kind < EffectKind.PUT || kind > EffectKind.LIBRARIES) {
     throw new CodecError(`Effect: kind ${kind} is unknown`);
   }
   effect.kind = kind as EffectKind;
@@ -160,6 +168,7 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
 function isValid(effect: DecodedEffect): boolean {
   const { bytes, kind, first, second } = effect;
   if (kind === EffectKind.FLUSH) return first < DATABASE_COUNT;
+  if (kind === EffectKind.LIBRARIES) return librariesOfEffect(effect).version > 0;
   if (!isKey(bytes, effect.keyStart, effect.keyEnd)) return false;
   if (kind === EffectKind.CREATE) return second >= 1 && second < valueTypes.length;
   if (kind === EffectKind.COPY) return isKey(bytes, effect.argumentStart, effect.argumentEnd);

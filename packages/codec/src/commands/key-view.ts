@@ -1,5 +1,6 @@
 /** The interfaces through which the command layer reads the store. */
 import type { Bytes } from './binary.js';
+import type { LibraryTable } from './libraries.js';
 
 /** Indexed by the type's number in log entries, snapshots and backups. */
 export const valueTypes = ['string', 'hash', 'set', 'zset', 'list', 'stream'] as const;
@@ -83,6 +84,7 @@ export interface KeyView {
   scan(database: number, cursor: number, count: number, prefix?: Bytes): KeyPage;
   /** The database's number of keys, in O(1) time. It may include expired keys not yet removed. */
   size(database: number): number;
+  readonly libraries: LibraryTable;
   emptyMap(): OrderedMap;
   /** The bytes that a key counts against `cache.max_bytes`, given its `StoredValue.dataBytes`. */
   chargeOf(key: Bytes, dataBytes: number, hasTtl: boolean): number;

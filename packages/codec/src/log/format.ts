@@ -12,6 +12,7 @@ import {
 } from '../cluster/settings.js';
 import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
 import { COMMANDS_FORMAT } from '../commands/effects.js';
+import { LIBRARIES_FORMAT } from '../commands/libraries.js';
 import { LARGE_FORMAT } from '../limits.js';
 import { opsFormat } from '../ops/ops.js';
 import type { EntryCommand } from '../types.js';
@@ -69,6 +70,7 @@ export function formatVersionOf(command: EntryCommand | undefined): number {
   if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
   if (command?.kind === 'moveKeys' && movesLongKeys(command.keys)) return LARGE_FORMAT;
   if (command?.kind === 'moveKeys' && movesCommandKeys(command.keys)) return COMMANDS_FORMAT;
+  if (command?.kind === 'moveSlots' && command.libraries !== undefined) return LIBRARIES_FORMAT;
   if (command?.kind === 'setBudget') return COMMANDS_FORMAT;
   if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
   if (command?.kind !== 'changeSettings') return 1;

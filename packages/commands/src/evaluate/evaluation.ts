@@ -10,12 +10,17 @@ import {
   type CommandUnit,
   DATABASE_COUNT,
   databaseOfStored,
+  EffectKind,
+  encodeEffect,
+  encodeLibraries,
   errorReply,
   keyOfStored,
+  type LibraryTable,
   NULL_ARRAY,
   type Protocol,
   type Reply,
   SLOT_COUNT,
+  type StoredValue,
   slotOfBinary,
   storedKeyOf,
 } from '@cashe/codec';
@@ -41,6 +46,17 @@ export interface Caller {
   readonly authorizer: Authorizer | undefined;
   /** The request came as a `query` op, which is not logged, so commands that write are rejected. */
   readonly isReadOnly: boolean;
+  /**
+   * Set while clients are blocked. Returns false if a unit with these changes would overtake one of
+   * them; evaluation then stops before that unit. `waiterId` marks a blocked client's own attempt.
+   */
+  readonly admits?: ((changes: KeyChange[], waiterId: Bytes | undefined) => boolean) | undefined;
+}
+
+/** A key in its stored form, and its new value. */
+export interface KeyChange {
+  readonly key: Bytes;
+  readonly value: StoredValue | undefined;
 }
 
 /**
@@ -99,6 +115,15 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** Whether the last command or transaction was atomic across several slots. */
   get spansSlots(): boolean {
     return this.#spansSlots;
+  }
+
+  get libraries(): LibraryTable {
+    return this.overlay.libraries ?? this.environment.view.libraries;
+  }
+
+  setLibraries(table: LibraryTable): void {
+    this.overlay.libraries = table;
+    this.overlay.record(encodeEffect(EffectKind.LIBRARIES, '', '', encodeLibraries(table), 0, 0));
   }
 
   get isSharded(): boolean {

@@ -14,8 +14,15 @@ import {
 import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
+import { waiterIdOf } from '../woken.js';
 import type { Environment, Publication } from './environment.js';
-import { type Caller, Evaluation, ForeignSlot, OutputTooLarge } from './evaluation.js';
+import {
+  type Caller,
+  Evaluation,
+  ForeignSlot,
+  type KeyChange,
+  OutputTooLarge,
+} from './evaluation.js';
 import { MemoryRoom } from './memory-room.js';
 import { Overlay, type Savepoint } from './overlay.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
@@ -152,6 +159,10 @@ export class Evaluator {
         overlay.rollBack(savepoint);
         break;
       }
+      if (caller.admits !== undefined && !this.#isAdmitted(caller.admits, unit, savepoint)) {
+        overlay.rollBack(savepoint);
+        break;
+      }
       const outOfMemory = this.#memory.reserve(savepoint);
       if (outOfMemory !== undefined) {
         overlay.rollBack(savepoint);
@@ -226,6 +237,13 @@ export class Evaluator {
     } finally {
       evaluation.keyspace = keyspace;
     }
+  }
+
+  #isAdmitted(admits: NonNullable<Caller['admits']>, unit: CommandUnit, since: Savepoint): boolean {
+    const overlay = this.#overlay;
+    const changes: KeyChange[] = [];
+    overlay.forEachChange(since, (key) => changes.push({ key, value: overlay.lookup(key, false) }));
+    return changes.length === 0 || admits(changes, waiterIdOf(unit));
   }
 
   /** Caches a script source. If it cannot be loaded, the command that needs it gets NOSCRIPT. */

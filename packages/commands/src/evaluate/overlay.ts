@@ -9,6 +9,7 @@ import {
   databaseOfStored,
   type KeyPage,
   type KeyView,
+  type LibraryTable,
   type StoredValue,
 } from '@cashe/codec';
 import { EffectList } from './effect-list.js';
@@ -20,6 +21,7 @@ export interface Savepoint {
   readonly effectBytes: number;
   readonly publicationCount: number;
   readonly outputBytes: number;
+  readonly libraries: LibraryTable | undefined;
 }
 
 /** The buffered value of each written key. Null marks a deleted key. */
@@ -44,6 +46,8 @@ export class Overlay {
   readonly publications: Publication[] = [];
   /** The size of all effects and publications. */
   outputBytes = 0;
+  /** The table that replaces the store's function libraries, if any. */
+  libraries: LibraryTable | undefined;
   /** Changes whenever the result of a `lookup` may change. */
   version = 0;
   #written: Written = new Map();
@@ -183,6 +187,7 @@ export class Overlay {
       effectBytes: this.effects.length,
       publicationCount: this.publications.length,
       outputBytes: this.outputBytes,
+      libraries: this.libraries,
     };
   }
 
@@ -192,6 +197,7 @@ export class Overlay {
     this.effects.truncate(savepoint.effectBytes);
     this.publications.length = savepoint.publicationCount;
     this.outputBytes = savepoint.outputBytes;
+    this.libraries = savepoint.libraries;
   }
 
   #undoWrites(undoCount: number): void {

@@ -3,11 +3,12 @@ import { type Bytes, type CommandArgs, OK_REPLY, type Reply, statusReply } from 
 import { integerOf } from '../arguments.js';
 import { type Command, type CommandContext, NO_KEYS } from '../command.js';
 import { CommandError, wrongArity } from '../errors.js';
-import type { ScriptEngine } from './script-engine.js';
+import { functionCommands } from './functions.js';
+import { keepingDatabase, SCRIPT_KEYS, splitArguments } from './invocation.js';
+import { engineOf } from './script-engine.js';
 
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 const DIGEST_LENGTH = 40;
-const FIRST_KEY = 3;
 
 const HELP: readonly Bytes[] = [
   'SCRIPT <subcommand> [<arg> ...]. Subcommands are:',
@@ -23,18 +24,6 @@ const HELP: readonly Bytes[] = [
   '    Print this text.',
 ];
 
-function engineOf({ scripts }: CommandContext): ScriptEngine {
-  if (scripts === undefined) throw new CommandError('ERR this server has no script engine');
-  return scripts;
-}
-
-function declaredKeys(args: CommandArgs): readonly Bytes[] {
-  const count = Number(args[2]);
-  return count > 0 && count <= args.length - FIRST_KEY
-    ? args.slice(FIRST_KEY, FIRST_KEY + count)
-    : [];
-}
-
 function digestOf(args: CommandArgs): Bytes {
   return args[1]!.toLowerCase();
 }
@@ -47,20 +36,10 @@ function evaluate(
 ): Reply {
   const engine = engineOf(context);
   if (isByDigest && args[1]!.length !== DIGEST_LENGTH) throw new CommandError(NO_SCRIPT);
-  const keysEnd = FIRST_KEY + integerOf(args[2]!);
-  if (keysEnd > args.length) {
-    throw new CommandError("ERR Number of keys can't be greater than number of args");
-  }
-  if (keysEnd < FIRST_KEY) throw new CommandError("ERR Number of keys can't be negative");
+  const split = splitArguments(args, integerOf(args[2]!));
   const digest = isByDigest ? digestOf(args) : engine.load(args[1]!, context);
   if (!engine.has(digest)) throw new CommandError(NO_SCRIPT);
-  const keys = args.slice(FIRST_KEY, keysEnd);
-  const database = context.keyspace.index;
-  try {
-    return engine.run({ digest, keys, args: args.slice(keysEnd), isReadOnly }, context);
-  } finally {
-    context.select(database);
-  }
+  return keepingDatabase(context, () => engine.run({ digest, ...split, isReadOnly }, context));
 }
 
 function evalCommand(name: string, summary: string): Command {
@@ -73,7 +52,7 @@ function evalCommand(name: string, summary: string): Command {
     syntax: `${isByDigest ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
     arity: -3,
     access: isReadOnly ? 'read' : 'write',
-    keys: { ...NO_KEYS, find: declaredKeys },
+    keys: SCRIPT_KEYS,
     reply: 'any',
     isNoScript: true,
     ...(isByDigest ? { scriptOf: digestOf } : {}),
@@ -131,4 +110,5 @@ export const scriptCommands: readonly Command[] = [
     isNoScript: true,
     run: script,
   },
+  ...functionCommands,
 ];

@@ -1,11 +1,13 @@
 /** The interface to the Lua engine, which the server provides. */
-import type { Bytes, CommandArgs, Protocol, Reply } from '@cashe/codec';
+import type { Bytes, CommandArgs, Library, LibraryFunction, Protocol, Reply } from '@cashe/codec';
+import { CommandError } from '../errors.js';
 
 /** The part of a CommandContext that a script uses. */
 export interface ScriptContext {
   readonly nowMs: number;
   random(): number;
   charge(steps: number): void;
+  mayRead(key: Bytes): boolean;
   call(args: CommandArgs, options: { protocol: Protocol; isReadOnly: boolean }): Reply;
 }
 
@@ -14,6 +16,13 @@ export interface ScriptCall {
   readonly keys: readonly Bytes[];
   readonly args: readonly Bytes[];
   readonly isReadOnly: boolean;
+}
+
+export type LibrarySource = Pick<Library, 'name' | 'code'>;
+
+export interface FunctionCall extends Omit<ScriptCall, 'digest'> {
+  readonly library: LibrarySource;
+  readonly name: Bytes;
 }
 
 export interface ScriptEngine {
@@ -27,4 +36,17 @@ export interface ScriptEngine {
   flush(): void;
   /** Runs a loaded script. An error in the script is returned as a reply, and its writes stay. */
   run(call: ScriptCall, context: ScriptContext): Reply;
+  /** Runs a library's code and returns what it registers. Throws a CommandError if it is invalid. */
+  loadLibrary(library: LibrarySource, context: ScriptContext): LibraryFunction[];
+  /** Like `run`. It loads the library first, unless the engine still has it. */
+  callFunction(call: FunctionCall, context: ScriptContext): Reply;
+}
+
+export function engineOf({
+  scripts,
+}: {
+  readonly scripts: ScriptEngine | undefined;
+}): ScriptEngine {
+  if (scripts === undefined) throw new CommandError('ERR this server has no script engine');
+  return scripts;
 }

@@ -4,8 +4,10 @@ import {
   bytesOfBinary,
   databaseOfStored,
   decodeEffects,
+  decodeLibraries,
   decodeReply,
   EffectKind,
+  NO_LIBRARIES,
   unitOf,
   valueTypes,
 } from '@cashe/codec';
@@ -62,6 +64,7 @@ export class ModelServer {
   database = 0;
   protocol = 2;
   keys = new Map();
+  libraries = NO_LIBRARIES;
   publications = [];
   /** Overrides of the evaluator's environment, its view and its budget. */
   environment = {};
@@ -116,6 +119,7 @@ export class ModelServer {
         return { keys: keys.slice(cursor, end), cursor: end < keys.length ? end : 0 };
       },
       size: (database) => this.#keysOf(database).length,
+      libraries: this.libraries,
       emptyMap: () => new ModelMap(),
       chargeOf: (key, dataBytes, hasTtl) => 72 + key.length + dataBytes + (hasTtl ? 28 : 0),
       chargeMax: Infinity,
@@ -168,6 +172,7 @@ export class ModelServer {
     else if (kind === EffectKind.DELETE_ELEMENTS) old.elements.deleteRange(first, second);
     else if (kind === EffectKind.COPY)
       this.keys.set(argument, { ...old, elements: old.elements?.fork() });
+    else if (kind === EffectKind.LIBRARIES) this.libraries = decodeLibraries(value);
     else if (kind === EffectKind.FLUSH)
       for (const stored of this.keys.keys())
         if (databaseOfStored(stored) === first) this.keys.delete(stored);

@@ -34,6 +34,7 @@ import type { BuiltEntry, EntryStamp, QueuedWrite } from '../requests/writes.js'
 import type { LongRun } from './long-runs.js';
 import type { LongWrites } from './long-writes.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
+import { Reservations } from './reservations.js';
 import { BatchBudget } from './work-budget.js';
 
 type Outcome = OpOutcome<Bytes, Bytes>;
@@ -70,6 +71,7 @@ export class Round {
   readonly #startedMs: number;
   readonly #evaluator: Evaluator;
   readonly #admission: RoundAdmission;
+  readonly #reservations: Reservations | undefined;
   readonly #writes: QueuedWrite[] = [];
   readonly #envelopes: BatchEnvelope[] = [];
   readonly #batches: Uint8Array[] = [];
@@ -92,6 +94,8 @@ export class Round {
     this.#startedMs = leader.commands.nowMs();
     this.#evaluator = leader.commands.evaluator(clusterTimeMs, hints);
     this.#admission = leader.store.admitRound();
+    const { waiters } = leader.commands;
+    if (waiters.holdsElements) this.#reservations = new Reservations(waiters, this.#startedMs);
     this.#longRun = leader.longWrites.takeRun();
     leader.commands.keyFeed.beginRound();
   }
@@ -170,7 +174,8 @@ export class Round {
   #evaluate(write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
     const { ops, origin, verdicts } = write;
     const { access, commands, limits, store } = this.#leader;
-    const caller = { authorizer: access.authorizer(origin), isReadOnly: false };
+    const admits = this.#reservations?.admits.bind(this.#reservations, origin);
+    const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
     const room = limits.roundBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
     const replyBytes = this.#admission.replyBytesLeft(envelope);
     const workLimit = commands.workLimit(origin, this.#longRun);

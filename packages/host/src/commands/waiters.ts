@@ -36,6 +36,8 @@ interface WaiterPorts {
   owns(key: Bytes): boolean;
   mayRead(origin: Origin, key: Bytes): boolean;
   lookup(storedKey: Bytes): StoredValue | undefined;
+  /** Whether every member's release names the waiter in the attempt that follows a wake-up. */
+  namesWaiters(): boolean;
   /** Starts or stops the calls of `keyChanged`. */
   listen(isWanted: boolean): void;
   /** Limit on the total number of keys that blocked clients wait for. */
@@ -43,7 +45,7 @@ interface WaiterPorts {
 }
 
 /** The clients that wait for the same thing: a key of one type, or one consumer group of a stream. */
-interface KeyQueue {
+export interface KeyQueue {
   readonly storedKey: Bytes;
   readonly type: ValueType;
   readonly group: Bytes | undefined;
@@ -54,6 +56,8 @@ interface KeyQueue {
    * How many of the key's elements are reserved for clients that were woken but have yet to pop.
    */
   reserved: number;
+  /** Since when other clients' commands have waited for a woken client that has not popped. */
+  heldSinceMs: number | undefined;
 }
 
 interface Waiter {
@@ -68,7 +72,7 @@ interface Waiter {
   /** The queue of the key in which an element is reserved for this client, if any. */
   reservedIn: KeyQueue | undefined;
   reservedUntilMs: number;
-  /** Set if the client was woken but did not pop in time. It is skipped until it polls again. */
+  /** Set once a woken client has popped, or is late. It is skipped until it polls again. */
   isAbsent: boolean;
   /** For a waiter that only reads (XREAD): a key may have changed since its last wake-up. */
   isStale: boolean;
@@ -99,6 +103,26 @@ export class Waiters {
   constructor(ports: WaiterPorts) {
     this.#ports = ports;
     this.#quotas = new Quotas('waitedKeys', () => ports.keysMax);
+  }
+
+  /** Whether commands must be checked against `Reservations`. */
+  get holdsElements(): boolean {
+    return this.#waiters.size > 0 && this.#ports.namesWaiters();
+  }
+
+  queuesOf(storedKey: Bytes): Iterable<KeyQueue> {
+    return this.#queues.get(storedKey)?.values() ?? [];
+  }
+
+  /** Returns the waiter if an element is reserved for it. */
+  woken({ principal }: Origin, id: Bytes): Pick<Waiter, 'isAbsent'> | undefined {
+    const waiter = this.#waiters.get(`${principal} ${id}`);
+    return waiter?.reservedIn === undefined ? undefined : waiter;
+  }
+
+  /** Counts what the store holds for the queue. Undefined if its consumer group is gone. */
+  takeable({ storedKey, type, group }: KeyQueue): number | undefined {
+    return takeableCount(this.#ports.lookup(storedKey), type, group);
   }
 
   /** Handles a blocked client's long poll. */
@@ -223,6 +247,7 @@ export class Waiters {
       consumers: new Set(),
       readers: new Set(),
       reserved: 0,
+      heldSinceMs: undefined,
     };
     this.#queues.set(storedKey, queues.set(name, queue));
     return queue;
@@ -260,9 +285,9 @@ export class Waiters {
 
   #wakeConsumers(queue: KeyQueue): void {
     if (queue.consumers.size === 0) return;
-    const value = this.#ports.lookup(queue.storedKey);
     // If a consumer group is gone, all its clients are woken to get their error.
-    const count = takeableCount(value, queue.type, queue.group) ?? Number.POSITIVE_INFINITY;
+    const count = this.takeable(queue) ?? Number.POSITIVE_INFINITY;
+    if (count === 0) queue.heldSinceMs = undefined;
     for (const waiter of queue.consumers) {
       if (queue.reserved >= count) return;
       if (waiter.isAbsent || waiter.reservedIn !== undefined) continue;
@@ -285,7 +310,7 @@ export class Waiters {
     if (poll === undefined) return;
     waiter.poll = undefined;
     waiter.untilMs = this.#ports.nowMs() + PLACE_KEPT_MS;
-    respond(poll, isReady);
+    respond(poll, isReady, isReady && waiter.consumes && this.#ports.namesWaiters());
   }
 
   #fail(waiter: Waiter, code: Code, message: string): void {
@@ -320,10 +345,10 @@ function reject({ batch, done }: Poll, code: Code, message: string): void {
   done(responseTo(batch, code, message));
 }
 
-function respond({ batch, done }: Poll, found: boolean): void {
+function respond({ batch, done }: Poll, found: boolean, wantsName: boolean = false): void {
   const result = {
     found,
-    value: EMPTY,
+    value: wantsName ? Uint8Array.of(1) : EMPTY,
     revision: 0,
     version: 0,
     ttlMs: undefined,

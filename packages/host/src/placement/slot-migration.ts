@@ -8,7 +8,13 @@
  * are copied, and the target opens the slots. They are unavailable only between those two steps.
  * See docs/internals.md#shards-and-slots.
  */
-import { Code, type EntryCommand, type SlotStep } from '@cashe/codec';
+import {
+  bytesOfBinary,
+  Code,
+  type EntryCommand,
+  encodeLibraries,
+  type SlotStep,
+} from '@cashe/codec';
 import type { KeyWalk, SlotPart, StateMachine } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -230,7 +236,8 @@ export class SlotMigration {
     const latest = Math.max(walk?.store.stats().revision ?? 0, replica.store.stats().revision);
     const [portions, revision] = step === 'open' ? [walk?.portions ?? 0, latest + 1] : [0, 0];
     const slots = { group, first, end, attempt, portions, revision };
-    const command: EntryCommand = { kind: 'moveSlots', step, ...slots };
+    const libraries = step === 'open' ? newerLibraries(walk?.store, replica.store) : undefined;
+    const command: EntryCommand = { kind: 'moveSlots', step, ...slots, libraries };
     this.#isWaiting = replica.command(command, Infinity, ({ code, index, message }) => {
       this.#isWaiting = false;
       if (code === Code.OK) done?.(index);
@@ -251,6 +258,13 @@ export class SlotMigration {
     this.#walk?.walk.stop();
     this.#walk = undefined;
   }
+}
+
+/** A change of functions that reached the source before it gave up the slots must go with them. */
+function newerLibraries(source: StateMachine | undefined, target: StateMachine) {
+  const table = source?.keyView(0).libraries;
+  const isNewer = table !== undefined && table.version > target.keyView(0).libraries.version;
+  return isNewer ? bytesOfBinary(encodeLibraries(table)) : undefined;
 }
 
 const nothing = { attempt: 0, end: 0, first: 0, group: 0 };

@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { type Blocked, BlockedClients } from '../../../server/test/support/blocked-clients.js';
 import { anonymous, originOf } from '../../../server/test/support/origins.js';
 import { GRACE_MS, PLACE_KEPT_MS } from '../../src/commands/waiters.js';
-import { startCommands, unit } from '../support/command-client.js';
+import { execute, multi, repliesOf, startCommands, unit } from '../support/command-client.js';
 import { HostClient } from '../support/host-client.js';
 import type { HostClusterOptions } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -67,7 +67,7 @@ describe('consumers', () => {
     }
   });
 
-  it('keep their place if another client takes the element first', async () => {
+  it('keep their place if a client with its own session takes the element first', async () => {
     const { sim, clients, followers, write, served } = await start();
     const first = await clients.block(followers[0], 'blpop q 0');
     const second = await clients.block(followers[1], 'blpop q 0');
@@ -122,6 +122,70 @@ it('readers of a stream all get the entry that follows `$`', async () => {
     await served(reader);
     expect(reader.reply).toEqual([['s', [['2-0', ['f', 'new']]]]]);
   }
+});
+
+describe('a client of the Redis port that is not blocked', () => {
+  /** Sends the commands as a node's proxy session does: again, until all have run. */
+  async function startWithProxy() {
+    const started = await start();
+    const proxy = new HostClient(started.sim, { ...anonymous, address: '' });
+    await proxy.open(started.leader);
+    const pipeline = async (...commands) => {
+      const replies = [];
+      while (replies.length < commands.length) {
+        const ops = [execute(...commands.slice(replies.length))];
+        replies.push(...repliesOf(await proxy.write(started.leader, ops)));
+      }
+      return replies;
+    };
+    return { ...started, pipeline };
+  }
+
+  it.each([
+    ['blpop q 0', 'rpush q a', 'lpop q', null, ['q', 'a']],
+    ['blpop q 0', 'rpush q a b', 'lpop q', 'b', ['q', 'a']],
+    ['brpoplpush q out 0', 'rpush q a', 'del q', 0, 'a'],
+    ['bzpopmin q 0', 'zadd q 1 a', 'zpopmin q', [], ['q', 'a', '1']],
+  ])(
+    'leaves %s what %s added, although it sends %s at once',
+    async (wait, push, take, got, left) => {
+      const { clients, followers, pipeline, served } = await startWithProxy();
+      const blocked = await clients.block(followers[0], wait);
+      blocked.delayMs = 50;
+      expect((await pipeline(push, take))[1]).toEqual(got);
+      await served(blocked);
+      expect(blocked.reply).toEqual(left);
+    },
+  );
+
+  it('leaves a consumer of a group the next entry', async () => {
+    const { clients, followers, pipeline, served } = await startWithProxy();
+    await pipeline('xgroup create s g $ mkstream');
+    const blocked = await clients.block(followers[0], 'xreadgroup group g a block 0 streams s >');
+    await pipeline('xadd s 1-0 f v', 'xreadgroup group g b streams s >');
+    await served(blocked);
+    expect(blocked.reply).toEqual([['s', [['1-0', ['f', 'v']]]]]);
+  });
+
+  it('takes what its own transaction pushed, and never waits to push', async () => {
+    const { sim, clients, followers, pipeline } = await startWithProxy();
+    const blocked = await clients.block(followers[0], 'blpop q 0');
+    blocked.delayMs = PLACE_KEPT_MS;
+    const startedMs = sim.time.nowMs;
+    const replies = await pipeline(multi(['rpush q a', 'lpop q']), 'rpush q b', 'rpush q c');
+    expect(replies).toEqual([[1, 'a'], 1, 2]);
+    expect(sim.time.nowMs - startedMs).toBeLessThan(GRACE_MS / 2);
+  });
+
+  it('waits for one grace period, however many woken clients fail to pop', async () => {
+    const { sim, clients, followers, pipeline } = await startWithProxy();
+    for (let at = 0; at < 4; at++) {
+      (await clients.block(followers[0], 'blpop q 0')).delayMs = PLACE_KEPT_MS;
+    }
+    const startedMs = sim.time.nowMs;
+    expect(await pipeline('rpush q a', 'lpop q')).toEqual([1, 'a']);
+    expect(Math.round((sim.time.nowMs - startedMs) / GRACE_MS)).toBe(1);
+  });
 });
 
 describe('the consumers of a group', () => {

@@ -379,7 +379,7 @@ export class NodeRuntime implements RunningNode {
       access: this.#access.ports,
       commands: {
         pubsub: this.#pubsub,
-        scripts: createScriptEngine(this.#log, this.#memoryBytes),
+        scripts: createScriptEngine(this.#log, this.#memoryBytes, this.#pubsub, () => this.#redis),
         freeBytes: () => freeMemoryIn(this.#memoryBytes),
       },
       settingsError: requestedSettingsError,

@@ -244,6 +244,11 @@ export class PubSub {
     return count;
   }
 
+  /** The channels or patterns with subscribers, as far as this node knows them. */
+  topicsOf(kind: SubscriptionKind): ReadonlyMap<Bytes, Topic<Subscriber, Stream>> {
+    return this.#topics.of(kind);
+  }
+
   // ---- Introspection. `done` gets the result or an error text. ----
 
   /** Lists the channels with subscribers that the caller may read. */

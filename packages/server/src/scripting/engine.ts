@@ -1,6 +1,12 @@
 /** The script engine of a node: the cache of sources, and an interpreter that starts on demand. */
-import type { Bytes, Reply } from '@cashe/codec';
-import type { ScriptCall, ScriptContext, ScriptEngine } from '@cashe/commands';
+import type { Bytes, LibraryFunction, Reply } from '@cashe/codec';
+import type {
+  FunctionCall,
+  LibrarySource,
+  ScriptCall,
+  ScriptContext,
+  ScriptEngine,
+} from '@cashe/commands';
 import { Interpreter, type Script } from './interpreter.js';
 import { sha1 } from './libraries/redis.js';
 import {
@@ -13,6 +19,7 @@ import { ScriptLru } from './lru.js';
 import { compileLua, type LuaModule } from './lua/instantiate.js';
 import { Lua } from './lua/lua.js';
 import { ScriptLog, type ScriptLogLine } from './script-log.js';
+import type { NodeCommands } from './script-run.js';
 
 const STEPS_PER_LOAD = 25;
 
@@ -20,10 +27,16 @@ export class LuaEngine implements ScriptEngine {
   readonly #scripts = new ScriptLru<Script>(CACHED_SCRIPTS_MAX, CACHED_BYTES_MAX);
   readonly #log: ScriptLog;
   readonly #memoryBytesMax: number;
+  readonly #nodeCommands: NodeCommands;
   #module: LuaModule | undefined;
   #interpreter: Interpreter | undefined;
 
-  constructor(onLog: (line: ScriptLogLine) => void, memoryBytesMax: number = KEPT_MEMORY_BYTES) {
+  constructor(
+    onLog: (line: ScriptLogLine) => void,
+    memoryBytesMax: number = KEPT_MEMORY_BYTES,
+    nodeCommands: NodeCommands = new Map(),
+  ) {
+    this.#nodeCommands = nodeCommands;
     this.#memoryBytesMax = memoryBytesMax;
     this.#log = new ScriptLog(onLog);
   }
@@ -47,9 +60,22 @@ export class LuaEngine implements ScriptEngine {
   }
 
   run(call: ScriptCall, context: ScriptContext): Reply {
+    return this.#use((lua) => lua.run(this.#scripts.use(call.digest)!, call, context));
+  }
+
+  loadLibrary({ name, code }: LibrarySource, context: ScriptContext): LibraryFunction[] {
+    const library = { name: detached(name), code: detached(code) };
+    return this.#use((lua) => lua.loadLibrary(library, context));
+  }
+
+  callFunction(call: FunctionCall, context: ScriptContext): Reply {
+    return this.#use((lua) => lua.callFunction(call, context));
+  }
+
+  #use<Result>(work: (interpreter: Interpreter) => Result): Result {
     const interpreter = this.#started();
     try {
-      return interpreter.run(this.#scripts.use(call.digest)!, call, context);
+      return work(interpreter);
     } finally {
       // WebAssembly memory cannot shrink. Only dropping the instance returns it to the system.
       if (interpreter.memoryBytes > KEPT_MEMORY_BYTES) this.#interpreter = undefined;
@@ -58,7 +84,11 @@ export class LuaEngine implements ScriptEngine {
 
   #started(): Interpreter {
     this.#module ??= compileLua();
-    this.#interpreter ??= new Interpreter(new Lua(this.#module, this.#memoryBytesMax), this.#log);
+    this.#interpreter ??= new Interpreter(
+      new Lua(this.#module, this.#memoryBytesMax),
+      this.#log,
+      this.#nodeCommands,
+    );
     return this.#interpreter;
   }
 }

@@ -1,6 +1,12 @@
 /** Compiles and runs scripts in the sandbox, and resets Lua after a script exceeds a limit. */
-import { type Bytes, errorReply, type Reply } from '@cashe/codec';
-import { CommandError, type ScriptCall, type ScriptContext } from '@cashe/commands';
+import { type Bytes, errorReply, type LibraryFunction, type Reply } from '@cashe/codec';
+import {
+  CommandError,
+  type FunctionCall,
+  type LibrarySource,
+  type ScriptCall,
+  type ScriptContext,
+} from '@cashe/commands';
 import {
   COMPILED_BYTES_MAX,
   COMPILED_SCRIPTS_MAX,
@@ -13,7 +19,7 @@ import type { Lua } from './lua/lua.js';
 import { oneLine, popReply, untilZero } from './replies.js';
 import { buildSandbox, REAL_GLOBALS } from './sandbox.js';
 import type { ScriptLog } from './script-log.js';
-import type { ScriptRun } from './script-run.js';
+import type { NodeCommands, Registration, ScriptRun } from './script-run.js';
 import { parseShebang, type ScriptHeader } from './shebang.js';
 
 /** The error handler's position on Lua's stack. Between scripts, nothing is above it. */
@@ -40,16 +46,22 @@ interface Compiled {
   readonly bytes: number;
 }
 
+/** A library whose code has run in this interpreter. Its `digest` is the library's name. */
+interface Loaded extends Script {
+  readonly functions: ReadonlyMap<Bytes, Registration>;
+}
+
 export class Interpreter {
   readonly #lua: Lua;
   readonly #compiled = new ScriptLru<Compiled>(COMPILED_SCRIPTS_MAX, COMPILED_BYTES_MAX);
+  readonly #loaded = new ScriptLru<Loaded>(COMPILED_SCRIPTS_MAX, COMPILED_BYTES_MAX);
   #run: ScriptRun | undefined;
   /** Where the script's uncaught error was raised. */
   #errorPosition: Bytes | undefined;
 
-  constructor(lua: Lua, log: ScriptLog) {
+  constructor(lua: Lua, log: ScriptLog, nodeCommands: NodeCommands) {
     this.#lua = lua;
-    buildSandbox(lua, () => this.#run!, log);
+    buildSandbox(lua, () => this.#run!, log, nodeCommands);
     lua.pushFunction(lua.state, (L) => this.#onError(L));
     lua.save();
   }
@@ -71,15 +83,82 @@ export class Interpreter {
         throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
       }
       const isReadOnly = call.isReadOnly || access === 'read';
-      this.#run = { context, isReadOnly, protocol: 2, randomState: undefined, json: undefined };
-      return this.#call(reference, call, this.#run);
+      this.#begin(context, isReadOnly, undefined);
+      this.#lua.charge(STEPS_PER_RUN + (call.keys.length + call.args.length) / 2);
+      this.#setGlobal('KEYS', call.keys);
+      this.#setGlobal('ARGV', call.args);
+      this.#lua.api.lua_rawgeti(this.#lua.state, REGISTRY, reference);
+      return this.#call(digest, 0);
     });
+  }
+
+  /** Throws a CommandError if the library is invalid. */
+  loadLibrary(library: LibrarySource, context: ScriptContext): LibraryFunction[] {
+    return this.#metered(context, () => {
+      const registered = [...this.#load(library, context).functions.values()];
+      return registered.map(({ name, description, flags }) => ({ name, description, flags }));
+    });
+  }
+
+  callFunction(call: FunctionCall, context: ScriptContext): Reply {
+    const { library, name, keys, args, isReadOnly } = call;
+    return this.#metered(context, () => {
+      const known = this.#loaded.use(library.name);
+      const loaded = known?.source === library.code ? known : this.#load(library, context);
+      const registration = loaded.functions.get(name.toLowerCase());
+      if (registration === undefined) {
+        throw new CommandError(`ERR the library no longer registers the function ${name}`);
+      }
+      this.#begin(context, isReadOnly, undefined);
+      this.#lua.charge(STEPS_PER_RUN + (keys.length + args.length) / 2);
+      this.#clearArguments();
+      this.#lua.api.lua_rawgeti(this.#lua.state, REGISTRY, registration.reference);
+      this.#pushList(keys);
+      this.#pushList(args);
+      return this.#call(name, 2);
+    });
+  }
+
+  #begin(context: ScriptContext, isReadOnly: boolean, registered: ScriptRun['registered']): void {
+    this.#run = {
+      context,
+      isReadOnly,
+      registered,
+      protocol: 2,
+      randomState: undefined,
+      json: undefined,
+    };
+  }
+
+  /** Runs a library's code, which registers its functions. */
+  #load({ name, code }: LibrarySource, context: ScriptContext): Loaded {
+    const lua = this.#lua;
+    const { api, state: L } = lua;
+    if (!lua.compile(L, code.slice(code.indexOf('\n')), '@user_function')) {
+      throw new CommandError(`ERR Error compiling function: ${oneLine(lua, lua.stringAt(L, -1))}`);
+    }
+    const functions = new Map<Bytes, Registration>();
+    this.#begin(context, true, functions);
+    this.#clearArguments();
+    if (api.lua_pcall(L, 0, 0, ERROR_HANDLER) !== 0) {
+      const message = oneLine(lua, untilZero(this.#errorText(L)));
+      throw new CommandError(`ERR Error registering functions: ${message}`);
+    }
+    const loaded = { digest: name, source: code, bytes: code.length, functions };
+    const replaced = this.#loaded.delete(name);
+    for (const dropped of [replaced ?? [], this.#loaded.add(loaded)].flat()) {
+      for (const { reference } of dropped.functions.values()) {
+        api.luaL_unref(L, REGISTRY, reference);
+      }
+    }
+    return loaded;
   }
 
   /** Forgets the compiled scripts and frees all of Lua's memory for reuse. */
   #reset(): void {
     this.#lua.reset();
     this.#compiled.clear();
+    this.#loaded.clear();
   }
 
   #metered<Result>(context: ScriptContext, work: () => Result): Result {
@@ -116,30 +195,40 @@ export class Interpreter {
     return compiled;
   }
 
-  #call(reference: number, { digest, keys, args }: ScriptCall, run: ScriptRun): Reply {
+  /** Calls the function that is on the stack, below its arguments. `label` names it in an error. */
+  #call(label: Bytes, argumentCount: number): Reply {
     const lua = this.#lua;
     const { api, state: L } = lua;
-    lua.charge(STEPS_PER_RUN + (keys.length + args.length) / 2);
-    this.#setGlobal('KEYS', keys);
-    this.#setGlobal('ARGV', args);
-    api.lua_rawgeti(L, REGISTRY, reference);
     this.#errorPosition = undefined;
-    if (api.lua_pcall(L, 0, 1, ERROR_HANDLER) === 0) return popReply(lua, L, run.protocol);
+    const status = api.lua_pcall(L, argumentCount, 1, ERROR_HANDLER);
+    if (status === 0) return popReply(lua, L, this.#run!.protocol);
     const position = this.#errorPosition;
-    const suffix = position === undefined ? '' : ` script: ${digest}, on ${position}.`;
+    const suffix = position === undefined ? '' : ` script: ${label}, on ${position}.`;
     return errorReply(oneLine(lua, untilZero(this.#errorText(L))) + suffix);
   }
 
-  #setGlobal(name: Bytes, items: readonly Bytes[]): void {
+  /** A library must not see the arguments of the last script, which another client may have run. */
+  #clearArguments(): void {
+    this.#setGlobal('KEYS', undefined);
+    this.#setGlobal('ARGV', undefined);
+  }
+
+  #setGlobal(name: Bytes, items: readonly Bytes[] | undefined): void {
+    const { api, state: L } = this.#lua;
+    this.#lua.pushString(L, name);
+    if (items === undefined) api.lua_pushnil(L);
+    else this.#pushList(items);
+    api.lua_rawset(L, REAL_GLOBALS);
+  }
+
+  #pushList(items: readonly Bytes[]): void {
     const lua = this.#lua;
     const { api, state: L } = lua;
-    lua.pushString(L, name);
     api.lua_createtable(L, items.length, 0);
     for (let at = 0; at < items.length; at++) {
       lua.pushString(L, items[at]!);
       api.lua_rawseti(L, -2, at + 1);
     }
-    api.lua_rawset(L, REAL_GLOBALS);
   }
 
   /** Lua's error handler. It records the error's position before the call stack is unwound. */

@@ -42,6 +42,13 @@ export class ScriptLru<Entry extends { readonly digest: Bytes; readonly bytes: n
     return evicted;
   }
 
+  delete(digest: Bytes): Entry | undefined {
+    const entry = this.#entries.get(digest);
+    this.#entries.delete(digest);
+    this.#bytes -= entry?.bytes ?? 0;
+    return entry;
+  }
+
   clear(): void {
     this.#entries.clear();
     this.#bytes = 0;

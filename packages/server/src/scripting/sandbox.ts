@@ -11,13 +11,15 @@ import { pushRedisLibrary } from './libraries/redis.js';
 import { pushStructLibrary } from './libraries/struct.js';
 import { wideFormat, wideToNumber } from './libraries/wide-integers.js';
 import { GLOBALS, type LuaFunction, LuaType, type State } from './lua/api.js';
+import { processCpuMs } from './lua/cpu-clock.js';
 import type { Lua } from './lua/lua.js';
 import type { ScriptLog } from './script-log.js';
-import type { CurrentRun } from './script-run.js';
+import type { CurrentRun, NodeCommands } from './script-run.js';
 
 /** The main thread keeps the real globals at this stack position. */
 export const REAL_GLOBALS = 1;
 
+const STEPS_PER_CLOCK = 5;
 const READ_ONLY = 'Attempt to modify a readonly table';
 /**
  * Globals that scripts must not use. The effects of `newproxy` (finalizers) and `setfenv` (changes
@@ -26,7 +28,12 @@ const READ_ONLY = 'Attempt to modify a readonly table';
 const removedGlobals = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv'];
 const lastingGcOptions = /^(stop|restart|setpause|setstepmul)(\0|$)/;
 
-export function buildSandbox(lua: Lua, current: CurrentRun, log: ScriptLog): void {
+export function buildSandbox(
+  lua: Lua,
+  current: CurrentRun,
+  log: ScriptLog,
+  nodeCommands: NodeCommands,
+): void {
   const { api, state: L } = lua;
   api.luaopen_base(L);
   api.luaopen_table(L);
@@ -58,7 +65,17 @@ export function buildSandbox(lua: Lua, current: CurrentRun, log: ScriptLog): voi
       standard('math');
       lua.setFields(L, randomFunctions(lua, current));
     },
-    redis: () => pushRedisLibrary(lua, current, log),
+    os: () => {
+      api.lua_createtable(L, 0, 1);
+      lua.setFields(L, {
+        clock: (thread) => {
+          lua.charge(STEPS_PER_CLOCK);
+          api.lua_pushnumber(thread, processCpuMs() / 1000);
+          return 1;
+        },
+      });
+    },
+    redis: () => pushRedisLibrary(lua, current, log, nodeCommands),
     cjson: () => pushJsonLibrary(lua, current),
     cmsgpack: () => pushMessagePackLibrary(lua),
     struct: () => pushStructLibrary(lua),

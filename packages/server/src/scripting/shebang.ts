@@ -10,7 +10,7 @@ export interface ScriptHeader {
 }
 
 /** Only `no-writes` has an effect. */
-const flags: ReadonlySet<Bytes> = new Set([
+export const SCRIPT_FLAGS: ReadonlySet<Bytes> = new Set([
   'no-writes',
   'allow-oom',
   'allow-stale',
@@ -38,7 +38,7 @@ function flagsOf(option: Bytes): Bytes[] {
     throw new CommandError(`ERR Unknown lua shebang option: ${option}`);
   }
   const given = option === 'flags=' ? [] : option.slice('flags='.length).split(',');
-  const unknown = given.find((flag) => !flags.has(flag));
+  const unknown = given.find((flag) => !SCRIPT_FLAGS.has(flag));
   if (unknown === undefined) return given;
   throw new CommandError(`ERR Unexpected flag in script shebang: ${unknown}`);
 }

@@ -141,7 +141,7 @@ describe('the script cache', () => {
 describe('the sandbox', () => {
   const server = newServer();
 
-  it.each(['os', 'io', 'debug', 'package', 'require', 'dofile', 'loadfile', 'print', 'setfenv'])(
+  it.each(['io', 'debug', 'package', 'require', 'dofile', 'loadfile', 'print', 'setfenv'])(
     'has no %s',
     (name) => {
       expect(server.errorOf(`return ${name}`)).toContain(`nonexistent global variable '${name}'`);

@@ -1,5 +1,12 @@
 /** Applies effects: the primitive writes that the leader logs in place of Redis commands. */
-import { binaryOf, type DecodedEffect, EffectKind, type KeySpan, tagsOfEffect } from '@cashe/codec';
+import {
+  binaryOf,
+  type DecodedEffect,
+  EffectKind,
+  type KeySpan,
+  librariesOfEffect,
+  tagsOfEffect,
+} from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { StateMachineError } from '../error.js';
 import { EVICTIONS_PER_ENTRY_MAX } from '../limits.js';
@@ -107,6 +114,9 @@ function applyRun(
       return 0;
     case EffectKind.TAG:
       return retag(engine, effect);
+    case EffectKind.LIBRARIES:
+      engine.libraries.adopt(librariesOfEffect(effect));
+      return 0;
   }
 }
 

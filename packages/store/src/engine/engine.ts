@@ -37,6 +37,7 @@ import { Databases } from './databases.js';
 import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
 import type { KeyListener } from './key-listener.js';
+import { Libraries } from './libraries.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
 import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
@@ -70,6 +71,7 @@ export class Engine {
   readonly tags: Tags;
   readonly locks: Locks;
   readonly collections: Collections;
+  readonly libraries: Libraries = new Libraries();
   readonly databases: Databases;
   /** Counts all records except the flushed ones. */
   readonly slotCounts: SlotCounts = new SlotCounts();

@@ -6,6 +6,7 @@ import {
   type KeyPage,
   type KeySpan,
   type KeyView,
+  type LibraryTable,
   type OrderedMap,
   type StoredValue,
   type ValueType,
@@ -64,6 +65,10 @@ class EngineView implements KeyView {
 
   size(database: number): number {
     return this.engine.sizeOf(database);
+  }
+
+  get libraries(): LibraryTable {
+    return this.engine.libraries.table;
   }
 
   emptyMap(): OrderedMap {

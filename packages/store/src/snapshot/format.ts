@@ -4,14 +4,14 @@
  *
  * - header (1) and access policy (6)
  * - nodes (2), banned node ids (7) and shard replicas (8)
- * - invalidated tags (14), slot state (12) and groups (13)
+ * - invalidated tags (14), slot state (12), groups (13) and function libraries (10)
  * - the staged parts of an unfinished entry (9), each as its log entry
  * - sessions (3) in LRU order, each followed by its cached responses (4)
  * - records (5) in LRU order, each large collection followed by runs of its elements (15)
  *
  * A snapshot declares the oldest format that can hold its contents: bans need format 2, zones and
  * cordons 10, tags and splits 11, 64-bit counters 14, locks 15, collections, extended keys and
- * pending flushes 16, and staged parts and a value limit above 8 MiB 17.
+ * pending flushes 16, and function libraries, staged parts and a value limit above 8 MiB 17.
  * The header's counts show whether it is complete, and the restored state must
  * match the header's digest. Any change here requires a new FORMAT_VERSION.
  * See docs/internals.md#on-disk-formats.
@@ -57,6 +57,7 @@ export const SnapshotField = {
   barred: 7,
   replica: 8,
   stagedPart: 9,
+  libraries: 10,
   slots: 12,
   groups: 13,
   invalidTag: 14,

@@ -1,4 +1,4 @@
-import { CodecError, formatOfGroups } from '@cashe/codec';
+import { binaryOf, CodecError, decodeLibraries, formatOfGroups } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { checkRun } from '../collections/packed.js';
 import { STRING_TYPE } from '../engine/records.js';
@@ -136,6 +136,9 @@ class SnapshotRestorer implements Restorer {
         return;
       case SnapshotField.access:
         store.accessTable.replace(decodeAccessPolicy(body), store.accessRevision());
+        return;
+      case SnapshotField.libraries:
+        store.engine.libraries.adopt(decodeLibraries(binaryOf(body)));
         return;
       case SnapshotField.invalidTag:
         store.engine.tags.restore(readInvalidTag(body));

@@ -3,6 +3,7 @@ import {
   type Bytes,
   binaryOf,
   databaseOfStored,
+  decodeLibraries,
   EXTENDED_KEY_MARK,
   type ValueType,
   valueTypes,
@@ -28,11 +29,12 @@ export interface SavedEntry {
 
 /**
  * A key that `SavedEntry` cannot represent: some or all elements of a collection, or a string whose
- * key only Redis commands can name (an extended key). Neither can be a lock.
+ * key only Redis commands can name (an extended key). Neither can be a lock. A function library is
+ * saved like a string, with its name as the key and its code as the value.
  */
 export interface SavedPart {
   readonly storedKey: Bytes;
-  readonly type: ValueType;
+  readonly type: ValueType | 'function';
   readonly ttlMs: number | undefined;
   readonly tags: readonly string[];
   /** A string's value, or consecutive elements that are each followed by their value. */
@@ -97,6 +99,7 @@ export class SavedEntries {
         this.slots.restore(readSlots(bodyOf(message)));
       } else if (field === SnapshotField.invalidTag) this.addInvalidTag(message);
       else if (field === SnapshotField.record) this.addEntry(this.header, message, found);
+      else if (field === SnapshotField.libraries) this.addLibraries(this.header, message, found);
       else if (field === SnapshotField.elements) this.addElements(bodyOf(message), found);
     }
     return found;
@@ -117,6 +120,20 @@ export class SavedEntries {
   private addInvalidTag(message: SnapshotMessage): void {
     const { invalidBefore, name } = readInvalidTag(bodyOf(message));
     this.invalidTags.set(name, invalidBefore);
+  }
+
+  /** Every shard has a copy of the libraries. The owner of slot 0 has the newest one. */
+  private addLibraries(
+    header: SnapshotHeader,
+    message: SnapshotMessage,
+    found: (SavedEntry | SavedPart)[],
+  ): void {
+    const { map } = (this.slots ?? new SlotTable(genesisOf(header))).state;
+    if (map[0] !== header.groupId) return;
+    const part = { type: 'function', ttlMs: undefined, tags: [], isLast: true } as const;
+    for (const { name, code } of decodeLibraries(binaryOf(bodyOf(message))).libraries) {
+      found.push({ ...part, storedKey: name, content: [code] });
+    }
   }
 
   private addEntry(

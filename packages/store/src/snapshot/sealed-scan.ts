@@ -1,12 +1,16 @@
 import {
   type AccessPolicy,
+  bytesOfBinary,
   COMMANDS_FORMAT,
   createWriter,
   type EntryPayload,
+  encodeLibraries,
   formatOfGroups,
   formatOfNodes,
   formatOfValues,
   LARGE_FORMAT,
+  LIBRARIES_FORMAT,
+  type LibraryTable,
   type Settings,
   SLOTS_FORMAT,
   settingsInUse,
@@ -77,6 +81,7 @@ export class SealedScan {
   private readonly groups: GroupsState | undefined;
   private readonly slots: SlotState | undefined;
   private readonly access: AccessPolicy;
+  private readonly libraries: LibraryTable;
   private readonly sessions: SessionTable;
   private readonly engine: Engine;
   /** The staged parts that are not written yet. */
@@ -101,6 +106,7 @@ export class SealedScan {
     this.groups = groups.count === source.genesis.groupCount ? undefined : groups;
     this.slots = source.slots.isInitial ? undefined : source.slots.state;
     this.access = source.access();
+    this.libraries = source.engine.libraries.table;
     this.parts = [...source.staged.parts];
     this.header = headerOf(source);
   }
@@ -120,6 +126,9 @@ export class SealedScan {
       for (const tag of this.invalidTags) writeInvalidTag(writer, tag);
       if (this.slots !== undefined) writeSlots(writer, this.slots);
       if (this.groups !== undefined) writeGroups(writer, this.groups);
+      if (this.libraries.version > 0) {
+        writer.bytesAlways(SnapshotField.libraries, bytesOfBinary(encodeLibraries(this.libraries)));
+      }
     }
     while (this.parts.length > 0 && writer.length < bytesMax) {
       writer.bytesAlways(SnapshotField.stagedPart, encodeEntry(this.parts.shift()!));
@@ -186,6 +195,7 @@ function headerOf(source: SealSource): SnapshotHeader {
       sessions.format,
       engine.format,
       source.roundFormat,
+      engine.libraries.table.version > 0 ? LIBRARIES_FORMAT : 1,
     ),
     groupId: genesis.groupId,
     hashSeed: genesis.hashSeed,

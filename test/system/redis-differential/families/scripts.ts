@@ -89,7 +89,7 @@ function callingScript(draw: Draw): string {
 }
 
 const FAILING = [
-  ...['return missing', 'x = 1', 'redis.call = 1', 'rawset(_G, "x", 1)', 'return os', 'return +'],
+  ...['return missing', 'x = 1', 'redis.call = 1', 'rawset(_G, "x", 1)', 'return io', 'return +'],
   ...['setmetatable(_G, {})', 'table.insert(redis, 1)', 'getmetatable("").__index = 1'],
   ...['error("text")', 'error("text", 0)', 'error({err = "MY error"})', 'error()', 'error(true)'],
   ...['error(12)', 'local t = nil\nreturn t.x', 'return 1 + {}', 'return coroutine.yield()'],

@@ -94,7 +94,11 @@ class Comparison {
 
   async firstDifference(): Promise<string | undefined> {
     const reset = [['HELLO', `${this.#protocol}`], ['SELECT', '0'], ['FLUSHALL']];
-    const inReplies = await this.#compare([...reset, ...sequenceOf(this.#family, this.#draw)]);
+    const inReplies = await this.#compare([
+      ...reset,
+      ...(this.#family.setup ?? []),
+      ...sequenceOf(this.#family, this.#draw),
+    ]);
     // Always take the events, so that they do not reach the next sequence.
     const inEvents = await this.#compareEvents();
     return inReplies ?? inEvents ?? (await this.#compare(await this.#keyspaceReads()));

@@ -19,6 +19,8 @@ export interface Family {
   readonly excludes?: (args: CommandArgs) => boolean;
   /** Commands that could block are sent only in transactions, which never wait. */
   readonly mayBlock?: (args: CommandArgs) => boolean;
+  /** Runs before each sequence, after FLUSHALL. */
+  readonly setup?: readonly CommandArgs[];
   /** Keyspace events are compared unless this is set. */
   readonly ignoresEvents?: boolean;
 }

@@ -1,6 +1,6 @@
 /** The evaluator on top of the real store, without a log or a network. */
 import { type Bytes, type CommandUnit, type Protocol, storedKeyOf } from '@cashe/codec';
-import { Evaluator, type Publication } from '@cashe/commands';
+import { Evaluator, type Publication, type RequestBudget } from '@cashe/commands';
 import { Driver } from '../../../../packages/store/test/support/driver.js';
 import { commit } from '../../../../packages/store/test/support/effects.js';
 
@@ -23,6 +23,10 @@ const budget = {
 export class StoreServer {
   database = 0;
   protocol: Protocol = 2;
+  /** Overrides of the budget. */
+  budget: Partial<RequestBudget> = {};
+  /** The work of the last command or transaction. */
+  steps = 0;
   readonly publications: Publication[] = [];
   readonly #driver = new Driver();
   readonly #environment: object;
@@ -46,8 +50,9 @@ export class StoreServer {
     const { replies, changes } = evaluator.evaluate(
       { database, protocol, units: [unit], scripts: [], suppliesScripts: false },
       { authorizer: undefined, isReadOnly: false },
-      budget,
+      { ...budget, ...this.budget },
     );
+    this.steps = evaluator.steps;
     if (changes.length > 0) commit(this.#driver, changes);
     this.#driver.log.length = 0;
     this.publications.push(...evaluator.publications);

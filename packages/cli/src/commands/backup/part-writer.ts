@@ -2,7 +2,8 @@
  * Restores the keys that a backup stores as a series of `BackupPart` messages: collections, keys
  * with binary or empty names, and keys in databases other than 0.
  */
-import { type Bytes, binaryOf, binaryOfText } from '@cashe/codec';
+import { partsOfError } from '@cashe/client/commands';
+import { type Bytes, binaryOf, binaryOfText, errorTextOf, unitOf } from '@cashe/codec';
 import type { BackupPart } from '@cashe/proto';
 import { KeyWriter } from '../import/key-writer.js';
 import { EMPTY_STREAM, type Page, Skip, streamStatePage } from '../import/page.js';
@@ -64,6 +65,14 @@ export class PartWriter {
     if (!writer.hasWritten) await writer.write(EMPTY_STREAM);
     await writer.write(streamStatePage(lastId, added, maxDeletedId));
   }
+}
+
+/** Restores a part of the type `function`, whose only item is the code of a library. */
+export async function writeLibrary(kv: KvApi, { items }: BackupPart): Promise<KeyOutcome> {
+  const code = binaryOf(items[0]?.fields[0] ?? new Uint8Array(0));
+  const unit = unitOf(['FUNCTION', 'LOAD', 'REPLACE', code]);
+  const error = errorTextOf(await kv.callEach((cashe, left) => cashe.commands.runUnit(unit, left)));
+  return error === undefined ? 'written' : { rejection: partsOfError(error).message };
 }
 
 function pageOf(part: BackupPart): Page {

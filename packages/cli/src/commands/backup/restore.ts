@@ -8,7 +8,7 @@ import { CommandError, exitCodeOf, exitCodes } from '../../program/exit-codes.js
 import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { readBackup } from './backup-file.js';
 import { keyCountOf, Progress } from './backup-progress.js';
-import { PartWriter } from './part-writer.js';
+import { PartWriter, writeLibrary } from './part-writer.js';
 
 const batchEntriesMax = 1_000;
 const batchBytesMax = 512 * 1024;
@@ -121,7 +121,9 @@ class Restore {
       const writer = this.#partWriter ?? new PartWriter(this.#kv, part, ageMs);
       this.#partWriter = part.isLast ? undefined : writer;
       const position = part.isLast ? next++ : undefined;
-      const outcome = await writer.write(part);
+      const outcome = await (part.type === 'function'
+        ? writeLibrary(this.#kv, part)
+        : writer.write(part));
       if (position === undefined) return;
       if (outcome === 'written') this.#noteWritten(position);
       else if (outcome === 'expired') this.#expired += 1;
@@ -180,7 +182,8 @@ async function exists(
   call: SdkCallOptions,
 ): Promise<boolean> {
   if (!('database' in saved)) return cashe.has(saved.key, call);
-  const { database, key } = saved;
+  const { database, key, type } = saved;
+  if (type === 'function') return true;
   return (await cashe.commands.execute(['EXISTS', key], { ...call, database })) === 1;
 }
 

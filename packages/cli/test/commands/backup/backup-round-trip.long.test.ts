@@ -213,6 +213,15 @@ it('restores consumer groups with their times and the pending entries that were 
   await Promise.all([source, target].map(({ cashe }) => cashe.commands.execute(['FLUSHALL'])));
 });
 
+it('restores function libraries', async () => {
+  const code = "#!lua name=lib\nredis.register_function('answer', function() return 42 end)";
+  await source.cashe.commands.function('LOAD', code);
+  await command(source, 'backup', file);
+  await command(target, 'restore', file);
+  expect(await target.cashe.commands.fcall('answer', 0)).toBe(42);
+  await Promise.all([source, target].map(({ cashe }) => cashe.commands.function('FLUSH')));
+});
+
 it('rejects a backup by an older client only while it would omit keys', async () => {
   const { admin, commands } = source.cashe;
   const savedKeys = async (): Promise<string[]> => {

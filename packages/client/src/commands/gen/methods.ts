@@ -1300,6 +1300,28 @@ export interface CommandMethods<V, R> {
    */
   script(option1: 'LOAD', ...rest: CommandArgument[]): Promise<R>;
   /**
+   * Runs a function of a library atomically.
+   *
+   * `FCALL name numkeys [key ...] [arg ...]`
+   */
+  fcall(name: CommandArgument, numkeys: Numeric, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Runs a function that has the flag `no-writes`.
+   *
+   * `FCALL_RO name numkeys [key ...] [arg ...]`
+   */
+  fcall_ro(name: CommandArgument, numkeys: Numeric, ...rest: CommandArgument[]): Promise<R>;
+  /**
+   * Manages the libraries of Lua functions, which are replicated.
+   *
+   * `FUNCTION LOAD [REPLACE] code | DELETE library | FLUSH | LIST [LIBRARYNAME pattern] [WITHCODE]
+   * | STATS | DUMP | RESTORE payload [APPEND | REPLACE | FLUSH] | KILL | HELP`
+   */
+  function(
+    subcommand: 'LOAD' | 'DELETE' | 'FLUSH' | 'LIST' | 'STATS' | 'DUMP' | 'RESTORE' | 'KILL' | 'HELP',
+    ...rest: CommandArgument[]
+  ): Promise<R>;
+  /**
    * Returns PONG, or the message.
    *
    * `PING [message]`

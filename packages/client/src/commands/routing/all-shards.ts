@@ -3,6 +3,7 @@
  * that it owns with its reply, and the next request goes to the first slot that is still missing.
  */
 import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
+import { runFunctionCommand } from './functions.js';
 import { scanShards } from './shard-scan.js';
 import { askShard, itemsOf, partlyApplied, type Shards, slotsKeepMoving } from './shards.js';
 
@@ -19,6 +20,9 @@ export async function runOnAllShards(
 ): Promise<Reply> {
   const name = args[0]!.toLowerCase();
   if (name === 'scan') return scanShards(args, shards);
+  if (name === 'function') {
+    return runFunctionCommand(args, shards, (copy) => runOnAllShards(copy, true, shards));
+  }
   for (let pass = 0; pass < PASSES_MAX; pass++) {
     const replies = await visitShards(args, isWrite, shards);
     if (replies !== undefined) return merged(name, replies);

@@ -26,9 +26,10 @@ export interface UnitRequest {
 
 /**
  * Maximum sends of one command or transaction. A leader that runs out of time or space for a batch
- * skips the remaining commands, which must then be resent.
+ * skips the remaining commands, which must then be resent. So does one that holds an element for a
+ * blocked client, for up to half a second. The caller's deadline normally ends the retries first.
  */
-const ATTEMPTS_MAX = 64;
+const ATTEMPTS_MAX = 10_000;
 
 /** `submit` runs an op and resolves to its encoded CommandResult. */
 export async function sendUnit(

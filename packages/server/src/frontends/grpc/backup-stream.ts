@@ -102,7 +102,7 @@ function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry
  */
 function backupPartsOf({ content, isLast, storedKey, tags, ttlMs, type }: SavedPart): BackupPart[] {
   const { items, streamState, groupItems } =
-    type === 'string'
+    type === 'string' || type === 'function'
       ? { items: [content], streamState: [], groupItems: [] }
       : itemsOf(type, content);
   const encoded = (all: readonly (readonly Bytes[])[]) =>

@@ -47,7 +47,8 @@ export class PendingUnit implements CommandUnit {
   add(command: Command, args: CommandArgs, cache: ScriptCache): void {
     if (command.access === 'write') this.isReadOnly = false;
     if (command.fansOut || command.isGlobal) this.mayFanOut = true;
-    if (command.group === 'pubsub') this.mayPublish = true;
+    // This node does not know the code of a function.
+    if (command.group === 'pubsub' || command.name === 'fcall') this.mayPublish = true;
     if (this.key === undefined) {
       const { find, first } = command.keys;
       if (find !== undefined) this.key = keysOf(command, args)[0];

@@ -1,6 +1,8 @@
 /** The Redis frontend: accepts connections and closes them when they may no longer be served. */
+
 import type { Server, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import type { CommandArgs, Reply } from '@cashe/codec';
 import { SplitHold } from '@cashe/codec';
 import { ANONYMOUS, originAt } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
@@ -12,6 +14,7 @@ import { RejectionLog } from '../../net/rejections.js';
 import { type PortTls, TlsAcceptor } from '../../net/tls-acceptor.js';
 import { realClock } from '../../real-time.js';
 import { type CommandParts, connectionCommands } from './commands/index.js';
+import { infoReply } from './commands/info.js';
 import { usedBytesOf } from './commands/info-sections.js';
 import { Connection } from './connection.js';
 import { encodeError } from './error-replies.js';
@@ -31,6 +34,8 @@ const DRAIN_POLL_MS = 5;
 const KEEPALIVE_MS = 60_000;
 
 export class RedisServer {
+  /** Runs INFO for a script, which has no connection. */
+  readonly info: (args: CommandArgs) => Reply;
   readonly #port: PortState;
   readonly #routes: Routes<Connection>;
   readonly #rejections: RejectionLog;
@@ -45,6 +50,7 @@ export class RedisServer {
   readonly #sweeper: NodeJS.Timeout;
   readonly #unsubscribe: () => void;
   #listeners: readonly Server[] = [];
+  #tcpPort = 0;
   #isStopping = false;
   #isShedding = false;
   /** When this node last had contact with a leader, or was not in a cluster yet. */
@@ -55,7 +61,9 @@ export class RedisServer {
     const port = new PortState({ ...options, isTls: tls !== undefined });
     this.#port = port;
     const connections = this.#connections;
-    this.#routes = new Routes(connectionCommands({ ...options, port, connections }));
+    const parts = { ...options, port, connections };
+    this.#routes = new Routes(connectionCommands(parts));
+    this.info = (args) => infoReply(parts, { routes: this.#routes, tcpPort: this.#tcpPort }, args);
     this.#rejections = new RejectionLog(log, 'redis', dispatcher.reporters);
     this.#acceptor =
       tls &&
@@ -104,6 +112,7 @@ export class RedisServer {
       this.#accept(socket),
     );
     this.#listeners = bound.sockets;
+    this.#tcpPort = bound.port;
     return bound.port;
   }
 

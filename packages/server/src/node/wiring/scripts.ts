@@ -1,19 +1,43 @@
 /** Connects the Lua engine and long commands to the node's log and memory. */
 import { getHeapStatistics } from 'node:v8';
+import { errorReply } from '@cashe/codec';
 import type { ScriptEngine } from '@cashe/commands';
 import type { Logger } from '@cashe/host';
+import type { PubSub } from '../../pubsub/pubsub.js';
+import { inspectFromScript } from '../../pubsub/script-inspection.js';
 import { LuaEngine } from '../../scripting/engine.js';
 import { scriptMemoryIn } from '../../scripting/limits.js';
 import type { ScriptLogLine } from '../../scripting/script-log.js';
+import type { NodeCommands } from '../../scripting/script-run.js';
+import type { RedisPort } from './redis.js';
 
-export function createScriptEngine(log: Logger, memoryBytes: number): ScriptEngine {
+const STEPS_PER_INFO = 2000;
+const NO_INFO = "ERR a script's INFO needs a Redis port on the leader's node (redis.listen)";
+
+/** `redis` returns the node's Redis port, if it has one. */
+export function createScriptEngine(
+  log: Logger,
+  memoryBytes: number,
+  pubsub: PubSub,
+  redis: () => RedisPort | undefined,
+): ScriptEngine {
   const onLog = ({ level, text, dropped }: ScriptLogLine): void => {
     const fields = { text, dropped };
     if (level === 'warn') log.warn('a script logged', fields);
     else if (level === 'info') log.info('a script logged', fields);
     else log.debug('a script logged', fields);
   };
-  return new LuaEngine(onLog, scriptMemoryIn(memoryBytes));
+  const nodeCommands: NodeCommands = new Map([
+    ['pubsub', (args, context) => inspectFromScript(pubsub, args, context)],
+    [
+      'info',
+      (args, context) => {
+        context.charge(STEPS_PER_INFO);
+        return redis()?.server.info(args) ?? errorReply(NO_INFO);
+      },
+    ],
+  ]);
+  return new LuaEngine(onLog, scriptMemoryIn(memoryBytes), nodeCommands);
 }
 
 /** The parts of V8's heap limit and of the node's memory that a long command may fill. */

@@ -17,6 +17,7 @@ const defaults: Readonly<JsonSettings> = {
   keepsBuffer: true,
   encodesInvalidNumbers: false,
   decodesInvalidNumbers: true,
+  marksArrays: false,
 };
 
 /** Reads the new value of a setting from an argument. */
@@ -100,6 +101,7 @@ function settingFunctions(lua: Lua, current: CurrentRun): Record<string, LuaFunc
     encode_number_precision: accessor({ precision: integer(1, 14) }),
     encode_keep_buffer: accessor({ keepsBuffer: flag }),
     encode_invalid_numbers: accessor({ encodesInvalidNumbers: flagOrNull }),
+    decode_array_with_array_mt: accessor({ marksArrays: flag }),
     decode_invalid_numbers: accessor({ decodesInvalidNumbers: flag }),
   };
 }

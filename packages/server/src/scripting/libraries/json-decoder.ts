@@ -3,6 +3,7 @@ import { type Bytes, binaryOfText } from '@cashe/codec';
 import type { State } from '../lua/api.js';
 import type { Lua } from '../lua/lua.js';
 import type { JsonSettings } from '../script-run.js';
+import { markArray } from './table-shape.js';
 
 const STEPS_PER_TOKEN = 1;
 const STEPS_PER_TEXT = 4;
@@ -99,6 +100,7 @@ export class JsonDecoder {
     lua.charge(STEPS_PER_TABLE);
     lua.reserve(L, 4);
     lua.api.lua_createtable(L, 0, 0);
+    if (!isObject && this.#settings.marksArrays) markArray(lua, L);
     if (this.#next() === end) return;
     for (let index = 1; ; index++) {
       if (isObject) this.#pushKey();

@@ -5,7 +5,7 @@ import type { Lua } from '../lua/lua.js';
 import { formatNumber } from '../numbers.js';
 import type { JsonSettings } from '../script-run.js';
 import { ByteSink } from './byte-sink.js';
-import { arrayShape } from './table-shape.js';
+import { arrayShape, isMarkedArray } from './table-shape.js';
 
 const STEPS_PER_VALUE = 2;
 const STEPS_PER_KEY = 2;
@@ -98,7 +98,9 @@ export class JsonEncoder {
     }
     lua.reserve(this.#L, 4);
     const shape = arrayShape(lua, this.#L);
-    if (shape === undefined || shape.count === 0 || shape.last > INDEX_MAX) this.#object(depth);
+    if (shape?.count === 0 && isMarkedArray(lua, this.#L)) this.#array(0, depth);
+    else if (shape === undefined || shape.count === 0 || shape.last > INDEX_MAX)
+      this.#object(depth);
     else if (sparseRatio === 0 || shape.last <= Math.max(shape.count * sparseRatio, sparseSafe)) {
       this.#array(shape.last, depth);
     } else if (convertsSparse) this.#object(depth);

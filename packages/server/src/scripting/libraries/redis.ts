@@ -6,7 +6,8 @@ import type { Lua } from '../lua/lua.js';
 import { formatNumber } from '../numbers.js';
 import { pushReply, pushTagged, untilZero } from '../replies.js';
 import type { ScriptLog } from '../script-log.js';
-import type { CurrentRun, ScriptRun } from '../script-run.js';
+import type { CurrentRun, NodeCommands, ScriptRun } from '../script-run.js';
+import { registerFunction } from './register-function.js';
 
 const STEPS_PER_DIGEST = 30;
 const WRONG_ARGUMENTS = 'ERR wrong number or type of arguments';
@@ -15,7 +16,12 @@ export function sha1(text: Bytes): Bytes {
   return createHash('sha1').update(text, 'latin1').digest('hex');
 }
 
-export function pushRedisLibrary(lua: Lua, current: CurrentRun, log: ScriptLog): void {
+export function pushRedisLibrary(
+  lua: Lua,
+  current: CurrentRun,
+  log: ScriptLog,
+  nodeCommands: NodeCommands,
+): void {
   const { api } = lua;
   const fail = (L: State, message: Bytes): never => {
     pushTagged(lua, L, 'err', `ERR ${message}`);
@@ -32,11 +38,12 @@ export function pushRedisLibrary(lua: Lua, current: CurrentRun, log: ScriptLog):
 
   api.lua_createtable(lua.state, 0, 0);
   lua.setFields(lua.state, {
-    call: (L) => (call(lua, L, current()) ? 1 : api.lua_error(L)),
+    call: (L) => (call(lua, L, current(), nodeCommands) ? 1 : api.lua_error(L)),
     pcall: (L) => {
-      call(lua, L, current());
+      call(lua, L, current(), nodeCommands);
       return 1;
     },
+    register_function: registerFunction(lua, current),
     error_reply: (L) => {
       const text = onlyString(L);
       pushTagged(lua, L, 'err', text === undefined ? WRONG_ARGUMENTS : withErrorCode(text));
@@ -99,14 +106,17 @@ export function pushRedisLibrary(lua: Lua, current: CurrentRun, log: ScriptLog):
 }
 
 /** Runs the command on the stack and pushes its reply. Returns false if that is an error. */
-function call(lua: Lua, L: State, run: ScriptRun): boolean {
-  const reply = replyOfCall(lua, L, run);
+function call(lua: Lua, L: State, run: ScriptRun, nodeCommands: NodeCommands): boolean {
+  const reply = replyOfCall(lua, L, run, nodeCommands);
   lua.api.lua_settop(L, 0);
   pushReply(lua, L, reply, run.protocol);
   return errorTextOf(reply) === undefined;
 }
 
-function replyOfCall(lua: Lua, L: State, run: ScriptRun): Reply {
+function replyOfCall(lua: Lua, L: State, run: ScriptRun, nodeCommands: NodeCommands): Reply {
+  if (run.registered !== undefined) {
+    return errorReply('ERR a library cannot run commands while it is loaded');
+  }
   const { api } = lua;
   const count = api.lua_gettop(L);
   if (count === 0) {
@@ -122,7 +132,8 @@ function replyOfCall(lua: Lua, L: State, run: ScriptRun): Reply {
       args.push(formatNumber(lua, api.lua_tonumber(L, at), 17));
     } else return errorReply('ERR Lua redis lib command arguments must be strings or integers');
   }
-  return run.context.call(args, run);
+  const local = nodeCommands.get(args[0]!.toLowerCase());
+  return local === undefined ? run.context.call(args, run) : local(args, run.context);
 }
 
 /** The first word of an error is its code, so a single word gets the generic code. */

@@ -22,3 +22,25 @@ export function arrayShape(lua: Lua, L: State): { count: number; last: number } 
   }
   return { count, last };
 }
+
+/** As in Redis, this field of a metatable makes `cjson` encode its table as an array. */
+const ARRAY_MARK = '__is_cjson_array';
+
+/** Marks the table on top of the stack. Needs three free stack slots. */
+export function markArray(lua: Lua, L: State): void {
+  lua.charge(3);
+  lua.api.lua_createtable(L, 0, 1);
+  lua.api.lua_pushboolean(L, 1);
+  lua.setField(L, ARRAY_MARK);
+  lua.api.lua_setmetatable(L, -2);
+}
+
+/** Whether the table on top of the stack is marked. Needs two free stack slots. */
+export function isMarkedArray(lua: Lua, L: State): boolean {
+  const { api } = lua;
+  if (api.lua_getmetatable(L, -1) === 0) return false;
+  lua.pushField(L, api.lua_gettop(L), ARRAY_MARK);
+  const isMarked = api.lua_toboolean(L, -1) !== 0;
+  lua.pop(L, 2);
+  return isMarked;
+}

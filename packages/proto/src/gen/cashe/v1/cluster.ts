@@ -905,7 +905,11 @@ export interface BackupPart {
   key: Uint8Array;
   /** From 0 to 15. */
   database: number;
-  /** string, hash, set, zset, list or stream. */
+  /**
+   * string, hash, set, zset, list or stream. A stream's parts may be followed by parts of the type
+   * stream-groups, with its consumer groups. With the type function, the key is the name of a
+   * function library and the only item is its code.
+   */
   type: string;
   /** Remaining TTL in ms; absent if the key does not expire. */
   ttlMs?:

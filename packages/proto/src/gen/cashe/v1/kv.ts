@@ -1342,6 +1342,8 @@ export interface CommandWait {
   consumes: boolean;
   /** How long the leader may hold the poll. */
   waitMs: number;
+  /** The consumer group of a stream from which the waiter takes entries. */
+  group?: Uint8Array | undefined;
 }
 
 /** CommandUnit is one command or one transaction. It is atomic and gets one reply. */
@@ -8866,7 +8868,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
 };
 
 function createBaseCommandWait(): CommandWait {
-  return { id: new Uint8Array(0), database: 0, keys: [], type: 0, consumes: false, waitMs: 0 };
+  return { id: new Uint8Array(0), database: 0, keys: [], type: 0, consumes: false, waitMs: 0, group: undefined };
 }
 
 export const CommandWait: MessageFns<CommandWait> = {
@@ -8888,6 +8890,9 @@ export const CommandWait: MessageFns<CommandWait> = {
     }
     if (message.waitMs !== 0) {
       writer.uint32(48).uint32(message.waitMs);
+    }
+    if (message.group !== undefined) {
+      writer.uint32(58).bytes(message.group);
     }
     return writer;
   },
@@ -8953,6 +8958,14 @@ export const CommandWait: MessageFns<CommandWait> = {
             message.waitMs = reader.uint32();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.group = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8977,6 +8990,7 @@ export const CommandWait: MessageFns<CommandWait> = {
         : isSet(object.wait_ms)
         ? globalThis.Number(object.wait_ms)
         : 0,
+      group: isSet(object.group) ? bytesFromBase64(object.group) : undefined,
     };
   },
 
@@ -9000,6 +9014,9 @@ export const CommandWait: MessageFns<CommandWait> = {
     if (message.waitMs !== 0) {
       obj.waitMs = Math.round(message.waitMs);
     }
+    if (message.group !== undefined) {
+      obj.group = base64FromBytes(message.group);
+    }
     return obj;
   },
 
@@ -9014,6 +9031,7 @@ export const CommandWait: MessageFns<CommandWait> = {
     message.type = object.type ?? 0;
     message.consumes = object.consumes ?? false;
     message.waitMs = object.waitMs ?? 0;
+    message.group = object.group ?? undefined;
     return message;
   },
 };

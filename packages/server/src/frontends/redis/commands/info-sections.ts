@@ -20,8 +20,13 @@ export interface InfoParts {
   readonly version: string;
 }
 
-interface InfoSource extends InfoParts {
-  readonly client: Connection;
+/** What INFO takes from the connection, or for a script, from the server. */
+export interface InfoCaller {
+  readonly routes: Connection['routes'];
+  readonly tcpPort: number;
+}
+
+interface InfoSource extends InfoParts, InfoCaller {
   readonly node: NodeView;
 }
 
@@ -61,7 +66,7 @@ function sum({ groups }: NodeView, of: (group: NodeView['groups'][number]) => nu
   return groups.reduce((total, group) => total + of(group), 0);
 }
 
-function server({ node, client, port, version }: InfoSource): Section {
+function server({ node, tcpPort, port, version }: InfoSource): Section {
   const uptimeSeconds = Math.floor(node.uptimeMs / 1000);
   return {
     redis_version: REDIS_VERSION,
@@ -72,7 +77,7 @@ function server({ node, client, port, version }: InfoSource): Section {
     arch_bits: /64|s390x/.test(process.arch) ? 64 : 32,
     process_id: process.pid,
     run_id: runIdOf(node.nodeUid),
-    tcp_port: client.socket.localPort ?? 0,
+    tcp_port: tcpPort,
     server_time_usec: realClock.wallMs() * 1000,
     uptime_in_seconds: uptimeSeconds,
     uptime_in_days: Math.floor(uptimeSeconds / 86_400),
@@ -150,9 +155,9 @@ function cpu(): Section {
   return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) };
 }
 
-function commandStats({ client }: InfoSource): Section {
+function commandStats({ routes }: InfoSource): Section {
   const section: Record<string, string> = {};
-  for (const { statistics } of client.routes.all) {
+  for (const { statistics } of routes.all) {
     const { name, calls, totalMs, rejected, failed } = statistics;
     if (calls + rejected === 0) continue;
     const usec = Math.round(totalMs * 1000);

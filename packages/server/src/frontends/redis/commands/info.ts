@@ -1,8 +1,8 @@
 /** INFO, ROLE and WAIT. Every node presents itself as a Redis primary. */
-import type { Bytes } from '@cashe/codec';
+import type { Bytes, CommandArgs, Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
 import { textReply } from './clients.js';
-import { type InfoParts, infoSections, type Section } from './info-sections.js';
+import { type InfoCaller, type InfoParts, infoSections, type Section } from './info-sections.js';
 import type { PortCommand } from './subcommands.js';
 
 export function infoCommands(parts: InfoParts): readonly PortCommand[] {
@@ -14,17 +14,8 @@ export function infoCommands(parts: InfoParts): readonly PortCommand[] {
       syntax: '[section ...]',
       arity: -1,
       inTransaction: 'queue',
-      run: (client, args) => {
-        const names = new Set(args.slice(1).map((name) => name.toLowerCase()));
-        const isAll = names.has('all') || names.has('everything');
-        const isDefault = names.size === 0 || names.has('default');
-        const source = { ...parts, client, node: parts.port.dispatcher.calls.status() };
-        const shown = Object.entries(infoSections).filter(
-          ([title]) =>
-            isAll || names.has(title.toLowerCase()) || (isDefault && title !== 'Commandstats'),
-        );
-        return textReply(shown.map(([title, of]) => format(title, of(source))).join('\r\n'));
-      },
+      run: ({ routes, socket }, args) =>
+        infoReply(parts, { routes, tcpPort: socket.localPort ?? 0 }, args),
     },
     {
       name: 'role',
@@ -55,6 +46,17 @@ export function infoCommands(parts: InfoParts): readonly PortCommand[] {
       },
     },
   ];
+}
+
+export function infoReply(parts: InfoParts, caller: InfoCaller, args: CommandArgs): Reply {
+  const names = new Set(args.slice(1).map((name) => name.toLowerCase()));
+  const isAll = names.has('all') || names.has('everything');
+  const isDefault = names.size === 0 || names.has('default');
+  const source = { ...parts, ...caller, node: parts.port.dispatcher.calls.status() };
+  const shown = Object.entries(infoSections).filter(
+    ([title]) => isAll || names.has(title.toLowerCase()) || (isDefault && title !== 'Commandstats'),
+  );
+  return textReply(shown.map(([title, of]) => format(title, of(source))).join('\r\n'));
 }
 
 function format(title: string, fields: Section): Bytes {

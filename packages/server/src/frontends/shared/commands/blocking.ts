@@ -26,7 +26,7 @@ import {
   type ValueType,
   WAIT_KEYS_MAX,
 } from '@cashe/codec';
-import { type Blocking, type Command, resolveCommand } from '@cashe/commands';
+import { asWoken, type Blocking, type Command, resolveCommand } from '@cashe/commands';
 import { type Calls, type Clock, Quotas, type Scheduler, type TimerHandle } from '@cashe/host';
 
 interface BlockingRequest {
@@ -144,6 +144,8 @@ class Call implements BlockedCall {
   /** What to wait for. Undefined until the command has run once and found no data. */
   #wait: CommandWait | undefined;
   #timeoutReply: Bytes = '';
+  /** The reads of `Blocking.pin`, whose replies are not for the client. */
+  #pinReads: readonly CommandArgs[] | undefined;
   /**
    * Set on a timeout or an unblock. Its reply is sent unless a run of the command that is still in
    * flight returns data.
@@ -222,6 +224,7 @@ class Call implements BlockedCall {
       return;
     }
     const isTransaction = pin.reads.length > 1;
+    this.#pinReads = pin.reads;
     this.#execute({ commands: pin.reads, isTransaction, watches: [] }, (encoded) => {
       if (encoded.startsWith('-')) {
         this.#finish(encoded);
@@ -242,13 +245,14 @@ class Call implements BlockedCall {
     const onReply = (reply: Bytes, isRetryable: boolean = false): void => {
       this.#isExecuting = false;
       if (!this.#isOver) done(reply, isRetryable);
-      else if (unit.commands[0] === this.#args && !NULL_REPLIES.has(reply))
+      else if (unit.commands !== this.#pinReads && !NULL_REPLIES.has(reply))
         this.#request.done(reply);
     };
     this.#request.execute(unit, onReply, mayPop);
   }
 
-  #attempt(): void {
+  /** With `isNamed`, the leader holds an element for this waiter and must recognize its pop. */
+  #attempt(isNamed: boolean = false): void {
     const onReply = (reply: Bytes, isRetryable: boolean): void => {
       if (!isRetryable && !NULL_REPLIES.has(reply)) this.#finish(reply);
       else if (this.#hasEnded()) return;
@@ -256,7 +260,8 @@ class Call implements BlockedCall {
       else this.#poll();
     };
     const isWoken = this.#failures === 0;
-    this.#execute(unitOf(this.#args), onReply, isWoken && this.#wait!.consumes);
+    const args = isNamed ? asWoken(this.#wait!.id, this.#args) : this.#args;
+    this.#execute(unitOf(args), onReply, isWoken && this.#wait!.consumes);
   }
 
   #poll(): void {
@@ -278,7 +283,7 @@ class Call implements BlockedCall {
     const { code, message } = response.code === Code.OK && result !== undefined ? result : response;
     if (code === Code.UNSPECIFIED || code === Code.OK) {
       this.#failures = 0;
-      if (result?.found === true) this.#attempt();
+      if (result?.found === true) this.#attempt(result.value.length > 0);
       else this.#poll();
     } else if (LASTING.has(code)) {
       this.#fail(message, code === Code.RESOURCE_EXHAUSTED ? 'TRYAGAIN' : 'ERR');

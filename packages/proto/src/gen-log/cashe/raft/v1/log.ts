@@ -136,6 +136,7 @@ export interface MoveSlotsCommand {
   attempt: number;
   portions: number;
   revision: number;
+  libraries?: Uint8Array | undefined;
 }
 
 export interface SetBudgetCommand {
@@ -1408,7 +1409,7 @@ export const EndSplitCommand: MessageFns<EndSplitCommand> = {
 };
 
 function createBaseMoveSlotsCommand(): MoveSlotsCommand {
-  return { step: 0, group: 0, first: 0, end: 0, attempt: 0, portions: 0, revision: 0 };
+  return { step: 0, group: 0, first: 0, end: 0, attempt: 0, portions: 0, revision: 0, libraries: undefined };
 }
 
 export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
@@ -1433,6 +1434,9 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
     }
     if (message.revision !== 0) {
       writer.uint32(56).uint64(message.revision);
+    }
+    if (message.libraries !== undefined) {
+      writer.uint32(66).bytes(message.libraries);
     }
     return writer;
   },
@@ -1504,6 +1508,14 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
             }
 
             message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.libraries = reader.bytes();
             continue;
           }
         }

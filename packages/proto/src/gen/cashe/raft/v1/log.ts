@@ -405,6 +405,11 @@ export interface MoveSlotsCommand {
   portions: number;
   /** For SLOT_STEP_OPEN: the source's revision. The target's revisions continue above it. */
   revision: number;
+  /**
+   * For SLOT_STEP_OPEN: the source's function libraries, if they are newer than the target's. They
+   * are encoded as in the effect that replaces them. Needs format 17.
+   */
+  libraries?: Uint8Array | undefined;
 }
 
 /**
@@ -3204,7 +3209,7 @@ export const EndSplitCommand: MessageFns<EndSplitCommand> = {
 };
 
 function createBaseMoveSlotsCommand(): MoveSlotsCommand {
-  return { step: 0, group: 0, first: 0, end: 0, attempt: 0, portions: 0, revision: 0 };
+  return { step: 0, group: 0, first: 0, end: 0, attempt: 0, portions: 0, revision: 0, libraries: undefined };
 }
 
 export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
@@ -3229,6 +3234,9 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
     }
     if (message.revision !== 0) {
       writer.uint32(56).uint64(message.revision);
+    }
+    if (message.libraries !== undefined) {
+      writer.uint32(66).bytes(message.libraries);
     }
     return writer;
   },
@@ -3302,6 +3310,14 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
             message.revision = longToNumber(reader.uint64());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.libraries = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3323,6 +3339,7 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
       attempt: isSet(object.attempt) ? globalThis.Number(object.attempt) : 0,
       portions: isSet(object.portions) ? globalThis.Number(object.portions) : 0,
       revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
+      libraries: isSet(object.libraries) ? bytesFromBase64(object.libraries) : undefined,
     };
   },
 
@@ -3349,6 +3366,9 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
     if (message.revision !== 0) {
       obj.revision = Math.round(message.revision);
     }
+    if (message.libraries !== undefined) {
+      obj.libraries = base64FromBytes(message.libraries);
+    }
     return obj;
   },
 
@@ -3364,6 +3384,7 @@ export const MoveSlotsCommand: MessageFns<MoveSlotsCommand> = {
     message.attempt = object.attempt ?? 0;
     message.portions = object.portions ?? 0;
     message.revision = object.revision ?? 0;
+    message.libraries = object.libraries ?? undefined;
     return message;
   },
 };

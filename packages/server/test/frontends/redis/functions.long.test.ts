@@ -1,0 +1,53 @@
+// Function libraries on a real node, through restarts and splits.
+import { connect } from '@cashe/client';
+import { slotOfKey } from '@cashe/codec';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
+
+const library = (result: string) =>
+  `#!lua name=lib\nredis.register_function('f', function() return '${result}' end)`;
+let cluster: RedisNodes;
+
+beforeAll(async () => {
+  cluster = await startRedisNodes(1);
+});
+afterAll(() => cluster.stop());
+
+it('a script reads INFO and counts subscribers', async () => {
+  await cluster.connect().call('SUBSCRIBE', 'news');
+  const call = (...args: string[]) =>
+    cluster.connect().call('EVAL', 'return redis.call(unpack(ARGV))', 0, ...args);
+  expect(await call('PUBSUB', 'NUMSUB', 'news')).toEqual(['news', 1]);
+  expect(await call('INFO', 'server')).toMatch(/^# Server\r\nredis_version:7/);
+});
+
+it('every shard has the latest libraries, after a split and after a restart', async () => {
+  const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
+  const results = async () => {
+    const redis = cluster.connect();
+    const replies = [];
+    for (const key of keys) replies.push(await redis.call('FCALL', 'f', 1, key));
+    return [...new Set(replies)];
+  };
+  const redis = cluster.connect();
+  expect(await redis.call('FUNCTION', 'LOAD', library('first'))).toBe('lib');
+  await redis.call('FLUSHALL');
+  const cashe = await connect({ endpoints: [cluster.nodes[0].clientAddress], timeoutMs: 60_000 });
+  try {
+    await cashe.admin.splitGroup({ group: 0, into: 2 });
+    // Every change is complete on all shards when it returns, even while slots are moving.
+    for (let round = 0; (await cashe.admin.listMembers({})).splitting !== undefined; round++) {
+      expect(await results()).toEqual([round === 0 ? 'first' : `${round}`]);
+      await redis.call('FUNCTION', 'LOAD', 'REPLACE', library(`${round + 1}`));
+    }
+    expect(new Set(keys.map((key) => slotOfKey(key) < 512)).size).toBe(2);
+    await cashe.commands.function('LOAD', 'REPLACE', library('last'));
+    expect(await results()).toEqual(['last']);
+  } finally {
+    await cashe.close();
+  }
+  await cluster.restart(cluster.nodes[0]);
+  expect(await results()).toEqual(['last']);
+  expect(await cluster.connect().call('FUNCTION', 'DELETE', 'lib')).toBe('+OK');
+  expect(await results()).toEqual(['-ERR Function not found']);
+}, 120_000);
