@@ -3,6 +3,7 @@
  * bootstrap and Session streams on a simulated disk and network. They may change in any release.
  */
 export type { Founder } from './config/options.js';
+export { type BlockedCall, BlockingCommands } from './frontends/shared/commands/blocking.js';
 export { defaultSessionLimits } from './frontends/shared/limits.js';
 export { localConnector } from './frontends/shared/local-link.js';
 export { type SessionSink, SessionStream } from './frontends/shared/session-stream.js';

@@ -30,6 +30,13 @@ describe('simulated command clients', () => {
     }
   });
 
+  it('run scripts, flush databases and wait for elements', async () => {
+    const counts = await countsOf(4, { splitGapMs: 500, blockingClients: 3, flushes: 0.02 });
+    for (const name of ['scripts', 'scriptsMissed', 'flushes', 'woken'] as const) {
+      expect([name, counts[name] > 0]).toEqual([name, true]);
+    }
+  });
+
   it('get consistent replies while their keys expire and are evicted', async () => {
     const { units, evictions, expiries } = await countsOf(2, { splitGapMs: 0, entriesMax: 12 });
     expect(Math.min(units, evictions, expiries)).toBeGreaterThan(0);

@@ -43,6 +43,8 @@ export function steadyLoad(drawn: Swarm): Swarm {
     unaryCount: 0,
     rogueCount: 0,
     commandClients: 0,
+    blockingClients: 0,
+    flushes: 0,
     contention: 0,
     ttls: 0,
     conditions: 0,

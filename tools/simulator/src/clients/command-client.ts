@@ -1,30 +1,21 @@
 /**
- * A client that runs pipelines of Redis commands and transactions, with and without WATCH. Like a
+ * A client that runs pipelines of Redis commands, scripts, flushes and transactions. Like a
  * Redis connection, it has one request in flight. If the leader executes only the start of a
  * pipeline, the client resends the rest. It shares its SDK core with a key-value client, so that
  * the same sessions carry both Redis commands and plain ops.
  */
-import type { Caller, Core } from '@cashe/client/core';
-import {
-  type Bytes,
-  type CommandUnit,
-  decodeCommandResult,
-  decodeReply,
-  encodeCommandRequest,
-  isArrayReply,
-  opFor,
-  unitOf,
-} from '@cashe/codec';
+import type { Core } from '@cashe/client/core';
+import { type Bytes, type CommandUnit, decodeReply, isArrayReply, unitOf } from '@cashe/codec';
 import type { SeededRandom } from '../environment/random.js';
 import {
-  COMMAND_PREFIX,
   type CommandLedger,
   type Family,
+  tagOf,
   type WatchedRead,
 } from '../reference/command-ledger.js';
-import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
-import { CommandGenerator } from './command-generator.js';
+import { CommandGenerator, sourceOf } from './command-generator.js';
+import { CommandSender, type Sending } from './command-sender.js';
 
 const DATABASES: readonly number[] = [0, 0, 3];
 const PIPELINE_UNITS_MAX = 3;
@@ -35,26 +26,28 @@ const THINK_MS_MIN = 10;
  * retried on the new leader.
  */
 const PATIENT_MS = 1_500;
-const READS = /^(GET|EXISTS|LRANGE|LLEN|HMGET|HLEN|ZRANGE|ZRANK)$/;
+const READS = /^(GET|EXISTS|LRANGE|LLEN|HMGET|HLEN|ZRANGE|ZRANK|EVAL.*_RO)$/;
 
 export class CommandClient {
-  openCalls = 0;
   readonly #world: World;
-  readonly #name: string;
   readonly #core: Core;
   readonly #random: SeededRandom;
   readonly #generator: CommandGenerator;
   readonly #ledger: CommandLedger;
-  #calls = 0;
+  readonly #sender: CommandSender;
   #isStopped = false;
 
   constructor(world: World, name: string, core: Core) {
     this.#world = world;
-    this.#name = name;
+    this.#sender = new CommandSender(world, name);
     this.#core = core;
     this.#random = world.random.fork();
     this.#generator = new CommandGenerator(this.#random, world.swarm, name);
     this.#ledger = world.groups.commands;
+  }
+
+  get openCalls(): number {
+    return this.#sender.openCalls;
   }
 
   start(): void {
@@ -70,20 +63,23 @@ export class CommandClient {
 
   #call(): void {
     const random = this.#random;
-    const tag = `${COMMAND_PREFIX.slice(1)}${random.below(this.#world.swarm.commandTags)}`;
+    const tag = tagOf(random.below(this.#world.swarm.commandTags));
     const family = { database: random.pick(DATABASES), tag };
     if (random.chance(0.15)) {
       this.#watch(family);
       return;
     }
     const length = 1 + random.below(PIPELINE_UNITS_MAX);
-    const units = Array.from({ length }, () => this.#unit(tag));
+    const units = Array.from({ length }, () => this.#unit(family));
     this.#pipeline(family, units, undefined);
   }
 
-  #unit(tag: string): CommandUnit {
+  #unit({ database, tag }: Family): CommandUnit {
     const generator = this.#generator;
+    const flush = generator.flush(database);
+    if (flush !== undefined) return unitOf(flush);
     const isRead = this.#random.chance(0.35);
+    if (this.#random.chance(0.2)) return unitOf(generator.script(tag, isRead));
     if (this.#random.chance(0.7)) {
       return unitOf(isRead ? generator.read(tag) : generator.write(tag));
     }
@@ -97,7 +93,7 @@ export class CommandClient {
     const args = this.#generator.read(family.tag);
     const [key, read] = [args[1] ?? '', unitOf(args)];
     const from = this.#ledger.positionOf(family);
-    this.#send('query', family, [unitOf(['WATCH', key]), read], '', ([first, reply]) => {
+    const sending = this.#sending([], ([first, reply]) => {
       const tokens = first === undefined ? null : decodeReply(first);
       if (reply === undefined || reply.startsWith('-') || !isArrayReply(tokens)) {
         this.start();
@@ -112,9 +108,15 @@ export class CommandClient {
         if (!this.#isStopped) this.#pipeline(family, [unit], watched);
       });
     });
+    this.#sender.query(family, [unitOf(['WATCH', key]), read], sending);
   }
 
-  #pipeline(family: Family, units: readonly CommandUnit[], watched: WatchedRead | undefined): void {
+  #pipeline(
+    family: Family,
+    units: readonly CommandUnit[],
+    watched: WatchedRead | undefined,
+    scripts: readonly Bytes[] = [],
+  ): void {
     if (units.length === 0 || this.#isStopped) {
       this.start();
       return;
@@ -122,66 +124,30 @@ export class CommandClient {
     const firstWrite = units.findIndex(({ commands }) => {
       return commands.some(([name = '']) => !READS.test(name));
     });
-    if (firstWrite !== 0) {
-      const reads = firstWrite < 0 ? units : units.slice(0, firstWrite);
-      let from = this.#ledger.positionOf(family);
-      this.#send('query', family, reads, '', (replies) => {
-        for (const [at, reply] of replies.entries()) {
-          from = this.#ledger.read(family, reads[at] as CommandUnit, reply, from);
-        }
-        this.#pipeline(family, units.slice(replies.length), watched);
-      });
+    const goOn: Sending['onReplies'] = (replies, missing) => {
+      this.#ledger.counts.scriptsMissed += missing.length;
+      this.#pipeline(family, units.slice(replies.length), watched, missing.map(sourceOf));
+    };
+    if (firstWrite === 0) {
+      this.#sender.execute({ family, units, watched }, this.#sending(scripts, goOn));
       return;
     }
-    this.#calls += 1;
-    const id = `${this.#name}#${this.#calls}`;
-    this.#ledger.called(id, { family, units, watched });
-    this.#send('execute', family, [unitOf(['ECHO', id]), ...units], id, (replies) => {
-      this.#pipeline(family, units.slice(Math.max(0, replies.length - 1)), watched);
+    const reads = firstWrite < 0 ? units : units.slice(0, firstWrite);
+    let from = this.#ledger.positionOf(family);
+    const sending = this.#sending(scripts, (replies, missing) => {
+      for (const [at, reply] of replies.entries()) {
+        from = this.#ledger.read(family, reads[at] as CommandUnit, reply, from);
+      }
+      goOn(replies, missing);
     });
+    this.#sender.query(family, reads, sending);
   }
 
   /** After a failure the client gives up the rest of its pipeline. */
-  #send(
-    kind: 'execute' | 'query',
-    { database, tag }: Family,
-    units: readonly CommandUnit[],
-    id: string,
-    onReplies: (replies: readonly Bytes[]) => void,
-  ): void {
-    const { swarm, time } = this.#world;
-    const onResult = (result: Uint8Array): void => {
-      if (kind === 'execute') this.#ledger.returned(id, result);
-      onReplies(decodeCommandResult(result).replies);
-    };
-    const waitMs = this.#random.between(swarm.deadlineMinMs, swarm.deadlineMaxMs);
-    const caller: Caller = {
-      deadlineMs: time.nowMs + waitMs + this.#random.pick([0, PATIENT_MS]),
-      isStale: false,
-      onWritten: (_index, _revision, _found, _isApplied, payload) => {
-        this.#settle(() => onResult(payload?.result ?? new Uint8Array(0)));
-      },
-      onRead: (_index, { value }) => this.#settle(() => onResult(value)),
-      onFailed: (_index, { outcome, message }) => {
-        this.#world.trace(() => `${this.#name} ${kind} ${id} failed: ${message}`);
-        this.#settle(() => {
-          if (kind === 'execute' && outcome === 'notCommitted') this.#ledger.notCommitted(id);
-          this.start();
-        });
-      },
-    };
-    const request = { database, protocol: 2, units, scripts: [], suppliesScripts: false } as const;
-    this.openCalls += 1;
-    this.#core.submit(caller, opFor[kind](`{${tag}}`, encodeCommandRequest(request)), 0);
-  }
-
-  #settle(check: () => void): void {
-    this.openCalls -= 1;
-    try {
-      check();
-    } catch (error) {
-      if (!(error instanceof SimulationFailure)) throw error;
-      this.#world.fail(error);
-    }
+  #sending(scripts: readonly Bytes[], onReplies: Sending['onReplies']): Sending {
+    const { deadlineMinMs, deadlineMaxMs } = this.#world.swarm;
+    const random = this.#random;
+    const waitMs = random.between(deadlineMinMs, deadlineMaxMs) + random.pick([0, PATIENT_MS]);
+    return { core: this.#core, waitMs, scripts, onReplies, onFailed: () => this.start() };
   }
 }

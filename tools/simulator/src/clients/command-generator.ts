@@ -1,10 +1,11 @@
 /**
- * Generates Redis commands on six keys that share a hash tag: a counter, a string, two queues, a
+ * Generates Redis commands on keys that share a hash tag: a counter, a string, three queues, a
  * hash and a sorted set. The collections grow and shrink across the size at which the store
  * switches from a packed encoding to a tree.
  */
-import type { CommandArgs } from '@cashe/codec';
+import type { Bytes, CommandArgs } from '@cashe/codec';
 import type { SeededRandom } from '../environment/random.js';
+import { digestOf } from '../node/sim-scripts.js';
 import type { Swarm } from '../run/swarm.js';
 
 const KEY_NAMES = ['counter', 'text', 'queue', 'taken', 'hash', 'zset'] as const;
@@ -13,6 +14,19 @@ type KeyName = (typeof KEY_NAMES)[number];
 /** The number of distinct fields or members, and the length to which a queue is trimmed. */
 const ELEMENTS_MAX = 48;
 const ELEMENTS_PER_COMMAND_MAX = 8;
+
+const SOURCES: ReadonlyMap<Bytes, Bytes> = new Map(
+  Array.from({ length: 8 }, (_, number) => [digestOf(`script ${number}`), `script ${number}`]),
+);
+
+export function sourceOf(digest: Bytes): Bytes {
+  return SOURCES.get(digest) ?? '';
+}
+
+/** The queue on which clients block. */
+export function jobsKeyOf(tag: string): string {
+  return `{${tag}}jobs`;
+}
 
 export class CommandGenerator {
   readonly #random: SeededRandom;
@@ -55,6 +69,9 @@ export class CommandGenerator {
       return random.chance(0.7) ? ['PEXPIRE', key, ttlMs] : ['PERSIST', key];
     }
     if (random.chance(0.02)) return ['DEL', key];
+    if (this.#swarm.blockingClients > 0 && random.chance(0.05)) {
+      return ['RPUSH', jobsKeyOf(tag), this.#unique()];
+    }
     const grows = random.chance(0.55);
     const count = String(1 + random.below(ELEMENTS_PER_COMMAND_MAX));
     switch (name) {
@@ -88,6 +105,29 @@ export class CommandGenerator {
       return this.#random.chance(0.3) ? this.read(tag) : this.write(tag);
     });
     return [...others, this.write(tag)];
+  }
+
+  /** A script for `SimScripts`, by its source or its digest. */
+  script(tag: string, isRead: boolean): CommandArgs {
+    const [digest, source] = this.#random.pick([...SOURCES]);
+    const commands = isRead ? [this.read(tag), this.read(tag)] : this.transaction(tag);
+    const [name, script] = this.#random.chance(0.8) ? ['EVALSHA', digest] : ['EVAL', source];
+    // The script declares one key, and uses others with the same hash tag.
+    return [
+      isRead ? `${name}_RO` : name,
+      script,
+      '1',
+      keyOf(tag, 'text'),
+      JSON.stringify(commands),
+    ];
+  }
+
+  /** Occasionally returns a flush. In a sharded cluster it covers one shard, as the SDK's parts do. */
+  flush(database: number): CommandArgs | undefined {
+    const { flushes, ranges } = this.#swarm;
+    // `RangeClient` assumes that only it clears database 0.
+    if (!this.#random.chance(flushes) || (ranges && database === 0)) return undefined;
+    return [!ranges && this.#random.chance(0.2) ? 'FLUSHALL' : 'FLUSHDB'];
   }
 
   #some(make: () => readonly string[]): string[] {

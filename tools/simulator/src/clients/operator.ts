@@ -62,7 +62,7 @@ export class Operator {
     }
     // A shard that is over its limits with eviction disabled cannot be rebalanced.
     const isTooFull = groups.all.some(({ group }) => isAboveLimits(nodes, group));
-    if (groups.count > 1 && !isTooFull && !isEven(leader, records)) {
+    if (groups.count > 1 && !isTooFull && !isEven(leader, records, nodes)) {
       return 'replicas are not balanced';
     }
     if (this.#isSplitDue(leader, records)) return 'there are fewer groups than nodes';
@@ -233,17 +233,23 @@ function cordonedError(
 
 /**
  * Whether replicas are balanced across the uncordoned nodes. Every replica weighs 1 until the
- * cluster's first split. From then on, every replica weighs the number of its shard's hash slots. A
- * node's load is the total weight of its replicas. The cluster is unbalanced if node A has a
+ * cluster's first split. From then on, every replica weighs its shard's memory budget, which is the
+ * number of its slots unless it lends or borrows memory. A node's load is the total weight of its replicas. The cluster is unbalanced if node A has a
  * replica of a group that node B lacks, and A's load exceeds B's by more than 9/8 of that replica's
  * weight.
  */
-function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boolean {
+function isEven(
+  { replica }: SimulatedNode,
+  records: readonly NodeRecord[],
+  nodes: readonly SimulatedNode[],
+): boolean {
   if (replica === undefined) return true;
   const placed = replica.store.placement();
-  const { later, slots } = replica.store.groups();
+  const { later } = replica.store.groups();
   const weigh = (group: number): number => {
-    return later.length === 0 ? 1 : Math.max(1, slots.filter((one) => one === group).length);
+    if (later.length === 0) return 1;
+    const slots = currentLeader(nodes, group)?.replicaOf(group)?.store.slots;
+    return Math.max(1, slots?.state.grant?.slots ?? slots?.count ?? 0);
   };
   const takers = records.filter(({ cordoned }) => !cordoned);
   const borne = takers.map(({ nodeUid }) => {

@@ -14,6 +14,12 @@ export const UNARY = 'client/u';
 /** Name of the client that counts, scans and clears key prefixes (see range-client.ts). */
 export const RANGES = 'd0';
 
+/** Name of the client that pipelines its calls during splits. Every policy gives it full access. */
+export const PIPELINING = 'pipelining';
+
+/** The principal of the clients that block. Every policy gives it full access. */
+export const BLOCKING = 'client/popping';
+
 export function principalOf(client: string): string {
   return client.startsWith('u') ? UNARY : `client/${client}`;
 }

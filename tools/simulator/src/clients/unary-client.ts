@@ -19,10 +19,12 @@ const MARGIN = 0.9;
 /** The in-process SDK clients through which nodes execute unary calls, one per node process. */
 export class UnaryFronts {
   readonly #world: World;
+  readonly #principal: string;
   readonly #cores: Map<string, Core> = new Map();
 
-  constructor(world: World) {
+  constructor(world: World, principal: string = UNARY) {
     this.#world = world;
+    this.#principal = principal;
   }
 
   /** Returns undefined while the node is not serving. */
@@ -37,7 +39,7 @@ export class UnaryFronts {
     const scheduler = node.clientScheduler();
     const connector = localConnector({
       calls,
-      origin: { principal: UNARY, address: '' },
+      origin: { principal: this.#principal, address: '' },
       limits: defaultSessionLimits,
       load: node.load,
       scheduler,

@@ -27,6 +27,8 @@ export class Network {
   readonly counts = { sent: 0, lost: 0, duplicated: 0, delayed: 0, clogged: 0, stale: 0 };
   /** Additional loss probability per message class. */
   readonly dropped: Map<MessageClass, number> = new Map();
+  /** The Raft groups whose messages are all lost. */
+  readonly muted: Set<number> = new Set();
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
   readonly #cut = new Set<string>();
@@ -53,11 +55,12 @@ export class Network {
   }
 
   /**
-   * Removes all partitions and per-class message loss, and releases the messages on clogged links.
+   * Removes all partitions and targeted message loss, and releases the messages on clogged links.
    */
   heal(): void {
     this.#cut.clear();
     this.dropped.clear();
+    this.muted.clear();
     for (const direction of [...this.#clogged.keys()]) this.#release(direction);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Checks the SDK's read-your-writes guarantee, which is stronger than linearizability: a `get` sees
- * every earlier `set` of that key by the same client, even if the `set` was not awaited.
+ * Checks the order of one SDK client's calls, which is stronger than linearizability. Its sets of a
+ * key take effect in call order, and a `get` sees every earlier one, even if they were not awaited.
  */
 import type { CallRecord } from '../clients/call-record.js';
 import type { Ledger } from '../reference/ledger.js';
@@ -33,12 +33,22 @@ export class OwnWrites {
     const { kind, value, outcome } = record;
     if (kind === 'set') {
       const isLate = this.#passed.delete(record) && ledger.setOf(value) !== undefined;
-      return isLate ? 'a later get returned before this set took effect' : undefined;
+      if (isLate) return 'a later get returned before this set took effect';
+      return outcome === 'committed' ? this.#overtaken(record, ledger) : undefined;
     }
     const count = this.#before.get(record) ?? 0;
     this.#before.delete(record);
     if (outcome !== 'committed' || !(record.found || isExact)) return undefined;
     return this.#missed(record, count, ledger);
+  }
+
+  #overtaken(record: CallRecord, ledger: Ledger): string | undefined {
+    const sets = this.#sets.get(record.key) ?? [];
+    const order = ledger.setOf(record.value)?.order ?? 0;
+    const later = sets.slice(sets.lastIndexOf(record) + 1).find(({ value }) => {
+      return (ledger.setOf(value)?.order ?? order) < order;
+    });
+    return later && `took effect after the client's later set of ${later.value}`;
   }
 
   #missed(read: CallRecord, count: number, ledger: Ledger): string | undefined {

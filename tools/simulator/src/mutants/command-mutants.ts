@@ -91,4 +91,25 @@ export const commandMutants: readonly Mutant[] = [
     find: 'return this.#stamps.get(key) === stamp;',
     put: 'return this.#stamps.has(key);',
   },
+  {
+    name: 'blocked-not-woken',
+    breaks: 'a push does not wake the clients that wait for its key',
+    test: 'are served in arrival order, one per element, also after several polls',
+    find: 'if (queue !== undefined) this.#changed.add(queue);',
+    put: '',
+  },
+  {
+    name: 'flush-spares-import',
+    breaks: 'an import goes on although a flush has deleted its copies',
+    test: 'in the target restarts the import if it deletes a copy',
+    find: 'if (importer.engine.slotCounts.count(database, isImported) > 0) abortImport(importer);',
+    put: '',
+  },
+  {
+    name: 'flush-unseen-in-round',
+    breaks: 'commands see the keys that an earlier command of their round has flushed',
+    test: 'counts and lists keys across writes and a flush',
+    find: 'this.#flushed |= 1 << database;',
+    put: '',
+  },
 ];

@@ -11,6 +11,7 @@ import type { Mutant } from './mutant.js';
 import { partMutants } from './part-mutants.js';
 import { pauseMutants } from './pause-mutants.js';
 import { readMutants } from './read-mutants.js';
+import { orderMutants } from './order-mutants.js';
 import { regressionMutants } from './regression-mutants.js';
 import { rollbackMutants } from './rollback-mutants.js';
 import { storeMutants } from './store-mutants.js';
@@ -32,6 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...pauseMutants,
   ...watchMutants,
   ...clientMutants,
+  ...orderMutants,
   ...regressionMutants,
   ...edgeMutants.map((mutant) => ({ ...mutant, isSimulated: false })),
 ];

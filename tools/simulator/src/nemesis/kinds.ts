@@ -50,6 +50,7 @@ const momentFaultKinds = [
   'crashSnapshotSender',
   'crashSnapshotReceiver',
   'cutSnapshot',
+  'crashAtHandOff',
 ] as const;
 
 export type NetworkFaultKind = (typeof networkFaultKinds)[number];

@@ -4,6 +4,7 @@
  */
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled } from './context.js';
+import { crashAtHandOff } from './hand-off-fault.js';
 import type { MomentFaultKind } from './kinds.js';
 import type { TrapEvent } from './traps.js';
 
@@ -221,6 +222,7 @@ export const momentFaults: Readonly<Record<MomentFaultKind, Fault>> = {
   crashAfterAck,
   pauseAfterReadAck,
   lateReadAcks,
+  crashAtHandOff,
   crashSnapshotSender: (context) => crashSnapshotEnd(context, 'from'),
   crashSnapshotReceiver: (context) => crashSnapshotEnd(context, 'to'),
   cutSnapshot: (context) => {

@@ -44,6 +44,7 @@ import { SimulationFailure } from '../run/failure.js';
 import { applyMsOf, type Delays } from '../run/swarm-timing.js';
 import type { World } from '../run/world.js';
 import { simAdmissionPorts } from './sim-admission.js';
+import { SimScripts } from './sim-scripts.js';
 import { openSimStorage } from './sim-storage.js';
 import { SimTransport } from './sim-transport.js';
 import type { Replica, SimulatedNode } from './simulated-node.js';
@@ -210,6 +211,7 @@ export class SimNode implements SimulatedNode {
       transport: new SimTransport(this, world, admission.genesis.clusterId, alive),
       configurationCodec,
       calls,
+      commands: { scripts: new SimScripts() },
       access: { tlsOn: true, audit: noAudit },
       random: () => this.random.fraction(),
       fatal: (error) => this.#fatal(error),

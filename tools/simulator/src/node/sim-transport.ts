@@ -84,6 +84,7 @@ export class SimTransport implements Transport {
         }
       };
       this.#notice('sent', { group, message }, target);
+      if (this.#world.network.muted.has(group)) continue;
       const kind = classOf(message);
       this.#world.network.send(this.#node.nodeId, target.nodeId, arrive, lost, kind);
     }

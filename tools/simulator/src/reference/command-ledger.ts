@@ -24,7 +24,11 @@ import { PACKED_BYTES_MAX } from './reference-elements.js';
 import type { EvaluatedOp } from './reference-store.js';
 
 /** Prefix of the keys that the simulated clients use for Redis commands. */
-export const COMMAND_PREFIX = '{of-commands-';
+const COMMAND_PREFIX = '{of-commands-';
+
+export function tagOf(number: number): string {
+  return `${COMMAND_PREFIX.slice(1)}${number}`;
+}
 
 export function isCommandKey(stored: Bytes): boolean {
   return keyOfStored(stored).startsWith(COMMAND_PREFIX);
@@ -45,7 +49,7 @@ export interface WatchedRead {
   readonly changes: number;
 }
 
-interface CommandCall {
+export interface CommandCall {
   readonly family: Family;
   /** The request's commands and transactions, without the leading ECHO that carries its id. */
   readonly units: readonly CommandUnit[];
@@ -63,7 +67,19 @@ const ABORTED: Bytes = encodeReply(NULL_ARRAY, 2);
 
 export class CommandLedger {
   /** How often each kind of event was checked, so that tests can tell what a run covered. */
-  readonly counts = { units: 0, reads: 0, rejected: 0, watched: 0, aborted: 0, trees: 0, moved: 0 };
+  readonly counts = {
+    units: 0,
+    reads: 0,
+    rejected: 0,
+    watched: 0,
+    aborted: 0,
+    trees: 0,
+    moved: 0,
+    scripts: 0,
+    scriptsMissed: 0,
+    flushes: 0,
+    woken: 0,
+  };
   readonly #calls: Map<string, CommandCall> = new Map();
   /** The logged result of each call, or undefined if it was reported as not committed. */
   readonly #results: Map<string, Uint8Array | undefined> = new Map();
@@ -93,6 +109,10 @@ export class CommandLedger {
   /** The index of the current state of these keys in the list of all states that they have had. */
   positionOf(family: Family): number {
     return this.#statesOf(family).length - 1;
+  }
+
+  has(family: Family, key: Bytes): boolean {
+    return this.#statesOf(family).at(-1)?.has(key) === true;
   }
 
   changesOf({ database }: Family, key: Bytes): number {
@@ -154,7 +174,12 @@ export class CommandLedger {
       if (expireAtMs > op.nowMs) model.expiries.set(key, expireAtMs);
       else if (expireAtMs > 0) model.values.delete(key);
     }
-    for (const [at, reply] of replies.entries()) this.#replay(id, call, model, at, reply);
+    for (const [at, reply] of replies.entries()) {
+      const flush = call.units[at]?.commands[0]?.[0];
+      if (flush?.startsWith('FLUSH') !== true) this.#replay(id, call, model, at, reply);
+      else if (reply === '+OK\r\n') this.#flush(flush, call.family, model, op);
+      else if (!REJECTED.test(reply)) fail(`${id}: ${flush} returned ${brief(reply)}`);
+    }
 
     op.applyEffects();
     const after = new Map(model.values);
@@ -176,9 +201,22 @@ export class CommandLedger {
     else {
       if (watched !== undefined) this.#checkUnchanged(id, call.family, model, watched);
       this.counts.units += 1;
+      if (unit.commands[0]?.[0]?.startsWith('EVAL')) this.counts.scripts += 1;
       const expected = replyOf(model, unit);
       if (reply === expected) return;
       fail(`${id}: ${textOf(unit)} returned ${brief(reply)}, expected ${brief(expected)}`);
+    }
+  }
+
+  /** Empties the families that the shard owns. `model` has the state of the request's own family. */
+  #flush(command: Bytes, own: Family, model: RedisModel, op: EvaluatedOp): void {
+    this.counts.flushes += 1;
+    model.values.clear();
+    model.expiries.clear();
+    for (const [name, states] of this.#states) {
+      const [database, tag] = name.split('/');
+      const isCovered = command === 'FLUSHALL' || Number(database) === own.database;
+      if (isCovered && op.owns(`{${tag}}`)) states.push(new Map());
     }
   }
 

@@ -13,6 +13,7 @@ import { SimulationFailure } from '../run/failure.js';
 import { type CommandLedger, isCommandKey } from './command-ledger.js';
 import type { ReferenceAccess } from './reference-access.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
+import type { ReferenceSlots } from './reference-slots.js';
 import {
   type ReferenceCounts,
   type ReferenceGenesis,
@@ -28,6 +29,8 @@ export interface Executed {
   readonly index: number;
   readonly key: string;
   readonly revision: number;
+  /** For a set, the number of sets that took effect before it in any shard. */
+  readonly order?: number;
   /** The key's record before the write. */
   readonly before: ReferenceRecord | undefined;
 }
@@ -156,6 +159,11 @@ export class Ledger {
     return this.#reference.slots.room > 0;
   }
 
+  /** The slots that the group is importing, if any. */
+  get taking(): ReferenceSlots['taking'] {
+    return this.#reference.slots.taking;
+  }
+
   get settingsRevision(): number {
     return this.#reference.settingsRevision;
   }
@@ -253,7 +261,7 @@ export class Ledger {
         break;
       case 'clear':
         this.#checkCleared(key, before);
-        this.#removedByOther(key);
+        if (!key.startsWith(TRANSACTION_PREFIX)) this.#removedByOther(key);
         break;
       case 'expire':
       case 'evict':
@@ -295,7 +303,7 @@ export class Ledger {
     const other = this.#sets.get(value);
     if (other !== undefined) fail(`${value} was set at ${other.index} and ${this.index}`);
     if (!this.#reference.slots.has(key)) fail(`${key} is set in the wrong group, ${this.group}`);
-    this.#sets.set(value, { index: this.index, key, revision, before });
+    this.#sets.set(value, { index: this.index, key, revision, before, order: this.#sets.size });
     this.#checkAllowed(key, value);
   }
 }

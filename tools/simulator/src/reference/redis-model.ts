@@ -4,6 +4,7 @@
  * key is never used with two types.
  */
 import { type CommandArgs, errorReply, NULL_ARRAY, OK_REPLY, type Reply } from '@cashe/codec';
+import { commandsOfScript } from '../node/sim-scripts.js';
 
 /** An immutable value: a string, a list, or a map of hash fields or sorted set scores. */
 export type ModelValue = string | readonly string[] | ReadonlyMap<string, string>;
@@ -22,11 +23,14 @@ export class RedisModel {
   }
 
   run([name = '', key = '', ...args]: CommandArgs): Reply {
+    if (name.startsWith('EVAL')) {
+      return commandsOfScript(args.slice(1 + Number(args[0]))).map((command) => this.run(command));
+    }
     const reply = this.#anyType(name, key, args);
     if (reply !== undefined) return reply;
     if (name.startsWith('H')) return this.#hash(name, key, args);
     if (name.startsWith('Z')) return this.#sortedSet(name, key, args);
-    return /^[LR]/.test(name) ? this.#list(name, key, args) : this.#string(name, key, args);
+    return /^[BLR]/.test(name) ? this.#list(name, key, args) : this.#string(name, key, args);
   }
 
   #anyType(name: string, key: string, [first = '']: CommandArgs): Reply | undefined {
@@ -90,6 +94,9 @@ export class RedisModel {
       case 'LPOP':
         this.#store(key, list.slice(Number(first)));
         return list.length === 0 ? NULL_ARRAY : list.slice(0, Number(first));
+      case 'BLPOP':
+        this.#store(key, list.slice(1));
+        return list[0] === undefined ? NULL_ARRAY : [key, list[0]];
       case 'RPOPLPUSH':
         this.#store(first, [...list.slice(-1), ...listAt(first)]);
         this.#store(key, list.slice(0, -1));

@@ -6,6 +6,7 @@ import {
   type ChangeKind,
   Code,
   type Count,
+  databaseOfStored,
   decodeStep,
   type Op,
   opFor,
@@ -96,6 +97,8 @@ export class ReferenceCache {
    * but use memory until they are reclaimed.
    */
   readonly #invalid: Map<string, number> = new Map();
+  /** The keys that a flush has deleted. They use memory until they are reclaimed. */
+  readonly #flushed: Set<string> = new Set();
   /** Number of records per tag. */
   readonly #tagged: Map<string, number> = new Map();
   #tagBytes = 0;
@@ -234,9 +237,9 @@ export class ReferenceCache {
     }
   }
 
-  /** Removes all expired and invalidated keys under a single revision. */
+  /** Removes all expired, invalidated and flushed keys under a single revision. */
   expire(): void {
-    const gone = [...this.#due(), ...this.#invalidated()];
+    const gone = [...this.#due(), ...this.#invalidated(), ...this.#flushed];
     if (gone.length > 0) this.revision += 1;
     for (const key of new Set(gone)) this.#letGo(key);
     this.#invalid.clear();
@@ -271,7 +274,20 @@ export class ReferenceCache {
 
   recordOf(key: string): ReferenceRecord | undefined {
     const record = this.#records.get(key);
-    return record === undefined || this.#isInvalid(record) ? undefined : record;
+    return record === undefined || this.#isInvalid(record) || this.#flushed.has(key)
+      ? undefined
+      : record;
+  }
+
+  /** The database's keys that are not flushed. */
+  keysOf(database: number): string[] {
+    return [...this.#records.keys()].filter(
+      (key) => databaseOfStored(key) === database && !this.#flushed.has(key),
+    );
+  }
+
+  flush(database: number): void {
+    for (const key of this.keysOf(database)) this.#flushed.add(key);
   }
 
   /**
@@ -541,8 +557,12 @@ export class ReferenceCache {
     return tags.some((tag) => (this.#invalid.get(tag) ?? 0) > revision);
   }
 
-  /** Reclaims the memory of an expired or invalidated key. */
+  /** Reclaims the memory of an expired, invalidated or flushed key. */
   #letGo(key: string): void {
+    if (this.#flushed.delete(key)) {
+      this.#remove('clear', key);
+      return;
+    }
     const record = this.#records.get(key);
     this.expiries += 1;
     this.#remove(record !== undefined && this.#isInvalid(record) ? 'invalidate' : 'expire', key);
@@ -592,6 +612,10 @@ export class ReferenceCache {
     const coldest = this.#coldestEvictable();
     if (gone !== undefined) this.#letGo(gone);
     if (gone !== undefined || coldest === undefined) return;
+    if (this.#flushed.has(coldest)) {
+      this.#letGo(coldest);
+      return;
+    }
     this.evictions += 1;
     this.#remove('evict', coldest);
   }

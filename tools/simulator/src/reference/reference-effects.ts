@@ -17,10 +17,15 @@ interface PlainEffect {
 }
 
 /** Applies the effects of one command or transaction under one revision, and evicts nothing. */
-export function applyEffects(cache: ReferenceCache, decoded: readonly DecodedEffect[]): void {
+export function applyEffects(
+  cache: ReferenceCache,
+  decoded: readonly DecodedEffect[],
+  beforeFlush: (database: number) => void,
+): void {
   const effects = decoded.map(plainOf);
   cache.withoutEviction(() => {
     for (let effect = effects.shift(); effect !== undefined; effect = effects.shift()) {
+      if (effect.kind === EffectKind.FLUSH) beforeFlush(effect.first);
       apply(cache, effect, effects);
     }
   });
@@ -79,6 +84,8 @@ function apply(cache: ReferenceCache, effect: PlainEffect, later: PlainEffect[])
       break;
     }
     case EffectKind.FLUSH:
+      cache.flush(first);
+      break;
     case EffectKind.TAG:
       fail(`no simulated client causes an effect of kind ${kind}`);
   }

@@ -30,6 +30,8 @@ interface Move {
  * transit after the source has released their slots and before the target serves them.
  */
 export class SlotsBetween {
+  /** Whether the source was flushed since it last released slots, which deletes their keys too. */
+  wasFlushed = false;
   readonly #owners: Map<number, number> = new Map();
   readonly #given: Map<string, Records> = new Map();
 
@@ -41,6 +43,7 @@ export class SlotsBetween {
 
   give(from: number, { attempt, first, end, group }: Move, records: Records): void {
     for (let slot = first; slot < end; slot += 1) this.#owners.delete(slot);
+    this.wasFlushed = false;
     this.#given.set(`${from}>${group}/${attempt}`, records);
   }
 
@@ -80,6 +83,15 @@ export class ReferenceSlots {
 
   takes(key: string): boolean {
     return this.#taking !== undefined && isIn(this.#taking, key);
+  }
+
+  /** The slots that the group is importing, if any. */
+  get taking(): Pick<Move, 'first' | 'end'> | undefined {
+    return this.#taking;
+  }
+
+  flushed(): void {
+    if (this.#giving !== undefined) this.#between.wasFlushed = true;
   }
 
   get mayDrop(): boolean {

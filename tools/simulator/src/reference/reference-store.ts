@@ -82,6 +82,7 @@ export interface EvaluatedOp {
   readonly defaultTtlMs: number;
   /** Also returns a record that has expired but is not removed yet. */
   recordOf(key: string): ReferenceRecord | undefined;
+  owns(key: string): boolean;
   applyEffects(): void;
 }
 
@@ -193,8 +194,10 @@ export class ReferenceStore {
           nowMs,
           defaultTtlMs: this.#settings.defaultTtlMs,
           recordOf: (key) => cache.recordOf(key),
+          owns: (key) => this.slots.has(key),
           applyEffects: () => {
-            for (const effects of changes) applyEffects(cache, effects);
+            for (const effects of changes)
+              applyEffects(cache, effects, (database) => this.#beforeFlush(database));
           },
         });
         return { index: place, code, message: '', revision: 0, result };
@@ -208,6 +211,12 @@ export class ReferenceStore {
     return envelopes.map((envelope, at) => {
       return evaluated[at] ?? this.#sessions.admit(envelope, nowMs) ?? busy;
     });
+  }
+
+  /** A flush aborts an import whose copies it deletes. */
+  #beforeFlush(database: number): void {
+    this.slots.flushed();
+    if (this.#cache.keysOf(database).some((key) => this.slots.takes(key))) this.slots.dropImport();
   }
 
   #execute(command: EntryCommand | undefined, index: number): Code | undefined {
@@ -288,6 +297,7 @@ export class ReferenceStore {
   #moveSlots(command: MoveSlots, index: number): Code {
     const cache = this.#cache;
     const lost = this.slots.lost(command, cache.records);
+    const { wasFlushed } = this.#genesis.between;
     const code = this.slots.apply(command, index, cache.records);
     if (code !== Code.OK) return code;
     if (command.step === 'open') {
@@ -297,7 +307,7 @@ export class ReferenceStore {
     // To clients, keys lost in the migration look like evictions that happen now.
     const { revision } = cache;
     for (const key of lost) {
-      if (cache.evictions + cache.expiries === 0) {
+      if (cache.evictions + cache.expiries === 0 && !wasFlushed) {
         throw new SimulationFailure('safety', `${key} was lost in a migration without a reason`);
       }
       this.#listener.onEffect({ kind: 'evict', key, revision, record: undefined });

@@ -1,10 +1,12 @@
 /** Creates, starts and stops all clients of a run, and probes every node after the faults. */
 import { groupOfKey } from '@cashe/codec';
+import { BlockingClient } from '../clients/blocking-client.js';
 import type { CallRecord, CallSpec } from '../clients/call-record.js';
 import { type RunClient, SimClient } from '../clients/client.js';
 import { CommandClient } from '../clients/command-client.js';
 import { Counter } from '../clients/counter.js';
-import { RANGES } from '../clients/principals.js';
+import { PipeliningClient } from '../clients/pipelining-client.js';
+import { PIPELINING, RANGES } from '../clients/principals.js';
 import { RangeClient } from '../clients/range-client.js';
 import { RogueClient } from '../clients/rogue-client.js';
 import { Transactor } from '../clients/transactor.js';
@@ -21,6 +23,7 @@ const plain = { ttlMs: 0, keepTtl: false, isStale: false } as const;
 const FULL = 'RESOURCE_EXHAUSTED';
 
 export class RunClients {
+  readonly blocking: readonly BlockingClient[];
   readonly #world: World;
   readonly #clients: readonly RunClient[];
   readonly #probes: SimClient[] = [];
@@ -36,6 +39,7 @@ export class RunClients {
     const random = world.random.fork();
     this.#clients = namesOf(world).map((name, index) => {
       if (name === RANGES) return new RangeClient(world, name, endpoints);
+      if (name === PIPELINING) return new PipeliningClient(world, name, endpoints);
       if (index < clientCount) return new SimClient(world, name, endpoints, endpoints.length);
       if (index >= clientCount + unaryCount) return new RogueClient(world, name);
       return new UnaryClient(world, name, fronts, () => random.pick(world.nodes));
@@ -47,10 +51,13 @@ export class RunClients {
       return [new Transactor(world, `t${index}`, client), new Counter(world, index, client)];
     });
     this.#transactors = transactors.flat();
-    const sdks = this.#clients.filter((client) => client instanceof SimClient);
+    const sdks = this.#clients.slice(0, clientCount);
     const length = sdks.length === 0 ? 0 : world.swarm.commandClients;
     this.#commandClients = Array.from({ length }, (_, index) => {
       return new CommandClient(world, `e${index}`, (sdks[index % sdks.length] as SimClient).core);
+    });
+    this.blocking = Array.from({ length: world.swarm.blockingClients }, (_, index) => {
+      return new BlockingClient(world, `b${index}`);
     });
   }
 
@@ -67,13 +74,13 @@ export class RunClients {
     for (const client of this.#clients) client.startWorkload();
     for (const watcher of this.#watchers) watcher.start();
     for (const transactor of this.#transactors) transactor.start();
-    for (const client of this.#commandClients) client.start();
+    for (const client of [...this.#commandClients, ...this.blocking]) client.start();
   }
 
   stop(): void {
     for (const client of this.#clients) client.stopWorkload();
     for (const transactor of this.#transactors) transactor.stop();
-    for (const client of this.#commandClients) client.stop();
+    for (const client of [...this.#commandClients, ...this.blocking]) client.stop();
   }
 
   /** Returns a function that reports whether all watchers have reached the current revisions. */
@@ -160,5 +167,6 @@ export function namesOf({ swarm }: Pick<World, 'swarm'>): readonly string[] {
     ...names('u', swarm.unaryCount),
     ...names('r', swarm.rogueCount),
     ...(swarm.ranges ? [RANGES] : []),
+    ...(swarm.splitGapMs > 0 ? [PIPELINING] : []),
   ];
 }

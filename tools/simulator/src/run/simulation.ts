@@ -7,6 +7,7 @@ import type { Founder } from '@cashe/server/simulation';
 import { checkExactlyOnce } from '../checker/exactly-once.js';
 import { History } from '../checker/history.js';
 import { checkLinearizability, linearizabilityLimits } from '../checker/linearizability.js';
+import type { BlockingClient } from '../clients/blocking-client.js';
 import { type CallRecord, describe } from '../clients/call-record.js';
 import { Operator } from '../clients/operator.js';
 import { Network } from '../environment/network.js';
@@ -66,6 +67,13 @@ const TRANSFERS_WITHIN_MS = 5_000;
  * node.
  */
 const WATCHERS_WITHIN_MS = 20_000;
+/** Time limit for a client that blocked during the faults. It exceeds the deadline of a lost poll. */
+const UNBLOCKED_WITHIN_MS = 10_000;
+/** Time limit for waking a client in a healthy cluster. It is shorter than one poll. */
+const WOKEN_WITHIN_MS = 3_000;
+const BLOCK_MS = 100;
+/** How often to evaluate a condition that inspects the whole cluster. */
+const POLL_MS = 10;
 /** Time limit for all pending calls to settle. Every call times out or is cancelled before that. */
 const SETTLE_WITHIN_MS = 15_000;
 /**
@@ -73,8 +81,9 @@ const SETTLE_WITHIN_MS = 15_000;
  * inconclusive, since its calls were also checked against the log.
  */
 const SEARCH_LIMITS = { ...linearizabilityLimits, configsMax: 20_000 };
-/** Events between checks of all replicas. `STORE_CHECK_EVENTS` is the same for full store scans. */
-const CHECK_EVENTS = 64;
+/** Events between checks of all replicas, for each node and group. */
+const CHECK_EVENTS = 24;
+/** Events between full scans of all stores. */
 const STORE_CHECK_EVENTS = 20_000;
 
 export type Tracer = (atMs: number, line: string) => void;
@@ -105,6 +114,7 @@ export class Simulation implements World {
   readonly groups: Groups;
   #clients: RunClients | undefined;
   #undecided = 0;
+  #nextCheck = 0;
   readonly #tracer: Tracer | undefined;
   #failure: SimulationFailure | undefined;
   #stepped: SimulatedNode | undefined;
@@ -165,7 +175,7 @@ export class Simulation implements World {
     clients.stop();
     const leaderMs =
       LEADER_WITHIN_MS + (this.groups.meta.canon.hasLeaders ? 0 : BOOTSTRAP_REQUEST_MS);
-    await this.until(() => this.#hasLeaders(), leaderMs, 'a leader');
+    await this.#poll(() => this.#hasLeaders(), leaderMs, 'a leader');
     await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'responses to all calls');
     await this.#untilInOrder(operator);
     const haveEnded = (): boolean => !this.#transfers.isInFlight();
@@ -175,6 +185,7 @@ export class Simulation implements World {
     };
     const what = 'the acknowledgements of all voters';
     await this.#whileCloser(haveWritten, CONVERGENCE_WITHIN_MS, () => what);
+    await this.#wakeBlocked(clients.blocking);
     await checkLeaderStability(this, (ms) => this.pass(ms));
     await this.#probe(clients);
     await this.until(clients.watchersCaughtUp(), WATCHERS_WITHIN_MS, 'watchers catching up');
@@ -208,13 +219,37 @@ export class Simulation implements World {
     };
     while (!done()) {
       const enough = missing() - CAUGHT_UP_ENTRIES_MIN;
-      await this.until(() => done() || missing() < enough, withinMs, what);
+      await this.#poll(() => done() || missing() < enough, withinMs, what);
     }
+  }
+
+  /** Checks that a push wakes the clients that are still blocked, and then ones that block now. */
+  async #wakeBlocked(clients: readonly BlockingClient[]): Promise<void> {
+    if (clients.length === 0) return;
+    const areServed = (): boolean => clients.every(({ isServed }) => isServed);
+    for (const client of clients) client.push();
+    await this.until(areServed, UNBLOCKED_WITHIN_MS, 'elements for the blocked clients');
+    for (const client of clients) client.blockAlone();
+    await this.pass(BLOCK_MS);
+    for (const client of clients) client.push();
+    await this.until(areServed, WOKEN_WITHIN_MS, 'the wake-up of blocked clients');
+    for (const client of clients) client.leave();
+  }
+
+  /** Like `until`, for a condition that is too costly to evaluate after every event. */
+  #poll(done: () => boolean, withinMs: number, what: string | (() => string)): Promise<void> {
+    let nextMs = 0;
+    const isDone = (): boolean => {
+      if (this.time.nowMs < nextMs) return false;
+      nextMs = this.time.nowMs + POLL_MS;
+      return done();
+    };
+    return this.until(isDone, withinMs, what);
   }
 
   /** Final checks: all replicas must converge and the whole client history must be valid. */
   async verify(records: readonly CallRecord[]): Promise<void> {
-    await this.until(() => this.#hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
+    await this.#poll(() => this.#hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
     this.groups.checkReplicas(this.nodes);
     this.groups.checkStores(this.nodes);
     this.groups.checkDeleted();
@@ -293,7 +328,10 @@ export class Simulation implements World {
       }
       if (this.#stepped !== undefined) this.groups.stepped(this.#stepped);
       this.#stepped = undefined;
-      if (this.time.events % CHECK_EVENTS === 0) this.groups.checkReplicas(this.nodes);
+      if (this.time.events >= this.#nextCheck) {
+        this.#nextCheck = this.time.events + CHECK_EVENTS * this.nodes.length * this.groups.count;
+        this.groups.checkReplicas(this.nodes);
+      }
       if (this.time.events % STORE_CHECK_EVENTS === 0) this.groups.checkStores(this.nodes);
       if (this.#failure !== undefined) throw this.#failure;
     }

@@ -90,6 +90,10 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly transactorCount: number;
   /** Number of clients that run Redis commands. */
   readonly commandClients: number;
+  /** Number of clients that wait in blocking commands. */
+  readonly blockingClients: number;
+  /** Fraction of the Redis commands that are flushes. */
+  readonly flushes: number;
   /** Number of hash tags over which the keys of Redis commands are spread. */
   readonly commandTags: number;
   /** Size of the elements that Redis commands put into collections. */
@@ -151,6 +155,8 @@ export function swarmOf(random: SeededRandom): Swarm {
     ttlAfterRestart: 'reset' as const,
     locks: 0,
     commandClients: 0,
+    blockingClients: 0,
+    flushes: 0,
     commandTags: 1,
     elementBytes: 0,
   };
@@ -172,6 +178,8 @@ function withCommands(random: SeededRandom, swarm: Swarm): Swarm {
     commandClients: random.pick([1, 3, 6]),
     commandTags: random.pick([1, 2, 4]),
     elementBytes: random.pick([0, 60, 150]),
+    blockingClients: random.pick([0, 1, 3]),
+    flushes: random.pick([0, 0.002, 0.02]),
     // Usually leave room for a few large collections, even if the limit is small.
     bytesMax: swarm.bytesMax + random.pick([0, 16_384, 65_536]),
     blockBytesMax: factor * swarm.blockBytesMax,
@@ -190,7 +198,9 @@ function withSplits(random: SeededRandom, swarm: Swarm): Swarm {
   // Runs with splits have no `RogueClient` or `RangeClient`, because those assume a fixed mapping
   // of keys to shards.
   const none = hasSplits ? { rogueCount: 0, ranges: false } : {};
-  return { ...swarm, ...none, hostConfig: { ...swarm.hostConfig, splitAfterMs } };
+  const aborts: readonly FaultKind[] = hasSplits && random.chance(0.4) ? ['crashAtHandOff'] : [];
+  const faults = [...swarm.faults, ...aborts];
+  return { ...swarm, ...none, faults, hostConfig: { ...swarm.hostConfig, splitAfterMs } };
 }
 
 /** Occasionally uses more shards than a cluster of that size would create by itself. */

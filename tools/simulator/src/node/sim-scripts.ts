@@ -1,0 +1,48 @@
+/**
+ * A deterministic stand-in for the Lua interpreter. Every script does the same: it calls the
+ * commands that its first argument lists as JSON, and returns their replies. As in production, each
+ * process has its own script cache, so a new leader may lack a script.
+ */
+import { createHash } from 'node:crypto';
+import { type Bytes, type CommandArgs, errorTextOf, type Reply } from '@cashe/codec';
+import type { CommandPorts } from '@cashe/host';
+
+type ScriptEngine = NonNullable<CommandPorts['scripts']>;
+
+export function digestOf(source: Bytes): Bytes {
+  return createHash('sha1').update(source, 'latin1').digest('hex');
+}
+
+/** The commands that an EVAL or one of its variants calls, given its arguments after the keys. */
+export function commandsOfScript([program = '[]']: readonly Bytes[]): readonly CommandArgs[] {
+  return JSON.parse(program) as CommandArgs[];
+}
+
+export class SimScripts implements ScriptEngine {
+  readonly #digests: Set<Bytes> = new Set();
+
+  load(source: Bytes): Bytes {
+    const digest = digestOf(source);
+    this.#digests.add(digest);
+    return digest;
+  }
+
+  has(digest: Bytes): boolean {
+    return this.#digests.has(digest);
+  }
+
+  flush(): void {
+    this.#digests.clear();
+  }
+
+  run(...[{ args, isReadOnly }, context]: Parameters<ScriptEngine['run']>): Reply {
+    const replies: Reply[] = [];
+    for (const command of commandsOfScript(args)) {
+      const reply = context.call(command, { protocol: 2, isReadOnly });
+      // A policy covers all keys of a script alike, so nothing has been written at this point.
+      if (errorTextOf(reply)?.startsWith('NOPERM')) return reply;
+      replies.push(reply);
+    }
+    return replies;
+  }
+}
