@@ -95,8 +95,8 @@ export const commandMutants: readonly Mutant[] = [
     name: 'blocked-not-woken',
     breaks: 'a push does not wake the clients that wait for its key',
     test: 'are served in arrival order, one per element, also after several polls',
-    find: 'if (queue !== undefined) this.#changed.add(queue);',
-    put: '',
+    find: 'for (const queue of queues.values()) this.#changed.add(queue);',
+    put: 'return;',
   },
   {
     name: 'flush-spares-import',
