@@ -35,6 +35,14 @@ export class SimScripts implements ScriptEngine {
     this.#digests.clear();
   }
 
+  loadLibrary(): never {
+    throw new Error('the simulated clients load no functions');
+  }
+
+  callFunction(): never {
+    throw new Error('the simulated clients call no functions');
+  }
+
   run(...[{ args, isReadOnly }, context]: Parameters<ScriptEngine['run']>): Reply {
     const replies: Reply[] = [];
     for (const command of commandsOfScript(args)) {
