@@ -19,13 +19,17 @@ export {
 } from './codecs/codecs.js';
 export { richJsonCodec } from './codecs/rich-json.js';
 export type { StandardIssue, StandardResult, StandardSchema } from './codecs/standard-schema.js';
-export type { CommandArgument } from './commands/gen/methods.js';
+export type { CommandArgument, QueuedCommand } from './commands/typed/types.js';
 export type {
   CommandOptions,
   CommandReply,
   Commands,
   CommandTransactionOptions,
+  ConsumedEntry,
+  ConsumeOptions,
+  ScanIteratorOptions,
   Script,
+  TransactionCommands,
 } from './commands/types.js';
 export { connect } from './connect.js';
 export {

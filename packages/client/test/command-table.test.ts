@@ -7,7 +7,10 @@ function sampleOf({ name, syntax }) {
     .replace('numkeys [key ...]', 'numkeys key other')
     .replace('key [key ...]', 'key other')
     .replace('id [id ...]', '0 0')
-    .replace(/\[[^\]]*\]+| \| \w+/g, '')
+    .replace('[BLOCK milliseconds]', 'BLOCK 1')
+    .replaceAll('[~]', '')
+    .replace(/<([^|]*)[^>]*>/g, '$1')
+    .replace(/\[\[.*|\[[^\]]*\]+|\|.*/g, '')
     .replace('numkeys', '2');
   return [name.toUpperCase(), ...words.split(' ').filter(Boolean)];
 }
@@ -20,8 +23,9 @@ describe("the SDK's command table (run `npm run docs` to regenerate it)", () => 
   it('agrees with the server on access, keys, fan-out and blocking', () => {
     for (const command of commands) {
       const args = sampleOf(command);
-      const { isWrite, fansOut, isGlobal, timeoutAt, ...info } = infoOf(args);
-      expect([args, isWrite, fansOut, isGlobal, timeoutAt !== 0, info.keysOf(args)]).toEqual([
+      const { isWrite, fansOut, isGlobal, ...info } = infoOf(args);
+      const blocks = info.timeoutMsOf(args) !== undefined;
+      expect([args, isWrite, fansOut, isGlobal, blocks, info.keysOf(args)]).toEqual([
         args,
         command.access === 'write',
         command.fansOut === true,

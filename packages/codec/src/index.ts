@@ -133,6 +133,7 @@ export {
   statusReply,
   type TypedReply,
 } from './commands/reply.js';
+export type { ReplyType, ReplyVariants } from './commands/reply-type.js';
 export {
   type CommandArgs,
   type CommandRequest,

@@ -12,6 +12,7 @@ import type {
   Reply,
   ValueType,
 } from '@cashe/codec';
+import type { ReplyName } from './reply-types.js';
 import type { ScriptEngine } from './scripts/script-engine.js';
 
 export interface Command {
@@ -20,7 +21,10 @@ export interface Command {
   readonly group: CommandGroup;
   /** One sentence for the docs and the SDK. */
   readonly summary: string;
-  /** The arguments, as in `key value [NX | XX]`. */
+  /**
+   * The arguments, as in `key [NX | XX] <LEFT | RIGHT> member [member ...]`, with `|` between
+   * subcommands. The SDK's parameters and options are derived from it.
+   */
   readonly syntax: string;
   /** The length of `args`, including the name. -n means at least n. */
   readonly arity: number;
@@ -33,7 +37,12 @@ export interface Command {
   readonly access: 'read' | 'write';
   readonly keys: KeySpec;
   /** The type of a successful reply in RESP3, from which the SDK's return type is derived. */
-  readonly reply: ReplyType;
+  readonly reply: ReplyName;
+  /**
+   * Other replies, by the SDK's name of the option that causes them or by subcommand. The first
+   * that matches applies.
+   */
+  readonly replyWith?: Readonly<Record<string, ReplyName>>;
   /**
    * Returns true if the write reveals nothing of the keys' values, and so needs no read permission.
    */
@@ -63,11 +72,6 @@ type CommandGroup =
   | ('string' | 'bitmap' | 'generic' | 'hash' | 'set' | 'sorted-set' | 'list' | 'stream')
   | ('hyperloglog' | 'geo')
   | ('scripting' | 'pubsub' | 'transactions' | 'connection' | 'server');
-
-/** `string` is a bulk string, `strings` an array of them, and `?` allows null. */
-type ReplyType =
-  | ('status' | 'integer' | 'integer?' | 'string' | 'string?' | 'double' | 'double?')
-  | ('strings' | 'strings?[]' | 'integers' | 'doubles?[]' | 'map' | 'scan' | 'any');
 
 /** The positions of the keys in `args`. A negative `last` counts from the end, where -1 is last. */
 export interface KeySpec {

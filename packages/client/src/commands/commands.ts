@@ -6,6 +6,7 @@ import {
   type CommandUnit,
   DATABASE_COUNT,
   errorTextOf,
+  isArrayReply,
   type Reply,
   unitOf,
 } from '@cashe/codec';
@@ -16,8 +17,16 @@ import { checkedOptions, invalid, optionTables } from '../options/known-options.
 import { RetryDelays, type Time } from '../platform/time.js';
 import { commandNames, infoOf } from './command-info.js';
 import { argsOf, argumentOf, type Value, valueOfReply } from './conversions.js';
+import { consume, scanAll } from './iterators.js';
 import { failureOfReply, partsOfError } from './reply-errors.js';
-import type { CommandOptions, Commands, CommandTransactionOptions } from './types.js';
+import { callsOf, MethodCall, type ReplyConverter } from './typed/method-call.js';
+import type { Text } from './typed/types.js';
+import type {
+  CommandOptions,
+  Commands,
+  CommandTransactionOptions,
+  ConsumeOptions,
+} from './types.js';
 import { type CommandPorts, type UnitOptions, UnitRunner } from './unit-runner.js';
 
 const commandOptions: OptionTable = {
@@ -52,6 +61,9 @@ export function createCommands<F extends ValueFormat>(ports: CommandPorts, as: F
     Commands<F>;
 }
 
+/** The methods that a transaction's callback gets. Each returns its command instead of running it. */
+const queue: Record<string, (...given: unknown[]) => MethodCall> = {};
+
 class CommandClient {
   readonly #runner: UnitRunner;
   readonly #time: Time;
@@ -60,10 +72,11 @@ class CommandClient {
   static {
     for (const name of commandNames()) {
       if (name in CommandClient.prototype) continue;
-      const value = function (this: CommandClient, ...args: unknown[]): Promise<Value> {
-        // An optional parameter may be passed as undefined.
-        while (args.length > 0 && args.at(-1) === undefined) args.pop();
-        return this.execute([name, ...args]);
+      const callOf = callsOf(name);
+      queue[name] = (...given) => callOf(given);
+      const value = async function (this: CommandClient, ...given: unknown[]): Promise<Value> {
+        const { args, convert, options } = callOf(given);
+        return this.#call(unitOf(args), this.#settings(options), convert);
       };
       const property = { value, writable: true, configurable: true };
       Object.defineProperty(CommandClient.prototype, name, property);
@@ -86,10 +99,14 @@ class CommandClient {
 
   async transaction(commands: unknown, options?: CommandTransactionOptions): Promise<Value> {
     const settings = this.#settings(options, transactionOptions);
-    if (!Array.isArray(commands)) throw invalid('a transaction must be an array of commands');
+    const calls = queuedBy(commands);
     const watches = (settings.watched ?? []).map((token) => binaryOf(token));
-    const unit = { commands: Array.from(commands, argsOf), isTransaction: true, watches };
-    const replies = await this.#call(unit, settings);
+    const unit = { commands: calls.map(({ args }) => args), isTransaction: true, watches };
+    const replies = await this.#call(unit, settings, (reply, as, outcome) =>
+      isArrayReply(reply)
+        ? reply.map((one, at) => calls[at]!.convert(one, as, outcome))
+        : valueOfReply(reply, as, outcome),
+    );
     if (!Array.isArray(replies)) return replies;
     const errors = replies.map((reply) => (reply instanceof CasheError ? reply : undefined));
     const at = errors.findIndex(Boolean);
@@ -103,6 +120,38 @@ class CommandClient {
 
   watch(...keys: unknown[]): Promise<Value> {
     return this.execute(['watch', ...keys], { as: 'bytes' });
+  }
+
+  scanIterator(this: Commands, options: object = {}) {
+    return scanAll(async (cursor) => {
+      const page = await this.scan(cursor, options);
+      return [page.cursor, page.keys];
+    });
+  }
+
+  hscanIterator(this: Commands, key: Text, options: object = {}) {
+    return scanAll(async (cursor) => {
+      const page = await this.hscan(key, cursor, options);
+      return [page.cursor, page.entries];
+    });
+  }
+
+  sscanIterator(this: Commands, key: Text, options: object = {}) {
+    return scanAll(async (cursor) => {
+      const page = await this.sscan(key, cursor, options);
+      return [page.cursor, page.members];
+    });
+  }
+
+  zscanIterator(this: Commands, key: Text, options: object = {}) {
+    return scanAll(async (cursor) => {
+      const page = await this.zscan(key, cursor, options);
+      return [page.cursor, page.members];
+    });
+  }
+
+  consume(this: Commands, key: Text, options: ConsumeOptions) {
+    return consume(this, key, { ...options });
   }
 
   defineScript(text: unknown, { readOnly = false } = {}) {
@@ -134,8 +183,8 @@ class CommandClient {
     return { ...this.#defaults, ...Object.fromEntries(known) };
   }
 
-  async #call(unit: CommandUnit, settings: Settings): Promise<Value> {
-    return this.#valueOf(await this.#run(unit, settings), unit, settings);
+  async #call(unit: CommandUnit, settings: Settings, convert?: ReplyConverter): Promise<Value> {
+    return this.#valueOf(await this.#run(unit, settings), unit, settings, convert);
   }
 
   /**
@@ -155,16 +204,32 @@ class CommandClient {
     }
   }
 
-  #valueOf(reply: Reply, unit: CommandUnit, { as }: Settings): Value {
+  #valueOf(
+    reply: Reply,
+    unit: CommandUnit,
+    { as }: Settings,
+    convert: ReplyConverter = valueOfReply,
+  ): Value {
     const infos = unit.commands.map(infoOf);
     const isWrite = infos.some((info) => info.isWrite);
     const error = errorTextOf(reply);
-    if (error === undefined) return valueOfReply(reply, as, isWrite ? 'committed' : 'notCommitted');
+    if (error === undefined) return convert(reply, as, isWrite ? 'committed' : 'notCommitted');
     const isSplit = !unit.isTransaction && (infos[0]!.fansOut || infos[0]!.isGlobal);
     const wasSplit = isWrite && isSplit && this.#runner.isSharded;
     const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
     throw new CasheError(code, message, { outcome, replyCode: partsOfError(error).code });
   }
+}
+
+/** A transaction is an array of commands, or a function that queues them and returns them. */
+function queuedBy(commands: unknown): MethodCall[] {
+  const given: unknown = typeof commands === 'function' ? commands(queue) : commands;
+  if (!Array.isArray(given)) {
+    throw invalid('a transaction must be an array of commands, or a function that returns one');
+  }
+  return Array.from(given, (one) =>
+    one instanceof MethodCall ? one : new MethodCall(argsOf(one)),
+  );
 }
 
 /**

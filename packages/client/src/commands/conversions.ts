@@ -74,7 +74,7 @@ export function valueOfReply(reply: Reply, as: ValueFormat, outcome: CasheOutcom
   }
 }
 
-function fieldOf(name: Reply, outcome: CasheOutcome): string {
+export function fieldOf(name: Reply, outcome: CasheOutcome): string {
   if (typeof name !== 'string') return String(valueOfReply(name, 'string', outcome));
   const problem = "a field name is not UTF-8 text: read it with hscan and { as: 'bytes' }";
   return textOf(name, problem, outcome);

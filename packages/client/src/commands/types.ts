@@ -3,7 +3,8 @@ import type { CommandUnit, Reply } from '@cashe/codec';
 import type { ValueFormat, ValueOf } from '../api/values.js';
 import type { CasheError } from '../core/error.js';
 import type { CallOptions } from '../options/options.js';
-import type { CommandArgument, CommandMethods } from './gen/methods.js';
+import type { CommandMethods, CommandReplies } from './gen/methods.js';
+import type { CommandArgument, Numeric, QueuedCommand, Text } from './typed/types.js';
 
 /**
  * A reply whose type depends on the arguments. An integer beyond 2^53 is a bigint, and a status
@@ -34,6 +35,57 @@ export type Script<F extends ValueFormat = 'string'> = <A extends ValueFormat = 
   options?: CommandOptions<A>,
 ) => Promise<CommandReply<ValueOf<A>>>;
 
+/** The commands that a transaction's callback can queue. */
+export type TransactionCommands<F extends ValueFormat = 'string'> = CommandMethods<
+  ValueOf<F>,
+  CommandReply<ValueOf<F>>,
+  'queue'
+>;
+
+type Transaction<A extends ValueFormat, T> = (commands: TransactionCommands<A>) => T;
+type QueuedCommands = readonly QueuedCommand<unknown>[];
+type QueuedReplies<T> = {
+  -readonly [At in keyof T]: T[At] extends QueuedCommand<infer R> ? R : never;
+};
+
+type ArrayCommands = readonly (readonly CommandArgument[])[];
+type ReplyOf<Command, V> = Command extends readonly [infer Name extends string, ...unknown[]]
+  ? Lowercase<Name> extends keyof CommandReplies<V, unknown>
+    ? CommandReplies<V, CommandReply<V>>[Lowercase<Name>]
+    : CommandReply<V>
+  : CommandReply<V>;
+type ArrayReplies<T, V> = { -readonly [At in keyof T]: ReplyOf<T[At], V> };
+type Unwatched = { readonly watched?: undefined };
+
+export interface ScanIteratorOptions extends CallOptions {
+  /** A glob pattern, such as `user:*`. */
+  readonly match?: Text | undefined;
+  /** About how many items each request examines. */
+  readonly count?: Numeric | undefined;
+}
+
+export interface ConsumeOptions {
+  /** The consumer group, which is created if it does not exist. */
+  readonly group: Text;
+  /** This consumer's name. Keep it across restarts, to get its unacknowledged entries again. */
+  readonly consumer: Text;
+  /** The ID after which a new group starts: `$` for new entries only. Default: `0`. */
+  readonly startAt?: string | undefined;
+  /** The most entries per request. Default: 100. */
+  readonly count?: number | undefined;
+  /** Also takes over entries that any consumer has left unacknowledged for this long. */
+  readonly claimAfterMs?: number | undefined;
+  /** Ends the iteration with an `ABORTED` error. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ConsumedEntry<V = string> {
+  readonly id: string;
+  readonly fields: Record<string, V>;
+  /** Marks the entry as processed, so that it is not delivered again. */
+  ack(): Promise<void>;
+}
+
 /**
  * The Redis commands. A call is never executed twice, even if the client has to resend it. An error
  * reply rejects with a CasheError whose `replyCode` is the Redis error code, such as `WRONGTYPE`.
@@ -52,14 +104,44 @@ export interface Commands<F extends ValueFormat = 'string'>
    * watched key has changed. If a command gets an error reply, the others still take effect, and
    * the call rejects with a CasheError that has the `errors` and `replies` of all commands.
    */
-  transaction<A extends ValueFormat = F>(
-    commands: readonly (readonly CommandArgument[])[],
-    options?: CommandTransactionOptions<A> & { readonly watched?: undefined },
-  ): Promise<CommandReply<ValueOf<A>>[]>;
-  transaction<A extends ValueFormat = F>(
-    commands: readonly (readonly CommandArgument[])[],
+  transaction<A extends ValueFormat = F, const T extends ArrayCommands = ArrayCommands>(
+    commands: T,
+    options?: CommandTransactionOptions<A> & Unwatched,
+  ): Promise<ArrayReplies<T, ValueOf<A>>>;
+  transaction<A extends ValueFormat = F, const T extends ArrayCommands = ArrayCommands>(
+    commands: T,
     options: CommandTransactionOptions<A>,
-  ): Promise<CommandReply<ValueOf<A>>[] | null>;
+  ): Promise<ArrayReplies<T, ValueOf<A>> | null>;
+  /** The same with typed methods: `transaction((tx) => [tx.incr('n'), tx.expire('n', 60)])`. */
+  transaction<A extends ValueFormat = F, const T extends QueuedCommands = QueuedCommands>(
+    commands: Transaction<A, T>,
+    options?: CommandTransactionOptions<A> & Unwatched,
+  ): Promise<QueuedReplies<T>>;
+  transaction<A extends ValueFormat = F, const T extends QueuedCommands = QueuedCommands>(
+    commands: Transaction<A, T>,
+    options: CommandTransactionOptions<A>,
+  ): Promise<QueuedReplies<T> | null>;
+  /** Iterates over the keys of the database. As with SCAN, a key may appear more than once. */
+  scanIterator(
+    options?: ScanIteratorOptions & { readonly type?: string | undefined },
+  ): AsyncGenerator<ValueOf<F>, void>;
+  /** Iterates over the fields of a hash. */
+  hscanIterator(
+    key: Text,
+    options?: ScanIteratorOptions,
+  ): AsyncGenerator<{ field: ValueOf<F>; value: ValueOf<F> }, void>;
+  /** Iterates over the members of a set. */
+  sscanIterator(key: Text, options?: ScanIteratorOptions): AsyncGenerator<ValueOf<F>, void>;
+  /** Iterates over the members of a sorted set, in no particular order. */
+  zscanIterator(
+    key: Text,
+    options?: ScanIteratorOptions,
+  ): AsyncGenerator<{ member: ValueOf<F>; score: number }, void>;
+  /**
+   * Reads a stream as a member of a consumer group, and waits for new entries. An entry stays
+   * pending until its `ack` is called.
+   */
+  consume(key: Text, options: ConsumeOptions): AsyncGenerator<ConsumedEntry<ValueOf<F>>, void>;
   /** Starts watching keys. Pass the result to `transaction` as `watched`. */
   watch(key: string | Uint8Array, ...keys: (string | Uint8Array)[]): Promise<Uint8Array[]>;
   /** Returns a function that runs the script by its digest, and supplies the source if needed. */

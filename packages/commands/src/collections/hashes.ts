@@ -150,7 +150,7 @@ export const hashCommands: readonly Command[] = [
     summary: 'Adds an integer to a field of a hash, and returns the sum.',
     syntax: 'key field increment',
     arity: 4,
-    reply: 'integer',
+    reply: 'long',
     run(context, args) {
       const delta = int64Of(args[3]!);
       const hash = open(context, args);
@@ -258,7 +258,8 @@ export const hashCommands: readonly Command[] = [
     summary: 'Returns random fields of a hash.',
     syntax: 'key [count [WITHVALUES]]',
     arity: -2,
-    reply: 'any',
+    reply: 'string?',
+    replyWith: { withValues: 'fieldValues', count: 'strings' },
     run: randomFields,
   },
   {
@@ -267,7 +268,7 @@ export const hashCommands: readonly Command[] = [
     summary: 'Returns a page of the fields and values of a hash.',
     syntax: SCAN_SYNTAX,
     arity: -3,
-    reply: 'scan',
+    reply: 'fieldPage',
     run: (context, args) =>
       scanReply(context, args, 'hash', (_, entries) => flatten(sortIfSmall(context, entries))),
   },

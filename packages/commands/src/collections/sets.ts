@@ -267,7 +267,8 @@ export const setCommands: readonly Command[] = [
     summary: 'Removes and returns random members of a set.',
     syntax: 'key [count]',
     arity: -2,
-    reply: 'any',
+    reply: 'string?',
+    replyWith: { count: 'strings' },
     run: pop,
   },
   {
@@ -315,7 +316,8 @@ export const setCommands: readonly Command[] = [
     summary: 'Returns random members of a set.',
     syntax: 'key [count]',
     arity: -2,
-    reply: 'any',
+    reply: 'string?',
+    replyWith: { count: 'strings' },
     run: randomMembers,
   },
   {
@@ -324,7 +326,7 @@ export const setCommands: readonly Command[] = [
     summary: 'Returns a page of the members of a set.',
     syntax: SCAN_SYNTAX,
     arity: -3,
-    reply: 'scan',
+    reply: 'memberPage',
     run: (context, args) =>
       scanReply(context, args, 'set', (_, entries) => {
         const members = entries.map(([member]) => member);

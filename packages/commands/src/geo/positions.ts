@@ -75,7 +75,7 @@ export const positionCommands: readonly Command[] = [
     summary: 'Returns the longitudes and latitudes of members.',
     syntax: 'key [member ...]',
     arity: -2,
-    reply: 'any',
+    reply: 'positions',
     run: (context, args) =>
       pointsOf(context, args[1]!, args.slice(2)).map((at) => (at ? pointReply(at) : NULL_ARRAY)),
   },

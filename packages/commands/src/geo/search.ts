@@ -14,12 +14,13 @@ const CHUNK_MEMBERS = 128;
 /** The cost of testing whether a member is within the shape, in steps of the work budget. */
 const STEPS_PER_CANDIDATE = 2;
 
-const UNIT = 'M | KM | FT | MI';
+const UNIT = '<M | KM | FT | MI>';
 const ORDER = '[ASC | DESC] [COUNT count [ANY]]';
 const DETAILS = '[WITHCOORD] [WITHDIST] [WITHHASH]';
+const DETAILED = { withCoord: 'places', withDist: 'places', withHash: 'places' } as const;
 const AREA =
-  `[FROMMEMBER member | FROMLONLAT longitude latitude] ` +
-  `[BYRADIUS radius | BYBOX width height] ${UNIT}`;
+  `<FROMMEMBER member | FROMLONLAT longitude latitude> ` +
+  `<BYRADIUS radius | BYBOX width height> ${UNIT}`;
 
 interface Found extends Scored {
   /** In the request's unit. */
@@ -94,7 +95,8 @@ function radiusCommand(name: string, form: 'position' | 'member'): Command {
     arity: -arity,
     access: mayStore ? 'write' : 'read',
     keys: mayStore ? keysWithStore(arity) : ONE_KEY,
-    reply: 'any',
+    reply: 'strings',
+    replyWith: mayStore ? { store: 'integer', storeDist: 'integer', ...DETAILED } : DETAILED,
     run: (context, args) => search(context, args, form, mayStore),
   };
 }
@@ -108,7 +110,8 @@ export const geoSearchCommands: readonly Command[] = [
     arity: -7,
     access: 'read',
     keys: ONE_KEY,
-    reply: 'any',
+    reply: 'strings',
+    replyWith: DETAILED,
     run: (context, args) => search(context, args, 'options', false),
   },
   {

@@ -43,7 +43,7 @@ export const databaseCommands: readonly Command[] = [
     arity: -2,
     access: 'read',
     keys: NO_KEYS,
-    reply: 'scan',
+    reply: 'keyPage',
     isGlobal: true,
     run: scan,
   },

@@ -97,7 +97,7 @@ function ttlCommand(name: string, unit: ExpiryUnit, summary: string): Command {
     arity: 2,
     access: 'read',
     keys: ONE_KEY,
-    reply: 'integer',
+    reply: name.startsWith('p') ? 'long' : 'integer',
     run(context, args) {
       const atMs = context.keyspace.expiresAt(args[1]!);
       if (atMs === undefined) return -2;

@@ -175,7 +175,8 @@ export const sortCommands: readonly Command[] = [
     arity: -2,
     access: 'write',
     keys: keysWithStore(2),
-    reply: 'any',
+    reply: 'strings?[]',
+    replyWith: { store: 'integer' },
     run: (context, args) => sort(context, args, true),
   },
   {

@@ -202,6 +202,7 @@ export const functionCommands: readonly Command[] = [
     syntax:
       'LOAD [REPLACE] code | DELETE library | FLUSH | LIST [LIBRARYNAME pattern] [WITHCODE] | ' +
       'STATS | DUMP | RESTORE payload [APPEND | REPLACE | FLUSH] | KILL | HELP',
+    replyWith: { LOAD: 'string', DUMP: 'string' },
     arity: -2,
     subcommands: Object.fromEntries(Object.entries(subcommands).map(([key, [n]]) => [key, n])),
     access: 'write',

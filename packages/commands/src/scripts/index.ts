@@ -102,6 +102,7 @@ export const scriptCommands: readonly Command[] = [
     group: 'scripting',
     summary: 'Manages the cache of Lua scripts.',
     syntax: 'LOAD script | EXISTS sha1 [sha1 ...] | FLUSH [ASYNC | SYNC] | KILL | HELP',
+    replyWith: { LOAD: 'string', EXISTS: 'integers', FLUSH: 'status' },
     arity: -2,
     access: 'read',
     keys: NO_KEYS,

@@ -133,11 +133,11 @@ export const bitFieldCommands: readonly Command[] = [
     summary: 'Reads, sets and increments integers of any width within a string.',
     syntax:
       'key [GET type offset | SET type offset value | INCRBY type offset increment | ' +
-      'OVERFLOW WRAP | SAT | FAIL ...]',
+      'OVERFLOW <WRAP | SAT | FAIL> ...]',
     arity: -2,
     access: 'write',
     keys: ONE_KEY,
-    reply: 'any',
+    reply: 'longs?[]',
     run: (context, args) => bitField(context, args, false),
   },
   {
@@ -148,7 +148,7 @@ export const bitFieldCommands: readonly Command[] = [
     arity: -2,
     access: 'read',
     keys: ONE_KEY,
-    reply: 'any',
+    reply: 'longs',
     run: (context, args) => bitField(context, args, true),
   },
 ];

@@ -74,7 +74,7 @@ export const bitCommands: readonly Command[] = [
     name: 'bitop',
     group: 'bitmap',
     summary: 'Combines strings bitwise, stores the result and returns its length.',
-    syntax: 'AND | OR | XOR | NOT destination key [key ...]',
+    syntax: '<AND | OR | XOR | NOT> destination key [key ...]',
     arity: -4,
     access: 'write',
     keys: { first: 2, last: -1, step: 1 },

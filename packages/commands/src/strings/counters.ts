@@ -14,7 +14,7 @@ export const counterCommands: readonly Command[] = [
     arity: 2,
     access: 'write',
     keys: ONE_KEY,
-    reply: 'integer',
+    reply: 'long',
     run: (context, args) => add(context, args[1]!, 1),
   },
   {
@@ -25,7 +25,7 @@ export const counterCommands: readonly Command[] = [
     arity: 2,
     access: 'write',
     keys: ONE_KEY,
-    reply: 'integer',
+    reply: 'long',
     run: (context, args) => add(context, args[1]!, -1),
   },
   {
@@ -36,7 +36,7 @@ export const counterCommands: readonly Command[] = [
     arity: 3,
     access: 'write',
     keys: ONE_KEY,
-    reply: 'integer',
+    reply: 'long',
     run: (context, args) => add(context, args[1]!, exactIntegerOf(args[2]!)),
   },
   {
@@ -47,7 +47,7 @@ export const counterCommands: readonly Command[] = [
     arity: 3,
     access: 'write',
     keys: ONE_KEY,
-    reply: 'integer',
+    reply: 'long',
     run(context, args) {
       const delta = exactIntegerOf(args[2]!);
       if (delta === INT64_MIN) throw new CommandError('ERR decrement would overflow');

@@ -17,7 +17,8 @@ export const lcsCommand: Command = {
   arity: -3,
   access: 'read',
   keys: TWO_KEYS,
-  reply: 'any',
+  reply: 'string',
+  replyWith: { idx: 'matches', len: 'integer' },
   run(context, args) {
     const [a, b] = [stringAt(context.keyspace, args[1]!), stringAt(context.keyspace, args[2]!)];
     const { flags, lengthMin } = optionsOf(args);

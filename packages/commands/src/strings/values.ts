@@ -35,7 +35,8 @@ export const valueCommands: readonly Command[] = [
     arity: -3,
     access: 'write',
     keys: ONE_KEY,
-    reply: 'any',
+    reply: 'status?',
+    replyWith: { get: 'string?' },
     isBlind: (args) => !args.some((arg, at) => at > 2 && arg.toLowerCase() === 'get'),
     run(context, args) {
       if (args.length > 3) return setWithOptions(context, args);

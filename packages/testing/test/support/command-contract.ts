@@ -75,7 +75,9 @@ export function commandContract(client) {
     });
     expect((await failure(commands.execute(['NOPE']))).message).toMatch(/unknown command 'NOPE'/);
     for (const value of [null, {}, Number.NaN, '\ud800']) {
-      expect((await failure(commands.set('text', value))).message).toMatch(/argument 2/);
+      expect((await failure(commands.set('text', value))).message).toMatch(
+        /argument 2|value of set/,
+      );
     }
     expect((await failure(commands.execute([]))).code).toBe('INVALID_ARGUMENT');
     expect((await failure(commands.execute(['PING'], { db: 1 }))).message).toMatch(/database/);

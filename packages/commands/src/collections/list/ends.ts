@@ -15,7 +15,7 @@ import { openList, pop, push } from './list.js';
 
 const write = { group: 'list', access: 'write', keys: ONE_KEY } as const;
 const move = { ...write, keys: TWO_KEYS, reply: 'string?' } as const;
-const MULTI_POP_SYNTAX = 'numkeys key [key ...] LEFT | RIGHT [COUNT count]';
+const MULTI_POP_SYNTAX = 'numkeys key [key ...] <LEFT | RIGHT> [COUNT count]';
 
 function isRightWord(text: Bytes): boolean {
   return isSecondWord(text, 'left', 'right');
@@ -82,7 +82,8 @@ function popCommands(isFromEnd: boolean): Command[] {
       summary: `Removes and returns the ${side} elements of a list.`,
       syntax: 'key [count]',
       arity: -2,
-      reply: 'any',
+      reply: 'string?',
+      replyWith: { count: 'strings?' },
       run(context, args) {
         if (args.length > 3) throw new CommandError(wrongArity(name));
         const count = args.length === 3 ? countOf(args[2]!) : 1;
@@ -97,7 +98,7 @@ function popCommands(isFromEnd: boolean): Command[] {
       syntax: 'key [key ...] timeout',
       arity: -3,
       keys: KEYS_BEFORE_TIMEOUT,
-      reply: 'any',
+      reply: 'poppedElement',
       blocking: (args) => waitToPop(args.slice(1, -1), args.at(-1)!),
       run(context, args) {
         timeoutMsOf(args.at(-1)!);
@@ -122,7 +123,7 @@ export const listEndCommands: readonly Command[] = [
     syntax: MULTI_POP_SYNTAX,
     arity: -4,
     keys: countedKeys(1),
-    reply: 'any',
+    reply: 'poppedElements',
     run: (context, args) => popFirst(context, multiPopOf(args, 1, 'left', 'right')) ?? NULL_ARRAY,
   },
   {
@@ -132,7 +133,7 @@ export const listEndCommands: readonly Command[] = [
     syntax: `timeout ${MULTI_POP_SYNTAX}`,
     arity: -5,
     keys: countedKeys(2),
-    reply: 'any',
+    reply: 'poppedElements',
     blocking: (args) => waitToPop(multiPopOf(args, 2, 'left', 'right').keys, args[1]!),
     run(context, args) {
       const request = multiPopOf(args, 2, 'left', 'right');
@@ -144,7 +145,7 @@ export const listEndCommands: readonly Command[] = [
     ...move,
     name: 'lmove',
     summary: 'Moves an element from an end of one list to an end of another, and returns it.',
-    syntax: 'source destination LEFT | RIGHT LEFT | RIGHT',
+    syntax: 'source destination <LEFT | RIGHT> <LEFT | RIGHT>',
     arity: 5,
     run: (context, args) => moveValue(context, args, isRightWord(args[3]!), isRightWord(args[4]!)),
   },
@@ -152,7 +153,7 @@ export const listEndCommands: readonly Command[] = [
     ...move,
     name: 'blmove',
     summary: 'Waits until a list has an element, and moves it to another list.',
-    syntax: 'source destination LEFT | RIGHT LEFT | RIGHT timeout',
+    syntax: 'source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout',
     arity: 6,
     blocking: (args) => waitToPop([args[1]!], args[5]!),
     run(context, args) {

@@ -113,7 +113,8 @@ export const listItemCommands: readonly Command[] = [
     summary: 'Returns the indexes of matching elements of a list.',
     syntax: 'key element [RANK rank] [COUNT count] [MAXLEN length]',
     arity: -3,
-    reply: 'any',
+    reply: 'integer?',
+    replyWith: { count: 'integers' },
     run: findIndexes,
   },
   {
@@ -138,7 +139,7 @@ export const listItemCommands: readonly Command[] = [
     ...write,
     name: 'linsert',
     summary: "Inserts an element next to another one, and returns the list's length.",
-    syntax: 'key BEFORE | AFTER pivot element',
+    syntax: 'key <BEFORE | AFTER> pivot element',
     arity: 5,
     reply: 'integer',
     run: insert,

@@ -151,7 +151,7 @@ function difference({ inputs: [first, ...others] }: Request): Scored[] {
 function operationCommands(name: string, result: string, operation: Operation): Command[] {
   const isWeighted = operation !== difference;
   const options = isWeighted ? ['weights', 'aggregate'] : [];
-  const weights = ' [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX]';
+  const weights = ' [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]';
   const syntax = `numkeys key [key ...]${isWeighted ? weights : ''}`;
   const storeName = `${name}store`;
   return [
@@ -163,7 +163,8 @@ function operationCommands(name: string, result: string, operation: Operation): 
       arity: -3,
       access: 'read',
       keys: countedKeys(1),
-      reply: 'any',
+      reply: 'strings',
+      replyWith: { withScores: 'scored' },
       run(context, args) {
         const request = requestOf(context, args, 1, [...options, 'withscores']);
         return membersReply(context, sortByScore(context, operation(request)), request.withScores);

@@ -113,7 +113,8 @@ function rankCommand(name: string, isReverse: boolean): Command {
     summary: `Returns the rank of a member of a sorted set, counted from the ${origin} score.`,
     syntax: 'key member [WITHSCORE]',
     arity: -3,
-    reply: 'any',
+    reply: 'integer?',
+    replyWith: { withScore: 'rankAndScore' },
     run(context, args) {
       if (args.length > 4) throw new CommandError(wrongArity(name));
       const withScore = args.length === 4;
@@ -134,7 +135,8 @@ export const sortedSetMemberCommands: readonly Command[] = [
     summary: 'Adds members to a sorted set, or updates their scores.',
     syntax: 'key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]',
     arity: -4,
-    reply: 'any',
+    reply: 'integer',
+    replyWith: { incr: 'double?' },
     run: (context, args) => addMembers(context, args, 0),
   },
   {
@@ -199,7 +201,8 @@ export const sortedSetMemberCommands: readonly Command[] = [
     summary: 'Returns random members of a sorted set.',
     syntax: 'key [count [WITHSCORES]]',
     arity: -2,
-    reply: 'any',
+    reply: 'string?',
+    replyWith: { withScores: 'scored', count: 'strings' },
     run: randomMembers,
   },
   {
@@ -208,7 +211,7 @@ export const sortedSetMemberCommands: readonly Command[] = [
     summary: 'Returns a page of the members and scores of a sorted set.',
     syntax: SCAN_SYNTAX,
     arity: -3,
-    reply: 'scan',
+    reply: 'scorePage',
     run: (context, args) => scanReply(context, args, 'zset', scanItems),
   },
 ];

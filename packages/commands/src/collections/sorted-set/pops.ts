@@ -7,8 +7,8 @@ import { KEYS_BEFORE_TIMEOUT, timeoutMsOf, waitToPop } from '../shared/blocking.
 import { countedKeys, countOf, type MultiPop, multiPopOf } from '../shared/options.js';
 import { type Scored, SortedSet, scoredReply } from './sorted-set.js';
 
-const write = { group: 'sorted-set', access: 'write', reply: 'any' } as const;
-const MULTI_POP_SYNTAX = 'numkeys key [key ...] MIN | MAX [COUNT count]';
+const write = { group: 'sorted-set', access: 'write' } as const;
+const MULTI_POP_SYNTAX = 'numkeys key [key ...] <MIN | MAX> [COUNT count]';
 
 /** Pops from the first sorted set that exists. Returns its key and the members. */
 function popFirst(
@@ -43,6 +43,8 @@ function popCommands(isFromEnd: boolean): Command[] {
       name,
       summary: `Removes and returns the members of a sorted set with the ${side} scores.`,
       syntax: 'key [count]',
+      reply: 'scoredOrEmpty',
+      replyWith: { count: 'scored' },
       arity: -2,
       keys: ONE_KEY,
       run(context, args) {
@@ -57,6 +59,7 @@ function popCommands(isFromEnd: boolean): Command[] {
       name: `b${name}`,
       summary: `Waits until one of the sorted sets has a member, and pops its ${side} one.`,
       syntax: 'key [key ...] timeout',
+      reply: 'poppedMember',
       arity: -3,
       keys: KEYS_BEFORE_TIMEOUT,
       blocking: (args) => waitToPop(args.slice(1, -1), args.at(-1)!),
@@ -78,6 +81,7 @@ export const sortedSetPopCommands: readonly Command[] = [
     name: 'zmpop',
     summary: 'Pops members from the first of the sorted sets that has any.',
     syntax: MULTI_POP_SYNTAX,
+    reply: 'poppedMembers',
     arity: -4,
     keys: countedKeys(1),
     run: (context, args) => multiPopReply(context, multiPopOf(args, 1, 'min', 'max')),
@@ -87,6 +91,7 @@ export const sortedSetPopCommands: readonly Command[] = [
     name: 'bzmpop',
     summary: 'Waits until one of the sorted sets has members, and pops them.',
     syntax: `timeout ${MULTI_POP_SYNTAX}`,
+    reply: 'poppedMembers',
     arity: -5,
     keys: countedKeys(2),
     blocking: (args) => waitToPop(multiPopOf(args, 2, 'min', 'max').keys, args[1]!),

@@ -86,7 +86,8 @@ function rangeCommand(name: string, syntax: string, kind: RangeKind, isReverse: 
     summary: `Returns the members of a sorted set between ${bounds[kind]}${order}.`,
     syntax,
     arity: -4,
-    reply: kind === 'lex' ? 'strings' : 'any',
+    reply: 'strings',
+    replyWith: syntax.includes('WITHSCORES') ? { withScores: 'scored' } : {},
     run: (context, args) => selectRange(context, args, form),
   };
 }
@@ -135,7 +136,8 @@ export const sortedSetRangeCommands: readonly Command[] = [
     summary: 'Returns the members of a sorted set between two ranks, scores or strings.',
     syntax: `key ${RANGE_SYNTAX} [WITHSCORES]`,
     arity: -4,
-    reply: 'any',
+    reply: 'strings',
+    replyWith: { withScores: 'scored' },
     run: (context, args) => selectRange(context, args, {}),
   },
   {

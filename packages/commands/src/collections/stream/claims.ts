@@ -9,7 +9,7 @@ import type { ConsumerGroup, PendingEntry } from './groups.js';
 import { formatId, isId, MIN_ID, parseBound, parseId, type StreamId } from './ids.js';
 import { type Entry, entryReply } from './stream.js';
 
-const write = { group: 'stream', access: 'write', keys: ONE_KEY, reply: 'any' } as const;
+const write = { group: 'stream', access: 'write', keys: ONE_KEY } as const;
 const FIRST_ID = 5;
 const AUTO_COUNT_DEFAULT = 100;
 const AUTO_COUNT_MAX = INT64_MAX / 16n;
@@ -133,6 +133,8 @@ export const claimCommands: readonly Command[] = [
       'key group consumer min-idle-time id [id ...] [IDLE milliseconds] [TIME time-ms] ' +
       '[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
     arity: -6,
+    reply: 'entries',
+    replyWith: { justId: 'ids' },
     run: claimListed,
   },
   {
@@ -141,6 +143,8 @@ export const claimCommands: readonly Command[] = [
     summary: 'Hands the next idle pending entries to a consumer, and returns them with a cursor.',
     syntax: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
     arity: -6,
+    reply: 'claimedEntries',
+    replyWith: { justId: 'claimedIds' },
     run: claimIdle,
   },
 ];

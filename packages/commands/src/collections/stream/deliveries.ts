@@ -148,7 +148,7 @@ export const deliveryCommands: readonly Command[] = [
     arity: -7,
     access: 'write',
     keys: streamKeys(true),
-    reply: 'any',
+    reply: 'deliveries',
     blocking: waitForDelivery,
     run: readGroup,
   },
@@ -172,7 +172,8 @@ export const deliveryCommands: readonly Command[] = [
     arity: -3,
     access: 'read',
     keys: ONE_KEY,
-    reply: 'any',
+    reply: 'pendingSummary',
+    replyWith: { start: 'pendingEntries' },
     run: listPending,
   },
 ];

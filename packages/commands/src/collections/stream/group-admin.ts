@@ -115,13 +115,21 @@ export const groupCommand: Command = {
   group: 'stream',
   summary: 'Creates, changes or removes a consumer group or one of its consumers.',
   syntax:
-    'CREATE | SETID | DESTROY | CREATECONSUMER | DELCONSUMER key group [id | $ | consumer] ' +
-    '[MKSTREAM] [ENTRIESREAD count]',
+    'CREATE key group <id | $> [MKSTREAM] [ENTRIESREAD count] | ' +
+    'SETID key group <id | $> [ENTRIESREAD count] | DESTROY key group | ' +
+    'CREATECONSUMER key group consumer | DELCONSUMER key group consumer',
   arity: -2,
   subcommands: { create: -5, setid: -5, destroy: 4, createconsumer: 5, delconsumer: 5, help: 2 },
   access: 'write',
   keys: KEY_AFTER_SUBCOMMAND,
   reply: 'any',
+  replyWith: {
+    CREATE: 'status',
+    SETID: 'status',
+    DESTROY: 'integer',
+    CREATECONSUMER: 'integer',
+    DELCONSUMER: 'integer',
+  },
   run: manageGroup,
 };
 

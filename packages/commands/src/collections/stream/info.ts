@@ -131,11 +131,17 @@ export const streamInfoCommand: Command = {
   name: 'xinfo',
   group: 'stream',
   summary: 'Describes a stream, its consumer groups or the consumers of a group.',
-  syntax: 'STREAM | GROUPS | CONSUMERS key [FULL [COUNT count] | group]',
+  syntax: 'STREAM key [FULL [COUNT count]] | GROUPS key | CONSUMERS key group',
   arity: -2,
   subcommands: { stream: -3, groups: 3, consumers: 4, help: 2 },
   access: 'read',
   keys: KEY_AFTER_SUBCOMMAND,
   reply: 'any',
+  replyWith: {
+    'STREAM full': 'fullStreamInfo',
+    STREAM: 'streamInfo',
+    GROUPS: 'groupInfos',
+    CONSUMERS: 'consumerInfos',
+  },
   run: describe,
 };

@@ -87,7 +87,7 @@ export const streamReadCommands: readonly Command[] = [
     summary: 'Returns the entries of a stream between two IDs.',
     syntax: 'key start end [COUNT count]',
     arity: -4,
-    reply: 'any',
+    reply: 'entries',
     run: (context, args) => readRange(context, args, false),
   },
   {
@@ -96,7 +96,7 @@ export const streamReadCommands: readonly Command[] = [
     summary: 'Returns the entries of a stream between two IDs, newest first.',
     syntax: 'key end start [COUNT count]',
     arity: -4,
-    reply: 'any',
+    reply: 'entries',
     run: (context, args) => readRange(context, args, true),
   },
   {
@@ -106,7 +106,7 @@ export const streamReadCommands: readonly Command[] = [
     syntax: '[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]',
     arity: -4,
     keys: streamKeys(false),
-    reply: 'any',
+    reply: 'streams',
     blocking: waitForEntries,
     run: readStreams,
   },

@@ -5,7 +5,7 @@ import { CommandError } from '../../errors.js';
 import { parseId, type StreamId } from './ids.js';
 import type { Stream } from './stream.js';
 
-export const TRIM_SYNTAX = 'MAXLEN | MINID [= | ~] threshold [LIMIT count]';
+export const TRIM_SYNTAX = 'MAXLEN [~] length | MINID [~] id';
 
 /**
  * Approximate trimming (`~`) removes entries in multiples of this, as Redis does, so most XADDs log

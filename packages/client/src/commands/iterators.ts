@@ -1,0 +1,83 @@
+/** Async iterators over the SCAN family, and over the entries of a stream for a consumer group. */
+import { CasheError } from '../core/error.js';
+import { invalid } from '../options/known-options.js';
+import type { CommandMethods } from './gen/methods.js';
+import type { Text } from './typed/types.js';
+import type { ConsumedEntry, ConsumeOptions } from './types.js';
+
+type Methods<V> = CommandMethods<V, unknown>;
+
+const ENTRIES_PER_READ = 100;
+
+/** Yields the items of every page. An item may appear more than once, as in Redis. */
+export async function* scanAll<Item>(
+  page: (cursor: string) => Promise<readonly [cursor: string, items: readonly Item[]]>,
+): AsyncGenerator<Item, void> {
+  let cursor = '0';
+  do {
+    const [next, items] = await page(cursor);
+    yield* items;
+    cursor = next;
+  } while (cursor !== '0');
+}
+
+export async function* consume<V>(
+  commands: Methods<V>,
+  key: Text,
+  options: ConsumeOptions,
+): AsyncGenerator<ConsumedEntry<V>, void> {
+  const {
+    group,
+    consumer,
+    startAt = '0',
+    count = ENTRIES_PER_READ,
+    claimAfterMs,
+    signal,
+  } = options;
+  if (group === undefined || consumer === undefined) {
+    throw invalid("consume needs a group and a consumer, as in { group: 'mail', consumer: 'a' }");
+  }
+  if (claimAfterMs !== undefined && !(claimAfterMs >= 1)) {
+    throw invalid('claimAfterMs of consume must be at least 1');
+  }
+  const read = async (id: string, block?: number) => {
+    const streams = await commands.xreadgroup(group, consumer, [[key, id]], {
+      count,
+      block,
+      signal,
+    });
+    return Object.values(streams ?? {})[0] ?? [];
+  };
+  async function* deliver(
+    entries: readonly { id: string; fields: Record<string, V> | null }[],
+  ): AsyncGenerator<ConsumedEntry<V>, void> {
+    for (const { id, fields } of entries) {
+      const ack = async (): Promise<void> => void (await commands.xack(key, group, id));
+      // The entry was deleted from the stream while it was pending.
+      if (fields === null) await ack();
+      else yield { id, fields, ack };
+    }
+  }
+
+  try {
+    await commands.xgroup('CREATE', key, group, startAt, { mkStream: true, signal });
+  } catch (error) {
+    if (!(error instanceof CasheError) || error.replyCode !== 'BUSYGROUP') throw error;
+  }
+  // First redeliver what an earlier run of this consumer did not acknowledge.
+  for (let own = await read('0'); own.length > 0; own = await read(own.at(-1)!.id)) {
+    yield* deliver(own);
+  }
+  for (let cursor = '0-0'; ; ) {
+    if (claimAfterMs !== undefined) {
+      const idleMs = Math.ceil(claimAfterMs);
+      const claimed = await commands.xautoclaim(key, group, consumer, idleMs, cursor, {
+        count,
+        signal,
+      });
+      yield* deliver(claimed.entries);
+      cursor = claimed.cursor;
+    }
+    yield* deliver(await read('>', cursor === '0-0' ? Math.ceil(claimAfterMs ?? 0) : undefined));
+  }
+}
