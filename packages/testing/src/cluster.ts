@@ -26,6 +26,11 @@ export interface TestClusterOptions {
    * The maximum number of keys, beyond which keys are evicted. Default: no limit on their number.
    */
   readonly capacity?: number | undefined;
+  /**
+   * The limit on one command or transaction, like `cache.max_command_ms`. It is judged by counted
+   * work, so that a result does not depend on the machine. Default: 3,000.
+   */
+  readonly maxCommandMs?: number | undefined;
 }
 
 interface TestClientOptions<F extends ValueFormat> {
@@ -37,9 +42,12 @@ interface TestClientOptions<F extends ValueFormat> {
 }
 
 const atLeastZero = numberRule('a number of at least 0', (value) => value >= 0);
+const commandMs = numberRule('an integer from 0 to 60000', (value) => {
+  return Number.isInteger(value) && value >= 0 && value <= 60_000;
+});
 const clusterTable: OptionTable = {
   name: 'TestCluster',
-  rules: { capacity: atLeastZero },
+  rules: { capacity: atLeastZero, maxCommandMs: commandMs },
   example: '{ capacity: 100 }',
 };
 /**
@@ -69,8 +77,8 @@ export class TestCluster {
   #isStopped = false;
 
   constructor(options: TestClusterOptions = {}) {
-    const { capacity } = checkedOptions(options, clusterTable);
-    const settings = capacity === undefined ? {} : { entriesMax: capacity };
+    const { capacity, maxCommandMs = 0 } = checkedOptions(options, clusterTable);
+    const settings = { entriesMax: capacity ?? 0, commandMsMax: maxCommandMs };
     this.#node = new TestNode(settings, this.#clock);
   }
 

@@ -18,6 +18,17 @@ it('expires the keys of commands as the clock advances', async () => {
   expect(await commands.scard('brief')).toBe(0);
 });
 
+it('runs long commands, up to its limit', async () => {
+  const limited = new TestCluster({ maxCommandMs: 100 });
+  const lcs = async ({ commands }) => {
+    await commands.set('text', 'ab'.repeat(1500));
+    return commands.execute(['lcs', 'text', 'text', 'len']);
+  };
+  expect(await lcs(cashe)).toBe(3000);
+  await expect(lcs(limited.connect())).rejects.toThrow('100 ms (cache.max_command_ms)');
+  await limited.close();
+});
+
 it('says that it runs no scripts', async () => {
   await expect(cashe.commands.defineScript('return 1')()).rejects.toThrow(/no script engine/);
 });

@@ -33,7 +33,7 @@ import {
   keysOf,
 } from '../command.js';
 import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
-import { STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
+import { STEPS_MAX, STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import { commandNamed, resolveCommand } from '../table.js';
 import type { Authorizer, Environment } from './environment.js';
@@ -164,6 +164,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       this.#fansOut = command.fansOut === true;
       return this.#run(command, args, this.#caller.isReadOnly);
     }
+    // Do not even check the commands of a transaction that is certain to exceed its budget.
+    const stepsMin = commands.length * STEPS_PER_COMMAND;
+    if (stepsMin > STEPS_MAX) this.#check(stepsMin);
     const resolved = commands.map((args) => this.#resolveQueued(args));
     if (!watches.every((token) => this.#isUnchanged(token))) return NULL_ARRAY;
     return resolved.map((command, at) => this.#run(command, commands[at]!, false));

@@ -28,18 +28,29 @@ const HASHED_BYTES_MAX = 64 * 1024;
 export interface Claim {
   readonly origin: Origin;
   readonly client: string;
-  /** The same for units of one principal that run the same script, or command on the same key. */
+  /** The same for units of one principal that run the same script or command on the same key. */
   readonly signature: number;
-  readonly hasScript: boolean;
+  /** The same whatever the script's keys are. 0 if the unit has no script. */
+  readonly script: number;
 }
 
 export function claimOf(origin: Origin, { commands }: CommandUnit): Claim {
-  let signature = hashed(0x811c9dc5, origin.principal);
-  for (const [name = '', first = ''] of commands.slice(0, HASHED_COMMANDS_MAX)) {
+  const seed = hashed(0x811c9dc5, origin.principal);
+  let signature = seed;
+  for (const [name = '', first = '', keyCount, key = ''] of commands.slice(
+    0,
+    HASHED_COMMANDS_MAX,
+  )) {
     signature = hashed(hashed(signature, name.toLowerCase()), first);
+    if (isScripting(name) && keyCount !== '0') signature = hashed(signature, key);
   }
-  const hasScript = commands.some(([name = '']) => commandNamed(name)?.group === 'scripting');
-  return { origin, client: callerName(origin), signature: signature >>> 0 || 1, hasScript };
+  const source = commands.find(([name = '']) => isScripting(name))?.[1];
+  const script = source === undefined ? 0 : hashed(seed, source) || 1;
+  return { origin, client: callerName(origin), signature: signature >>> 0 || 1, script };
+}
+
+function isScripting(name: Bytes): boolean {
+  return commandNamed(name)?.group === 'scripting';
 }
 
 /** FNV-1a. */
@@ -66,14 +77,14 @@ export class LongRunQuota {
   }
 
   /** Returns the error reply for a unit that may not have a long run now. */
-  rejection({ client, signature, hasScript }: Claim): Bytes | undefined {
+  rejection({ client, signature, script }: Claim): Bytes | undefined {
     const nowMs = this.#nowMs();
     const limitMs = this.#limitMs();
     const ban = this.#bans.get(signature);
     if (ban !== undefined && nowMs < ban.untilMs && limitMs <= ban.limitMs) {
       return rejected('it', limitMs, ban.untilMs - nowMs);
     }
-    const isNewScript = hasScript && !this.#finishedScripts.has(signature);
+    const isNewScript = script !== 0 && !this.#finishedScripts.has(script);
     const debtMsMax = limitMs * (isNewScript ? NEW_SCRIPTS_DEBT_MAX : DEBT_MAX);
     const waitMs = (this.#paidAtMs.get(client) ?? nowMs) - nowMs - debtMsMax;
     return waitMs > 0 ? rejected('several commands of this client', limitMs, waitMs) : undefined;
@@ -89,14 +100,15 @@ export class LongRunQuota {
     else this.#expectedUntilMs.delete(signature);
   }
 
-  finished({ signature, hasScript }: Claim): void {
-    if (hasScript) put(this.#finishedScripts, signature, true);
+  finished({ script }: Claim): void {
+    if (script !== 0) put(this.#finishedScripts, script, true);
   }
 
   /** Records a long run that was rolled back after `wastedMs`. */
-  overran({ client, signature }: Claim, wastedMs: number): void {
+  overran({ client, script, signature }: Claim, wastedMs: number): void {
     const fromMs = Math.max(this.#nowMs(), this.#paidAtMs.get(client) ?? Number.NEGATIVE_INFINITY);
     put(this.#paidAtMs, client, fromMs + wastedMs * DEBT_FACTOR);
+    this.#finishedScripts.delete(script);
     this.ban(signature);
   }
 
@@ -104,7 +116,6 @@ export class LongRunQuota {
   ban(signature: number): void {
     const limitMs = this.#limitMs();
     put(this.#bans, signature, { untilMs: this.#nowMs() + limitMs * BAN_FACTOR, limitMs });
-    this.#finishedScripts.delete(signature);
   }
 }
 

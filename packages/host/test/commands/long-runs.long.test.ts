@@ -177,6 +177,13 @@ describe('an endless script', () => {
     expect((await endless()).result[0]).toMatch(OVER_TIME);
   });
 
+  it('may still run long on other keys', async () => {
+    const { write } = await start();
+    expect((await write('eval 1e9 1 a'))[0]).toMatch(OVER_TIME);
+    expect((await write('eval 1e9 1 b'))[0]).toMatch(OVER_TIME);
+    expect((await write('eval 1e9 1 a'))[0]).toMatch(REJECTED);
+  });
+
   it('may run again as soon as the limit is raised', async () => {
     const { leader, client, write } = await start();
     expect((await write('eval 1200 0'))[0]).toMatch(OVER_TIME);
