@@ -17,7 +17,6 @@ let metricsUrl: string;
 let term: number;
 const clients: RespClient[] = [];
 const bystanders: Bystander[] = [];
-let sdk: Bystander;
 const errors: unknown[] = [];
 
 const currentTerm = async () => (await hand.status('n0')).groups[0].leader.term;
@@ -98,7 +97,7 @@ it('runs a script that decodes 5 MB of JSON', async () => {
 
 it('stops an endless script once, and shows its pause', async () => {
   await cashe.admin.changeSettings({ changes: { commandMsMax: 0 } });
-  sdk = keepCounting(
+  keepCounting(
     () => cashe.commands.incr('sdk'),
     () => cashe.commands.get('sdk'),
   );
@@ -121,10 +120,14 @@ it('stops an endless script once, and shows its pause', async () => {
   });
 });
 
-it('keeps connections and Redis commands through a pause that outlasts their timeouts', async () => {
-  await sdk.stop();
+it('keeps connections and requests through a pause that outlasts their timeouts', async () => {
   await cashe.admin.changeSettings({ changes: { commandMsMax: 6000 } });
-  expect(await follower.call('eval', `${ENDLESS} -- again`, 0)).toMatch(/6000 ms/);
+  const endless = follower.call('eval', `${ENDLESS} -- again`, 0);
+  const impatient = async () => {
+    for (;;) await cashe.set('impatient', 'v', { timeoutMs: 3000 });
+  };
+  await expect(impatient()).rejects.toThrow(/deadline/);
+  expect(await endless).toMatch(/6000 ms/);
   expect(hand.log()).not.toMatch(/peer lost|disk stalled/);
   await cashe.admin.changeSettings({ changes: { commandMsMax: 0 } });
 });

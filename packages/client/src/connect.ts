@@ -68,6 +68,7 @@ export async function connect(
   return new Cashe(core, {
     values: options.values ?? 'string',
     timeoutMs: options.timeoutMs ?? timeoutMsDefault,
+    pauses: options.timeoutMs === undefined ? core.pauses : undefined,
     closeTimeoutMs: coreOptions.closeTimeoutMs,
     failOpen: options.failOpen,
     time: realTimers,

@@ -1,5 +1,5 @@
 import { Code, type OpPayload, type ReadResult } from '@cashe/codec';
-import { type Caller, type CallTrace, CasheError } from '../core/index.js';
+import { type AnnouncedPauses, type Caller, type CallTrace, CasheError } from '../core/index.js';
 
 /**
  * Converts an op's result into the value that the API method resolves to. One instance is shared by
@@ -26,6 +26,8 @@ export type StartSpan = (method: string, opCount: number) => CallSpan | undefine
 /** The deadline, consistency and failure mode of one call. */
 export interface CallPolicy {
   readonly deadlineMs: number;
+  /** The pauses that extend the deadline, if any do. */
+  readonly pauses?: AnnouncedPauses | undefined;
   readonly isStale: boolean;
   /** If the cluster is unavailable, the call returns a cache miss instead of failing. */
   readonly failsOpen: boolean;
@@ -54,7 +56,8 @@ export const absent: ReadResult = {
  * timer of its own.
  */
 export class SingleCaller<T> implements Caller {
-  readonly deadlineMs: number;
+  readonly #deadlineMs: number;
+  readonly #pauses: AnnouncedPauses | undefined;
   readonly isStale: boolean;
   readonly trace: CallSpan | undefined;
   readonly #key: string;
@@ -72,7 +75,8 @@ export class SingleCaller<T> implements Caller {
     settle: { resolve(value: T): void; reject(error: unknown): void },
     span: CallSpan | undefined,
   ) {
-    this.deadlineMs = policy.deadlineMs;
+    this.#deadlineMs = policy.deadlineMs;
+    this.#pauses = policy.pauses;
     this.isStale = policy.isStale;
     this.#failsOpen = policy.failsOpen;
     this.trace = span;
@@ -80,6 +84,10 @@ export class SingleCaller<T> implements Caller {
     this.#conversion = conversion;
     this.#resolve = settle.resolve;
     this.#reject = settle.reject;
+  }
+
+  get deadlineMs(): number {
+    return this.#pauses?.extend(this.#deadlineMs) ?? this.#deadlineMs;
   }
 
   onWritten(

@@ -1,6 +1,6 @@
 /** The steps that all API methods share: validating the options and submitting the ops. */
 import { type Op, opRule } from '@cashe/codec';
-import type { Core } from '../core/index.js';
+import type { AnnouncedPauses, Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, requireKey } from '../options/known-options.js';
 import type { ReadOptions } from '../options/options.js';
@@ -23,6 +23,8 @@ const lockTtlMs = 10_000;
 
 export interface CallSettings {
   readonly timeoutMs: number;
+  /** Set if `timeoutMs` is the SDK's default, which these pauses extend. */
+  readonly pauses?: AnnouncedPauses | undefined;
   readonly time: { nowMs(): number };
   readonly failOpen?: boolean | undefined;
   readonly startSpan?: StartSpan | undefined;
@@ -121,6 +123,7 @@ export class Calls {
     if (signal?.aborted) throw abortedError(signal, key);
     return {
       deadlineMs: this.#settings.time.nowMs() + (timeoutMs ?? this.#settings.timeoutMs),
+      pauses: timeoutMs === undefined && failOpen !== true ? this.#settings.pauses : undefined,
       isStale: consistency === 'stale',
       // `failOpen` applies only to methods that have that option, so writes never fail open.
       failsOpen: failOpen === true && 'failOpen' in table.rules,

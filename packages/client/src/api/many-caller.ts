@@ -1,5 +1,6 @@
 import type { Op, OpPayload, ReadResult } from '@cashe/codec';
 import {
+  type AnnouncedPauses,
   type Caller,
   CasheError,
   type CasheOutcome,
@@ -27,7 +28,8 @@ const submittedPerTurnMax = 8_192;
  * application's memory limits the number of keys.
  */
 export class ManyCaller<T> implements Caller {
-  readonly deadlineMs: number;
+  readonly #deadlineMs: number;
+  readonly #pauses: AnnouncedPauses | undefined;
   readonly isStale: boolean;
   readonly trace: CallSpan | undefined;
   readonly #core: Core;
@@ -54,7 +56,8 @@ export class ManyCaller<T> implements Caller {
   ) {
     this.#core = core;
     this.#ops = ops;
-    this.deadlineMs = policy.deadlineMs;
+    this.#deadlineMs = policy.deadlineMs;
+    this.#pauses = policy.pauses;
     this.isStale = policy.isStale;
     this.#failsOpen = policy.failsOpen;
     this.trace = span;
@@ -97,6 +100,10 @@ export class ManyCaller<T> implements Caller {
     this.#isAborted = true;
     for (const call of this.#calls) this.#core.abort(call, 'the call was aborted');
     this.start();
+  }
+
+  get deadlineMs(): number {
+    return this.#pauses?.extend(this.#deadlineMs) ?? this.#deadlineMs;
   }
 
   onWritten(

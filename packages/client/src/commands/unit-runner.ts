@@ -14,10 +14,17 @@ import {
   transferMs,
 } from '@cashe/codec';
 import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api/callers.js';
-import { type Caller, CasheError, type Core, type SlotRange } from '../core/index.js';
+import {
+  type AnnouncedPauses,
+  type Caller,
+  CasheError,
+  type Core,
+  type SlotRange,
+} from '../core/index.js';
 import type { Time } from '../platform/time.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import { allSlots, CallOrder, type Ticket } from './call-order.js';
+import { CommandCaller, type Deadline } from './command-caller.js';
 import { infoOf } from './command-info.js';
 import { runOnAllShards } from './routing/all-shards.js';
 import { sendUnit } from './routing/send-unit.js';
@@ -28,6 +35,8 @@ export interface CommandPorts {
   readonly core: Core;
   readonly time: Time;
   readonly timeoutMs: number;
+  /** Set if `timeoutMs` is the SDK's default, which these pauses extend. */
+  readonly pauses?: AnnouncedPauses | undefined;
   readonly ownWrites: OwnWrites;
   readonly startSpan?: StartSpan | undefined;
 }
@@ -91,6 +100,8 @@ export class UnitRunner {
 
     const ticket = this.#order.started(slots, isWrite);
     const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs + transferMs(bytesOf(unit)));
+    const pauses = options.timeoutMs === undefined ? this.#ports.pauses : undefined;
+    const deadline = { deadlineMs, pauses };
     const trace = startSpan?.('execute', unit.commands.length);
     const shards: Shards = {
       shardOf: (slot) => this.#shardOf(slot),
@@ -98,7 +109,7 @@ export class UnitRunner {
         const routingKey = this.#routingKeys.ofSlot(slot);
         const used =
           isGlobal && isWrite ? allSlots : severalOf(part === unit ? keySlots : slotsOf(part));
-        const submit = (op: Op) => this.#submit(op, used, ticket, deadlineMs, trace, signal);
+        const submit = (op: Op) => this.#submit(op, used, ticket, deadline, trace, signal);
         const request = { unit: part, routingKey, isReadOnly: !isWrite, database };
         if (script === undefined) return sendUnit({ ...request, protocol: 3 }, submit);
         return this.#withScript(script, slot, (scripts) => {
@@ -162,7 +173,7 @@ export class UnitRunner {
     op: Op,
     slots: Caller['slots'],
     ticket: Ticket,
-    deadlineMs: number,
+    deadline: Deadline,
     trace: CallSpan | undefined,
     signal: AbortSignal | undefined,
   ): Promise<Uint8Array> {
@@ -181,19 +192,12 @@ export class UnitRunner {
         // The received bytes are valid only during the callback.
         resolve(new Uint8Array(bytes ?? []));
       };
-      const caller: Caller = {
-        deadlineMs,
-        isStale: false,
-        slots,
-        trace,
-        onWritten: (_index, _revision, _found, _isApplied, payload) => received(payload?.result),
-        onRead: (_index, { value }) => received(value),
-        onFailed: (_index, { code, message, outcome }) => {
-          this.#order.settled(ticket, outcome !== 'notCommitted');
-          // Drop the original error's `key`, which is a made-up key that only routes the op.
-          reject(new CasheError(code, message, { outcome }));
-        },
+      const failed = ({ code, message, outcome }: CasheError): void => {
+        this.#order.settled(ticket, outcome !== 'notCommitted');
+        // Drop the original error's `key`, which is a made-up key that only routes the op.
+        reject(new CasheError(code, message, { outcome }));
       };
+      const caller = new CommandCaller(deadline, slots, trace, received, failed);
       const call = core.submit(caller, op, 0);
       unwatch = signal && watchSignal(signal, () => core.abort(call, 'the call was aborted'));
     }).finally(() => unwatch?.());

@@ -9,6 +9,7 @@ import {
   VALUE_BYTES_MAX_DEFAULT,
   validateKey,
 } from '@cashe/codec';
+import { AnnouncedPauses } from './announced-pauses.js';
 import { Batcher } from './batch.js';
 import { CallLedger, chargeOf } from './call-ledger.js';
 import { CircuitBreakers } from './circuit-breaker.js';
@@ -35,6 +36,7 @@ import { Sweeper } from './sweeper.js';
  * sends and retries the ops, and settles each one by its deadline.
  */
 export interface Core {
+  readonly pauses: AnnouncedPauses;
   /**
    * Submits one op. The caller is notified exactly once, with `index`. This happens synchronously
    * only if the op is rejected.
@@ -76,6 +78,7 @@ export function createCore(ports: Ports, options: CoreOptions): Core {
 }
 
 class ClientCore implements Core {
+  readonly pauses = new AnnouncedPauses();
   readonly #ports: Ports;
   readonly #options: CoreOptions;
   readonly #reentrancyGuard = new ReentrancyGuard();
@@ -126,6 +129,7 @@ class ClientCore implements Core {
       reentrancyGuard: this.#reentrancyGuard,
       onPush: (push: GroupLeader) => this.#onPush(push),
       onRoom: () => this.#wakeBlocked(),
+      onPause: () => this.pauses.set(Math.max(...this.#links.all.map((one) => one.pausedUntilMs))),
       onServed: (queuedMs: number) => this.#gathering.answered(queuedMs),
     };
     this.#links = new NodeLinks(base, this.#leaders, {

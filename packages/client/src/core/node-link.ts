@@ -62,6 +62,8 @@ export interface NodeLinkContext {
   onUnable(node: NodeLink, transmission: Transmission): void;
   /** The node served a batch, which spent about `queuedMs` in queues. */
   onServed(queuedMs: number): void;
+  /** The node's `pausedUntilMs` has changed. */
+  onPause(): void;
   onTopology(topology: Topology): void;
   /** A response arrived or the stream drained, so there may be capacity to send. */
   onRoom(): void;
@@ -78,6 +80,8 @@ export class NodeLink {
   nodeUid = '';
   /** Why the last attempt failed. */
   failure: LinkFailure | undefined;
+  /** The end of the pause that the node has announced, during which silence is no failure. */
+  pausedUntilMs: number = Number.NEGATIVE_INFINITY;
   /** Consecutive connection attempts that were rejected as UNAUTHENTICATED. */
   #rejections = 0;
   readonly #context: NodeLinkContext;
@@ -94,8 +98,6 @@ export class NodeLink {
   /** Numbers the connection attempts, so that events from earlier ones can be ignored. */
   #attempt = 0;
   #receivedMs = 0;
-  /** The end of the pause that the node has announced, during which silence is no failure. */
-  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #isSilent = false;
   #isSilenceReported = false;
 
@@ -205,7 +207,7 @@ export class NodeLink {
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
     const oldest = this.#inFlight.values().next().value;
-    const heardMs = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs, this.#pausedUntilMs);
+    const heardMs = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs, this.pausedUntilMs);
     // Large requests take a while to arrive and to replicate.
     const since = heardMs + transferMs(Math.max(0, this.#inFlightBytes - BATCH_BYTES_TARGET));
     const { silenceMs, silenceMaxMs } = this.#context.options;
@@ -245,7 +247,12 @@ export class NodeLink {
     this.#isSilenceReported = false;
     const pauseMs = response.kind === 'leader' ? response.pauseMs : undefined;
     if (pauseMs === undefined) this.#take(response, this.#receivedMs);
-    else this.#pausedUntilMs = this.#receivedMs + pauseMs;
+    else this.#setPause(this.#receivedMs + pauseMs);
+  }
+
+  #setPause(untilMs: number): void {
+    this.pausedUntilMs = untilMs;
+    this.#context.onPause();
   }
 
   #take(response: SessionResponse, atMs: number): void {
@@ -350,7 +357,8 @@ export class NodeLink {
     const state = this.#state;
     this.#attempt += 1;
     this.#held = undefined;
-    this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
+    const nowMs = this.#context.ports.clock.nowMs();
+    if (this.pausedUntilMs > nowMs) this.#setPause(nowMs);
     this.#isSilent = false;
     this.#isSilenceReported = false;
     if (state.kind === 'backoff' || state.kind === 'connecting') {

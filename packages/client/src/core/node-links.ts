@@ -14,7 +14,7 @@ interface NodeLinksEvents {
 
 type LinkBase = Pick<
   NodeLinkContext,
-  'ports' | 'options' | 'reentrancyGuard' | 'onRoom' | 'onServed'
+  'ports' | 'options' | 'reentrancyGuard' | 'onRoom' | 'onServed' | 'onPause'
 > & {
   onPush(push: GroupLeader): void;
 };
@@ -73,6 +73,7 @@ export class NodeLinks {
       onTopology: (topology) => this.#onTopology(topology),
       onRoom: base.onRoom,
       onServed: base.onServed,
+      onPause: base.onPause,
     };
   }
 

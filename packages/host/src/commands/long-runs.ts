@@ -14,7 +14,7 @@ import { type Claim, LongRunQuota } from './long-run-quota.js';
 const BRIEF_REST = 1 / 8;
 /**
  * Once long runs have taken this much more time than other work, each is followed by a rest as long
- * as itself. A rest is at most half the limit, so that a rest and a run fit a client's timeout.
+ * as itself. A rest is at most half the limit, so that the next run's client does not time out.
  */
 const BURST_MS = 10_000;
 /** After a run, the reply and the changes are encoded, which can take longer than the run. */

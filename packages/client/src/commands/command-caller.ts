@@ -1,0 +1,52 @@
+/** Receives the result of one op that carries a command. */
+import type { OpPayload, ReadResult } from '@cashe/codec';
+import type { CallPolicy, CallSpan } from '../api/callers.js';
+import type { Caller, CasheError } from '../core/index.js';
+
+export type Deadline = Pick<CallPolicy, 'deadlineMs' | 'pauses'>;
+
+export class CommandCaller implements Caller {
+  readonly isStale = false;
+  readonly slots: Caller['slots'];
+  readonly trace: CallSpan | undefined;
+  readonly #deadline: Deadline;
+  readonly #received: (bytes: Uint8Array | undefined) => void;
+  readonly #failed: (error: CasheError) => void;
+
+  constructor(
+    deadline: Deadline,
+    slots: Caller['slots'],
+    trace: CallSpan | undefined,
+    received: (bytes: Uint8Array | undefined) => void,
+    failed: (error: CasheError) => void,
+  ) {
+    this.#deadline = deadline;
+    this.slots = slots;
+    this.trace = trace;
+    this.#received = received;
+    this.#failed = failed;
+  }
+
+  get deadlineMs(): number {
+    const { deadlineMs, pauses } = this.#deadline;
+    return pauses?.extend(deadlineMs) ?? deadlineMs;
+  }
+
+  onWritten(
+    _index: number,
+    _revision: number,
+    _found: boolean,
+    _isApplied: boolean,
+    payload: OpPayload | undefined,
+  ): void {
+    this.#received(payload?.result);
+  }
+
+  onRead(_index: number, { value }: ReadResult): void {
+    this.#received(value);
+  }
+
+  onFailed(_index: number, error: CasheError): void {
+    this.#failed(error);
+  }
+}
