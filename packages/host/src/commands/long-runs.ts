@@ -160,7 +160,8 @@ export class LongRuns {
       this.quota.overran(claim, durationMs);
       this.#ports.pauses.reportOverrun(claim.signature);
     }
-    const [args = []] = run.unit?.commands ?? [];
+    // A command that runs on every shard is preceded by `cashe.shard`.
+    const args = run.unit?.commands.find(([name]) => name !== 'cashe.shard') ?? [];
     return { origin: claim.origin, args, hasFinished };
   }
 

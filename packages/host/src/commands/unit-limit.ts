@@ -19,7 +19,7 @@ const PAUSES_FORMAT = 17;
  * The short budget in time, for work that is slower than its steps suggest. It applies only from
  * TIMED_STEPS_MIN on, so that a busy machine does not make small commands look long.
  */
-const SHORT_MS_MAX = 80;
+const SHORT_MS_MAX = 50;
 const TIMED_STEPS_MIN = 20_000;
 /** Without long runs, the short budget decides whether a command fails, so it is more lenient. */
 const UNANNOUNCED_MS_MAX = 250;

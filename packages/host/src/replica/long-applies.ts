@@ -5,6 +5,7 @@
 import { STALLING_BYTES_MIN, transferMs } from '@cashe/codec';
 import type { Entry, LogIndex } from '@cashe/raft';
 import { type DecodedEntry, decodeCommitted, effectCountOf } from '@cashe/store';
+import type { BuiltEntry } from '../requests/writes.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 /** Applying this many effects takes about 40 ms. */
@@ -16,6 +17,10 @@ const MS_PER_EFFECT_MAX = 0.02;
 const BASE_MS = 1000;
 /** Each part of a very large entry holds the deadlines of the requests behind it for this long. */
 const PART_MS_MAX = 1000;
+
+export function hasManyEffects({ data, decoded }: Pick<BuiltEntry, 'data' | 'decoded'>): boolean {
+  return data.length >= INSPECTED_BYTES_MIN && effectCountOf(decoded) > EFFECTS_MAX;
+}
 
 export class LongApplies {
   readonly #replica: Pick<ReplicaView, 'group' | 'store'>;

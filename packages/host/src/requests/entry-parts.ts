@@ -2,13 +2,15 @@
 import type { DerivedLimits } from '@cashe/codec';
 import { encodeEntry, partsOf } from '@cashe/store';
 import type { HostConfig } from '../loop/host-config.js';
+import { hasManyEffects } from '../replica/long-applies.js';
 import type { BuiltEntry } from './writes.js';
 
 type PartSizes = Pick<HostConfig, 'unsplitBytesMax' | 'partBytes'>;
 
 /**
  * Replaces each large entry with its parts, of which the last carries the entry's requests. The
- * result must be proposed at once, so that no other entry comes between the parts.
+ * result must be proposed at once, so that no other entry comes between the parts. An entry with
+ * many effects counts as large, so that followers decode it in their pause and not on arrival.
  */
 export function inParts(
   built: BuiltEntry[],
@@ -16,7 +18,7 @@ export function inParts(
   { unsplitBytesMax, partBytes }: PartSizes,
 ): BuiltEntry[] {
   const isLarge = (entry: BuiltEntry): boolean =>
-    entry.data.length > unsplitBytesMax && isDivisible(entry);
+    (entry.data.length > unsplitBytesMax || hasManyEffects(entry)) && isDivisible(entry);
   if (!allowsParts || !built.some(isLarge)) return built;
   return built.flatMap((entry) => {
     if (!isLarge(entry)) return entry;

@@ -22,6 +22,11 @@ import { ScriptLog, type ScriptLogLine } from './script-log.js';
 import type { NodeCommands } from './script-run.js';
 
 const STEPS_PER_LOAD = 25;
+/**
+ * Starting takes far longer than this. It is just enough to start the command's clock, so that a
+ * node's first script does not add a whole short budget to that time.
+ */
+const STEPS_PER_START = 3000;
 
 export class LuaEngine implements ScriptEngine {
   readonly #scripts = new ScriptLru<Script>(CACHED_SCRIPTS_MAX, CACHED_BYTES_MAX);
@@ -44,7 +49,7 @@ export class LuaEngine implements ScriptEngine {
   load(source: Bytes, context?: ScriptContext): Bytes {
     context?.charge(STEPS_PER_LOAD + source.length / MOVED_BYTES_PER_STEP);
     const digest = sha1(source);
-    if (context !== undefined) this.#started().compile(digest, source, context);
+    if (context !== undefined) this.#started(context).compile(digest, source, context);
     if (this.#scripts.use(digest) === undefined) {
       this.#scripts.add({ digest, source: detached(source), bytes: source.length });
     }
@@ -60,20 +65,20 @@ export class LuaEngine implements ScriptEngine {
   }
 
   run(call: ScriptCall, context: ScriptContext): Reply {
-    return this.#use((lua) => lua.run(this.#scripts.use(call.digest)!, call, context));
+    return this.#use(context, (lua) => lua.run(this.#scripts.use(call.digest)!, call, context));
   }
 
   loadLibrary({ name, code }: LibrarySource, context: ScriptContext): LibraryFunction[] {
     const library = { name: detached(name), code: detached(code) };
-    return this.#use((lua) => lua.loadLibrary(library, context));
+    return this.#use(context, (lua) => lua.loadLibrary(library, context));
   }
 
   callFunction(call: FunctionCall, context: ScriptContext): Reply {
-    return this.#use((lua) => lua.callFunction(call, context));
+    return this.#use(context, (lua) => lua.callFunction(call, context));
   }
 
-  #use<Result>(work: (interpreter: Interpreter) => Result): Result {
-    const interpreter = this.#started();
+  #use<Result>(context: ScriptContext, work: (interpreter: Interpreter) => Result): Result {
+    const interpreter = this.#started(context);
     try {
       return work(interpreter);
     } finally {
@@ -82,9 +87,11 @@ export class LuaEngine implements ScriptEngine {
     }
   }
 
-  #started(): Interpreter {
+  #started(context: ScriptContext): Interpreter {
+    if (this.#interpreter !== undefined) return this.#interpreter;
+    context.charge(STEPS_PER_START);
     this.#module ??= compileLua();
-    this.#interpreter ??= new Interpreter(
+    this.#interpreter = new Interpreter(
       new Lua(this.#module, this.#memoryBytesMax),
       this.#log,
       this.#nodeCommands,
