@@ -35,6 +35,8 @@ function describeEdge(edge: Edge): string {
   return `${edge.source.file}:${edge.import.line} imports ${edge.import.specifier}`;
 }
 
+const serverEntries = 'calls|config|operator|process|runtime';
+
 /** What each package's sources may import besides their own files. */
 const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['raft', /^(?!)/],
@@ -49,7 +51,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ],
   [
     'cli',
-    /^(?!@cashe\/(?!client|(codec|commands|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
+    new RegExp(`^(?!@cashe/(?!client|(codec|commands|host|proto)$|server/(${serverEntries})$))`),
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto|simulator)$))/],

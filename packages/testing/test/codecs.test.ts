@@ -48,7 +48,7 @@ describe('the default JSON codec', () => {
     expect(await values.has(name)).toBe(false);
   });
 
-  it('gives a loaded NaN to all who share the load, not the stale value, and warns once', async () => {
+  it('gives all callers the loaded NaN rather than a stale value, and warns once', async () => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const options = { ttlMs: 1_000, staleIfErrorMs: 3_600_000, lock: 'cluster' };
     await values.set('mean', { mean: 1 }, { ttlMs: 600_000 });

@@ -161,7 +161,8 @@ async function waitForConnection(
     if (!(error instanceof CasheError && error.cause instanceof RpcError)) throw error;
     const reason = plainReason(error.cause.message);
     const problem = tlsHint(reason) ? reason : `no connection within ${timeoutMs} ms: ${reason}`;
-    const message = `${endpoint}: ${withTlsHint(problem)}${ignoredVariableHint([endpoint], process.env)}`;
+    const hint = ignoredVariableHint([endpoint], process.env);
+    const message = `${endpoint}: ${withTlsHint(problem)}${hint}`;
     throw new CommandError(exitCodes.unavailable, message, { cause: error });
   }
 }

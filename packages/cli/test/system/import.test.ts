@@ -152,7 +152,7 @@ eachSource('reports what it skips of %s, and leaves no part of a skipped key', a
   expect([code, await cashe.commands.keys('*')]).toEqual([1, ['grouped']]);
 });
 
-it('carries values of 16 MiB through both kinds of import, a backup, DUMP and RESTORE', async () => {
+it('carries values of 16 MiB through imports, a backup, DUMP and RESTORE', async () => {
   const large = '0123456\xff'.repeat(2 * 1024 * 1024);
   await Promise.all([redis.call('SET', 'a', large), redis.call('RPUSH', 'b', 'small', large)]);
   const backup = join(directory, 'backup');

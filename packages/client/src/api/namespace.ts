@@ -466,7 +466,7 @@ function returnsPrevious<O extends { readonly returnPrevious?: boolean | undefin
   return options?.returnPrevious === true;
 }
 
-/** Reports only the first value, because a loader usually repeats the same mistake on every call. */
+/** Reports only the first value, because a loader usually returns the same kind on every call. */
 function warnOnce(): (error: CasheError) => void {
   let hasWarned = false;
   return ({ message }) => {

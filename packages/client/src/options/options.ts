@@ -418,8 +418,8 @@ export interface NamespaceOptions<T, Given = T> {
   /** The default TTL in ms for writes that do not specify one, as for `set`. */
   readonly ttlMs?: number | null | undefined;
   /**
-   * Called when `getOrSet` returns a loaded value without caching it, because the codec would change
-   * it. Default: one process warning for the namespace.
+   * Called when `getOrSet` returns a loaded value without caching it, because the codec would
+   * change it. Default: one process warning for the namespace.
    */
   readonly onNotCached?: ((error: CasheError) => void) | undefined;
 }

@@ -49,7 +49,7 @@ export function decodeYaml(bytes: Uint8Array, { Lexer }: Pick<YamlLibrary, 'Lexe
   return decodeText(blanked);
 }
 
-/** The lexer announces a scalar with this token. Like its other markers, it is not in the source. */
+/** The lexer announces a scalar with this token. None of its markers is in the source. */
 const SCALAR_MARKER = '\x1f';
 const LEXER_MARKERS: readonly string[] = ['\x02', '\x18', SCALAR_MARKER];
 

@@ -122,12 +122,12 @@ function* readGroup(reader: RdbReader, type: number): Generator<RdbPart, void> {
     yield { kind: 'group', args: ['CONSUMER', group, consumer, String(seenMs)] };
     yield* ownedBy(consumer);
   }
-  // Entries that XNACK has released stay pending, under the empty name that XPENDING shows for them.
+  // Entries that XNACK has released stay pending, under the empty name that XPENDING shows.
   if (type >= RdbType.STREAM_5) yield* ownedBy('');
   if (deliveries.size > 0) throw invalid();
 }
 
-/** Skips the settings, records and counters of idempotent producers. Returns the number of records. */
+/** Skips the settings, records and counters of idempotent producers, and counts the records. */
 function skipProducers(reader: RdbReader): number {
   let records = 0;
   reader.length();

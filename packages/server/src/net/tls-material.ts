@@ -15,8 +15,8 @@ interface TlsMaterialOptions {
   /** The certificate must name this node. */
   readonly nodeId: string;
   /**
-   * Who verifies certificates against the CA file: other nodes, or only this node, and then of every
-   * client or not of all. Default: `peers`.
+   * Who verifies certificates against the CA file: other nodes (the default), or only this
+   * node, which then requires one of every client or not.
    */
   readonly verifies?: 'peers' | 'everyClient' | 'optionally';
   readonly log: Logger;

@@ -1,4 +1,4 @@
-/** Writes the keys and function libraries of any source to the cluster, and reports each outcome. */
+/** Writes the keys and function libraries of a source to the cluster, and reports each outcome. */
 import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX, unitOf } from '@cashe/codec';
 import type { KvApi } from '../keys/kv-commands.js';
 import type { ImportReport } from './import-report.js';

@@ -289,7 +289,7 @@ const readers: ReadonlyMap<string, string> = new Map([
   ['stream', 'XRANGE KEY - +'],
 ]);
 
-/** Rethrows the error. If the key is a collection, it names the type and the command that reads it. */
+/** Rethrows the error, for a collection with its type and the command that reads it. */
 async function explainWrongType(error: unknown, kv: KvApi, key: string): Promise<never> {
   if (!(error instanceof CommandError && error.message.includes('WRONGTYPE'))) throw error;
   const type = await kv.call((cashe, left) => cashe.commands.execute(['TYPE', key], left));
