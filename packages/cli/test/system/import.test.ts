@@ -220,6 +220,15 @@ it('names what it cannot hold of a file of Redis 8, also when it is compressed',
   expect(await inCashe(['GET', 'last'], 3)).toBe('value');
 });
 
+eachSource('copies the function libraries of %s', async (source) => {
+  const code = `#!lua name=lib\nredis.register_function('origin', function() return '${source}' end)`;
+  await redis.call('FUNCTION', 'LOAD', code);
+  const done = await importFrom(await sources[source]());
+  await redis.call('FUNCTION', 'FLUSH');
+  expect(done).toEqual({ code: 0, text: expect.stringContaining('1 function libraries imported') });
+  expect(await inCashe(['FCALL', 'origin', '0'])).toBe(source);
+});
+
 it('imports nothing from a damaged file', async () => {
   await redis.call('MSET', 'a', 'first value', 'b', 'second value');
   const whole = readFileSync(await sources['an RDB file'](), 'latin1');

@@ -14,6 +14,20 @@ function expire(draw: Draw, name: string, unit: Parameters<Draw['expiry']>[0]) {
   return [name, draw.key(), time, draw.many(0, 2, () => draw.pick('NX', 'XX', 'gt', 'LT'))];
 }
 
+/** What DUMP returns for the string `v` and for the list `a`, and a wrong checksum. */
+const payloads = [
+  '000176090041fa9f7e4dbee97f',
+  '0101016109002542035fd94687d3',
+  '000176090000000000000000ff',
+].map((hex) => Buffer.from(hex, 'hex').toString('latin1'));
+
+function restore(draw: Draw) {
+  const option = () =>
+    draw.pick('REPLACE', 'replace', ['IDLETIME', draw.pick(5, -1)], ['FREQ', draw.pick(5, 256)]);
+  const ttl = draw.pick(0, -1, draw.expiry('PX'));
+  return ['RESTORE', draw.key(), ttl, draw.pick(...payloads), draw.many(0, 2, option)];
+}
+
 export const keys: Family = {
   name: 'keys',
   generators: [
@@ -34,6 +48,7 @@ export const keys: Family = {
       draw.maybe('DB', database(draw)),
       draw.maybe('REPLACE'),
     ],
+    (draw) => draw.pick(['DUMP', draw.key()], restore(draw)),
     (draw) => ['MOVE', draw.key(), database(draw)],
     (draw) => ['SELECT', database(draw)],
     (draw) => ['KEYS', pattern(draw)],
@@ -59,6 +74,7 @@ export const keys: Family = {
       ),
   ],
   normalizers: {
+    dump: shapeOnly,
     randomkey: shapeOnly,
     time: shapeOnly,
     scan: (reply) => (reply as Reply[]).map(sorted),
