@@ -164,6 +164,8 @@ export {
 export { CodecError } from './errors.js';
 export {
   ADDRESS_BYTES_MAX,
+  ARGUMENT_HEAP_BYTES,
+  argumentsMaxFor,
   assertLimits,
   BATCH_BYTES_TARGET,
   BATCH_OPS_MAX,

@@ -184,6 +184,15 @@ export function windowBytesFor(batchBytes: number): number {
   return batchBytes > wholeEntryLimitsMax.batchBytesMax ? 1 : batchBytes;
 }
 
+/**
+ * The most arguments in a request of at most `bytesMax`. Each becomes a string on the JavaScript
+ * heap, so very short ones take far more memory than their size.
+ */
+export function argumentsMaxFor(bytesMax: number): number {
+  return Math.max(2 ** 18, Math.floor(bytesMax / ARGUMENT_HEAP_BYTES));
+}
+export const ARGUMENT_HEAP_BYTES = 32;
+
 /** Copying a payload of this size a few times may stall a node beyond its election timeout. */
 export const STALLING_BYTES_MIN: number = 24 * MIB;
 

@@ -1,3 +1,4 @@
+import { BATCH_BYTES_TARGET, transferMs } from '@cashe/codec';
 import type { Clock, Random, Scheduler, TimerHandle } from './ports.js';
 
 /** Exponential backoff with jitter. Each delay is 50 to 100 % of the current step. */
@@ -33,6 +34,7 @@ interface PausePorts {
 export class ResendPause {
   readonly #scheduler: Scheduler;
   readonly #backoff: Backoff;
+  readonly #random: Random;
   readonly #onEnd: () => void;
   #timer: TimerHandle | undefined;
   #reason = '';
@@ -44,6 +46,7 @@ export class ResendPause {
   ) {
     this.#scheduler = ports.scheduler;
     this.#backoff = new Backoff(bounds.minMs, bounds.maxMs, ports.random);
+    this.#random = ports.random;
     this.#onEnd = onEnd;
   }
 
@@ -59,10 +62,13 @@ export class ResendPause {
     return this.#reason;
   }
 
-  begin(reason: string): void {
+  /** `batchBytes` lengthens the pause, because sending a large batch in vain burdens the node. */
+  begin(reason: string, batchBytes = 0): void {
     this.#reason = reason;
     if (this.#timer !== undefined) return;
-    this.#timer = this.#scheduler.schedule(this.#backoff.nextMs(), () => {
+    const largeMs = transferMs(batchBytes - BATCH_BYTES_TARGET);
+    const extraMs = largeMs > 0 ? (largeMs * this.#random.fraction()) / 2 : 0;
+    this.#timer = this.#scheduler.schedule(this.#backoff.nextMs() + extraMs, () => {
       this.#timer = undefined;
       this.#onEnd();
     });

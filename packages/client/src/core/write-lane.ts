@@ -327,7 +327,7 @@ export class WriteLane implements TransmissionOwner {
     }
     const isPatient = next === 'resendLater' || next === 'fail';
     if (isLatest && (isPatient || batch.rejections > immediateResendsMax)) {
-      this.#pause.begin(batch.refusal);
+      this.#pause.begin(batch.refusal, batch.ops.length);
     }
   }
 

@@ -1,7 +1,9 @@
 import { slotOfKey } from '../cluster/slot.js';
 import { Code } from '../code.js';
+import { countArguments } from '../commands/argument-count.js';
 import { CodecError } from '../errors.js';
 import {
+  argumentsMaxFor,
   type DerivedLimits,
   INTEGER_MAX,
   LARGE_FORMAT,
@@ -73,11 +75,11 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
       return malformed(`op ${ops.length} is not a ${kind}`);
     }
     const parsed = length > opBytesMax ? undefined : parser.parse(start, start + length);
-    const misrouted = parsed?.kind === 'transaction' ? routingRejection(parsed) : undefined;
-    const op = misrouted === undefined ? parsed : undefined;
+    const rejection = parsed && rejectionOf(parsed, limits);
+    const op = rejection === undefined ? parsed : undefined;
     if (op === undefined) {
       const refusal =
-        length > opBytesMax ? opTooLarge(length, opBytesMax) : (misrouted ?? parser.refusal);
+        length > opBytesMax ? opTooLarge(length, opBytesMax) : (rejection ?? parser.refusal);
       verdicts.push({ index: ops.length, code: refusal.code, message: refusal.message });
     }
     if (op !== undefined && length > SHORT_KEY_BYTES_MAX)
@@ -124,6 +126,23 @@ export function decodeOpsForApply(
   if (verdict !== verdicts.length)
     throw new CodecError('a per-op rejection refers to an op outside the batch');
   return ops;
+}
+
+function rejectionOf(
+  op: DecodedOp,
+  { allowsParts, opBytesMax }: DerivedLimits,
+): Refusal | undefined {
+  if (op.kind === 'transaction') return routingRejection(op);
+  // An argument takes at least two bytes.
+  const mostArguments = (op.valueEnd - op.valueStart) / 2;
+  if (mostArguments <= argumentsMaxFor(0) || !allowsParts || !opRule(op.kind).isEvaluated) {
+    return undefined;
+  }
+  const countMax = argumentsMaxFor(opBytesMax);
+  if (mostArguments <= countMax) return undefined;
+  if (countArguments(op.bytes, op.valueStart, op.valueEnd) <= countMax) return undefined;
+  const message = `the request has more than ${countMax} arguments (cache.max_request_bytes)`;
+  return { code: Code.TOO_LARGE, message };
 }
 
 /**

@@ -84,8 +84,8 @@ export function encodedOpBytes(op: Op): number {
 
 /**
  * Encodes one batch: length-delimited ops, followed for writes by a random nonce (the `tag`). The
- * caller validates ops first (key, size limits, integer TTL). `finish` returns a copy, so the
- * encoder can be reset and reused.
+ * caller validates ops first (key, size limits, integer TTL). The encoder can be reset and
+ * reused.
  */
 export class OpsEncoder {
   readonly #bytesMax: number;
@@ -144,13 +144,16 @@ export class OpsEncoder {
     return true;
   }
 
-  /** Returns a copy of the batch, with the nonce appended if given. Does not reset the encoder. */
+  /** Returns the batch, with the nonce appended if given. Call `reset` before the next batch. */
   finish(tag: Uint8Array | undefined): Uint8Array {
     if (tag !== undefined && tag.length !== TAG_BYTES) {
       throw new CodecError(`a batch nonce must have ${TAG_BYTES} bytes, not ${tag.length}`);
     }
-    const result = allocate(this.#pos + (tag === undefined ? 0 : TAG_BYTES));
-    result.set(this.#bytes.subarray(0, this.#pos));
+    const size = this.#pos + (tag === undefined ? 0 : TAG_BYTES);
+    // A very large op fills a buffer of its own, which is handed over instead of copied.
+    const isOwn = this.#pos > BATCH_BYTES_TARGET && this.#bytes.length === this.#pos + TAG_BYTES;
+    const result = isOwn ? this.#bytes.subarray(0, size) : allocate(size);
+    if (!isOwn) result.set(this.#bytes.subarray(0, this.#pos));
     if (tag !== undefined) result.set(tag, this.#pos);
     return result;
   }
@@ -163,7 +166,7 @@ export class OpsEncoder {
 
   #grow(needed: number): void {
     const doubled = Math.min(2 * this.#bytes.length, this.#bytesMax);
-    const grown = allocate(Math.max(needed, doubled));
+    const grown = allocate(Math.max(needed + TAG_BYTES, doubled));
     grown.set(this.#bytes.subarray(0, this.#pos));
     this.#bytes = grown;
   }

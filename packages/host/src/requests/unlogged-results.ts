@@ -19,7 +19,7 @@ import type { BatchResponse, StateMachine } from '@cashe/store';
 /** How long a result is kept, unless its client acknowledges it or newer ones need the memory. */
 const KEPT_MS = 10_000;
 /** The results of earlier log entries are dropped, oldest first, while they exceed this. */
-const KEPT_BYTES_MAX = 32 * 1024 * 1024;
+const KEPT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The largest reply that is logged, and cached in the session table until it is acknowledged. */
 export function keptReplyBytesMax(store: Pick<StateMachine, 'sessionBytesMax'>): number {

@@ -27,8 +27,14 @@ const DEFAULT_PART = 4;
 const CLIENT_PART = 8;
 /** Client buffers get at least this much, so that a stream can always carry the largest batch. */
 const CLIENT_BYTES_MIN = 16 * MIB;
-/** A node holds about ten copies of a command on its way from the socket to the store. */
-const PAYLOAD_PART = 32;
+/**
+ * A node makes about ten copies of a command on its way from the socket to the store, and needs
+ * room for that beside a full cache and other clients.
+ */
+const PAYLOAD_PART = 24;
+const PAYLOAD_BYTES_MIN = 4 * MIB;
+/** The default of `raft.tail_bytes_max`. */
+const TAIL_BYTES = 64 * MIB;
 
 export interface NodeMemory {
   readonly bytes: number;
@@ -60,7 +66,13 @@ export function clientBytesIn(memoryBytes: number): number {
 
 /** The default limit on the arguments of one command, and on its reply and changes. */
 export function payloadBytesIn(memoryBytes: number): number {
-  return Math.min(PAYLOAD_BYTES_DEFAULT, MIB * Math.ceil(memoryBytes / PAYLOAD_PART / MIB));
+  return payloadBytesFor(memoryBudgetIn(memoryBytes, TAIL_BYTES));
+}
+
+/** Like `payloadBytesIn`, for a node that has this budget for `cache.max_bytes`. */
+export function payloadBytesFor(budgetBytes: number): number {
+  const mebibytes = Math.round((budgetBytes * BYTES_PER_COUNTED) / PAYLOAD_PART / MIB);
+  return Math.max(PAYLOAD_BYTES_MIN, Math.min(PAYLOAD_BYTES_DEFAULT, mebibytes * MIB));
 }
 
 /** The default `cache.max_bytes` for a cluster that this node bootstraps. */

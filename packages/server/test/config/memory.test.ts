@@ -2,7 +2,12 @@
 import { totalmem } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
 import { parseConfig } from '../../src/config/file.js';
-import { defaultBytesMax, memoryBudgetIn, nodeMemory } from '../../src/config/memory.js';
+import {
+  defaultBytesMax,
+  memoryBudgetIn,
+  nodeMemory,
+  payloadBytesIn,
+} from '../../src/config/memory.js';
 import { resolveOptions } from '../../src/config/resolve.js';
 
 const MIB = 1024 * 1024;
@@ -20,6 +25,11 @@ describe('the memory budget', () => {
     expect(memoryBudgetIn(bytes, tail)).toBeGreaterThan(1510 * MIB);
     expect(defaultBytesMax({ bytes, isOwn: true }, tail)).toBe(1510 * MIB);
     expect(defaultBytesMax({ bytes, isOwn: false }, tail)).toBe(281 * MIB);
+  });
+
+  it('lowers the default size of commands only on small nodes', () => {
+    const sizes = [256, 512, 1024, 4096, Infinity].map((mib) => payloadBytesIn(mib * MIB) / MIB);
+    expect(sizes).toEqual([4, 8, 29, 128, 128]);
   });
 
   it('caps client buffers unless their limits are set', () => {

@@ -329,8 +329,8 @@ export interface CacheSettings {
    */
   notifyKeyspaceEvents?: number | undefined;
   /**
-   * Maximum bytes of the arguments of one command or transaction. 0 means 128 MiB, or a 32nd of the
-   * node's memory if that is less. The limit is never below the maximum value size.
+   * Maximum bytes of the arguments of one command or transaction. 0 means 128 MiB, or less on a
+   * node with little memory. The limit is never below the maximum value size.
    */
   requestBytesMax?: number | undefined;
   /** Maximum bytes of the reply and the changes of one command or transaction; otherwise as above. */

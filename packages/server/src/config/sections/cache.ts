@@ -27,13 +27,13 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   'cache.max_value_bytes': {
     ...settingOption('valueBytesMax'),
     flag: { name: '--max-value-bytes', argument: 'BYTES' },
-    help: 'size limit of one value, from 1KiB to 64MiB',
+    help: 'size limit of one value, from 1KiB to 64MiB; the default is lower if a member has little memory',
   },
   'cache.max_request_bytes': {
     ...settingOption('requestBytesMax'),
     help:
       'size limit of the arguments of one command or transaction, up to 256MiB and never below ' +
-      "max_value_bytes; 0: 128MiB, or a 32nd of the node's memory if that is less",
+      'max_value_bytes; 0: 128MiB, or less on a node with under 3.3GiB of memory',
   },
   'cache.max_reply_bytes': {
     ...settingOption('replyBytesMax'),

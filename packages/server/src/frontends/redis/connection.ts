@@ -484,7 +484,8 @@ export class Connection implements Client, PipelineOwner {
     const mustPause = isStarved
       ? this.#isOverQuota && this.pipeline.length > 0
       : this.#isOverQuota || this.#parser.heldBytes > port.limits.unparsedBytesMax;
-    if (mustPause) socket.pause();
+    const hasTurn = port.largeInputs.reserve(this, this.inputBytes + this.#parser.expectedBytes);
+    if (mustPause || !hasTurn) socket.pause();
     else if (socket.isPaused()) socket.resume();
   }
 
@@ -537,6 +538,7 @@ export class Connection implements Client, PipelineOwner {
     this.#output.close();
     if (this.#chargedBytes > 0) this.port.input.give(this.peer, this.#chargedBytes);
     this.#chargedBytes = 0;
+    this.port.largeInputs.release(this);
     this.runCloseHooks();
     this.pipeline.dropUnsent();
   }

@@ -1,5 +1,5 @@
 /** The error replies for requests that failed as a whole. */
-import { type Bytes, binaryOfText, encodeReply, errorReply } from '@cashe/codec';
+import { argumentsMaxFor, type Bytes, binaryOfText, encodeReply, errorReply } from '@cashe/codec';
 import type { CallFailure, FailureCode } from '../shared/failure.js';
 
 export function encodeError(text: Bytes): Bytes {
@@ -28,5 +28,6 @@ export function failureText({ code, outcome, message }: CallFailure, isWrite: bo
 
 export function tooLarge(what: string, bytesMax: number): Bytes {
   const advice = 'send fewer or smaller arguments at a time';
-  return `ERR the ${what} exceeds the size limit of ${bytesMax} bytes (cache.max_request_bytes): ${advice}`;
+  const limit = `${bytesMax} bytes or ${argumentsMaxFor(bytesMax)} arguments`;
+  return `ERR the ${what} exceeds the size limit of ${limit} (cache.max_request_bytes): ${advice}`;
 }

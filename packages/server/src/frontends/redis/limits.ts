@@ -21,8 +21,8 @@ export interface RedisLimits {
   /** While parsing is paused, a connection stops reading once it has buffered this many bytes. */
   readonly unparsedBytesMax: number;
   /**
-   * The input bytes that one transaction may buffer beyond the limit on its arguments: RESP framing
-   * and script sources.
+   * The input bytes that one transaction may buffer for script sources, beyond what its arguments
+   * take with their framing and their overhead on the heap.
    */
   readonly transactionBytesMax: number;
   /** A connection may buffer this much input without using the quota. */

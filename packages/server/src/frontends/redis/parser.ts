@@ -1,5 +1,5 @@
 /** An incremental parser of requests: RESP arrays of bulk strings, and inline commands. */
-import type { Bytes, CommandArgs } from '@cashe/codec';
+import { ARGUMENT_HEAP_BYTES, argumentsMaxFor, type Bytes, type CommandArgs } from '@cashe/codec';
 import { splitInline } from './inline.js';
 
 /** Malformed input. The connection replies with the message and closes. */
@@ -34,6 +34,9 @@ const LENGTH_CHARACTERS_MAX = 20;
 const PIECES_MAX = 256;
 
 const SKIPPED_BYTES_MAX = 256;
+/** In a command with more arguments, their overhead on the heap counts as input too. */
+const MANY_ARGUMENTS = 1024;
+
 const INCOMPLETE = Number.POSITIVE_INFINITY;
 const INVALID = Number.NEGATIVE_INFINITY;
 const [CR, LF, STAR, DOLLAR, MINUS, ZERO] = [13, 10, 42, 36, 45, 48];
@@ -67,6 +70,7 @@ export class RequestParser {
   #args: Bytes[] = [];
   #argumentsLeft = 0;
   #commandBytes = 0;
+  #heapBytes = 0;
   /** The missing bytes of the current argument, including its line break. 0 between arguments. */
   #bulkLeft = 0;
   #isSkipping = false;
@@ -77,7 +81,15 @@ export class RequestParser {
 
   /** The input that has arrived but is not part of a returned command yet. */
   get heldBytes(): number {
-    return this.#takenBytes + this.#input.length - this.#pos;
+    const heapBytes = this.#heapBytes === 0 ? 0 : this.#args.length * ARGUMENT_HEAP_BYTES;
+    return this.#takenBytes + heapBytes + this.#input.length - this.#pos;
+  }
+
+  /** By how much `heldBytes` will grow, as far as the current command has announced it. */
+  get expectedBytes(): number {
+    if (this.#isSkipping || this.#argumentsLeft === 0) return 0;
+    const heapBytes = this.#heapBytes === 0 ? 0 : this.#argumentsLeft * ARGUMENT_HEAP_BYTES;
+    return heapBytes + Math.max(0, this.#bulkLeft - (this.#input.length - this.#pos));
   }
 
   push(chunk: Bytes): void {
@@ -105,7 +117,7 @@ export class RequestParser {
       const parsed = this.#argumentsLeft > 0 ? this.#readArguments() : this.#readStart();
       if (!this.#isSkipping) this.#takenBytes += this.#pos - start;
       if (parsed !== undefined) {
-        this.lastBytes = this.#takenBytes;
+        this.lastBytes = this.#takenBytes + this.#heapBytes;
         this.#takenBytes = 0;
         return parsed;
       }
@@ -125,6 +137,7 @@ export class RequestParser {
 
   #readStart(): Parsed | undefined {
     this.#isSkipping = false;
+    this.#heapBytes = 0;
     if (this.#input.charCodeAt(this.#pos) !== STAR) return this.#readInline();
     const count = this.#readLength();
     if (count === INCOMPLETE) return undefined;
@@ -137,7 +150,9 @@ export class RequestParser {
     if (count <= 0) return undefined;
     this.#argumentsLeft = count;
     this.#commandBytes = count * ARGUMENT_BYTES;
-    if (this.#commandBytes <= this.commandBytesMax) return this.#readArguments();
+    const isCountable = count <= MANY_ARGUMENTS || count <= argumentsMaxFor(this.commandBytesMax);
+    this.#heapBytes = count > MANY_ARGUMENTS ? count * ARGUMENT_HEAP_BYTES : 0;
+    if (isCountable && this.#commandBytes <= this.commandBytesMax) return this.#readArguments();
     this.skip();
     return TOO_LARGE;
   }

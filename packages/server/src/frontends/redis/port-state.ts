@@ -18,6 +18,7 @@ import { ClusterReader } from '../shared/changed-keys/cluster-reader.js';
 import type { ChangedKeysPoll } from '../shared/changed-keys/poll.js';
 import { FanOut } from '../shared/commands/fan-out.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
+import { LargeInputs } from './large-inputs.js';
 import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
 import { Monitors } from './monitors.js';
@@ -39,6 +40,8 @@ export interface PortStateOptions {
 /** Bytes reserved in a request for everything except its routing key and its commands. */
 const REQUEST_OVERHEAD_BYTES = 128;
 
+/** Large commands take turns within the limit on buffered requests divided by this. */
+const LARGE_FRACTION = 4;
 /** Tracked keys may use the limit on buffered requests divided by this. */
 const TRACKING_FRACTION = 8;
 
@@ -55,6 +58,7 @@ export class PortState {
   readonly limitLog: LimitLog;
   /** The quota for buffered request bytes across all connections. */
   readonly input: Quotas;
+  readonly largeInputs: LargeInputs;
   /** Maximum total size of the commands and scripts in one request to the leader. */
   requestBytesMax = 0;
   isSharded = false;
@@ -86,6 +90,7 @@ export class PortState {
     this.slowLog = new SlowLog(limits.slowEntriesMax);
     this.limitLog = new LimitLog(log, () => realClock.nowMs());
     this.input = new Quotas('portBytes', () => portLimits.traffic.totalBytesMax);
+    this.largeInputs = new LargeInputs(() => portLimits.traffic.totalBytesMax / LARGE_FRACTION);
     this.tracking = new TrackingTable(
       (listener) => new ClusterReader(dispatcher.calls, pollChangedKeys, listener),
       () => portLimits.traffic.totalBytesMax / TRACKING_FRACTION,

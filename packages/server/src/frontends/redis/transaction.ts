@@ -1,5 +1,5 @@
 /** The commands that a connection has queued since MULTI, and the keys that it watches. */
-import type { Bytes, CommandArgs } from '@cashe/codec';
+import { ARGUMENT_HEAP_BYTES, argumentsMaxFor, type Bytes, type CommandArgs } from '@cashe/codec';
 import type { Command } from '@cashe/commands';
 import { tooLarge } from './error-replies.js';
 import { bytesOf, PendingUnit } from './pending-unit.js';
@@ -17,6 +17,7 @@ export class Transaction {
   unit: PendingUnit | undefined = new PendingUnit(true);
   locals: QueuedLocal[] = [];
   hasSelect = false;
+  #argumentCount = 0;
 
   get heldBytes(): number {
     return this.unit?.heldBytes ?? 0;
@@ -38,9 +39,13 @@ export class Transaction {
     else if (!this.#hasRoomFor(args)) return TOO_MANY_LOCALS;
     else this.locals.push({ index: unit.commands.length + this.locals.length, args });
     this.hasSelect ||= command?.name === 'select';
-    unit.heldBytes += inputBytes;
-    const heldBytesMax = port.requestBytesMax + port.limits.transactionBytesMax;
-    if (unit.bytes > port.requestBytesMax) return tooLarge('transaction', port.requestBytesMax);
+    this.#argumentCount += args.length;
+    // Short arguments take more memory on the heap than in the input.
+    unit.heldBytes += Math.max(inputBytes, (args.length + 1) * ARGUMENT_HEAP_BYTES);
+    const heldBytesMax = 3 * port.requestBytesMax + port.limits.transactionBytesMax;
+    const hasTooMany = this.#argumentCount > argumentsMaxFor(port.requestBytesMax);
+    if (hasTooMany || unit.bytes > port.requestBytesMax)
+      return tooLarge('transaction', port.requestBytesMax);
     if (unit.heldBytes > heldBytesMax) return tooLarge('transaction', heldBytesMax);
     return undefined;
   }

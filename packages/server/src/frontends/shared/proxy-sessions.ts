@@ -31,7 +31,10 @@ import type { CallLimits, SessionLimits } from './limits.js';
 import { localConnector } from './local-link.js';
 import type { SettledOp } from './ops.js';
 
-type ProxySessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'>;
+type ProxySessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'> &
+  Partial<Pick<SessionLimits, 'totalBytesMax'>>;
+
+const CALL_BYTES_MIN = 16 * 1024 * 1024;
 
 /**
  * Bytes charged per op on top of its value, chosen so that the byte quota also keeps the number of
@@ -54,7 +57,11 @@ export class ProxySessions {
    * Quota for the bytes of in-flight calls. It keeps one caller from filling the op queue that all
    * callers with the same principal share.
    */
-  readonly #callBytes = new Quotas('callBytes', () => coreDefaults.waitingBytesMax);
+  readonly #callBytes = new Quotas('callBytes', () => {
+    // Each call is held twice, as its ops and in a batch, and shares the limit with streams.
+    const { totalBytesMax = Number.POSITIVE_INFINITY } = this.#options.limits;
+    return Math.min(coreDefaults.waitingBytesMax, Math.max(CALL_BYTES_MIN, totalBytesMax / 4));
+  });
   #closed: Promise<void> | undefined;
 
   constructor(options: ProxySessionsOptions) {

@@ -16,6 +16,7 @@ import {
 import type { Room } from '@cashe/host';
 import { GenesisRecord, NodeIdentity } from '@cashe/proto';
 import type { NodeRecord, StoreGenesis } from '@cashe/store';
+import { payloadBytesFor } from '../../config/memory.js';
 import type { GivenSettings, NodeOptions } from '../../config/options.js';
 import { optionNames, optionSpecs } from '../../config/schema.js';
 import { policyMessage, policyOf } from '../../wire/access-policy.js';
@@ -30,15 +31,20 @@ export function genesisTerms(
   const isConfigured = options.settings.bytesMax !== undefined;
   const { access, keyGroups } = options;
   const groupCount = keyGroups === 1 ? 1 : keyGroups + 1;
-  return { settings, access, groupCount, ...(isConfigured ? {} : { defaultBytesMax }) };
+  const hasDefaultValueLimit = options.settings.valueBytesMax === undefined;
+  const terms = { settings, access, groupCount, hasDefaultValueLimit };
+  return isConfigured ? terms : { ...terms, defaultBytesMax };
 }
 
-/** If `bytesMax` is not configured, sets it to a value that fits every initial member's memory. */
+/** Fits `bytesMax` and `valueBytesMax` to every initial member's memory, unless configured. */
 export function fittingTerms(terms: GenesisTerms, budgets: readonly Room[]): GenesisTerms {
-  const { defaultBytesMax, settings } = terms;
-  if (defaultBytesMax === undefined) return terms;
+  const { defaultBytesMax, hasDefaultValueLimit, settings } = terms;
   const reported = budgets.flatMap(({ roomBytes }) => (roomBytes > 0 ? [roomBytes] : []));
-  return { ...terms, settings: { ...settings, bytesMax: Math.min(defaultBytesMax, ...reported) } };
+  const bytesMax =
+    defaultBytesMax === undefined ? settings.bytesMax : Math.min(defaultBytesMax, ...reported);
+  const fitting = hasDefaultValueLimit ? reported.map(payloadBytesFor) : [];
+  const valueBytesMax = Math.min(settings.valueBytesMax, ...fitting);
+  return { ...terms, settings: { ...settings, bytesMax, valueBytesMax } };
 }
 
 /** An initial member, as discovered during bootstrap. Replica ids are assigned in list order. */
@@ -58,6 +64,8 @@ export interface GenesisTerms {
   readonly groupCount: number;
   /** The default for `bytesMax`. It depends on local memory, so members need not agree on it. */
   readonly defaultBytesMax?: number;
+  /** The value limit is not configured, so it is lowered for members with little memory. */
+  readonly hasDefaultValueLimit?: boolean;
 }
 
 /** Encodes a new cluster's genesis record, with a random cluster id and hash seed. */

@@ -39,7 +39,7 @@ export async function openRestPort(wiring: RestWiring): Promise<RestPort> {
     node,
     httpLimits: {
       ...defaultHttpLimits,
-      uploadBytesMax: Math.min(defaultHttpLimits.uploadBytesMax, heldBytesMax),
+      uploadBytesMax: Math.min(defaultHttpLimits.uploadBytesMax, uploadBytesIn(heldBytesMax)),
       outputBytesMax: Math.min(defaultHttpLimits.outputBytesMax, heldBytesMax),
     },
     limits: defaultRestLimits,
@@ -67,4 +67,9 @@ export async function openRestPort(wiring: RestWiring): Promise<RestPort> {
     await port.close();
     throw error;
   }
+}
+
+/** Joining a body's chunks doubles it, so uploads get half of a limit that has room for that. */
+function uploadBytesIn(heldBytesMax: number): number {
+  return Math.min(heldBytesMax, Math.max(32 * 1024 * 1024, heldBytesMax / 2));
 }
