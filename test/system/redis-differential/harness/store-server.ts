@@ -1,6 +1,6 @@
 /** The evaluator on top of the real store, without a log or a network. */
 import { type Bytes, type CommandUnit, type Protocol, storedKeyOf } from '@cashe/codec';
-import { Evaluator, type Publication, type RequestBudget } from '@cashe/commands';
+import { Evaluator, isReadOnlyUnit, type Publication, type RequestBudget } from '@cashe/commands';
 import { Driver } from '../../../../packages/store/test/support/driver.js';
 import { commit } from '../../../../packages/store/test/support/effects.js';
 
@@ -49,7 +49,7 @@ export class StoreServer {
     const evaluator = this.#evaluator();
     const { replies, changes } = evaluator.evaluate(
       { database, protocol, units: [unit], scripts: [], suppliesScripts: false },
-      { authorizer: undefined, isReadOnly: false },
+      { authorizer: undefined, isReadOnly: isReadOnlyUnit(unit) },
       { ...budget, ...this.budget },
     );
     this.steps = evaluator.steps;
