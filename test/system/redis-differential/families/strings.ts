@@ -1,5 +1,6 @@
+import { mergeInto } from '../../../../packages/commands/src/hyperloglog/encoding.js';
 import type { Draw } from '../harness/draw.js';
-import type { Family, Generated, Generator } from '../harness/family.js';
+import type { Family, Generated, Generator, Normalizer } from '../harness/family.js';
 
 const FLOAT_EDGES = [
   ...['inf', '-Infinity', 'nan', '1e4932', '1.2e4932', '-1e4932', '1e-4950', '1e-4952', '1e99999'],
@@ -149,6 +150,18 @@ const visitors: Generator = (draw) =>
     ? draw.many(0, 4, () => draw.bytes(draw.pick(1, 40)))
     : draw.many(200, 1200, () => draw.integer(0, 1e6));
 
+/**
+ * Drops the count that Redis caches in the header. Near 3,000 bytes, Redis may turn dense a few
+ * elements earlier, so large values are compared by their registers.
+ */
+const comparableCounter: Normalizer = (reply) => {
+  if (typeof reply !== 'string' || !reply.startsWith('HYLL')) return reply;
+  if (reply.length < 2950) return reply.slice(0, 8) + reply.slice(16);
+  const registers = new Uint8Array(16_384);
+  mergeInto(registers, reply);
+  return registers.join();
+};
+
 export const hyperLogLogs: Family = {
   name: 'HyperLogLogs',
   generators: [
@@ -159,11 +172,5 @@ export const hyperLogLogs: Family = {
     (draw) => ['PFMERGE', draw.many(1, 3, () => counter(draw))],
     (draw) => [draw.pick('GET', 'GET', 'DEL'), counter(draw)],
   ],
-  normalizers: {
-    // Redis caches the count in the header.
-    get: (reply) =>
-      typeof reply === 'string' && reply.startsWith('HYLL')
-        ? reply.slice(0, 8) + reply.slice(16)
-        : reply,
-  },
+  normalizers: { get: comparableCounter },
 };
