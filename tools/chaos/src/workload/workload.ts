@@ -59,7 +59,8 @@ export class Workload {
   ): Promise<Workload> {
     const workload = new Workload(recorder, options);
     for (let at = 0; at < sdkClients; at += 1) {
-      workload.#sdks.push(await connect({ endpoints, timeoutMs: sdkTimeoutMs }));
+      const readFrom = at === 0 ? 'leader' : 'any';
+      workload.#sdks.push(await connect({ endpoints, timeoutMs: sdkTimeoutMs, readFrom }));
     }
     for (const address of endpoints) {
       for (let at = 0; at < unaryCallersPerNode; at += 1) {

@@ -121,3 +121,19 @@ describe('proxy sessions', () => {
     expect(refused).toEqual(['CLOSED']);
   });
 });
+
+describe('a read that the local replica declines', () => {
+  it("does not wait for another caller's write in the principal's session", async () => {
+    const { sessions, calls } = start(4);
+    const origin = { principal: 'client/a', address: '' };
+    const options = { deadlineMs: performance.now() + 60_000, isStale: false, onCancelled() {} };
+    calls.hold();
+    const write = sessions.run(origin, [opFor.set('k', new Uint8Array(1))], options);
+    await until(() => calls.writes.length === 1);
+    const read = sessions.run(origin, [opFor.get('k')], options);
+    await until(() => calls.reads.length === 1);
+    expect(calls.reads[0]).toMatchObject({ session: 0, afterSequence: 0 });
+    calls.release();
+    await Promise.all([write, read]);
+  });
+});
