@@ -25,7 +25,15 @@ async function countsOf(seed: number, changes: Partial<Swarm>) {
 describe('simulated command clients', () => {
   it('keep their collections while shards split under faults', async () => {
     const counts = await countsOf(1, { splitGapMs: 500 });
-    for (const name of ['units', 'reads', 'watched', 'aborted', 'trees', 'moved'] as const) {
+    for (const name of [
+      'units',
+      'reads',
+      'directReads',
+      'watched',
+      'aborted',
+      'trees',
+      'moved',
+    ] as const) {
       expect([name, counts[name] > 0]).toEqual([name, true]);
     }
   });

@@ -44,6 +44,8 @@ export class SimClient implements RunClient {
     this.#workload = new Workload(world, this);
     const { time } = world;
     const random = world.random.fork();
+    // Every other client reads through followers too.
+    const readFrom = /[13579]$/.test(name) ? 'any' : 'leader';
     this.core = createCore(
       {
         clock: { nowMs: () => time.nowMs },
@@ -55,7 +57,7 @@ export class SimClient implements RunClient {
         random: { bytes8: () => random.bytes(8), fraction: () => random.fraction() },
         connector: simConnector(world, name),
       },
-      { ...coreDefaults, endpoints, linksMax, clientName: name },
+      { ...coreDefaults, endpoints, linksMax, clientName: name, readFrom },
     );
   }
 

@@ -2,8 +2,8 @@
  * A client that makes plain unary gRPC calls: one node per call and no retries. As in production,
  * the node runs each call in a session that it opens on the client's behalf.
  */
-import { type Core, coreDefaults, createCore } from '@cashe/client/core';
-import { isWrite } from '@cashe/codec';
+import { type Core, coreDefaults, createCore, type OpCall } from '@cashe/client/core';
+import { Code, isWrite, type Op, type ReadResult } from '@cashe/codec';
 import { defaultSessionLimits, localConnector } from '@cashe/server/simulation';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { World } from '../run/world.js';
@@ -149,7 +149,13 @@ export class UnaryClient implements RunClient {
       onFailed: (at: number, error: Parameters<RecordingCaller['onFailed']>[1]): void =>
         back(at, { outcome: error.outcome, code: error.code, readValue: error.message }),
     };
-    const calls = caller.records.map((record, at) => core.submit(serving, opOf(record), at));
+    const ops = caller.records.map((record) => opOf(record));
+    let calls: readonly OpCall[] = [];
+    const submit = (): void => {
+      calls = ops.map((op, at) => core.submit(serving, op, at));
+    };
+    if (isStale || ops.some(({ kind }) => isWrite(kind))) submit();
+    else readDirectly(node, ops, waitMs * MARGIN, serving.onRead, submit);
     const alive = node.alive();
     responses.onGivenUp = () => {
       time.after(network.latencyMs(), () => {
@@ -159,6 +165,27 @@ export class UnaryClient implements RunClient {
       });
     };
   }
+}
+
+/** Tries the node's own replica first, as its frontends do. `submit` takes over any failure. */
+function readDirectly(
+  { calls, clock }: SimulatedNode,
+  ops: readonly Op[],
+  waitMs: number,
+  onRead: (at: number, result: ReadResult) => void,
+  submit: () => void,
+): void {
+  calls?.readLocal({
+    kind: 'ops',
+    origin: { principal: UNARY, address: '' },
+    deadlineMs: clock.nowMs() + waitMs,
+    ops,
+    traceparent: undefined,
+    done: (results) => {
+      if (results === undefined || results.some(({ code }) => code !== Code.UNSPECIFIED)) submit();
+      else for (const [at, result] of results.entries()) onRead(at, result);
+    },
+  });
 }
 
 /** Tracks the responses to one call. Ops without a response fail at the deadline. */

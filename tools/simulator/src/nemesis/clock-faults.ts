@@ -27,7 +27,7 @@ function drift({ world, random, any, later }: FaultContext): boolean {
   return driftMax > 1;
 }
 
-/** Models a suspended virtual machine: both the process and its monotonic clock stop. */
+/** Models a suspended virtual machine: the process and its monotonic clock stop, not its wall clock. */
 function suspend({ later }: FaultContext, node: SimulatedNode): boolean {
   node.pause();
   node.clock.setRate(0);

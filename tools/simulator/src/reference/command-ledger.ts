@@ -70,6 +70,7 @@ export class CommandLedger {
   readonly counts = {
     units: 0,
     reads: 0,
+    directReads: 0,
     rejected: 0,
     watched: 0,
     aborted: 0,

@@ -5,6 +5,7 @@ import type { CallRecord, CallSpec } from '../clients/call-record.js';
 import { type RunClient, SimClient } from '../clients/client.js';
 import { CommandClient } from '../clients/command-client.js';
 import { Counter } from '../clients/counter.js';
+import { DirectReader } from '../clients/direct-reader.js';
 import { PipeliningClient } from '../clients/pipelining-client.js';
 import { PIPELINING, RANGES } from '../clients/principals.js';
 import { RangeClient } from '../clients/range-client.js';
@@ -30,6 +31,7 @@ export class RunClients {
   readonly #watchers: readonly Watcher[];
   readonly #transactors: readonly (Transactor | Counter)[];
   readonly #commandClients: readonly CommandClient[];
+  readonly #readers: readonly DirectReader[];
 
   constructor(world: World) {
     this.#world = world;
@@ -56,6 +58,7 @@ export class RunClients {
     this.#commandClients = Array.from({ length }, (_, index) => {
       return new CommandClient(world, `e${index}`, (sdks[index % sdks.length] as SimClient).core);
     });
+    this.#readers = length === 0 ? [] : [new DirectReader(world, 'c0')];
     this.blocking = Array.from({ length: world.swarm.blockingClients }, (_, index) => {
       return new BlockingClient(world, `b${index}`);
     });
@@ -74,13 +77,15 @@ export class RunClients {
     for (const client of this.#clients) client.startWorkload();
     for (const watcher of this.#watchers) watcher.start();
     for (const transactor of this.#transactors) transactor.start();
-    for (const client of [...this.#commandClients, ...this.blocking]) client.start();
+    for (const client of [...this.#commandClients, ...this.#readers, ...this.blocking])
+      client.start();
   }
 
   stop(): void {
     for (const client of this.#clients) client.stopWorkload();
     for (const transactor of this.#transactors) transactor.stop();
-    for (const client of [...this.#commandClients, ...this.blocking]) client.stop();
+    for (const client of [...this.#commandClients, ...this.#readers, ...this.blocking])
+      client.stop();
   }
 
   /** Returns a function that reports whether all watchers have reached the current revisions. */

@@ -244,8 +244,9 @@ const LEASE_DRIFT_MAX = 1.1;
 type Timed = Pick<Swarm, 'reads' | 'faults' | 'driftMax'>;
 
 /**
- * Enables lease reads in half of all runs. Leases rely on clocks, so those runs never suspend a
- * clock and keep drift within the supported bound. See docs/internals.md#leader-leases.
+ * Enables lease reads in half of all runs. Leases rely on clocks, so those runs keep drift within
+ * the supported bound, and suspend a node only if its wall clock goes on meanwhile. See
+ * docs/internals.md#leader-leases.
  */
 function readsOf(random: SeededRandom, { faults, driftMax }: Omit<Timed, 'reads'>): Timed {
   const reads = random.pick<Timed['reads']>([
@@ -253,7 +254,10 @@ function readsOf(random: SeededRandom, { faults, driftMax }: Omit<Timed, 'reads'
     ...([['lease'], ['lease', 'quorum'], ['quorum', 'lease']] as const),
   ]);
   if (!reads.includes('lease')) return { reads, faults, driftMax };
-  const timely = faults.map((fault) => (fault === 'suspend' ? 'pauseLeader' : fault));
+  const isWallWrong = faults.includes('wallJump') || faults.includes('wallFreeze');
+  const timely = faults.map((fault) =>
+    fault === 'suspend' && isWallWrong ? 'pauseLeader' : fault,
+  );
   return { reads, faults: timely, driftMax: Math.min(driftMax, LEASE_DRIFT_MAX) };
 }
 
