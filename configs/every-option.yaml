@@ -91,11 +91,11 @@ cache:
   # only at bootstrap. Default: sized to the memory of the initial members.
   # max_bytes: 256MiB
   # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 64MiB;
-  # cluster-wide, read only at bootstrap.
+  # the default is lower if a member has little memory; cluster-wide, read only at bootstrap.
   max_value_bytes: 16MiB
   # CASHE_CACHE_MAX_REQUEST_BYTES: size limit of the arguments of one command or transaction, up
-  # to 256MiB and never below max_value_bytes; 0: 128MiB, or a 32nd of the node's memory if that
-  # is less; cluster-wide, read only at bootstrap.
+  # to 256MiB and never below max_value_bytes; 0: 128MiB, or less on a node with under 3.3GiB of
+  # memory; cluster-wide, read only at bootstrap.
   max_request_bytes: 0
   # CASHE_CACHE_MAX_REPLY_BYTES: size limit of the reply and the changes of one command or
   # transaction; as max_request_bytes; cluster-wide, read only at bootstrap.

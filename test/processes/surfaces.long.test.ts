@@ -29,7 +29,7 @@ const attemptsMax = 5;
 
 let cluster: ClusterProcess;
 beforeAll(async () => {
-  cluster = await ClusterProcess.start();
+  cluster = await ClusterProcess.start({ args: ['--max-value-bytes=1MiB'] });
 });
 afterAll(() => cluster?.stop('kill'));
 
@@ -216,7 +216,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       invalid,
     ]);
     // This exceeds gRPC's own receive limit.
-    const huge = await failure(kv, kv.set, { ...set, value: new Uint8Array(16 * mib) });
+    const huge = await failure(kv, kv.set, { ...set, value: new Uint8Array(129 * mib) });
     expect(status[huge.code]).toBe('RESOURCE_EXHAUSTED');
     expect(await call(kv, kv.set, { ...set, value: new Uint8Array(mib) })).toBeDefined();
     kv.close();

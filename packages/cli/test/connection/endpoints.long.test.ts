@@ -114,10 +114,10 @@ describe('a URL', () => {
   });
 });
 
-it('set names the value limit of the cluster for input above 8 MiB', async () => {
-  const io = fakeIo({ stdin: new Uint8Array(10 * 1024 * 1024) });
+it('set names the value limit of the cluster for input above 64 MiB', async () => {
+  const io = fakeIo({ stdin: new Uint8Array(65 * 1024 * 1024) });
   expect(await runHere(['set', 'k', `--endpoint=${follower}`, '--timeout=60000'], io)).toBe(5);
-  expect(io.errorLines).toEqual([expect.stringContaining('(1048576 bytes)')]);
+  expect(io.errorLines).toEqual([expect.stringContaining('(16777216 bytes)')]);
 });
 
 describe('restore', () => {

@@ -15,7 +15,12 @@ let node: RunningNode;
 
 beforeAll(async () => {
   const ports = { listen: '127.0.0.1:0', raftListen: '127.0.0.1:0' };
-  node = await startNode({ id: 'one', ...ports, dataDir: join(directory, 'one') });
+  node = await startNode({
+    id: 'one',
+    ...ports,
+    dataDir: join(directory, 'one'),
+    maxValueBytes: 2 ** 20,
+  });
   await node.ready;
 });
 afterAll(async () => {

@@ -20,7 +20,7 @@ import {
 import { KEYSPACE_EVENTS_MAX } from './keyspace-events.js';
 
 interface Rule<Key> {
-  /** The name in `cashe config set KEY`. Undefined if the setting is fixed at bootstrap. */
+  /** The name in `cashe config set KEY`. */
   readonly key: Key;
   /** Protobuf field number in `SettingsChanges` and in snapshots. */
   readonly field: number;

@@ -56,10 +56,6 @@ export function settableOf(word: string): Settable {
   const key = optionNames.get(word)?.key ?? word;
   const found = settables.find((one) => one.key === key);
   if (found !== undefined) return found;
-  if (key === 'cache.max_value_bytes') {
-    const remedy = 'to change it, restore a backup into a new cluster';
-    throw new CommandError(exitCodes.usage, `${key} is fixed at bootstrap; ${remedy}`);
-  }
   const keys = settables.map((one) => one.key);
   const known = optionNames.has(word);
   const why = known

@@ -19,7 +19,11 @@ describe('three nodes', () => {
   let follower: RunningNode;
 
   beforeAll(async () => {
-    cluster = await startRedisNodes(3, { eviction: 'noeviction', metrics: '127.0.0.1:0' });
+    cluster = await startRedisNodes(
+      3,
+      { eviction: 'noeviction', metrics: '127.0.0.1:0' },
+      { cache: { max_value_bytes: '1MiB', max_reply_bytes: '4MiB' } },
+    );
     leader = await leaderOf(cluster, cluster.connect());
     follower = cluster.nodes.find((node) => node !== leader)!;
   });

@@ -9,7 +9,7 @@ const nodes = new RestNodes();
 let node: RunningNode;
 
 beforeAll(async () => {
-  node = await nodes.one();
+  node = await nodes.one({ maxValueBytes: 1024 * 1024 });
 });
 afterAll(() => nodes.stopAll());
 
