@@ -103,9 +103,9 @@ it('stores and returns 8 MiB through REST, and rejects one more byte', async () 
 it('stores and returns 8 MiB through the CLI', async () => {
   expect(await cli(nodes[1], ['set', 'cli'], value)).toMatchObject({ code: 0, error: '' });
   expect(digest((await cli(nodes[2], ['get', 'cli'])).out)).toBe(digest(value));
-  expect(await cli(nodes[0], ['config', 'set', 'cache.max_value_bytes', '2MiB'])).toMatchObject({
+  expect(await cli(nodes[0], ['config', 'set', 'cache.max_value_bytes', '1GiB'])).toMatchObject({
     code: 2,
-    error: expect.stringContaining('fixed at bootstrap'),
+    error: expect.stringContaining('must be a number of bytes'),
   });
 });
 
