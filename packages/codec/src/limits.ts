@@ -18,7 +18,7 @@ export const VALUE_BYTES_MAX_DEFAULT: number = 16 * MIB;
 export const VALUE_BYTES_MAX_LIMIT: number = 64 * MIB;
 /** The largest value before LARGE_FORMAT, when a value had to fit one log entry. */
 export const WHOLE_VALUE_BYTES_MAX: number = 8 * MIB;
-/** The default and the largest limit on the arguments of a command, and on its reply and changes. */
+/** The default and the highest limit on a command's arguments, and on its reply and changes. */
 export const PAYLOAD_BYTES_DEFAULT: number = 128 * MIB;
 export const PAYLOAD_BYTES_LIMIT: number = 256 * MIB;
 export const BATCH_OPS_MAX = 1024;
@@ -90,7 +90,7 @@ const BLOCK_OVERHEAD_BYTES = 64 * KIB;
 const MESSAGE_OVERHEAD_BYTES = 64 * KIB;
 
 /** The configured limits on one command, transaction or script. */
-export interface PayloadLimits {
+interface PayloadLimits {
   /** Its arguments. */
   readonly requestBytesMax: number;
   /** Its reply and its changes together. */

@@ -65,7 +65,7 @@ export const GONE_BYTES_MAX: number = 32 * 1024 * 1024;
 export const RESTORE_PER_STEP_MAX = 128;
 /** A restore step also ends once it has read this many bytes. */
 export const RESTORE_BYTES_PER_STEP_MAX: number = 4 * 1024 * 1024;
-/** Limit on one snapshot message: a hash field and its value, both of the largest size, and more. */
+/** Limit on one snapshot message: the largest hash field with the largest value, and headroom. */
 export const RESTORE_MESSAGE_BYTES_MAX: number = 160 * 1024 * 1024;
 /** Snapshot bytes that may be pushed to a restorer but not yet processed. */
 export const RESTORE_BUFFER_BYTES_MAX: number = 192 * 1024 * 1024;

@@ -195,9 +195,11 @@ export class Batcher {
     const { key, value } = call.op;
     let message = '';
     if (value.length > limits.valueBytesMax && !call.isEvaluated) {
-      message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax} (cache.max_value_bytes)`;
+      message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax}`;
+      message += ' (cache.max_value_bytes)';
     } else if (call.bytes > limits.opBytesMax && encodedOpBytes(call.op) > limits.opBytesMax) {
-      message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes (cache.max_request_bytes)`;
+      message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes`;
+      message += ' (cache.max_request_bytes)';
     }
     if (message === '') return false;
     this.#ledger.failed(call, { code: 'TOO_LARGE', message, outcome: 'notCommitted' });

@@ -574,8 +574,8 @@ interface CachedHello {
 
 /**
  * Caches the node's Hello data (identity, limits and slot map), which every sessionless call needs.
- * It derives from the settings, the group table and the node records. All are immutable objects, so it is rebuilt only
- * when one is replaced.
+ * It derives from the settings, the group table and the node records. All are immutable objects, so
+ * it is rebuilt only when one is replaced.
  */
 class HelloCache {
   readonly #identity: ClusterIdentity;

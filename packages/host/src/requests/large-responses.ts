@@ -1,4 +1,4 @@
-/** Delivering a very large response copies it several times, so it happens in an announced pause. */
+/** Delivering a very large response copies it several times, so it happens in a pause. */
 import { type ReadAnswer, STALLING_BYTES_MIN, transferMs, type WriteAnswer } from '@cashe/codec';
 import type { PauseRequest } from '../loop/pauses.js';
 

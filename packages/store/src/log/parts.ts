@@ -33,7 +33,7 @@ export function partsOf(whole: DecodedEntry, data: Uint8Array, partBytes: number
 }
 
 /** An entry that was reassembled from `partCount` parts. */
-export interface WholeEntry {
+interface WholeEntry {
   readonly data: Uint8Array;
   readonly partCount: number;
 }

@@ -27,7 +27,9 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   'cache.max_value_bytes': {
     ...settingOption('valueBytesMax'),
     flag: { name: '--max-value-bytes', argument: 'BYTES' },
-    help: 'size limit of one value, from 1KiB to 64MiB; the default is lower if a member has little memory',
+    help:
+      'size limit of one value, from 1KiB to 64MiB; ' +
+      'the default is lower if a member has little memory',
   },
   'cache.max_request_bytes': {
     ...settingOption('requestBytesMax'),
@@ -37,7 +39,9 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   },
   'cache.max_reply_bytes': {
     ...settingOption('replyBytesMax'),
-    help: 'size limit of the reply and the changes of one command or transaction; as max_request_bytes',
+    help:
+      'size limit of the reply and the changes of one command or transaction; ' +
+      'as max_request_bytes',
   },
   'cache.max_command_ms': {
     ...settingOption('commandMsMax'),

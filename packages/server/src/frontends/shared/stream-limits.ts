@@ -30,7 +30,7 @@ export function haveSameSizes(one: Limits, other: Limits): boolean {
   );
 }
 
-/** The bytes of results that such a client accepts in one response, which leaves room for framing. */
+/** The bytes of results that such a client accepts in one response, excluding framing. */
 const RESULT_BYTES_MAX = WHOLE_VALUE_BYTES_MAX + 16 * 1024;
 const ADVICE = 'this client accepts at most 8 MiB in a response: upgrade @cashe/client';
 const noValue = new Uint8Array(0);
