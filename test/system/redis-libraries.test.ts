@@ -6,8 +6,8 @@
 // 3. Its input is closed. It does the second half, checks the final state and exits.
 //
 // The libraries are installed from redis-libraries/package.json, which keeps them out of the root's
-// `npm ci`. Needs redis-cli and Debian's python3-redis, php-cli, php-redis and
-// php-laravel-framework. SCENARIOS=bull selects scenarios by title.
+// `npm ci`. Needs redis-cli and Debian's python3-redis, php-cli, php-redis,
+// php-laravel-framework and php-symfony-redis-messenger. SCENARIOS=bull selects scenarios by title.
 import { cpSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { ClusterProcess, nodeStatus, transferLeadership, waitUntil } from '@cashe/bench';
@@ -37,6 +37,7 @@ const programs: Readonly<Record<string, readonly [file: string, ...args: string[
   Bull: ['bull.js'],
   'the Next.js cache handler': ['nextjs.js'],
   Laravel: ['laravel/main.php'],
+  'Symfony Messenger': ['symfony-messenger.php'],
 };
 /** Debian's interpreters see Debian's packages, whichever ones are first on the PATH. */
 const interpreters: Readonly<Record<string, string>> = {

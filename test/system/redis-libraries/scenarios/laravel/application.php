@@ -39,7 +39,6 @@ function boot(string $url, string $otherUrl): Application
             'queue' => 'default',
             'retry_after' => HOUR,
             'block_for' => 1,
-            'migration_batch_size' => 100,
         ]]],
     ]));
     Facade::setFacadeApplication($app);

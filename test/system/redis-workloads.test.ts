@@ -1,0 +1,107 @@
+// Runs applications at sizes that need long commands and large payloads, against a follower of
+// three real nodes with default settings. Each workload is a program that checks its own results.
+// Meanwhile another client keeps counting, and must see no error.
+//
+// Needs what redis-libraries.test.ts needs, Debian's ruby-activesupport, ruby-redis and
+// php-symfony-cache, and a Python with Celery, RQ and Django whose `celery` is on the PATH.
+import { cpSync } from 'node:fs';
+import { dirname, extname, join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { ClusterProcess, nodeStatus } from '@cashe/bench';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { RespClient } from '../../packages/server/test/support/resp-client.js';
+import { Project, repository } from './support/projects.js';
+
+/** Each workload's file, and the arguments that it gets after the node's URL. */
+const workloads: readonly (readonly [title: string, file: string, ...args: string[]])[] = [
+  ['BullMQ trims, cleans and drains a backlog, and removes a large flow', 'bullmq.js'],
+  ['Celery returns large results, also of a chord', 'celery_tasks.py'],
+  ['RQ enqueues and removes 10,000 jobs', 'rq_jobs.py'],
+  ['Django caches 2,000 values at once, and a page of 2 MB', 'django_cache.py'],
+  ['Rails caches 2,000 values at once, and overwrites one with 2 MB', 'rails_cache.rb'],
+  ['Laravel moves 10,000 delayed jobs at once', 'laravel.php'],
+  ['single commands handle collections of 200,000 elements', 'commands.js', 'collections'],
+  ['a transaction has 50,000 commands', 'commands.js', 'transaction'],
+  ['scripts make 100,000 writes and decode 5 MB of JSON', 'commands.js', 'scripts'],
+  ['KEYS searches a million keys, which do not slow another database', 'commands.js', 'keys'],
+  // This one comes last, because it changes the eviction policy.
+  ['Symfony invalidates a tag of 6,000 items', 'symfony_cache.php'],
+];
+/** Generous, so that a busy machine fails no test. */
+const timeoutMs = 60_000;
+const COUNT_INTERVAL_MS = 20;
+/** A busy machine may cause an election. Long commands without pauses would cause dozens. */
+const ELECTIONS_MAX = 3;
+/** CI's bundle turns off the optimizing compiler, which long commands need. */
+const command = join(repository, 'packages/cli/bin/cashe.mjs');
+
+const project = new Project();
+const interpreters: Record<string, string> = {
+  '.js': process.execPath,
+  '.php': '/usr/bin/php',
+  '.rb': '/usr/bin/ruby',
+};
+let cluster: ClusterProcess;
+let firstTerm: number;
+
+async function followerAddresses(): Promise<string[]> {
+  const leader = await cluster.leader(timeoutMs);
+  const followers = cluster.nodes.filter((node) => node !== leader);
+  const statuses = followers.map(({ clientAddress }) => nodeStatus(clientAddress, timeoutMs));
+  return (await Promise.all(statuses)).map(({ redisAddress }) => redisAddress);
+}
+
+async function currentTerm(): Promise<number> {
+  const { clientAddress } = await cluster.leader(timeoutMs);
+  return (await nodeStatus(clientAddress, timeoutMs)).groups[0].term;
+}
+
+/** Increments and reads a counter until `work` has settled. */
+async function countDuring(client: RespClient, work: Promise<unknown>): Promise<void> {
+  let isDone = false;
+  const stop = () => (isDone = true);
+  work.then(stop, stop);
+  for (let count = 1; !isDone; count++) {
+    expect(await client.pipeline('INCR counter', 'GET counter')).toEqual([count, `${count}`]);
+    await setTimeout(COUNT_INTERVAL_MS);
+  }
+}
+
+beforeAll(async () => {
+  cpSync(join(__dirname, 'redis-libraries'), project.directory, { recursive: true });
+  const celery = await project.run('sh', '-c', 'command -v celery');
+  interpreters['.py'] = join(dirname(celery.trim()), 'python');
+  await project.run('npm', 'ci', '--omit=optional', '--prefer-offline');
+  // Only the time limits are not the defaults, because tests must pass on a busy machine.
+  const config = { cache: { max_command_ms: timeoutMs }, limits: { call_deadline_ms: timeoutMs } };
+  cluster = await ClusterProcess.start({ command, args: ['--redisaddr=127.0.0.1:0'], config });
+  firstTerm = await currentTerm();
+});
+
+afterAll(async () => {
+  await cluster?.stop('kill');
+  project.remove();
+});
+
+it.each(workloads.map(([title, file, ...args]) => [title, file, args]))(
+  '%s',
+  async (_title, file, args) => {
+    const [address, otherAddress] = await followerAddresses();
+    const bystander = new RespClient(otherAddress);
+    try {
+      expect(await bystander.pipeline('FLUSHALL', 'SELECT 15')).toEqual(['+OK', '+OK']);
+      const interpreter = interpreters[extname(file)];
+      const work = project.run(interpreter, `workloads/${file}`, `redis://${address}`, ...args);
+      const counting = countDuring(bystander, work);
+      await Promise.allSettled([work, counting]);
+      await Promise.all([work, counting]);
+    } finally {
+      bystander.close();
+    }
+  },
+);
+
+it('the nodes end with the same data, and the leader has stayed', async () => {
+  expect(await cluster.waitUntilEqual(timeoutMs)).toHaveLength(3);
+  expect((await currentTerm()) - firstTerm).toBeLessThanOrEqual(ELECTIONS_MAX);
+});
