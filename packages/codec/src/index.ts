@@ -78,6 +78,7 @@ export {
 } from './cluster/split-holds.js';
 export { Code, type CodeName, Consistency, codeName, codeOf, Outcome } from './code.js';
 export {
+  BinaryParts,
   type Bytes,
   binaryOf,
   binaryOfText,
@@ -103,6 +104,7 @@ export {
   type OrderedMap,
   type ReadonlyOrderedMap,
   type StoredValue,
+  type StringParts,
   type ValueType,
   valueTypes,
 } from './commands/key-view.js';

@@ -10,6 +10,7 @@ import type {
   Protocol,
   ReadonlyOrderedMap,
   Reply,
+  StringParts,
   ValueType,
 } from '@cashe/codec';
 import type { ReplyName } from './reply-types.js';
@@ -202,6 +203,8 @@ export interface Keyspace {
   /** Marks the key as recently used. Returns whether it exists. */
   touch(key: Bytes): boolean;
   get(key: Bytes): Bytes | undefined;
+  /** Like `get`, in constant time and valid until the next write. A missing key counts as ''. */
+  parts(key: Bytes): StringParts;
   /** Stores a string, replacing a key of any type. An expiry in the past deletes the key. */
   put(key: Bytes, value: Bytes, expiry: Expiry): void;
   /** Overwrites part of a string, which is created or padded with zeros if needed. */

@@ -60,3 +60,23 @@ export function textOfBinary(binary: Bytes): string | undefined {
   const bytes = bytesOfBinary(binary);
   return isUtf8(bytes, 0, bytes.length) ? textAt(bytes, 0, bytes.length) : undefined;
 }
+
+/** Gives access to parts of `bytes` as if it were a binary string. */
+export class BinaryParts {
+  bytes: Uint8Array;
+  length: number;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+    this.length = bytes.length;
+  }
+
+  charCodeAt(at: number): number {
+    return this.bytes[at]!;
+  }
+
+  slice(start: number, end: number): Bytes {
+    const last = Math.min(end, this.length);
+    return start < last ? binaryOf(this.bytes, start, last) : '';
+  }
+}

@@ -36,6 +36,15 @@ export interface OrderedMap extends ReadonlyOrderedMap {
   fork(): OrderedMap;
 }
 
+/** Access to parts of a string, which a binary string itself also provides. */
+export interface StringParts {
+  readonly length: number;
+  /** Requires 0 <= at < length. */
+  charCodeAt(at: number): number;
+  /** Requires 0 <= start and 0 <= end. */
+  slice(start: number, end: number): Bytes;
+}
+
 /**
  * The value of a live key. This object, and any fork of its `elements`, is valid only until the
  * store changes.
@@ -44,6 +53,8 @@ export interface StoredValue {
   readonly type: ValueType;
   /** A string's value, or '' for a collection. It may be decoded on first access. */
   readonly value: Bytes;
+  /** Reads parts of a string without decoding all of it. If absent, `value` is as cheap. */
+  readonly parts?: StringParts;
   /** A collection's elements, which may be decoded on first access. Call `fork` to change them. */
   readonly elements: OrderedMap | undefined;
   /** The length of `value`, or `elements.bytes`. */

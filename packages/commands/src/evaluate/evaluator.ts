@@ -172,8 +172,8 @@ export class Evaluator {
       bytes += Math.max(unitBytes, FRAMING_BYTES + reply.length);
       replyBytes += reply.length;
       replies.push(reply);
-      const { effectBytes } = savepoint;
-      if (overlay.effects.length > effectBytes) changes.push(overlay.effects.since(effectBytes));
+      const change = overlay.finishChange(savepoint);
+      if (change !== '') changes.push(change);
       // A command such as MSET had keys in other shards. The caller splits it by shard and sends it
       // again, and the commands after it must not run before that.
       if (reply.startsWith('-CROSSSLOT') && fansOut(unit)) break;

@@ -16,6 +16,7 @@ import {
   type OrderedMap,
   SHORT_KEY_BYTES_MAX,
   type StoredValue,
+  type StringParts,
   slotOfBinary,
   storedKeyOf,
   type ValueType,
@@ -37,7 +38,7 @@ import {
 } from '../limits.js';
 import type { Environment } from './environment.js';
 import type { Overlay } from './overlay.js';
-import { CollectionValue, copyOf, Draft, stringValue, withExpiry } from './values.js';
+import { CollectionValue, copyOf, Draft, PatchedValue, stringValue, withExpiry } from './values.js';
 
 /** What a keyspace needs from the evaluation that uses it. */
 export interface KeyspaceUser {
@@ -90,6 +91,11 @@ export class OverlayKeyspace implements Keyspace {
     return found.value;
   }
 
+  parts(key: Bytes): StringParts {
+    const found = this.#use(this.#stored(key), 'string');
+    return found?.parts ?? found?.value ?? '';
+  }
+
   put(key: Bytes, value: Bytes, expiry: Expiry): void {
     const stored = this.#stored(key);
     const old = expiry === 'keep' ? this.#overlay.lookup(stored, false) : undefined;
@@ -111,15 +117,16 @@ export class OverlayKeyspace implements Keyspace {
     checkSize(offset + bytes.length, this.#user.environment.valueBytesMax);
     const stored = this.#stored(key);
     const old = this.#use(stored, 'string');
-    const text = old?.value ?? '';
-    const head = text.slice(0, offset).padEnd(offset, '\0');
-    const value = head + bytes + text.slice(offset + bytes.length);
     if (old === undefined) {
-      this.put(key, value, 'default');
+      this.put(key, '\0'.repeat(offset) + bytes, 'default');
       return;
     }
-    this.#putString(stored, value, old.expireAtMs);
-    this.#record(EffectKind.PATCH, stored, '', bytes, offset, 0);
+    const overlay = this.#overlay;
+    const effect = encodeEffect(EffectKind.PATCH, stored, '', bytes, offset, 0);
+    this.#user.charge(
+      STEPS_PER_ACCESS + overlay.patch(stored, old, offset, bytes, effect) / BYTES_PER_STEP,
+    );
+    checkCharge(overlay, stored, overlay.lookup(stored, false)!);
   }
 
   delete(key: Bytes): boolean {
@@ -156,6 +163,7 @@ export class OverlayKeyspace implements Keyspace {
     const old = this.#overlay.lookup(stored, false);
     if (old === undefined || stored === target) return;
     if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
+    if (old instanceof PatchedValue) this.#overlay.holdCopy(old.dataBytes);
     this.#store(target, copyOf(old));
     this.#record(EffectKind.COPY, stored, target, '', 0, 0);
   }

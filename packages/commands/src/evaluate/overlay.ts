@@ -12,15 +12,20 @@ import {
   type LibraryTable,
   type StoredValue,
 } from '@cashe/codec';
+import { LimitError } from '../errors.js';
 import { EffectList } from './effect-list.js';
 import type { Publication } from './environment.js';
-import { CollectionValue, Draft } from './values.js';
+import { CollectionValue, Draft, draftOf, PatchedValue, StringDraft } from './values.js';
+
+/** A script could otherwise fill the node's memory with the versions that a rollback needs. */
+const HELD_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface Savepoint {
   readonly undoCount: number;
   readonly effectBytes: number;
   readonly publicationCount: number;
   readonly outputBytes: number;
+  readonly heldBytes: number;
   readonly libraries: LibraryTable | undefined;
 }
 
@@ -61,6 +66,9 @@ export class Overlay {
   #undoStart = 0;
   /** How many keys the buffered writes add to each database. Kept from the first `size` on. */
   #addedKeys: Int32Array | undefined;
+  /** The key of the last effect, if that is a patch and its change is not finished. */
+  #patchedKey: Bytes | undefined;
+  #heldBytes = 0;
 
   constructor(view: KeyView) {
     this.view = view;
@@ -85,7 +93,7 @@ export class Overlay {
   set(key: Bytes, value: StoredValue | null, tagBytes: number = 0): void {
     const previous = this.#written.get(key);
     const previousBytes = previous?.dataBytes ?? 0;
-    const position = previous instanceof CollectionValue ? previous.draft.position : 0;
+    const position = draftOf(previous)?.position ?? 0;
     this.#undo.push({ key, previous, previousBytes, position, tagBytes });
     if (value === previous) return;
     if (this.#addedKeys !== undefined) this.#countKey(this.#addedKeys, key, previous, value);
@@ -96,9 +104,7 @@ export class Overlay {
   /** Returns the draft through which to edit the key's collection `value`. */
   editable(key: Bytes, value: StoredValue): Draft {
     if (value instanceof CollectionValue && !value.draft.isClosed) {
-      // A rollback must find the key among the writes after its savepoint.
-      const isListed = this.#undo.length > this.#undoStart && this.#undo.at(-1)!.key === key;
-      if (!isListed) this.set(key, value);
+      this.#listEdit(key, value);
       return value.draft;
     }
     const draft = new Draft(value.elements!);
@@ -106,7 +112,46 @@ export class Overlay {
     return draft;
   }
 
+  /** Patches the key's string `value`. Returns the bytes that this makes the node copy. */
+  patch(key: Bytes, value: StoredValue, offset: number, bytes: Bytes, effect: Bytes): number {
+    const isDrafted = value instanceof PatchedValue;
+    const draft = isDrafted ? value.draft : new StringDraft(value.value);
+    if (isDrafted) this.#listEdit(key, value);
+    else this.set(key, new PatchedValue(draft, value.expireAtMs));
+    const heldBytes = isDrafted ? draft.bytes.length : 0;
+    draft.patch(offset, bytes);
+    this.holdCopy(draft.bytes.length - heldBytes);
+    // `apply` copies the string once for consecutive patches in one change.
+    const copiedBytes = this.#patchedKey === key ? bytes.length : 2 * draft.length;
+    this.record(effect);
+    this.#patchedKey = key;
+    return copiedBytes;
+  }
+
+  /** Counts a copy of a string that stays in memory although no effect contains it. */
+  holdCopy(bytes: number): void {
+    this.#heldBytes += bytes;
+    if (this.#heldBytes <= HELD_BYTES_MAX) return;
+    throw new LimitError(
+      `ERR the command patches or copies strings of more than ${HELD_BYTES_MAX} bytes in all, ` +
+        'so nothing has changed',
+    );
+  }
+
+  /** Precedes an edit in place. A rollback must find the key among the writes that it undoes. */
+  #listEdit(key: Bytes, value: StoredValue): void {
+    const isListed = this.#undo.length > this.#undoStart && this.#undo.at(-1)!.key === key;
+    if (!isListed) this.set(key, value);
+  }
+
+  /** Returns the effects since the savepoint as one change, or '' if there are none. */
+  finishChange({ effectBytes }: Savepoint): Bytes {
+    this.#patchedKey = undefined;
+    return this.effects.length > effectBytes ? this.effects.since(effectBytes) : '';
+  }
+
   record(effect: Bytes): void {
+    this.#patchedKey = undefined;
     this.effects.push(effect);
     this.outputBytes += effect.length;
   }
@@ -187,6 +232,7 @@ export class Overlay {
       effectBytes: this.effects.length,
       publicationCount: this.publications.length,
       outputBytes: this.outputBytes,
+      heldBytes: this.#heldBytes,
       libraries: this.libraries,
     };
   }
@@ -197,11 +243,13 @@ export class Overlay {
     this.effects.truncate(savepoint.effectBytes);
     this.publications.length = savepoint.publicationCount;
     this.outputBytes = savepoint.outputBytes;
+    this.#heldBytes = savepoint.heldBytes;
+    this.#patchedKey = undefined;
     this.libraries = savepoint.libraries;
   }
 
   #undoWrites(undoCount: number): void {
-    const restored = new Map<Bytes, readonly [Draft, position: number]>();
+    const restored = new Map<Bytes, readonly [Draft | StringDraft, position: number]>();
     while (this.#undo.length > undoCount) {
       const undo = this.#undo.pop()!;
       if (undo.key === undefined) {
@@ -212,7 +260,8 @@ export class Overlay {
       const { key, previous } = undo;
       if (previous === undefined) this.#written.delete(key);
       else this.#written.set(key, previous);
-      if (previous instanceof CollectionValue) restored.set(key, [previous.draft, undo.position]);
+      const draft = draftOf(previous);
+      if (draft !== undefined) restored.set(key, [draft, undo.position]);
       else restored.delete(key);
     }
     for (const [draft, position] of restored.values()) draft.rewind(position);

@@ -1,5 +1,12 @@
 /** The values that the overlay buffers. */
-import type { Bytes, OrderedMap, StoredValue, ValueType } from '@cashe/codec';
+import {
+  BinaryParts,
+  type Bytes,
+  type OrderedMap,
+  type StoredValue,
+  type ValueType,
+  writeBinary,
+} from '@cashe/codec';
 
 export function stringValue(value: Bytes, expireAtMs: number): StoredValue {
   return { type: 'string', value, elements: undefined, dataBytes: value.length, expireAtMs };
@@ -74,6 +81,72 @@ export class CollectionValue implements StoredValue {
   }
 }
 
+/** A string that consecutive commands patch in place, for the same reason as a `Draft`. */
+export class StringDraft extends BinaryParts {
+  /** For each patch, the length before it and the bytes that it overwrote. */
+  readonly #undo: { readonly length: number; readonly offset: number; readonly old: Bytes }[] = [];
+
+  constructor(value: Bytes) {
+    // A pooled buffer would not do, because the bytes after the end must be zero.
+    super(new Uint8Array(value.length));
+    writeBinary(value, this.bytes, 0);
+  }
+
+  get position(): number {
+    return this.#undo.length;
+  }
+
+  patch(offset: number, text: Bytes): void {
+    const { bytes, length } = this;
+    const end = offset + text.length;
+    this.#undo.push({ length, offset, old: this.slice(offset, end) });
+    if (end > bytes.length) {
+      this.bytes = new Uint8Array(Math.max(end, Math.ceil(1.5 * bytes.length)));
+      this.bytes.set(bytes);
+    }
+    writeBinary(text, this.bytes, offset);
+    this.length = Math.max(length, end);
+  }
+
+  rewind(position: number): void {
+    while (this.#undo.length > position) {
+      const { length, offset, old } = this.#undo.pop()!;
+      this.bytes.fill(0, length, this.length);
+      if (old !== '') writeBinary(old, this.bytes, offset);
+      this.length = length;
+    }
+  }
+}
+
+export class PatchedValue implements StoredValue {
+  readonly type = 'string';
+  readonly elements: undefined;
+  readonly draft: StringDraft;
+  readonly expireAtMs: number;
+
+  constructor(draft: StringDraft, expireAtMs: number) {
+    this.draft = draft;
+    this.expireAtMs = expireAtMs;
+  }
+
+  get value(): Bytes {
+    return this.draft.slice(0, this.draft.length);
+  }
+
+  get parts(): StringDraft {
+    return this.draft;
+  }
+
+  get dataBytes(): number {
+    return this.draft.length;
+  }
+}
+
+export function draftOf(value: StoredValue | null | undefined): Draft | StringDraft | undefined {
+  const isDrafted = value instanceof CollectionValue || value instanceof PatchedValue;
+  return isDrafted ? value.draft : undefined;
+}
+
 /** Returns an independent copy of the value, for another key. */
 export function copyOf(stored: StoredValue): StoredValue {
   const { elements, expireAtMs, type } = stored;
@@ -83,6 +156,7 @@ export function copyOf(stored: StoredValue): StoredValue {
 
 /** Returns the value with another expiry, to replace it under the same key. */
 export function withExpiry(stored: StoredValue, expireAtMs: number): StoredValue {
+  if (stored instanceof PatchedValue) return new PatchedValue(stored.draft, expireAtMs);
   if (stored.type === 'string') return stringValue(stored.value, expireAtMs);
   const draft = stored instanceof CollectionValue ? stored.draft : new Draft(stored.elements!);
   return new CollectionValue(stored.type, draft, expireAtMs);

@@ -110,13 +110,13 @@ function bitField(context: CommandContext, args: CommandArgs, isReadOnly: boolea
   if (isReadOnly && writes.length > 0) {
     throw new CommandError('ERR BITFIELD_RO only supports the GET subcommand');
   }
-  let value = keyspace.get(key) ?? '';
+  let value = keyspace.parts(key);
   // The string grows to hold every written field, even one whose write then fails.
   const last = writes.reduce((most, field) => Math.max(most, lastByteOf(field)), -1);
   const grows = last >= value.length;
   if (grows) {
     keyspace.patch(key, last, '\0');
-    value = value.padEnd(last + 1, '\0');
+    value = keyspace.parts(key);
   }
   const edits = new ByteEdits(value);
   const replies = operations.map((operation) => perform(edits, operation));

@@ -1,5 +1,5 @@
 /** Commands that treat a string as an array of bits. Bit 0 is the first byte's highest bit. */
-import { type Bytes, binaryOf, type CommandArgs } from '@cashe/codec';
+import { type Bytes, binaryOf, type CommandArgs, type StringParts } from '@cashe/codec';
 import { integerOf, SYNTAX_ERROR } from '../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError } from '../errors.js';
@@ -23,7 +23,7 @@ export const bitCommands: readonly Command[] = [
     reply: 'integer',
     run(context, args) {
       const offset = offsetOf(args[2]!);
-      return bitAt(context.keyspace.get(args[1]!) ?? '', offset);
+      return bitAt(context.keyspace.parts(args[1]!), offset);
     },
   },
   {
@@ -39,7 +39,7 @@ export const bitCommands: readonly Command[] = [
       const [key, offset, bit] = [args[1]!, offsetOf(args[2]!), args[3]!];
       if (bit !== '0' && bit !== '1')
         throw new CommandError('ERR bit is not an integer or out of range');
-      const value = context.keyspace.get(key) ?? '';
+      const value = context.keyspace.parts(key);
       const [at, old] = [offset >>> 3, bitAt(value, offset)];
       const flip = old === Number(bit) ? 0 : 0x80 >> (offset & 7);
       if (flip === 0 && at < value.length) return old;
@@ -90,11 +90,11 @@ export function offsetOf(text: Bytes, bits: number = 1): number {
   return offset;
 }
 
-function byteAt(value: Bytes, at: number): number {
+function byteAt(value: StringParts, at: number): number {
   return at < value.length ? value.charCodeAt(at) : 0;
 }
 
-function bitAt(value: Bytes, offset: number): number {
+function bitAt(value: StringParts, offset: number): number {
   return (byteAt(value, offset >>> 3) >> (7 - (offset & 7))) & 1;
 }
 

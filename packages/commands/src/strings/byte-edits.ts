@@ -1,17 +1,15 @@
 /** Collects changes to single bytes of a string, and logs them as a few patches. */
-import { type Bytes, binaryOf } from '@cashe/codec';
+import { type Bytes, binaryOf, type StringParts } from '@cashe/codec';
 import type { Keyspace } from '../command.js';
 
-/** Each patch copies the whole string, so more scattered changes are logged as one patch. */
-const PATCHES_MAX = 8;
 /** Changes that are closer than this share a patch, which is cheaper than logging the key again. */
 const GAP_BYTES_MAX = 32;
 
 export class ByteEdits {
-  readonly #value: Bytes;
+  readonly #value: StringParts;
   readonly #changed = new Map<number, number>();
 
-  constructor(value: Bytes) {
+  constructor(value: StringParts) {
     this.#value = value;
   }
 
@@ -30,13 +28,12 @@ export class ByteEdits {
   }
 
   save(keyspace: Keyspace, key: Bytes): void {
-    let spans: [start: number, end: number][] = [];
+    const spans: [start: number, end: number][] = [];
     for (const at of [...this.#changed.keys()].sort((a, b) => a - b)) {
       const last = spans.at(-1);
       if (last !== undefined && at - last[1] <= GAP_BYTES_MAX) last[1] = at + 1;
       else spans.push([at, at + 1]);
     }
-    if (spans.length > PATCHES_MAX) spans = [[spans[0]![0], spans.at(-1)![1]]];
     for (const [start, end] of spans) {
       const bytes = new Uint8Array(end - start);
       const kept = Math.min(end, this.#value.length);

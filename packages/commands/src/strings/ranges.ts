@@ -3,6 +3,7 @@ import type { Bytes, CommandArgs } from '@cashe/codec';
 import { integerOf } from '../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError } from '../errors.js';
+import { BYTES_PER_STEP } from '../limits.js';
 
 export const rangeCommands: readonly Command[] = [
   {
@@ -14,7 +15,7 @@ export const rangeCommands: readonly Command[] = [
     access: 'read',
     keys: ONE_KEY,
     reply: 'integer',
-    run: (context, args) => context.keyspace.get(args[1]!)?.length ?? 0,
+    run: (context, args) => context.keyspace.parts(args[1]!).length,
   },
   {
     name: 'append',
@@ -27,7 +28,7 @@ export const rangeCommands: readonly Command[] = [
     reply: 'integer',
     run(context, args) {
       const [key, value] = [args[1]!, args[2]!];
-      const length = context.keyspace.get(key)?.length ?? 0;
+      const { length } = context.keyspace.parts(key);
       context.keyspace.patch(key, length, value);
       context.notify('$', 'append', key);
       return length + value.length;
@@ -67,7 +68,7 @@ export const rangeCommands: readonly Command[] = [
     run(context, args) {
       const [key, offset, value] = [args[1]!, integerOf(args[2]!), args[3]!];
       if (offset < 0) throw new CommandError('ERR offset is out of range');
-      const length = context.keyspace.get(key)?.length ?? 0;
+      const { length } = context.keyspace.parts(key);
       if (value === '') return length;
       context.keyspace.patch(key, offset, value);
       context.notify('$', 'setrange', key);
@@ -88,6 +89,9 @@ export function spanOf(start: number, end: number, length: number): [number, num
 
 function getRange(context: CommandContext, args: CommandArgs): Bytes {
   const [start, end] = [integerOf(args[2]!), integerOf(args[3]!)];
-  const value = context.keyspace.get(args[1]!) ?? '';
-  return start < 0 && start > end ? '' : value.slice(...spanOf(start, end, value.length));
+  const value = context.keyspace.parts(args[1]!);
+  if (start < 0 && start > end) return '';
+  const [first, last] = spanOf(start, end, value.length);
+  context.charge(Math.max(0, last - first) / BYTES_PER_STEP);
+  return value.slice(first, last);
 }

@@ -339,6 +339,23 @@ describe('without eviction', () => {
   });
 });
 
+describe('patches of a string', () => {
+  const appends = (count) => transaction(...Array(count).fill('APPEND k ab'));
+
+  it('cost the whole string only once in a transaction', () => {
+    const server = serverWith({}, 'SETRANGE k 499999 x');
+    expect(round(server, appends(2000))[0].at(-1)).toBe(504_000);
+  });
+
+  it('are undone by a rollback, also beyond the former end', () => {
+    const server = serverWith({ budget: { unitBytesMax: 200 } }, 'SET k abc');
+    const failing = transaction('SETRANGE k 1 XYZ', 'SETRANGE k 300 x', 'GET k');
+    const replies = round(server, 'APPEND k d', failing, 'SETRANGE k 6 e', 'GET k');
+    expect(replies).toEqual([4, errorWith('exceed'), 7, 'abcd\0\0e']);
+    expect(server.run('GET', 'k')).toBe('abcd\0\0e');
+  });
+});
+
 describe('under volatile-lru', () => {
   const full = errorWith(/^OOM.*without a TTL/);
   const view = { bytesLeft: 150, evictsOnlyTtls: true };

@@ -70,6 +70,11 @@ export class Changes {
     });
   }
 
+  /** Numbers writes that the next one supersedes, and that are therefore not carried out. */
+  skip(count: number): void {
+    for (let left = count; left > 0; left--) this.next();
+  }
+
   /** Called before a record is removed. */
   removed(kind: ChangeKind, record: number): void {
     const ordinal = this.next();

@@ -48,25 +48,24 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
   engine.changes?.release();
 }
 
+function isPatch({ kind }: DecodedEffect): boolean {
+  return kind === EffectKind.PATCH;
+}
+
 function isElementEffect({ kind }: DecodedEffect): boolean {
   return kind === EffectKind.PUT_ELEMENT || kind === EffectKind.DELETE_ELEMENTS;
 }
 
 /**
- * Returns the index after the consecutive effects from `start` on that edit the same collection.
- * They are applied together, so that its record is rewritten only once.
+ * Returns the index after the consecutive effects from `start` on that edit the same collection
+ * or patch the same string. They are applied together, so that its record is rewritten only once.
  */
 function endOfRun(effects: readonly DecodedEffect[], start: number): number {
   const first = effects[start]!;
   let end = start + 1;
-  if (first.kind !== EffectKind.CREATE && !isElementEffect(first)) return end;
-  while (
-    end < effects.length &&
-    isElementEffect(effects[end]!) &&
-    isSameKey(first, effects[end]!)
-  ) {
-    end++;
-  }
+  const continues = first.kind === EffectKind.PATCH ? isPatch : isElementEffect;
+  if (first.kind !== EffectKind.CREATE && !continues(first)) return end;
+  while (end < effects.length && continues(effects[end]!) && isSameKey(first, effects[end]!)) end++;
   return end;
 }
 
@@ -94,7 +93,7 @@ function applyRun(
       existing(engine, effect, 'string');
       return store(engine, updating(effect), undefined);
     case EffectKind.PATCH:
-      return store(engine, updating(patched(engine, effect)), undefined);
+      return patch(engine, effects.slice(start, end));
     case EffectKind.DELETE:
       existing(engine, effect, 'key');
       engine.delete(effect);
@@ -162,15 +161,27 @@ function writeOf(item: Item, ttlMs: number, tags: readonly string[] | undefined)
   };
 }
 
-function patched(engine: Engine, effect: DecodedEffect): Item {
-  const old = engine.pages.peek(existing(engine, effect, 'string'));
+/** Writes the string once, but leaves the same state as one write per patch would. */
+function patch(engine: Engine, patches: readonly DecodedEffect[]): number {
+  const key = patches[0]!;
+  const old = engine.pages.peek(existing(engine, key, 'string'));
   const oldBytes = old.valueEnd - old.valueStart;
-  const patch = effect.bytes.subarray(effect.valueStart, effect.valueEnd);
-  const item = itemFor(effect, Math.max(oldBytes, effect.first + patch.length));
+  let length = oldBytes;
+  let writtenBytes = 0;
+  for (const { first, valueStart, valueEnd } of patches) {
+    length = Math.max(length, first + valueEnd - valueStart);
+    writtenBytes += key.keyEnd - key.keyStart + length;
+  }
+  const item = itemFor(key, length);
   item.bytes.set(old.bytes.subarray(old.valueStart, old.valueEnd), item.valueStart);
   item.bytes.fill(0, item.valueStart + oldBytes);
-  item.bytes.set(patch, item.valueStart + effect.first);
-  return item;
+  for (const { bytes, first, valueStart, valueEnd } of patches) {
+    item.bytes.set(bytes.subarray(valueStart, valueEnd), item.valueStart + first);
+  }
+  engine.list.moves += patches.length - 1;
+  engine.changes?.skip(patches.length - 1);
+  engine.set(updating(item));
+  return writtenBytes;
 }
 
 function copy(engine: Engine, effect: DecodedEffect): number {

@@ -1,5 +1,6 @@
 /** The read-only view of an engine's keys against which Redis commands are evaluated. */
 import {
+  BinaryParts,
   type Bytes,
   binaryOf,
   EXTENDED_KEY_MARK,
@@ -9,6 +10,7 @@ import {
   type LibraryTable,
   type OrderedMap,
   type StoredValue,
+  type StringParts,
   type ValueType,
   valueTypes,
 } from '@cashe/codec';
@@ -140,6 +142,11 @@ class RecordValue implements StoredValue {
       this.text = binaryOf(bytes, valueStart, valueEnd);
     }
     return this.text;
+  }
+
+  get parts(): StringParts {
+    const { bytes, valueStart, valueEnd } = this.engine.pages.peek(this.record);
+    return new BinaryParts(bytes.subarray(valueStart, valueEnd));
   }
 
   get elements(): OrderedMap | undefined {

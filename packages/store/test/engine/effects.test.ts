@@ -121,6 +121,19 @@ describe('a flush', () => {
   });
 });
 
+it('consecutive patches leave the same state as one write for each', () => {
+  const { patch, put, update } = effectFor;
+  const stateAfter = (...effects) => {
+    const driver = opened();
+    commit(driver, [put('k', 'abc', 50)]);
+    commit(driver, effects);
+    return [driver.get('k'), driver.machine.digest()];
+  };
+  expect(stateAfter(patch('k', 4, 'xy'), patch('k', 2, 'z'), patch('k', 5, 'w'))).toEqual(
+    stateAfter(update('k', 'abc\0xy'), update('k', 'abz\0xy'), update('k', 'abz\0xw')),
+  );
+});
+
 it('a long key needs format 17 in a snapshot', () => {
   const driver = opened();
   driver.set('k'.repeat(16_384), 'v');

@@ -121,6 +121,12 @@ export const longCases: readonly LongCase[] = [
     run: (size) => loop(size, "redis.call('ZADD', 'result', n, 'member:' .. n)"),
   },
   {
+    name: 'script-append',
+    size: CALLS,
+    reset: deleteResult,
+    run: (size) => loop(size, "redis.call('APPEND', 'result', 'line ' .. n)"),
+  },
+  {
     name: 'script-cjson',
     size: 5_000_000,
     run: (size) => {
