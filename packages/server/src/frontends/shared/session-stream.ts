@@ -25,7 +25,7 @@ import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
 import { withUpgradeAdvice } from './old-clients.js';
 import { ReadConcurrency } from './read-concurrency.js';
-import { haveSameSizes, smallMessageLimits, withSmallResults } from './stream-limits.js';
+import { haveSameSizes, loadOf, smallMessageLimits, withSmallResults } from './stream-limits.js';
 
 const sessionProtocolVersion = 1;
 
@@ -270,7 +270,7 @@ export class SessionStream {
     } else if (this.#ending !== undefined) {
       this.#refused('draining');
       this.#emit(refusal(batch, this.#ending.refusal, this.#ending.message));
-    } else if (bytes > 0 && !load.take(origin, bytes)) {
+    } else if (bytes > 0 && !load.take(origin, loadOf(bytes))) {
       const message = load.refusal;
       this.#refused('bytesInFlight');
       this.#emit(refusal(batch, Code.BUSY, message));
@@ -363,7 +363,7 @@ export class SessionStream {
   }
 
   #release(bytes: number): void {
-    if (bytes > 0) this.#options.load.give(this.#options.origin, bytes);
+    if (bytes > 0) this.#options.load.give(this.#options.origin, loadOf(bytes));
   }
 
   #emit(response: SessionResponse): void {

@@ -6,6 +6,7 @@ import {
   bytesOfBinary,
   Code,
   deriveLimits,
+  ENTRY_BYTES_FLOOR,
   encodeCommandResult,
   type Limits,
   type OpException,
@@ -20,6 +21,17 @@ export function smallMessageLimits(limits: Limits): Limits {
     Math.min(limits.valueBytesMax, WHOLE_VALUE_BYTES_MAX),
   );
   return { ...limits, valueBytesMax, opBytesMax, batchBytesMax };
+}
+
+/** Above this, doubling a batch's charge could keep it from ever fitting the node's quota. */
+const SURCHARGE_BYTES_MAX = 16 * 1024 * 1024;
+
+/**
+ * What a batch counts against the node's quota of bytes in flight. A large one counts double,
+ * because its parts are in the log at the same time, which matters on a node with little memory.
+ */
+export function loadOf(bytes: number): number {
+  return bytes > ENTRY_BYTES_FLOOR ? bytes + Math.min(bytes, SURCHARGE_BYTES_MAX) : bytes;
 }
 
 export function haveSameSizes(one: Limits, other: Limits): boolean {
