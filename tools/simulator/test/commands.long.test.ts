@@ -1,10 +1,11 @@
 // Runs in which most of the load is commands. The counts show that the checks had something to do.
+import { hostConfig } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { planOf } from '../src/run/run-plan.js';
 import { Simulation } from '../src/run/simulation.js';
 import type { Swarm } from '../src/run/swarm.js';
 
-async function countsOf(seed: number, changes: Partial<Swarm>) {
+async function countsOf(seed: number, changes: Partial<Swarm>, safetyMs = 2_500) {
   const fixed: Partial<Swarm> = {
     nodeCount: 3,
     replicationFactor: 3,
@@ -16,10 +17,11 @@ async function countsOf(seed: number, changes: Partial<Swarm>) {
     elementBytes: 150,
     ...changes,
   };
-  const load = { steady: true, safetyMs: 2_500, clientCount: 2, callersPerClient: 1 };
+  const load = { steady: true, safetyMs, clientCount: 2, callersPerClient: 1 };
   const simulation = new Simulation({ ...planOf(seed), ...load, fixed }, undefined);
   await simulation.run();
-  return { ...simulation.groups.commands.counts, ...simulation.groups.meta.ledger.counts() };
+  const { commands, meta } = simulation.groups;
+  return { ...commands.counts, ...meta.ledger.counts(), ...meta.ledger.partCounts };
 }
 
 describe('simulated command clients', () => {
@@ -41,6 +43,23 @@ describe('simulated command clients', () => {
   it('run scripts, flush databases and wait for elements', async () => {
     const counts = await countsOf(4, { splitGapMs: 500, blockingClients: 3, flushes: 0.02 });
     for (const name of ['scripts', 'scriptsMissed', 'flushes', 'woken'] as const) {
+      expect([name, counts[name] > 0]).toEqual([name, true]);
+    }
+  });
+
+  it('run long scripts, and log large changes in parts between which nodes crash', async () => {
+    const counts = await countsOf(
+      5,
+      {
+        splitGapMs: 0,
+        longScripts: 0.2,
+        hostConfig: hostConfig({ unsplitBytesMax: 256, partBytes: 128, appendBytesMax: 256 }),
+        faults: ['crashBetweenParts'],
+        faultGapMs: 2_000,
+      },
+      10_000,
+    );
+    for (const name of ['long', 'overBudget', 'completed', 'abandoned'] as const) {
       expect([name, counts[name] > 0]).toEqual([name, true]);
     }
   });

@@ -44,6 +44,7 @@ export function steadyLoad(drawn: Swarm): Swarm {
     rogueCount: 0,
     commandClients: 0,
     blockingClients: 0,
+    longScripts: 0,
     flushes: 0,
     contention: 0,
     ttls: 0,

@@ -15,8 +15,11 @@ type KeyName = (typeof KEY_NAMES)[number];
 const ELEMENTS_MAX = 48;
 const ELEMENTS_PER_COMMAND_MAX = 8;
 
+/** Long scripts: below the election timeout, above it, and beyond the run's limit on a command. */
+const WORK_MS: readonly string[] = ['100', '100', '400', '400', 'Infinity'];
+
 const SOURCES: ReadonlyMap<Bytes, Bytes> = new Map(
-  Array.from({ length: 8 }, (_, number) => [digestOf(`script ${number}`), `script ${number}`]),
+  Array.from({ length: 16 }, (_, number) => [digestOf(`script ${number}`), `script ${number}`]),
 );
 
 export function sourceOf(digest: Bytes): Bytes {
@@ -119,6 +122,7 @@ export class CommandGenerator {
       '1',
       keyOf(tag, 'text'),
       JSON.stringify(commands),
+      ...(this.#random.chance(this.#swarm.longScripts) ? [this.#random.pick(WORK_MS)] : []),
     ];
   }
 

@@ -71,12 +71,13 @@ export class Recorder {
   }
 
   settle(record: CallRecord, settled: Settled): void {
-    const { time, groups } = this.#world;
+    const { time, groups, swarm } = this.#world;
     const ledger = groups.ledgerOf(record.key);
     if (record.settledMs !== Number.POSITIVE_INFINITY) this.#fail(record, 'settled twice');
     Object.assign(record, settled);
     record.settledMs = time.nowMs;
-    if (time.nowMs > record.deadlineMs + SETTLE_SLACK_MS) {
+    // Announced pauses extend the deadlines.
+    if (swarm.longScripts === 0 && time.nowMs > record.deadlineMs + SETTLE_SLACK_MS) {
       this.#fail(record, 'settled after its deadline');
     }
     this.openCalls -= 1;

@@ -52,6 +52,10 @@ export class NodeLoop {
     return this.#isBusy;
   }
 
+  get workMs(): number {
+    return this.#workMs;
+  }
+
   pause(): void {
     this.#isPaused = true;
   }

@@ -38,7 +38,7 @@ export class CheckedCalls extends NodeCalls {
    * if any.
    */
   overdue(): string | undefined {
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.deadlineClockMs();
     for (const wait of this.#waits) {
       if (wait.deadlineMs > nowMs) continue;
       wait.lateChecks += 1;

@@ -1,7 +1,7 @@
 /**
- * Checks that a healthy leader is not disrupted: neither a returning follower nor a brief pause of
- * all nodes may cause an election (Raft thesis, sections 4.2.3 and 9.6). Requires a converged
- * cluster with no faults and no load.
+ * Checks that a healthy leader is not disrupted: neither a returning follower, nor a brief pause of
+ * all nodes, nor an announced one may cause an election (Raft thesis, sections 4.2.3 and 9.6).
+ * Requires a converged cluster with no faults and no load.
  */
 
 import { currentLeader, replicaName } from '../node/members.js';
@@ -137,6 +137,16 @@ function disturbances(world: World, follower: SimulatedNode): readonly Disturban
       end: () => {
         for (const node of running) node.resume();
       },
+    },
+    {
+      what: 'the leader of the meta group announces a pause',
+      absent: undefined,
+      begin: () => {
+        const leader = currentLeader(nodes);
+        const request = { reason: 'transfer', msMax: 2 * AWAY_MS } as const;
+        leader?.enter(() => leader.calls?.pause(request, () => leader.work(AWAY_MS)));
+      },
+      end: () => undefined,
     },
   ];
 }

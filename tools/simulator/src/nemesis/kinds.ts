@@ -51,6 +51,7 @@ const momentFaultKinds = [
   'crashSnapshotReceiver',
   'cutSnapshot',
   'crashAtHandOff',
+  'crashBetweenParts',
 ] as const;
 
 export type NetworkFaultKind = (typeof networkFaultKinds)[number];

@@ -2,6 +2,7 @@
  * Faults aimed at narrow protocol windows that random faults rarely hit: between a response and its
  * fsync, between two followers receiving an append, or between a ReadIndex round and its responses.
  */
+import { decodeEntry } from '@cashe/store';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled } from './context.js';
 import { crashAtHandOff } from './hand-off-fault.js';
@@ -110,6 +111,25 @@ function crashAfterAppend(context: FaultContext): boolean {
     later(CUT_MS_MAX, () => world.network.heal());
   };
   arm(context, matches, spring);
+  return true;
+}
+
+/** Crashes the leader, or all nodes, when a follower has only the first parts of a large entry. */
+function crashBetweenParts(context: FaultContext): boolean {
+  const { world, random, after, later } = context;
+  const isLaterPart: When = ({ kind, message }) => {
+    if (kind !== 'sent' || message.kind !== 'appendEntriesRequest') return false;
+    const [first] = message.entries;
+    return first?.kind === 'normal' && (decodeEntry(first.data).part?.offset ?? 0) > 0;
+  };
+  arm(context, isLaterPart, ({ from }) => {
+    for (const { nodeId } of world.nodes) world.network.cut(from.nodeId, nodeId);
+    const [victims, survivors] = [random.chance(0.3) ? world.nodes : [from], random.pick([0, 1])];
+    after(random.between(0, ROUND_MS), () => {
+      for (const node of victims) crash(context, node, survivors, CUT_MS_MAX);
+    });
+    later(CUT_MS_MAX, () => world.network.heal());
+  });
   return true;
 }
 
@@ -223,6 +243,7 @@ export const momentFaults: Readonly<Record<MomentFaultKind, Fault>> = {
   pauseAfterReadAck,
   lateReadAcks,
   crashAtHandOff,
+  crashBetweenParts,
   crashSnapshotSender: (context) => crashSnapshotEnd(context, 'from'),
   crashSnapshotReceiver: (context) => crashSnapshotEnd(context, 'to'),
   cutSnapshot: (context) => {

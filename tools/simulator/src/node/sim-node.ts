@@ -211,7 +211,7 @@ export class SimNode implements SimulatedNode {
       transport: new SimTransport(this, world, admission.genesis.clusterId, alive),
       configurationCodec,
       calls,
-      commands: { scripts: new SimScripts() },
+      commands: { scripts: new SimScripts((ms) => this.work(ms)) },
       access: { tlsOn: true, audit: noAudit },
       random: () => this.random.fraction(),
       fatal: (error) => this.#fatal(error),
@@ -278,6 +278,14 @@ export class SimNode implements SimulatedNode {
 
   get isBusy(): boolean {
     return this.#loop.isBusy;
+  }
+
+  get workMs(): number {
+    return this.#loop.workMs;
+  }
+
+  work(ms: number): void {
+    this.#loop.work(ms);
   }
 
   pause(): void {

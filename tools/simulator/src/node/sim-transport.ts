@@ -33,6 +33,9 @@ interface Sent {
   readonly message: PeerMessage;
 }
 
+/** Messages that follow less work than this in their callback leave at once, which saves events. */
+const LONG_WORK_MS_MIN = 50;
+
 export class SimTransport implements Transport {
   readonly #node: SimulatedNode;
   readonly #clusterId: string;
@@ -86,7 +89,11 @@ export class SimTransport implements Transport {
       this.#notice('sent', { group, message }, target);
       if (this.#world.network.muted.has(group)) continue;
       const kind = classOf(message);
-      this.#world.network.send(this.#node.nodeId, target.nodeId, arrive, lost, kind);
+      const { nodeId, workMs } = this.#node;
+      const send = (): void => this.#world.network.send(nodeId, target.nodeId, arrive, lost, kind);
+      // A message must not arrive before the time that its sender's clock already shows.
+      if (workMs < LONG_WORK_MS_MIN) send();
+      else this.#world.time.after(workMs, () => this.#alive() && send());
     }
   }
 

@@ -56,6 +56,10 @@ export interface SimulatedNode {
   start(): void;
   /** Like SIGSTOP: timers, messages and disk callbacks are held until `resume`. */
   pause(): void;
+  /** Makes the running callback take `ms` longer. */
+  work(ms: number): void;
+  /** How long the running callback has taken so far. */
+  readonly workMs: number;
   resume(): void;
   readonly isPaused: boolean;
   /** Whether the node is in the middle of slow work, such as applying a large entry. */

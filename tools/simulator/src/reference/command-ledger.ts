@@ -80,6 +80,8 @@ export class CommandLedger {
     scriptsMissed: 0,
     flushes: 0,
     woken: 0,
+    long: 0,
+    overBudget: 0,
   };
   readonly #calls: Map<string, CommandCall> = new Map();
   /** The logged result of each call, or undefined if it was reported as not committed. */
@@ -125,7 +127,7 @@ export class CommandLedger {
    * history. Returns the index of the first matching state.
    */
   read(family: Family, unit: CommandUnit, reply: Bytes, from: number): number {
-    if (REJECTED.test(reply)) return from;
+    if (this.#isRejected(unit, reply)) return from;
     this.counts.reads += 1;
     const states = this.#statesOf(family).slice(from);
     const replies = states.map((state) => replyOf(new RedisModel(state, 0, 0), unit));
@@ -194,12 +196,22 @@ export class CommandLedger {
     states.push(after);
   }
 
+  /** Only a long script may exceed its budget: it may be endless, or share a ban with one that was. */
+  #isRejected({ commands }: CommandUnit, reply: Bytes): boolean {
+    const [name, , , , , workMs] = commands[0] ?? [];
+    if (REJECTED.test(reply)) return true;
+    if (workMs === undefined || name?.startsWith('EVAL') !== true) return false;
+    const isOverBudget = reply.startsWith('-ERR the command exceeds its work budget');
+    this.counts[isOverBudget ? 'overBudget' : 'long'] += 1;
+    return isOverBudget;
+  }
+
   #replay(id: string, call: CommandCall, model: RedisModel, at: number, reply: Bytes): void {
     const unit = call.units[at] ?? fail(`${id} has more replies than units`);
     const watched = unit.watches.length > 0 ? call.watched : undefined;
-    if (REJECTED.test(reply)) this.counts.rejected += 1;
+    if (this.#isRejected(unit, reply)) this.counts.rejected += 1;
     else if (watched !== undefined && reply === ABORTED) this.counts.aborted += 1;
-    else {
+    else if (!isPopOfNothing(unit, reply)) {
       if (watched !== undefined) this.#checkUnchanged(id, call.family, model, watched);
       this.counts.units += 1;
       if (unit.commands[0]?.[0]?.startsWith('EVAL')) this.counts.scripts += 1;
@@ -234,6 +246,11 @@ export class CommandLedger {
     this.#states.set(name, states);
     return states;
   }
+}
+
+/** A blocking pop may leave an element that the leader has reserved for an earlier waiter. */
+function isPopOfNothing({ commands }: CommandUnit, reply: Bytes): boolean {
+  return reply === ABORTED && commands[0]?.includes('BLPOP') === true;
 }
 
 function replyOf(model: RedisModel, { commands, isTransaction }: CommandUnit): Bytes {

@@ -164,6 +164,10 @@ export class Ledger {
     return this.#reference.slots.taking;
   }
 
+  get partCounts(): ReferenceStore['parts']['counts'] {
+    return this.#reference.parts.counts;
+  }
+
   get settingsRevision(): number {
     return this.#reference.settingsRevision;
   }

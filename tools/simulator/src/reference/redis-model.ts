@@ -23,6 +23,7 @@ export class RedisModel {
   }
 
   run([name = '', key = '', ...args]: CommandArgs): Reply {
+    if (name === 'cashe.woken') return this.run(args);
     if (name.startsWith('EVAL')) {
       return commandsOfScript(args.slice(1 + Number(args[0]))).map((command) => this.run(command));
     }

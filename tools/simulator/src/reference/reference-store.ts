@@ -41,6 +41,7 @@ import {
   withElement,
   withoutRanks,
 } from './reference-elements.js';
+import { ReferenceParts } from './reference-parts.js';
 import { ReferenceSessions } from './reference-sessions.js';
 import { ReferenceSlots, type SlotsBetween } from './reference-slots.js';
 
@@ -110,6 +111,7 @@ const TAG_BYTES = 8;
 export class ReferenceStore {
   readonly access: ReferenceAccess;
   readonly slots: ReferenceSlots;
+  readonly parts: ReferenceParts = new ReferenceParts();
   readonly #cache: ReferenceCache;
   readonly #sessions: ReferenceSessions;
   readonly #listener: ReferenceListener;
@@ -138,10 +140,18 @@ export class ReferenceStore {
 
   apply(index: number, data: Uint8Array): ReferenceResult {
     const payload = decodeEntry(data);
+    if (payload.part === undefined) return this.#applyWhole(index, index, payload);
+    const whole = this.parts.add(index, payload.part);
+    if (whole === undefined) return this.#resultOf([], undefined);
+    return this.#applyWhole(whole.firstIndex, index, decodeEntry(whole.data));
+  }
+
+  #applyWhole(firstIndex: number, index: number, payload: EntryPayload): ReferenceResult {
     const { header, batches } = payload;
     const cache = this.#cache;
     cache.nowMs = Math.max(cache.nowMs, header.clusterTimeMs);
-    const round = header.evaluatedAfter === undefined ? undefined : this.#round(index, payload);
+    const round =
+      header.evaluatedAfter === undefined ? undefined : this.#round(firstIndex, payload);
     if (header.restartLeases) cache.restartLeases();
     cache.expire();
     cache.shrink();
@@ -153,6 +163,10 @@ export class ReferenceStore {
       header.envelopes.map((envelope, at) => {
         return this.#answer(envelope, batches[at] ?? new Uint8Array(0));
       });
+    return this.#resultOf(answers, command);
+  }
+
+  #resultOf(answers: readonly BatchResponse[], command: Code | undefined): ReferenceResult {
     const revisions = {
       settingsRevision: this.settingsRevision,
       accessRevision: this.access.revision,

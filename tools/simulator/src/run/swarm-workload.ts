@@ -51,6 +51,8 @@ export interface WorkloadSwarm {
 }
 
 const BYTES_MAX_DEFAULT = 256 * 1024 * 1024;
+/** Short, so that endless scripts leave time for other work. */
+const COMMAND_MS_MAX = 600;
 const KEY_BYTES = 4;
 /** Cap on the total call rate. More calls make a run slower without finding more bugs. */
 const CALLS_PER_MS_MAX = 4;
@@ -120,6 +122,7 @@ export function settingsOf(swarm: WorkloadSwarm, replicationFactor: number): Set
   return {
     ...initialSettings,
     valueBytesMax: 1024 * 1024,
+    commandMsMax: COMMAND_MS_MAX,
     entriesMax,
     bytesMax,
     eviction,

@@ -92,6 +92,8 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly commandClients: number;
   /** Number of clients that wait in blocking commands. */
   readonly blockingClients: number;
+  /** Fraction of the scripts that need an announced pause. */
+  readonly longScripts: number;
   /** Fraction of the Redis commands that are flushes. */
   readonly flushes: number;
   /** Number of hash tags over which the keys of Redis commands are spread. */
@@ -156,15 +158,27 @@ export function swarmOf(random: SeededRandom): Swarm {
     locks: 0,
     commandClients: 0,
     blockingClients: 0,
+    longScripts: 0,
     flushes: 0,
     commandTags: 1,
     elementBytes: 0,
   };
-  return withCommands(random, {
+  const withAll = withCommands(random, {
     ...withManyGroups(random, withSplits(random, all)),
     ttlAfterRestart: random.pick(['reset', 'continue'] as const),
     locks: random.pick([0, 0.3]),
   });
+  return withParts(random, withAll);
+}
+
+/** In a third of all runs, ordinary entries count as large, and are logged in parts. */
+function withParts(random: SeededRandom, swarm: Swarm): Swarm {
+  if (!random.chance(1 / 3)) return swarm;
+  const partBytes = Math.max(random.pick([128, 512]), Math.ceil(swarm.valueBytes / 2));
+  const unsplitBytesMax = partBytes * random.pick([1, 3]);
+  const crashes: readonly FaultKind[] = random.chance(0.5) ? ['crashBetweenParts'] : [];
+  const faults = [...swarm.faults, ...crashes];
+  return { ...swarm, faults, hostConfig: { ...swarm.hostConfig, partBytes, unsplitBytesMax } };
 }
 
 /** Adds clients that run Redis commands to 60% of the runs with splits and 30% of the others. */
@@ -180,6 +194,7 @@ function withCommands(random: SeededRandom, swarm: Swarm): Swarm {
     elementBytes: random.pick([0, 60, 150]),
     blockingClients: random.pick([0, 1, 3]),
     flushes: random.pick([0, 0.002, 0.02]),
+    longScripts: random.pick([0, 0.03, 0.2]),
     // Usually leave room for a few large collections, even if the limit is small.
     bytesMax: swarm.bytesMax + random.pick([0, 16_384, 65_536]),
     blockBytesMax: factor * swarm.blockBytesMax,
