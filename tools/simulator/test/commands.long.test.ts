@@ -55,7 +55,7 @@ describe('simulated command clients', () => {
         longScripts: 0.2,
         hostConfig: hostConfig({ unsplitBytesMax: 256, partBytes: 128, appendBytesMax: 256 }),
         faults: ['crashBetweenParts'],
-        faultGapMs: 2_000,
+        faultGapMs: 1_000,
       },
       10_000,
     );

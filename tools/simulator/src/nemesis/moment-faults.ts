@@ -116,19 +116,20 @@ function crashAfterAppend(context: FaultContext): boolean {
 
 /** Crashes the leader, or all nodes, when a follower has only the first parts of a large entry. */
 function crashBetweenParts(context: FaultContext): boolean {
-  const { world, random, after, later } = context;
+  const { world, random, after, group } = context;
   const isLaterPart: When = ({ kind, message }) => {
     if (kind !== 'sent' || message.kind !== 'appendEntriesRequest') return false;
     const [first] = message.entries;
     return first?.kind === 'normal' && (decodeEntry(first.data).part?.offset ?? 0) > 0;
   };
   arm(context, isLaterPart, ({ from }) => {
-    for (const { nodeId } of world.nodes) world.network.cut(from.nodeId, nodeId);
+    // A cut would also drop the parts that are already on their way.
+    world.network.muted.add(group);
     const [victims, survivors] = [random.chance(0.3) ? world.nodes : [from], random.pick([0, 1])];
     after(random.between(0, ROUND_MS), () => {
       for (const node of victims) crash(context, node, survivors, CUT_MS_MAX);
+      world.network.muted.delete(group);
     });
-    later(CUT_MS_MAX, () => world.network.heal());
   });
   return true;
 }
