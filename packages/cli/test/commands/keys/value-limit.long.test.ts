@@ -1,4 +1,4 @@
-// The largest value that cache.max_value_bytes allows, through every interface of three nodes.
+// A value at the limit of cache.max_value_bytes, through every interface of three nodes.
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -116,6 +116,6 @@ it('keeps the limit after a restart with another one, and warns', async () => {
     log.warn = (_, fields) => fields?.difference && resolve(fields.difference);
   });
   await start(1024);
-  expect(await warned).toMatch(/cache.max_value_bytes\) is 1024, .* bootstrapped with 8388608/);
+  expect(await warned).toMatch(/cache.max_value_bytes\) is 1024, but the cluster has 8388608/);
   expect(digest((await cli(nodes[0], ['get', 'restart'])).out)).toBe(digest(value));
 });
