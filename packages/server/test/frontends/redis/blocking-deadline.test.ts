@@ -31,7 +31,8 @@ it('gives only the pop of a woken client the longest deadline', async () => {
     const first = await leader.next();
     first.answer(['*-1\r\n']);
     await until(() => polls.length > 0, 'a poll');
-    polls[0]({ code: Code.OK, results: [{ code: Code.UNSPECIFIED, found: true }] });
+    const ready = { code: Code.UNSPECIFIED, found: true, value: new Uint8Array(0) };
+    polls[0]({ code: Code.OK, results: [ready] });
     const pop = await leader.next();
     pop.answer(['*2\r\n$5\r\nqueue\r\n$3\r\njob\r\n']);
     const after = await leader.next();
