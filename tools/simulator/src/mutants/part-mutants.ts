@@ -5,7 +5,7 @@ export const partMutants: readonly Mutant[] = [
   {
     name: 'parts-survive-term',
     breaks: 'staged parts outlive the no-op of a new leader',
-    test: "is discarded by a new leader's no-op after %d parts",
+    test: "is discarded by a new leader's no-op after",
     find: 'this.advanceTo(index); this.staged.discard();',
     put: 'this.advanceTo(index);',
     isSimulated: false,
@@ -13,7 +13,7 @@ export const partMutants: readonly Mutant[] = [
   {
     name: 'parts-not-in-snapshot',
     breaks: 'a replica that restores a snapshot taken between two parts loses the entry',
-    test: 'is completed on a snapshot that was taken after %d parts',
+    test: 'is completed on a snapshot that was taken after',
     find: 'this.parts = [...source.staged.parts];',
     put: 'this.parts = [];',
   },
