@@ -34,7 +34,7 @@ beforeAll(async () => {
     peakBytes = Math.max(peakBytes, quotas.total);
   };
   // No reader counts as stalled, however slow the machine is.
-  budget.options.clock = { nowMs: () => 0 };
+  budget.options.deadlineClockMs = () => 0;
 });
 afterEach(() => {
   for (const socket of sockets) socket.destroy();

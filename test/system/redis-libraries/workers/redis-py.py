@@ -1,0 +1,48 @@
+# The Python worker of ../../redis-failover.test.ts, set up as docs/redis.md prescribes.
+import logging
+import sys
+import threading
+import time
+
+import redis
+from redis.cluster import ClusterNode
+
+logging.disable()
+ports, name = sys.argv[1:]
+nodes = [('127.0.0.1', int(port)) for port in ports.split(',')]
+
+
+def connect():
+    if name == 'redis-py-cluster':
+        startup_nodes = [ClusterNode(*node) for node in nodes]
+        return redis.RedisCluster(startup_nodes=startup_nodes, client_name=name)
+    sentinel = redis.Sentinel(nodes, socket_timeout=3)
+    return sentinel.master_for('jobs', socket_timeout=3, client_name=name)
+
+
+client = connect()
+
+
+def listen():
+    with client.pubsub(ignore_subscribe_messages=True) as subscriber:
+        subscriber.subscribe(name)
+        for message in subscriber.listen():
+            client.set(f'{name}:heard', message['data'])
+
+
+def pop():
+    popped = client.blpop(f'{name}:jobs', timeout=2)
+    if popped is not None:
+        client.set(f'{name}:popped', popped[1])
+
+
+def repeat(step):
+    while True:
+        try:
+            step()
+        except (redis.RedisError, redis.exceptions.RedisClusterException):
+            time.sleep(0.1)
+
+
+threading.Thread(target=repeat, args=[listen], daemon=True).start()
+repeat(pop)
