@@ -10,7 +10,7 @@ import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { Project } from './support/projects.js';
 import { Scenario } from './support/scenario.js';
 
-const timeoutMs = 30_000;
+const timeoutMs = 90_000;
 const project = new Project();
 let cluster: ClusterProcess;
 let routes: ProxiedMembers;

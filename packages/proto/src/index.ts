@@ -93,6 +93,7 @@ export {
   ReplicaReport,
   RequestVoteRequest,
   RequestVoteResponse,
+  ScriptUse,
   SubscriptionCount,
   TimeoutNowRequest,
   TimeoutNowResponse,

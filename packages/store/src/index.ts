@@ -48,6 +48,7 @@ export type {
   DecodedEntry,
   KeyRange,
   NodeRecord,
+  PageAllocator,
   PlacedReplica,
   Restorer,
   RoundAdmission,

@@ -73,6 +73,7 @@ import type {
   KeyRange,
   NodeRecord,
   NumberedBatch,
+  PageAllocator,
   PlacedReplica,
   RoundAdmission,
   ScanQuery,
@@ -95,8 +96,8 @@ const onlyStaged: AppliedEntry = Object.freeze({
 });
 
 /** Creates a group's initial state. Throws a StateMachineError if the settings are invalid. */
-export function createStore(genesis: StoreGenesis): StateMachine {
-  return new Store(genesis);
+export function createStore(genesis: StoreGenesis, allocatePage?: PageAllocator): StateMachine {
+  return new Store(genesis, allocatePage);
 }
 
 export class Store implements StateMachine {
@@ -119,13 +120,13 @@ export class Store implements StateMachine {
   private readonly scalars = new Hash64();
   private sealedScan: SealedScan | undefined = undefined;
 
-  constructor(genesis: StoreGenesis) {
+  constructor(genesis: StoreGenesis, allocatePage?: PageAllocator) {
     const problem = validateSettings(genesis.settings);
     if (problem !== undefined) throw new StateMachineError(`settings: ${problem}`);
     this.genesis = genesis;
     this.slots = new SlotTable(genesis);
     const share = this.shareOf(genesis.settings);
-    this.engine = new Engine(share, genesis.hashSeed);
+    this.engine = new Engine(share, genesis.hashSeed, allocatePage);
     this.followSlots();
     this.engine.onFlush = (database) => beforeFlush(this, database);
     this.sessions = new SessionTable(share);

@@ -94,6 +94,9 @@ export interface DecodedEntry {
   readonly outcomes?: readonly (readonly DecodedOutcome[])[];
 }
 
+/** Returns zeroed memory for keys and values, at the start of a buffer of its own. */
+export type PageAllocator = (bytes: number) => Uint8Array;
+
 export interface DatabaseCounts {
   readonly keys: number;
   /** The keys that have a TTL. */

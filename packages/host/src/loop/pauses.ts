@@ -9,8 +9,11 @@ import type { Clock, PauseMessage, PeerIdentity, Transport } from '../ports.js';
 import type { HostConfig } from './host-config.js';
 import { PAUSE_MS_MAX, PausedPeers } from './paused-peers.js';
 
-/** `command`: a long command or script. `apply` and `transfer`: a very large change or message. */
-export type PauseReason = 'command' | 'apply' | 'transfer';
+/**
+ * `command`: a long command or script. `apply` and `transfer`: a very large change or message.
+ * `lua`: the start of the interpreter.
+ */
+export type PauseReason = 'command' | 'apply' | 'transfer' | 'lua';
 
 export interface PauseRequest {
   readonly reason: PauseReason;

@@ -67,7 +67,8 @@ export class LocalReplicas {
         tailBytesMax: config.tailBytesMax,
         readBytesMax: config.applyingBytesMax,
         changeBytesMax: config.changeBytesMax,
-        newStore: (id) => createStore(this.#identity.genesis(id)),
+        allocatePage: this.#ports.allocatePage,
+        newStore: (id) => createStore(this.#identity.genesis(id), this.#ports.allocatePage),
       });
       this.#run({ group, replicaId, ...booted, marker });
     }
@@ -124,7 +125,7 @@ export class LocalReplicas {
   #create({ group, replicaId }: PlacedReplica): void {
     const marker = { meta: this.#start(group), file: '', replacesLog: false };
     this.#write({ ...recordsOf(group, replicaId), hardState: NO_STATE, snapshot: marker }, () => {
-      const store = createStore(this.#identity.genesis(group));
+      const store = createStore(this.#identity.genesis(group), this.#ports.allocatePage);
       const base = marker.meta;
       const nothing = { entries: [], appliedIndex: 0, mayHavePromised: false };
       const restored = { hardState: NO_STATE, base, ...nothing };
@@ -207,7 +208,14 @@ export class LocalReplicas {
       history,
       clusterClock: new ClusterClock(),
       context: { ...this.#host.context, config },
-      snapshotPorts: { wal, snapshots, scheduler, slot: this.#slot, jitter: random() },
+      snapshotPorts: {
+        wal,
+        snapshots,
+        scheduler,
+        allocatePage: this.#ports.allocatePage,
+        slot: this.#slot,
+        jitter: random(),
+      },
     });
     this.#host.add(replica);
   }

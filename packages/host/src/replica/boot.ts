@@ -2,6 +2,7 @@
  * Recovers a replica from disk at startup: restores the state machine from its snapshot, then reads
  * the following log in bounded chunks and applies the entries known to be committed.
  */
+
 import { ownedBytes } from '@cashe/codec';
 import type {
   Configuration,
@@ -11,6 +12,7 @@ import type {
   RestoredState,
   SnapshotMeta,
 } from '@cashe/raft';
+import type { PageAllocator } from '@cashe/store';
 import { type AppliedEntry, decodeEntry, type StateMachine } from '@cashe/store';
 import type { Scheduler } from '../ports.js';
 import { restoreSnapshot } from '../snapshot/restore.js';
@@ -38,6 +40,7 @@ interface BootParts {
   readonly changeBytesMax?: number | undefined;
   /** Bytes read from the log at a time. */
   readonly readBytesMax: number;
+  readonly allocatePage?: PageAllocator | undefined;
   /** Creates the state machine of a group that has no snapshot yet. */
   newStore(group: number): StateMachine;
   readonly onApplied: ApplyObserver | undefined;
@@ -207,7 +210,7 @@ function apply(store: StateMachine, entry: Entry): AppliedEntry | undefined {
 
 function restored(file: string, parts: BootParts): Promise<StateMachine> {
   return new Promise((resolve, reject) => {
-    restoreSnapshot(parts.snapshots, file, parts.scheduler, (error, store) => {
+    restoreSnapshot(parts.snapshots, file, parts, (error, store) => {
       if (store === undefined) reject(error ?? new BootError(`${file} could not be restored`));
       else resolve(store);
     });

@@ -3,8 +3,9 @@
  * notified only after that, because installing is irreversible, and bytes with valid checksums may
  * still be undecodable or from a newer release. Until then the replica keeps its current state.
  */
+
 import type { SnapshotMeta } from '@cashe/raft';
-import type { StateMachine } from '@cashe/store';
+import type { PageAllocator, StateMachine } from '@cashe/store';
 import type { ArrivingSnapshot, Scheduler, SnapshotSink } from '../ports.js';
 import type { SnapshotWriter } from '../storage-ports.js';
 import { restoreSnapshot } from './restore.js';
@@ -20,6 +21,7 @@ export interface ReceivedSnapshot {
 interface Receiving {
   readonly snapshots: SnapshotFiles;
   readonly scheduler: Scheduler;
+  readonly allocatePage?: PageAllocator | undefined;
   readonly group: number;
   readonly meta: SnapshotMeta;
   readonly sizeBytes: number;
@@ -78,8 +80,8 @@ class Sink implements Arrival {
   }
 
   #restore(file: string, done: Done): void {
-    const { snapshots, scheduler } = this.#receiving;
-    restoreSnapshot(snapshots, file, scheduler, (error, store) => {
+    const { snapshots } = this.#receiving;
+    restoreSnapshot(snapshots, file, this.#receiving, (error, store) => {
       this.#end(store === undefined ? error : { file, store });
       done(error);
     });

@@ -2,16 +2,21 @@
  * Restores a state machine from a snapshot file, in bounded steps that do not block the event loop.
  */
 import type { LogIndex } from '@cashe/raft';
-import { createRestorer, type Restorer, type StateMachine } from '@cashe/store';
+import { createRestorer, type PageAllocator, type Restorer, type StateMachine } from '@cashe/store';
 import type { Scheduler } from '../ports.js';
 import type { SnapshotReader, SnapshotStore } from '../storage-ports.js';
 
 type RestoreDone = (error: Error | undefined, store: StateMachine | undefined) => void;
 
+interface RestorePorts {
+  readonly scheduler: Scheduler;
+  readonly allocatePage?: PageAllocator | undefined;
+}
+
 export function restoreSnapshot(
   snapshots: Pick<SnapshotStore, 'open'>,
   file: string,
-  scheduler: Scheduler,
+  { scheduler, allocatePage }: RestorePorts,
   done: RestoreDone,
 ): void {
   snapshots.open(file, (error, reader) => {
@@ -19,7 +24,7 @@ export function restoreSnapshot(
       done(error, undefined);
       return;
     }
-    const restorer = createRestorer();
+    const restorer = createRestorer(allocatePage);
     readNext(reader, restorer, scheduler, done);
   });
 }

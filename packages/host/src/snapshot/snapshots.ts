@@ -2,8 +2,9 @@
  * Manages one replica's snapshots: when to take one, receiving one from the leader, and compacting
  * the log and deleting old files afterwards. See docs/internals.md#snapshots.
  */
+
 import type { InstallSnapshotRequest, LogIndex, SnapshotMeta } from '@cashe/raft';
-import type { StateMachine } from '@cashe/store';
+import type { PageAllocator, StateMachine } from '@cashe/store';
 import type { ArrivingSnapshot, Scheduler, SnapshotSink } from '../ports.js';
 import { retention } from '../replica/log-retention.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../replica/replica-context.js';
@@ -23,6 +24,7 @@ export interface SnapshotPorts {
   readonly wal: Wal;
   readonly snapshots: SnapshotStore;
   readonly scheduler: Scheduler;
+  readonly allocatePage?: PageAllocator | undefined;
   readonly slot: SnapshotSlot;
   /** Between 0 and 1. Randomizes the trigger so that replicas do not all snapshot at once. */
   readonly jitter: number;
@@ -53,6 +55,8 @@ const PINNED_FRACTION_MAX = 0.5;
 
 /** Delay before retrying a snapshot that could not be written, for example on a full disk. */
 const RETRY_MS = 1000;
+/** Each kind of failure is logged at most once in this time. */
+const FAILURE_LOG_MS = 60_000;
 
 /**
  * Throttling stops after this long without a tick: the replica may have stopped, and its files must
@@ -88,6 +92,7 @@ export class Snapshots implements ReplicaSnapshots {
   #hasUnusedFiles = false;
   #retaining = false;
   #retryAtMs = 0;
+  readonly #failures = new Map<string, { total: number; quietUntilMs: number }>();
   #tickedAtMs = 0;
 
   constructor(
@@ -215,6 +220,17 @@ export class Snapshots implements ReplicaSnapshots {
     this.#context.wake();
   }
 
+  /** These failures repeat with every retry until an operator fixes their cause. */
+  #logFailure(level: 'error' | 'warn', message: string, fields: object): void {
+    const { clock, log } = this.#context;
+    const failures = this.#failures.get(message) ?? { total: 0, quietUntilMs: 0 };
+    this.#failures.set(message, failures);
+    failures.total += 1;
+    if (failures.total > 1 && clock.nowMs() < failures.quietUntilMs) return;
+    failures.quietUntilMs = clock.nowMs() + FAILURE_LOG_MS;
+    log[level](message, { group: this.#replica.group, ...fields, total: failures.total });
+  }
+
   #take(): void {
     const { store, raft, group } = this.#replica;
     const index = store.appliedIndex;
@@ -230,7 +246,7 @@ export class Snapshots implements ReplicaSnapshots {
       if (error !== undefined) {
         this.#endTaking();
         this.#retryAtMs = this.#context.clock.nowMs() + RETRY_MS;
-        this.#context.log.error('snapshot failed', { group, index, error: error.message });
+        this.#logFailure('error', 'snapshot failed', { index, error: error.message });
         this.#observe('taken', startedMs, false);
         this.#transfers.notTaken(this.#taken);
         return;
@@ -321,7 +337,7 @@ export class Snapshots implements ReplicaSnapshots {
     this.#ports.snapshots.retain(group, files, (error) => {
       this.#retaining = false;
       if (error === undefined) return;
-      this.#context.log.warn('failed to delete old snapshots', { group, error: error.message });
+      this.#logFailure('warn', 'failed to delete old snapshots', { error: error.message });
     });
   }
 
@@ -363,7 +379,7 @@ export class Snapshots implements ReplicaSnapshots {
     const meta = message.snapshot;
     const index = meta.lastIncludedIndex;
     const startedMs = this.#context.clock.nowMs();
-    const { scheduler, snapshots: files } = this.#ports;
+    const { scheduler, allocatePage, snapshots: files } = this.#ports;
     // Throttle only the restore. The sender controls how fast the file is written.
     const snapshots = { ...this.#throttled(() => isThrottled), begin: files.begin.bind(files) };
     const ended = (result: ReceivedSnapshot | Error | undefined): void => {
@@ -373,14 +389,22 @@ export class Snapshots implements ReplicaSnapshots {
       this.#observe('installed', startedMs, !(result instanceof Error));
       if (result instanceof Error) {
         const from = message.from;
-        this.#context.log.warn('snapshot refused', { group, from, index, error: result.message });
+        this.#logFailure('warn', 'snapshot refused', { from, index, error: result.message });
         return;
       }
       this.#receivedThrottled = isThrottled;
       this.#received = { meta, ...result, ticks: 0 };
       deliver();
     };
-    this.#receiving = receiveSnapshot({ snapshots, scheduler, group, meta, sizeBytes, ended });
+    this.#receiving = receiveSnapshot({
+      allocatePage,
+      snapshots,
+      scheduler,
+      group,
+      meta,
+      sizeBytes,
+      ended,
+    });
     return this.#receiving;
   }
 

@@ -9,6 +9,7 @@ import {
   type Logger,
   NodeCalls,
   type NodeView,
+  type TimerHandle,
 } from '@cashe/host';
 import { tailError } from '../config/limit-rules.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory } from '../config/memory.js';
@@ -31,6 +32,7 @@ import {
   type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
+import type { LuaEngine } from '../scripting/engine.js';
 import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { NodeSources } from '../telemetry/metrics/sources.js';
@@ -58,6 +60,8 @@ import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
 import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
+import { mappedPages, releaseFreedMemory } from './page-memory.js';
+import { ScriptReadiness } from './script-readiness.js';
 import { warnAtStart } from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
 import { HttpPorts } from './wiring/http-ports.js';
@@ -111,6 +115,7 @@ export class NodeRuntime implements RunningNode {
   readonly #grpc: GrpcServer;
   readonly #transport: PeerTransport;
   readonly #pubsub: PubSub;
+  readonly #scripts: LuaEngine;
   readonly #addresses: AddressBook;
   readonly #genesisTerms: GenesisTerms;
   readonly #introductions: Introductions;
@@ -131,6 +136,7 @@ export class NodeRuntime implements RunningNode {
   #cluster: Cluster | undefined;
   #ending: Promise<void> | undefined;
   #exit: ExitReason | undefined;
+  #memoryRelease: TimerHandle | undefined;
   #http: HttpPorts | undefined;
   #redis: RedisPort | undefined;
   #rediscovery: Rediscovery | undefined;
@@ -215,7 +221,6 @@ export class NodeRuntime implements RunningNode {
       isPaused: (nodeId) => this.#cluster?.host.pauses.isPaused(nodeId) === true,
       random: Math.random,
     });
-    this.#transport.serveRelayed(this.#grpc.serveRelayed);
     this.#pubsub = createPubSub({
       network: this.#transport.pubsub,
       calls: this.#calls,
@@ -223,6 +228,9 @@ export class NodeRuntime implements RunningNode {
       log,
       eventFlags: () => this.#cluster?.settings().notifyKeyspaceEvents ?? 0,
     });
+    this.#scripts = createScriptEngine(log, memory.bytes, this.#pubsub, () => this.#redis);
+    const scripts = new ScriptReadiness({ calls: this.#calls, relay, log, engine: this.#scripts });
+    this.#transport.serveRelayed(scripts.serving(this.#grpc.serveRelayed));
     this.#introductions = new Introductions(this.#addresses);
     this.#transport.serveIntroductions(this.#introductions);
   }
@@ -371,6 +379,7 @@ export class NodeRuntime implements RunningNode {
       config: this.#config,
       clock: realClock,
       scheduler: turnScheduler(),
+      allocatePage: mappedPages(),
       log: this.#log,
       ...this.#observation.clusterPorts(this.#transport),
       activity: this.#activity.traffic,
@@ -379,7 +388,7 @@ export class NodeRuntime implements RunningNode {
       access: this.#access.ports,
       commands: {
         pubsub: this.#pubsub,
-        scripts: createScriptEngine(this.#log, this.#memoryBytes, this.#pubsub, () => this.#redis),
+        scripts: this.#scripts,
         freeBytes: () => freeMemoryIn(this.#memoryBytes),
       },
       settingsError: requestedSettingsError,
@@ -409,6 +418,9 @@ export class NodeRuntime implements RunningNode {
     checkSettings(this.#calls, this.#options, this.#pausing, this.#log);
     cluster.start();
     this.#activity.start();
+    this.#memoryRelease = releaseFreedMemory(realScheduler, () =>
+      cluster.groups().reduce((bytes, { stats }) => bytes + stats.bytes, 0),
+    );
     keepRecordCurrent(this.#calls, this.#addresses, this.#log, this.#pausing, cluster);
     const { clusterId } = genesis;
     this.#log.info('member of a cluster', { clusterId, replicaId: identity.replicaId });
@@ -635,6 +647,7 @@ export class NodeRuntime implements RunningNode {
     await this.#http?.close();
     this.#observation.close();
     this.#activity.stop();
+    this.#memoryRelease?.cancel();
   }
 }
 

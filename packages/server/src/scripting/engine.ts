@@ -1,5 +1,5 @@
 /** The script engine of a node: the cache of sources, and an interpreter that starts on demand. */
-import type { Bytes, LibraryFunction, Reply } from '@cashe/codec';
+import { type Bytes, errorTextOf, type LibraryFunction, type Reply } from '@cashe/codec';
 import type {
   FunctionCall,
   LibrarySource,
@@ -28,7 +28,17 @@ const STEPS_PER_LOAD = 25;
  */
 const STEPS_PER_START = 3000;
 
+/** Calls the parts of Lua that most scripts need, because V8 compiles each on its first use. */
+const WARM_UP = `
+  local job = cjson.decode(cjson.encode(cmsgpack.unpack(cmsgpack.pack({ id = KEYS[1] }))))
+  local parts = {}
+  for name, value in pairs(job) do table.insert(parts, string.format('%s=%d', name, value)) end
+  pcall(error, 'x')
+  return { redis.call('GET', unpack(parts)), tonumber(ARGV[1]) .. table.concat(parts):sub(2) }`;
+
 export class LuaEngine implements ScriptEngine {
+  /** Called once, when the first script starts Lua. */
+  onStarted: (() => void) | undefined;
   readonly #scripts = new ScriptLru<Script>(CACHED_SCRIPTS_MAX, CACHED_BYTES_MAX);
   readonly #log: ScriptLog;
   readonly #memoryBytesMax: number;
@@ -77,6 +87,21 @@ export class LuaEngine implements ScriptEngine {
     return this.#use(context, (lua) => lua.callFunction(call, context));
   }
 
+  /** Starts Lua, so that the first script need not. */
+  warmUp(): void {
+    const script = { digest: sha1(WARM_UP), source: WARM_UP, bytes: WARM_UP.length };
+    const call = { digest: script.digest, keys: ['1'], args: ['1'], isReadOnly: true };
+    const context: ScriptContext = {
+      nowMs: 0,
+      random: () => 0,
+      charge: () => undefined,
+      mayRead: () => false,
+      call: () => '',
+    };
+    const error = errorTextOf(this.#use(context, (lua) => lua.run(script, call, context)));
+    if (error !== undefined) throw new Error(error);
+  }
+
   #use<Result>(context: ScriptContext, work: (interpreter: Interpreter) => Result): Result {
     const interpreter = this.#started(context);
     try {
@@ -90,6 +115,7 @@ export class LuaEngine implements ScriptEngine {
   #started(context: ScriptContext): Interpreter {
     if (this.#interpreter !== undefined) return this.#interpreter;
     context.charge(STEPS_PER_START);
+    if (this.#module === undefined) this.onStarted?.();
     this.#module ??= compileLua();
     this.#interpreter = new Interpreter(
       new Lua(this.#module, this.#memoryBytesMax),

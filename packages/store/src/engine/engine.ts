@@ -31,6 +31,7 @@ import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
 import { SlotCounts } from '../slots/slot-counts.js';
 import type { KeyWatcher } from '../slots/types.js';
+import type { PageAllocator } from '../types.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
 import { Databases } from './databases.js';
@@ -66,8 +67,8 @@ export class Engine {
   evictedCollections = 0;
   readonly capacity: Capacity;
   readonly records: Records = new Records();
-  readonly pages: Pages = new Pages(this.records);
-  readonly ttlTable: TtlTable = new TtlTable(this.records, this.pages);
+  readonly pages: Pages;
+  readonly ttlTable: TtlTable;
   readonly tags: Tags;
   readonly locks: Locks;
   readonly collections: Collections;
@@ -79,15 +80,15 @@ export class Engine {
   readonly list: RecencyList;
   readonly restart: TtlRestart;
   readonly prefetch: Prefetch;
-  readonly order: KeyOrder = new KeyOrder(this.records, this.pages);
+  readonly order: KeyOrder;
   /** Receives every change; undefined while nothing is watched. */
   changes: Changes | undefined = undefined;
   /** Local to this replica. It is not called for keys in slots that another group owns. */
   keyListener: KeyListener | undefined = undefined;
   /** The index of database 0. */
-  private readonly index: KeyIndex = new KeyIndex(this.pages);
+  private readonly index: KeyIndex;
   /** Each database has its own index, so that a scan does not pass the keys of the others. */
-  private readonly indexes: (KeyIndex | undefined)[] = [this.index];
+  private readonly indexes: (KeyIndex | undefined)[];
   private readonly hashes: KeyHashes;
   private readonly victims: Victims;
   private readonly hash: Hash64 = new Hash64();
@@ -108,7 +109,12 @@ export class Engine {
    */
   private isHolding = false;
 
-  constructor(settings: Settings, seed: number) {
+  constructor(settings: Settings, seed: number, allocatePage?: PageAllocator) {
+    this.pages = new Pages(this.records, allocatePage);
+    this.ttlTable = new TtlTable(this.records, this.pages);
+    this.order = new KeyOrder(this.records, this.pages);
+    this.index = new KeyIndex(this.pages);
+    this.indexes = [this.index];
     this.capacity = new Capacity(settings);
     this.tags = new Tags(this.records, this.capacity);
     this.locks = new Locks(this.capacity);

@@ -13,12 +13,13 @@
 import { allocate, type KeySpan, RECENCY_HINTS_MAX, SHORT_KEY_BYTES_MAX } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
+import type { PageAllocator } from '../types.js';
 import { NONE, PAGE_BYTES_MAX, PAGE_NUMBER_MAX, type Records } from './records.js';
 
 /** Leaves space for the `malloc` header, so that a page occupies exactly one kernel huge page. */
 const PAGE_BYTES: number = PAGE_BYTES_MAX - 4096;
-/** Larger items get a dedicated page, so at most 1/32 of a shared page is wasted. */
-const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 32;
+/** Larger items get a dedicated page, so at most 1/8 of a shared page is wasted. */
+const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 8;
 const ITEM_HEADER_BYTES = 8;
 /** With the prefix of an extended key. */
 const SHORT_STORED_KEY_BYTES_MAX: number = SHORT_KEY_BYTES_MAX + 2;
@@ -44,6 +45,8 @@ const LIVE_PART_MIN = 0.8;
 const SPARE_BYTES: number = 2 * PAGE_BYTES;
 /** Maximum number of empty pages kept for reuse; the rest are left to the GC. */
 const EMPTY_PAGES_MAX = 2;
+/** This much of a store is not worth returning to the system, so it needs no special allocator. */
+const ORDINARY_BYTES: number = 16 * PAGE_BYTES;
 /** Values up to this size are returned as copies, larger ones as views. */
 const COPIED_BYTES_MAX = 1024;
 /** Enough for a full list of recency hints, unless their keys are long. */
@@ -88,6 +91,7 @@ export class Pages {
   /** Whether any key so far has needed LARGE_FORMAT. */
   hasLongKeys = false;
   private readonly records: Records;
+  private readonly allocatePage: PageAllocator;
   /** Indexed by page number; 0 means no page. */
   private readonly pages: (Page | undefined)[] = [undefined];
   private readonly freeNumbers: number[] = [];
@@ -109,7 +113,8 @@ export class Pages {
   private source: Uint8Array = new Uint8Array(0);
   private sourceView: DataView = new DataView(this.source.buffer);
 
-  constructor(records: Records) {
+  constructor(records: Records, allocatePage: PageAllocator = ordinaryPage) {
+    this.allocatePage = allocatePage;
     this.records = records;
     this.current = this.open(PAGE_BYTES);
   }
@@ -357,12 +362,18 @@ export class Pages {
 
   private open(size: number): number {
     const number = this.freeNumbers.pop() ?? this.pages.length;
-    // Page numbers run out at 128 GiB at the earliest, if every value is just large enough to get
+    // Page numbers run out at 512 GiB at the earliest, if every value is just large enough to get
     // its own page.
     if (number > PAGE_NUMBER_MAX) throw new StateMachineError('a group has too many large values');
-    this.pages[number] = (size === PAGE_BYTES ? this.empty.pop() : undefined) ?? newPage(size);
+    this.pages[number] = (size === PAGE_BYTES ? this.empty.pop() : undefined) ?? this.newPage(size);
     this.allocated += size;
     return number;
+  }
+
+  private newPage(size: number): Page {
+    const bytes = this.allocated < ORDINARY_BYTES ? ordinaryPage(size) : this.allocatePage(size);
+    const words = new Int32Array(bytes.buffer, 0, size >> 2);
+    return { bytes, words, view: new DataView(bytes.buffer), used: 0, live: 0, hasViews: false };
   }
 
   private get isSparse(): boolean {
@@ -412,11 +423,7 @@ export class Pages {
   }
 }
 
-function newPage(size: number): Page {
-  const bytes = new Uint8Array(size);
-  const words = new Int32Array(bytes.buffer, bytes.byteOffset, size >> 2);
-  return { bytes, words, view: new DataView(bytes.buffer), used: 0, live: 0, hasViews: false };
-}
+const ordinaryPage: PageAllocator = (bytes) => new Uint8Array(bytes);
 
 const unitsOf = (size: number): number => 1 + ((size / BYTES_PER_UNIT) | 0);
 

@@ -8,7 +8,7 @@ import { RESTORE_BYTES_PER_STEP_MAX, RESTORE_PER_STEP_MAX } from '../limits.js';
 import { decodeAccessPolicy } from '../log/access-policy.js';
 import { decodeEntry } from '../log/entry.js';
 import { Store } from '../store.js';
-import type { Restorer, StateMachine } from '../types.js';
+import type { PageAllocator, Restorer, StateMachine } from '../types.js';
 import {
   type RestoredSession,
   readBanned,
@@ -32,11 +32,12 @@ const MESSAGES_PER_RUN = 16;
 /** Limit on presizing the index, in case the header's key count is corrupt. */
 const EXPECTED_MAX = 20_000_000;
 
-export function createRestorer(): Restorer {
-  return new SnapshotRestorer();
+export function createRestorer(allocatePage?: PageAllocator): Restorer {
+  return new SnapshotRestorer(allocatePage);
 }
 
 class SnapshotRestorer implements Restorer {
+  private readonly allocatePage: PageAllocator | undefined;
   private readonly buffer = new MessageBuffer();
   private header: SnapshotHeader | undefined = undefined;
   private store: Store | undefined = undefined;
@@ -48,6 +49,10 @@ class SnapshotRestorer implements Restorer {
   private readonly records: SnapshotRecord[] = [];
   /** The large collection whose elements are being read. */
   private large: { readonly record: SnapshotRecord; readonly tree: ElementTree } | undefined;
+
+  constructor(allocatePage: PageAllocator | undefined) {
+    this.allocatePage = allocatePage;
+  }
 
   push(bytes: Uint8Array): void {
     this.buffer.push(bytes);
@@ -171,7 +176,7 @@ class SnapshotRestorer implements Restorer {
         'it is from a release that had every group on every node: keep using that release',
       );
     }
-    const store = new Store(genesis);
+    const store = new Store(genesis, this.allocatePage);
     const { accessTable, engine, sessions, settingsTable } = store;
     store.keepRoundFormat(header.formatVersion);
     accessTable.revision = header.accessRevision;

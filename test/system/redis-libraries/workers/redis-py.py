@@ -37,11 +37,15 @@ def pop():
 
 
 def repeat(step):
+    global client
     while True:
         try:
             step()
-        except (redis.RedisError, redis.exceptions.RedisClusterException):
+        except redis.RedisError:
             time.sleep(0.1)
+        except redis.exceptions.RedisClusterException:
+            # redis-py 4.3 fails in its own code when it reloads the map after losing a primary.
+            client = connect()
 
 
 threading.Thread(target=repeat, args=[listen], daemon=True).start()

@@ -5,7 +5,15 @@
 import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
 import { runFunctionCommand } from './functions.js';
 import { scanShards } from './shard-scan.js';
-import { askShard, itemsOf, partlyApplied, type Shards, slotsKeepMoving } from './shards.js';
+import {
+  askShard,
+  itemsOf,
+  partlyApplied,
+  partlyAppliedReply,
+  type ShardReply,
+  type Shards,
+  slotsKeepMoving,
+} from './shards.js';
 
 /**
  * Maximum passes over all shards. A command starts a new pass if a slot migrates during one,
@@ -23,11 +31,23 @@ export async function runOnAllShards(
   if (name === 'function') {
     return runFunctionCommand(args, shards, (copy) => runOnAllShards(copy, true, shards));
   }
-  for (let pass = 0; pass < PASSES_MAX; pass++) {
-    const replies = await visitShards(args, isWrite, shards);
-    if (replies !== undefined) return merged(name, replies);
+  let hasWritten = false;
+  const ask = async (slot: number): Promise<ShardReply> => {
+    const asked = await askShard(args, slot, shards);
+    hasWritten ||= isWrite && errorTextOf(asked.reply) === undefined;
+    return asked;
+  };
+  try {
+    for (let pass = 0; pass < PASSES_MAX; pass++) {
+      const replies = await visitShards(isWrite, ask);
+      if (replies === undefined) continue;
+      const reply = merged(name, replies);
+      return hasWritten && errorTextOf(reply) !== undefined ? partlyAppliedReply(reply) : reply;
+    }
+    throw slotsKeepMoving();
+  } catch (error) {
+    throw hasWritten ? partlyApplied(error) : error;
   }
-  throw slotsKeepMoving();
 }
 
 /**
@@ -36,16 +56,13 @@ export async function runOnAllShards(
  * would count its keys twice. A write may safely cover a slot twice.
  */
 async function visitShards(
-  args: CommandArgs,
   isWrite: boolean,
-  shards: Shards,
+  ask: (slot: number) => Promise<ShardReply>,
 ): Promise<readonly Reply[] | undefined> {
   const visited = new Uint8Array(SLOT_COUNT);
   const replies: Reply[] = [];
   for (let slot = 0; slot >= 0; slot = visited.indexOf(0)) {
-    const { reply, runs } = await askShard(args, slot, shards).catch((error: unknown) => {
-      throw isWrite && replies.length > 0 ? partlyApplied(error) : error;
-    });
+    const { reply, runs } = await ask(slot);
     if (errorTextOf(reply) !== undefined) return [reply];
     for (const { start, end } of runs) {
       if (!isWrite && visited.subarray(start, end).includes(1)) return undefined;

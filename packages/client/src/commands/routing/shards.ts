@@ -22,7 +22,7 @@ export interface SlotRun {
   readonly end: number;
 }
 
-interface ShardReply {
+export interface ShardReply {
   readonly reply: Reply;
   /** The shard that ran the command. */
   readonly shard: number;
@@ -73,6 +73,11 @@ export function partlyApplied(error: unknown): unknown {
   const reason = error instanceof Error ? error.message : String(error);
   const message = `the command may have run on only some shards (${reason})`;
   return new CasheError('UNKNOWN_OUTCOME', message, { outcome: 'unknown', cause: error });
+}
+
+/** Adds to one shard's error reply that other shards have run their part of the write. */
+export function partlyAppliedReply(reply: Reply): Reply {
+  return errorReply(`${errorTextOf(reply)} (the command has run on other shards)`);
 }
 
 export function isUnknownOutcome(error: unknown): boolean {

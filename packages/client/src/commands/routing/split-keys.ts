@@ -8,7 +8,14 @@ import {
   slotOfBinary,
   unitOf,
 } from '@cashe/codec';
-import { isCrossSlot, isUnknownOutcome, itemsOf, partlyApplied, type Shards } from './shards.js';
+import {
+  isCrossSlot,
+  isUnknownOutcome,
+  itemsOf,
+  partlyApplied,
+  partlyAppliedReply,
+  type Shards,
+} from './shards.js';
 
 /** A key, with its value in MSET. */
 interface Item {
@@ -65,7 +72,7 @@ export async function runPerShard(
   };
   await Promise.all([...byShard.values()].map(run));
 
-  if (failures.length === 0) return merged(parts);
+  if (failures.length === 0) return merged(parts, isWrite);
   if (!isWrite) throw failures[0];
   if (parts.length > 0) throw partlyApplied(failures[0]);
   throw failures.find(isUnknownOutcome) ?? failures[0];
@@ -83,9 +90,12 @@ function halvesOf(items: readonly Item[]): readonly (readonly Item[])[] | undefi
   return [items.filter(({ slot }) => slot < middle), items.filter(({ slot }) => slot >= middle)];
 }
 
-function merged(parts: readonly Part[]): Reply {
-  const failed = parts.find(({ reply }) => errorTextOf(reply) !== undefined);
-  if (failed !== undefined) return failed.reply;
+function merged(parts: readonly Part[], isWrite: boolean): Reply {
+  const isFailed = ({ reply }: Part): boolean => errorTextOf(reply) !== undefined;
+  const failed = parts.find(isFailed);
+  if (failed !== undefined) {
+    return isWrite && !parts.every(isFailed) ? partlyAppliedReply(failed.reply) : failed.reply;
+  }
   const first = parts[0]!.reply;
   if (typeof first === 'number') return parts.reduce((sum, { reply }) => sum + Number(reply), 0);
   if (!isArrayReply(first)) return first;

@@ -68,6 +68,8 @@ export function relayHandler(
         else sink.write({ $case: 'report', value }, () => sink.end());
       } else if (call.$case === 'changedKeys') {
         serveChangedKeys(calls, nodeId, call.value, sink);
+      } else if (call.$case !== 'backup') {
+        sink.end();
       } else if (backups === backupsMax) {
         const message = `the leader already serves ${backupsMax} relayed backups`;
         sink.end(toStatus({ code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message }));

@@ -17,6 +17,8 @@ export class Transaction {
   unit: PendingUnit | undefined = new PendingUnit(true);
   locals: QueuedLocal[] = [];
   hasSelect = false;
+  /** Why the transaction was aborted, if no queued command's error has told the client. */
+  abortReason: Bytes | undefined;
   #argumentCount = 0;
 
   get heldBytes(): number {
@@ -55,7 +57,8 @@ export class Transaction {
     return this.locals.length < LOCALS_MAX && !isRepeatedList;
   }
 
-  abort(): void {
+  abort(reason?: Bytes): void {
+    if (this.unit !== undefined) this.abortReason = reason;
     this.unit = undefined;
     this.locals = [];
   }

@@ -63,6 +63,8 @@ const kinds = {
 
 export type Verb = OpKind | keyof typeof kinds;
 
+const readVerbs: ReadonlySet<Verb> = new Set<Verb>(['get', 'getMany', 'scan', 'count', 'describe']);
+
 /** A call as decoded by its frontend. */
 interface ReceivedCall {
   readonly verb: Verb;
@@ -191,8 +193,11 @@ export class Dispatcher {
         work(call).then(resolve, reject);
       });
     } catch (error) {
-      code = failureOf(error)?.code ?? 'INTERNAL';
-      throw error;
+      const failure = failureOf(error);
+      code = failure?.code ?? 'INTERNAL';
+      // A stop or a cancellation ends all calls with one failure, which is worded for writes.
+      const isHarmless = failure?.outcome === 'unknown' && readVerbs.has(verb);
+      throw isHarmless ? new CallError({ ...failure, outcome: 'notCommitted' }) : error;
     } finally {
       if (open !== undefined) this.#open.remove(open);
       this.#quotas.give(origin, 1);

@@ -358,7 +358,7 @@ function restore(
           done(error, reader);
         }),
     };
-    restoreSnapshot(snapshots, file, realScheduler, (error, store) => {
+    restoreSnapshot(snapshots, file, { scheduler: realScheduler }, (error, store) => {
       if (store === undefined || opened === undefined) reject(error);
       else resolve({ store, reader: opened });
     });

@@ -1,7 +1,6 @@
 /** Connects the Lua engine and long commands to the node's log and memory. */
 import { getHeapStatistics } from 'node:v8';
 import { errorReply } from '@cashe/codec';
-import type { ScriptEngine } from '@cashe/commands';
 import type { Logger } from '@cashe/host';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import { inspectFromScript } from '../../pubsub/script-inspection.js';
@@ -20,7 +19,7 @@ export function createScriptEngine(
   memoryBytes: number,
   pubsub: PubSub,
   redis: () => RedisPort | undefined,
-): ScriptEngine {
+): LuaEngine {
   const onLog = ({ level, text, dropped }: ScriptLogLine): void => {
     const fields = { text, dropped };
     if (level === 'warn') log.warn('a script logged', fields);

@@ -120,7 +120,7 @@ describe('a minimal line-based frontend', () => {
     expect(dispatcher.openCount).toBe(1);
     const idle = new Promise<void>((resolve) => dispatcher.onIdle(resolve));
     dispatcher.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message: 'over' });
-    expect(await held).toBe('UNAVAILABLE unknown: over');
+    expect(await held).toBe('UNAVAILABLE not_committed: over');
     await idle;
   });
 

@@ -105,7 +105,9 @@ function exec(client: Connection): Reply | Later {
   client.watches = undefined;
   const { unit, locals, hasSelect } = transaction;
   if (unit === undefined) {
-    throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
+    const { abortReason } = transaction;
+    const cause = abortReason === undefined ? ' previous errors.' : `: ${abortReason}`;
+    throw new CommandError(`EXECABORT Transaction discarded because of${cause}`);
   }
   if (watches?.isBroken) return NULL_ARRAY;
   if (watches !== undefined) unit.watch(watches.tokens, watches.firstKey);

@@ -803,6 +803,9 @@ export interface RelayRequest {
     | //
     /** Has one response, or none if the node does not lead the group. */
     { $case: "changedKeys"; value: ChangedKeysRequest }
+    | //
+    /** Has one response. */
+    { $case: "scripts"; value: ScriptUse }
     | undefined;
 }
 
@@ -822,7 +825,16 @@ export interface RelayResponse {
     | //
     /** One page of changed keys. */
     { $case: "changedKeys"; value: ChangedKeysResponse }
+    | //
+    /** What the called node knows. */
+    { $case: "scripts"; value: ScriptUse }
     | undefined;
+}
+
+/** ScriptUse is exchanged between members, so that each starts its Lua interpreter before it leads. */
+export interface ScriptUse {
+  /** The sender knows that some member has run a script. */
+  areUsed: boolean;
 }
 
 /**
@@ -7596,6 +7608,9 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       case "changedKeys":
         ChangedKeysRequest.encode(message.call.value, writer.uint32(58).fork()).join();
         break;
+      case "scripts":
+        ScriptUse.encode(message.call.value, writer.uint32(66).fork()).join();
+        break;
     }
     return writer;
   },
@@ -7669,6 +7684,14 @@ export const RelayRequest: MessageFns<RelayRequest> = {
             message.call = { $case: "changedKeys", value: ChangedKeysRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.call = { $case: "scripts", value: ScriptUse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7696,6 +7719,8 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         ? { $case: "changedKeys", value: ChangedKeysRequest.fromJSON(object.changedKeys) }
         : isSet(object.changed_keys)
         ? { $case: "changedKeys", value: ChangedKeysRequest.fromJSON(object.changed_keys) }
+        : isSet(object.scripts)
+        ? { $case: "scripts", value: ScriptUse.fromJSON(object.scripts) }
         : undefined,
     };
   },
@@ -7719,6 +7744,8 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       obj.report = GetOverviewRequest.toJSON(message.call.value);
     } else if (message.call?.$case === "changedKeys") {
       obj.changedKeys = ChangedKeysRequest.toJSON(message.call.value);
+    } else if (message.call?.$case === "scripts") {
+      obj.scripts = ScriptUse.toJSON(message.call.value);
     }
     return obj;
   },
@@ -7758,6 +7785,12 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         }
         break;
       }
+      case "scripts": {
+        if (object.call?.value !== undefined && object.call?.value !== null) {
+          message.call = { $case: "scripts", value: ScriptUse.fromPartial(object.call.value) };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -7781,6 +7814,9 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         break;
       case "changedKeys":
         ChangedKeysResponse.encode(message.response.value, writer.uint32(34).fork()).join();
+        break;
+      case "scripts":
+        ScriptUse.encode(message.response.value, writer.uint32(42).fork()).join();
         break;
     }
     return writer;
@@ -7831,6 +7867,14 @@ export const RelayResponse: MessageFns<RelayResponse> = {
             message.response = { $case: "changedKeys", value: ChangedKeysResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.response = { $case: "scripts", value: ScriptUse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7855,6 +7899,8 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         ? { $case: "changedKeys", value: ChangedKeysResponse.fromJSON(object.changedKeys) }
         : isSet(object.changed_keys)
         ? { $case: "changedKeys", value: ChangedKeysResponse.fromJSON(object.changed_keys) }
+        : isSet(object.scripts)
+        ? { $case: "scripts", value: ScriptUse.fromJSON(object.scripts) }
         : undefined,
     };
   },
@@ -7869,6 +7915,8 @@ export const RelayResponse: MessageFns<RelayResponse> = {
       obj.report = NodeReport.toJSON(message.response.value);
     } else if (message.response?.$case === "changedKeys") {
       obj.changedKeys = ChangedKeysResponse.toJSON(message.response.value);
+    } else if (message.response?.$case === "scripts") {
+      obj.scripts = ScriptUse.toJSON(message.response.value);
     }
     return obj;
   },
@@ -7903,7 +7951,86 @@ export const RelayResponse: MessageFns<RelayResponse> = {
         }
         break;
       }
+      case "scripts": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = { $case: "scripts", value: ScriptUse.fromPartial(object.response.value) };
+        }
+        break;
+      }
     }
+    return message;
+  },
+};
+
+function createBaseScriptUse(): ScriptUse {
+  return { areUsed: false };
+}
+
+export const ScriptUse: MessageFns<ScriptUse> = {
+  encode(message: ScriptUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.areUsed !== false) {
+      writer.uint32(8).bool(message.areUsed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScriptUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScriptUse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.areUsed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): ScriptUse {
+    return {
+      areUsed: isSet(object.areUsed)
+        ? globalThis.Boolean(object.areUsed)
+        : isSet(object.are_used)
+        ? globalThis.Boolean(object.are_used)
+        : false,
+    };
+  },
+
+  toJSON(message: ScriptUse): unknown {
+    const obj: any = {};
+    if (message.areUsed !== false) {
+      obj.areUsed = message.areUsed;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<ScriptUse>): ScriptUse {
+    return ScriptUse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ScriptUse>): ScriptUse {
+    const message = createBaseScriptUse();
+    message.areUsed = object.areUsed ?? false;
     return message;
   },
 };

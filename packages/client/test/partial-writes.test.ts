@@ -1,0 +1,42 @@
+// A write that has run on some shards must never be reported as one without effect.
+import { errorReply, errorTextOf, OK_REPLY, SLOT_COUNT } from '@cashe/codec';
+import { expect, it } from '@jest/globals';
+import { runOnAllShards } from '../src/commands/routing/all-shards.js';
+import { runPerShard } from '../src/commands/routing/split-keys.js';
+import { CasheError } from '../src/core/error.js';
+
+const unavailable = new CasheError('UNAVAILABLE', 'no leader', { outcome: 'notCommitted' });
+const owning = (start: number, end: number) => [[1, start, end], OK_REPLY];
+
+/** Shards that give these responses in turn, and then repeat the last. */
+function scripted(...responses) {
+  const run = async () => {
+    const response = responses.length > 1 ? responses.shift() : responses[0];
+    if (response instanceof Error) throw response;
+    return response;
+  };
+  return { shardOf: (slot) => slot, run };
+}
+
+it.each([
+  ['a second shard fails', [owning(0, 8), unavailable], 'unknown'],
+  ['a second pass fails', [owning(8, SLOT_COUNT), unavailable], 'unknown'],
+  ['slots keep moving', [owning(8, SLOT_COUNT)], 'unknown'],
+  ['the first shard fails', [unavailable], 'notCommitted'],
+])('FLUSHDB reports its outcome when %s', async (_, responses, outcome) => {
+  await expect(runOnAllShards(['FLUSHDB'], true, scripted(...responses))).rejects.toMatchObject({
+    outcome,
+  });
+});
+
+it("one shard's error reply says whether other shards have written", async () => {
+  const full = errorReply('OOM full');
+  const partial = 'OOM full (the command has run on other shards)';
+  const mset = ['MSET', 'a', '1', 'b', '2'];
+  const replies = await Promise.all([
+    runPerShard(mset, true, scripted(OK_REPLY, full)),
+    runPerShard(mset, true, scripted(full)),
+    runOnAllShards(['FLUSHDB'], true, scripted(owning(0, 8), full)),
+  ]);
+  expect(replies.map(errorTextOf)).toEqual([partial, 'OOM full', partial]);
+});

@@ -1,0 +1,118 @@
+/**
+ * Returns the memory of deleted data to the operating system. Two things would keep it: only a
+ * major GC frees the store's pages, and a quiet node never runs one; and glibc's `malloc` cannot
+ * return what lies below the top of its heap. See docs/internals.md#memory-layout.
+ */
+import { readFileSync } from 'node:fs';
+import type { Scheduler, TimerHandle } from '@cashe/host';
+import type { PageAllocator } from '@cashe/store';
+
+/** TypeScript declares WebAssembly only together with the DOM. */
+declare const WebAssembly: {
+  Memory: new (pages: { initial: number; maximum: number }) => { readonly buffer: ArrayBuffer };
+};
+
+const MIB = 1024 * 1024;
+const WASM_PAGE_BYTES = 64 * 1024;
+/** V8 reserves up to 10 GiB of address space for each mapping, so these take a sixth of it. */
+const MAPPINGS_MAX = 2048;
+
+/**
+ * Allocates the pages that `malloc` would put on its heap as WebAssembly memories, which are the
+ * only ordinary buffers that have a mapping of their own. Undefined where that would not help, or
+ * where the address space may be too small.
+ */
+export function mappedPages(env: NodeJS.ProcessEnv = process.env): PageAllocator | undefined {
+  if (process.platform !== 'linux' || process.arch !== 'x64') return undefined;
+  const threshold = /mmap_threshold=(\d+)/.exec(env['GLIBC_TUNABLES'] ?? '')?.[1];
+  const heapBytesMax = Number(threshold ?? Number.POSITIVE_INFINITY);
+  let mappingsLeft = hasUnlimitedAddressSpace() ? MAPPINGS_MAX : 0;
+  const freed = new FinalizationRegistry<undefined>(() => {
+    mappingsLeft += 1;
+  });
+  return (bytes) => {
+    if (bytes >= heapBytesMax || mappingsLeft <= 0) return new Uint8Array(bytes);
+    const pages = Math.ceil(bytes / WASM_PAGE_BYTES);
+    try {
+      const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages });
+      mappingsLeft -= 1;
+      freed.register(buffer, undefined);
+      return new Uint8Array(buffer, 0, bytes);
+    } catch {
+      mappingsLeft = Number.NEGATIVE_INFINITY;
+      return new Uint8Array(bytes);
+    }
+  };
+}
+
+/** Under `ulimit -v`, the mappings could take the address space that everything else needs. */
+function hasUnlimitedAddressSpace(): boolean {
+  try {
+    return /^Max address space\s+unlimited/m.test(readFileSync('/proc/self/limits', 'utf8'));
+  } catch {
+    return false;
+  }
+}
+
+const CHECK_MS = 2000;
+/** A GC is worth its cost once the data has shrunk by this much, and by this part of its peak. */
+const SHRUNK_BYTES_MIN = 16 * MIB;
+const SHRUNK_PART_MIN = 1 / 4;
+/** A snapshot in progress still holds the freed pages, so a second GC follows much later. */
+const SECOND_GC_CHECKS = 20;
+const BALLAST_BYTES = 64 * MIB;
+const BALLAST_STEP_MS = 100;
+
+/** Starts a major GC after the stored data has shrunk a lot. */
+export function releaseFreedMemory(
+  scheduler: Pick<Scheduler, 'every'>,
+  usedBytes: () => number,
+  collect: (garbageBytes: number) => void = provokeGc,
+): TimerHandle {
+  let peakBytes = 0;
+  let lastBytes = 0;
+  let garbageBytes = 0;
+  let checksToSecondGc = 0;
+  return scheduler.every(CHECK_MS, () => {
+    const bytes = usedBytes();
+    const isShrinking = bytes < lastBytes - MIB;
+    lastBytes = bytes;
+    peakBytes = Math.max(peakBytes, bytes);
+    const shrunk = peakBytes - bytes;
+    if (!isShrinking && shrunk >= Math.max(SHRUNK_BYTES_MIN, peakBytes * SHRUNK_PART_MIN)) {
+      peakBytes = bytes;
+      garbageBytes = shrunk;
+      checksToSecondGc = SECOND_GC_CHECKS;
+      collect(garbageBytes);
+    } else if (checksToSecondGc > 0 && --checksToSecondGc === 0) {
+      collect(garbageBytes);
+    }
+  });
+}
+
+/**
+ * V8 starts an incremental GC when enough buffers have been allocated, and buffers that are never
+ * touched cost no memory. A forced GC would instead stop the event loop until it is done.
+ */
+function provokeGc(garbageBytes: number): void {
+  // Only a major GC reports to a registry.
+  let isCollected = false;
+  const witness = new FinalizationRegistry<undefined>(() => {
+    isCollected = true;
+  });
+  witness.register({}, undefined);
+  const bytesMax = 4 * (garbageBytes + BALLAST_BYTES);
+  const ballast: ArrayBuffer[] = [];
+  const timer = setInterval(() => {
+    // This use also keeps the registry alive.
+    witness.unregister(ballast);
+    const isOver = ballast.length * BALLAST_BYTES > bytesMax;
+    try {
+      if (isOver || isCollected) clearInterval(timer);
+      else ballast.push(new ArrayBuffer(BALLAST_BYTES));
+    } catch {
+      // Without address space for the ballast, the next ordinary GC frees the memory.
+      clearInterval(timer);
+    }
+  }, BALLAST_STEP_MS).unref();
+}
