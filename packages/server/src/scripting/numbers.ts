@@ -5,6 +5,8 @@ import { formattingSteps, type ScriptContext } from '@cashe/commands';
 const INT64_LIMIT = 2 ** 63;
 /** Enough digits to tell whether a double lies exactly halfway between two rounded results. */
 const TIE_DIGITS = 60;
+/** No safe integer has more digits. */
+const SAFE_DIGITS = 16;
 
 /** Formats a number like `printf("%.*g")`, and charges the work to `payer`. */
 export function formatNumber(
@@ -12,7 +14,10 @@ export function formatNumber(
   value: number,
   precision: number,
 ): Bytes {
-  if (Number.isSafeInteger(value) && Math.abs(value) < 10 ** precision) {
+  if (
+    Number.isSafeInteger(value) &&
+    (precision >= SAFE_DIGITS || Math.abs(value) < 10 ** precision)
+  ) {
     return Object.is(value, -0) ? '-0' : String(value);
   }
   if (Number.isNaN(value)) return 'nan';

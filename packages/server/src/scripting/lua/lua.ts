@@ -17,6 +17,7 @@ import {
 import { type LuaApi, type LuaFunction, LuaType, type State } from './api.js';
 import { CpuClock, processCpuMs } from './cpu-clock.js';
 import { functionLinker, instantiateLua, type LuaModule } from './instantiate.js';
+import { StringCache } from './string-cache.js';
 
 const PAGE_BYTES = 64 * 1024;
 const SCRATCH_BYTES = 16 * 1024;
@@ -54,6 +55,7 @@ export class Lua {
   readonly #link: (callback: LuaFunction) => number;
   /** A cache of the function table, which is slow to read. */
   readonly #functions = new Map<number, (first: number, second?: number) => number>();
+  readonly #strings = new StringCache();
   readonly #stackBase: number;
   readonly #stackEnd: number;
   readonly #lengthPointer: number;
@@ -267,7 +269,7 @@ export class Lua {
   #read(pointer: number): Bytes {
     const length = this.locatedLength;
     this.charge(length / MOVED_BYTES_PER_STEP);
-    return binaryOf(this.#bytes, pointer, pointer + length);
+    return this.#strings.read(this.#bytes, pointer, length);
   }
 
   /** Reads the start of a C string. */
