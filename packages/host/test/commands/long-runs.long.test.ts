@@ -107,7 +107,9 @@ describe('a long write', () => {
         leader.replica.raft.transferLeadership(sim.nodes.find((n) => n !== leader).replicaId);
       });
     });
-    expect((await waiting).code).toBe(Code.NOT_LEADER);
+    const { result, ms } = await timed(sim, () => waiting);
+    expect(result.code).toBe(Code.NOT_LEADER);
+    expect(ms).toBeLessThan(200);
     const successor = await sim.waitForLeader(leader);
     const again = { sequence: client.sequence };
     expect(repliesOf(await client.write(successor, [execute('eval 950 1 n')], again))).toEqual([
