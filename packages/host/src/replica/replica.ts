@@ -499,6 +499,7 @@ export class Replica implements ReplicaView {
   abandonCalls(): void {
     this.#rejectWrites(Code.NOT_LEADER, 'this node no longer leads');
     this.#writes.abandon();
+    this.longWrites.abandon();
     this.reads.abandon();
     this.commands.waiters.abandon();
   }
