@@ -106,7 +106,9 @@ async function run(args: readonly string[]): Promise<number> {
   try {
     cashe = await startPortServer('Cashe', options);
     for (const longCase of longCases.filter(({ name }) => chosen.includes(name))) {
-      rows.push(await measure([redis, cashe], longCase, rounds, values.profile));
+      const row = await measure([redis, cashe], longCase, rounds, values.profile);
+      rows.push(row);
+      process.stderr.write(`measured ${longCase.name}: ratio ${row[header.indexOf('Ratio')]}\n`);
     }
   } finally {
     await Promise.all([redis.stop(), cashe?.stop()]);
