@@ -1,6 +1,6 @@
 // Real Sentinel and cluster clients must leave a node that fails while they are connected to it.
-// Each worker subscribes to a channel, blocks on a list, and writes what it receives to a key. After
-// the fault, a new token must get through both ways. Needs Debian's python3-redis.
+// Each worker subscribes to a channel, blocks on a list, and writes what it receives to a key.
+// After the fault, a new token must get through both ways. Needs python3-redis.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterProcess, nodeStatus, waitUntil } from '@cashe/bench';
@@ -57,7 +57,8 @@ async function expectDelivery(through: number, names: string[]) {
       if (heard !== token || popped !== token) late.push(`${name} has ${heard} and ${popped}`);
     }
     if (late.length === 0) return true;
-    await new Promise((resolve) => setTimeout(resolve, 200));
+    // Gives the workers time before the next attempt.
+    await call(through, 'BLPOP empty 0.2');
     throw new Error(late.join('; '));
   });
 }

@@ -28,9 +28,7 @@ function textOf(name: Bytes): string {
  * as it may send SENTINEL. Sentinel clients do so by themselves, and fail if they are denied.
  */
 export function isSentinelTopic(name: Bytes): boolean {
-  return /^(\+switch-master|switch-master|([-+]|\[-\+\])[so]down|\+(slave|sentinel|slave-reconf-done))$/.test(
-    name,
-  );
+  return /^(\+?switch-master|([-+]|\[-\+])[so]down|\+(slave(-reconf-done)?|sentinel))$/.test(name);
 }
 
 export class ChannelAccess {

@@ -41,7 +41,9 @@ export const redisOptions: OptionSpecs<RedisValues> = {
   },
   'redis.cluster_mode': {
     schema: oneOf(['auto', 'on', 'off']),
-    help: 'auto: serve clients that are configured for a Redis Cluster; on: also announce a cluster in INFO and HELLO; off: reject CLUSTER',
+    help:
+      'auto: serve clients that are configured for a Redis Cluster; ' +
+      'on: also announce a cluster in INFO and HELLO; off: reject CLUSTER',
     fallback: 'auto',
   },
 };

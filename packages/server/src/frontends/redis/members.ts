@@ -16,7 +16,7 @@ export interface RedisMember {
 }
 
 /** What this node last learned of a peer. */
-export interface PeerHealth {
+interface PeerHealth {
   /** From its last response. Undefined if it has no Redis port or has never responded. */
   readonly member: RedisMember | undefined;
   /** How many probes in a row found it silent or not serving. An announced pause is neither. */

@@ -222,7 +222,7 @@ export class RedisServer {
 
   /**
    * A node that is cut off from the majority closes its connections, because their clients look for
-   * another node only then. A new connection gets the same time, so that tools can still inspect it.
+   * another node only then. A new connection gets the same time, so that tools still work.
    */
   #shedIfIsolated(nowMs: number): void {
     const { dispatcher, limits, log } = this.#port;

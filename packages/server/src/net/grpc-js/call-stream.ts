@@ -5,7 +5,7 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { Duplex } from 'node:stream';
 
-/** Returns the call's HTTP/2 stream, or undefined if this version of grpc-js stores it elsewhere. */
+/** Returns the call's HTTP/2 stream, or undefined if grpc-js now stores it elsewhere. */
 export function streamOf(call: object): ServerHttp2Stream | undefined {
   let inner = propertyOf(call, 'call');
   // Interceptors wrap the call object that holds the stream.

@@ -86,7 +86,7 @@ it('CLIENT REPLY drops the replies, but runs the commands', async () => {
   expect(replies).toEqual([1, 3, '+OK', 7]);
 });
 
-it('CLIENT LIST omits a killed connection at once, and counts each kind of subscription', async () => {
+it('CLIENT LIST omits a killed connection at once, and counts subscriptions by kind', async () => {
   const [client, victim] = [cluster.connect(), cluster.connect()];
   const [id] = await victim.pipeline('CLIENT ID', 'SUBSCRIBE a', 'PSUBSCRIBE b', 'PSUBSCRIBE c');
   victim.socket.pause();

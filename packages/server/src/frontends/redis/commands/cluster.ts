@@ -138,7 +138,8 @@ function shards(layout: Layout): Reply {
 
 /** A line of CLUSTER NODES. There is no cluster bus, so its port and its ping times are 0. */
 function line({ primary, epoch }: Layout, node: RedisMember): Bytes {
-  const head = `${runIdOf(node.nodeUid)} ${node.host}:${node.port}@0 ${node.isSelf ? 'myself,' : ''}`;
+  const self = node.isSelf ? 'myself,' : '';
+  const head = `${runIdOf(node.nodeUid)} ${node.host}:${node.port}@0 ${self}`;
   return node === primary
     ? `${head}master - 0 0 ${epoch} connected 0-${SLOT_COUNT - 1}`
     : `${head}slave ${runIdOf(primary.nodeUid)} 0 0 ${epoch} connected`;
