@@ -6,8 +6,7 @@
 // php-symfony-cache, and a Python with Celery, RQ and Django whose `celery` is on the PATH.
 import { cpSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
-import { ClusterProcess, nodeStatus } from '@cashe/bench';
+import { ClusterProcess, nodeStatus, waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { Project, repository } from './support/projects.js';
@@ -29,7 +28,7 @@ const workloads: readonly (readonly [title: string, file: string, ...args: strin
 ];
 /** Generous, so that a busy machine fails no test. */
 const timeoutMs = 60_000;
-const COUNT_INTERVAL_MS = 20;
+const workloadMsMax = 15 * timeoutMs;
 /** A busy machine may cause an election. Long commands without pauses would cause dozens. */
 const ELECTIONS_MAX = 3;
 /** CI's bundle turns off the optimizing compiler, which long commands need. */
@@ -61,10 +60,12 @@ async function countDuring(client: RespClient, work: Promise<unknown>): Promise<
   let isDone = false;
   const stop = () => (isDone = true);
   work.then(stop, stop);
-  for (let count = 1; !isDone; count++) {
-    expect(await client.pipeline('INCR counter', 'GET counter')).toEqual([count, `${count}`]);
-    await setTimeout(COUNT_INTERVAL_MS);
-  }
+  const replies: unknown[] = [];
+  await waitUntil('the workload ends', workloadMsMax, async () => {
+    replies.push(await client.pipeline('INCR counter', 'GET counter').catch(String));
+    return isDone ? true : undefined;
+  });
+  expect(replies).toEqual(replies.map((_, at) => [at + 1, `${at + 1}`]));
 }
 
 beforeAll(async () => {

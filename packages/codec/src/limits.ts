@@ -11,7 +11,7 @@ const MIB = 1024 * KIB;
 export const LARGE_FORMAT = 17;
 
 export const KEY_BYTES_MAX: number = 16 * KIB;
-/** The longest key before LARGE_FORMAT, and still the limit of prefixes in roles and of channels. */
+/** The longest key before LARGE_FORMAT, and still the limit of role prefixes and channels. */
 export const SHORT_KEY_BYTES_MAX: number = KIB;
 export const VALUE_BYTES_MAX_MIN: number = KIB;
 export const VALUE_BYTES_MAX_DEFAULT: number = 16 * MIB;

@@ -9,7 +9,7 @@ export const EXPIRE_PER_ENTRY_MAX = 2000;
  * Maximum keys evicted per log entry after a limit was lowered, in addition to what its ops evict.
  */
 export const EVICTIONS_PER_ENTRY_MAX = 2000;
-/** Keys without a TTL that the search for a `volatile-lru` victim passes in advance, per log entry. */
+/** Keys that the search for a `volatile-lru` victim skips in advance, per log entry. */
 export const PINNED_SKIPS_PER_ENTRY_MAX = 8192;
 /** Maximum records visited per log entry to find those of a flushed database. */
 export const FLUSH_VISITS_PER_ENTRY_MAX = 16_384;

@@ -6,7 +6,7 @@ import type { Bytes, KeyView } from '@cashe/codec';
 import type { Footprint, Overlay, Savepoint } from './overlay.js';
 
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
-const NOTHING_TO_EVICT = `${OUT_OF_MEMORY} The keys without a TTL, which volatile-lru keeps, leave no room.`;
+const NOTHING_TO_EVICT = `${OUT_OF_MEMORY} Keys without a TTL fill the cache (volatile-lru).`;
 
 interface Growth {
   /** What the writes add to the keys that cannot be evicted. */

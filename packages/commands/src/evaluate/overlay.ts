@@ -176,7 +176,7 @@ export class Overlay {
     this.version++;
   }
 
-  /** The number of keys with buffered writes, which `flush` and the end of a `scan` iterate over. */
+  /** The number of written keys, which `flush` and the end of a `scan` iterate over. */
   get writtenCount(): number {
     return this.#written.size;
   }

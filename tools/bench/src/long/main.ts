@@ -11,13 +11,14 @@ import { type LongCase, longCases } from './cases.js';
 import { exchange } from './exchange.js';
 
 const names = longCases.map(({ name }) => name);
+const nameLines = names.join(', ').replace(/(.{50,}?,) /g, `$1\n${' '.repeat(22)}`);
 const usage = `usage: npm run bench -- long [options]
 
 Measures single long commands on the leader of three nodes, next to one Redis that syncs every
 write. Each case runs at a tenth of its size and at full size. The table shows the fastest run,
 and "growth" is how much longer the full size takes on Cashe. Needs redis-server.
 
-  --cases LIST        default all: ${names.join(', ').replace(/(.{50,}?,) /g, `$1\n${' '.repeat(22)}`)}
+  --cases LIST        default all: ${nameLines}
   --rounds N          runs at full size; default 2
   --profile DIR       runs each case on Cashe again under the CPU profiler, and prints a summary
   --data-dir DIR      disk to measure; default the system's temporary directory`;

@@ -34,13 +34,14 @@ export function redisPolicyName(policy: Settings['eviction']): Bytes {
 
 export function settingParameters(calls: Calls): ConfigParameter[] {
   const { choices } = settingRules.eviction;
+  const policies = choices.map(redisPolicyName).join(', ');
   return [
     parameterOf(calls, {
       name: 'maxmemory-policy',
       setting: 'eviction',
       format: redisPolicyName,
       parse: (text) => choices.find((policy) => redisPolicyName(policy) === text.toLowerCase()),
-      invalid: `argument(s) must be one of the following: ${choices.map(redisPolicyName).join(', ')}`,
+      invalid: `argument(s) must be one of the following: ${policies}`,
     }),
     parameterOf(calls, {
       name: 'notify-keyspace-events',

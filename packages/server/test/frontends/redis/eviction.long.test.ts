@@ -6,7 +6,7 @@ import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
 let cluster: RedisNodes;
 afterAll(() => cluster.stop());
 
-it('warns when lru evicts a queue, and keeps queues after CONFIG SET maxmemory-policy', async () => {
+it('warns when lru evicts a queue, and keeps queues after CONFIG SET', async () => {
   const warnings: string[] = [];
   const ignore = () => undefined;
   const log = { error: ignore, info: ignore, debug: ignore, warn: (text) => warnings.push(text) };
