@@ -92,10 +92,10 @@ describe('comparison statistics', () => {
       '| ---- | ---------: | -------------: | --------------------------: |',
       '| set  |        400 |          1,000 |            0.50 (0.30-0.80) |',
       '',
-      '| Case |         System | Leader µs/op | Each follower µs/op |',
-      '| ---- | -------------: | -----------: | ------------------: |',
-      '| set  |     Cashe, SDK |         20.0 |                 5.0 |',
-      '| set  | Redis, ioredis |         20.0 |                 5.0 |',
+      '| Case |         System | Leader µs/op | Each follower µs/op | Busiest node µs/op |',
+      '| ---- | -------------: | -----------: | ------------------: | -----------------: |',
+      '| set  |     Cashe, SDK |         20.0 |                 5.0 |               20.0 |',
+      '| set  | Redis, ioredis |         20.0 |                 5.0 |               20.0 |',
     ]);
   });
 });
