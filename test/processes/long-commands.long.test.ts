@@ -35,7 +35,6 @@ function keepCounting(increment, read): Bystander {
     for (let count = 1; !isOver && errors.length === 0; count++) {
       const seen = [await increment().catch(String), await read().catch(String)];
       if (seen.some((value) => Number(value) !== count)) errors.push(seen);
-      await new Promise((resolve) => setTimeout(resolve, 20));
     }
   })();
   const stop = () => {

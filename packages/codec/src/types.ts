@@ -336,7 +336,7 @@ export interface GroupLeader {
   readonly term: number;
   readonly nodeId: string;
   readonly clientAddress: string;
-  /** Set in a notice of a pause, which names no leader: how long the node may be silent from now. */
+  /** Set in a notice of a pause, which names no leader: how long the node may stay silent. */
   readonly pauseMs?: number;
 }
 export type SessionResponse = ServerHello | WriteAnswer | ReadAnswer | SessionAnswer | GroupLeader;

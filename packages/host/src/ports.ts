@@ -109,7 +109,7 @@ export type PeerMessage =
  * Announces that the sender's node will not respond for at most `ms`. With `ms` 0, it ends that
  * pause. Like its response, it is addressed between meta group replicas and has no term.
  */
-export interface PauseNotice {
+interface PauseNotice {
   readonly kind: 'pauseNotice';
   readonly from: ReplicaId;
   readonly to: ReplicaId;
@@ -120,7 +120,7 @@ export interface PauseNotice {
   /** Identifies a command that reached the time limit in the sender's last pause, or is 0. */
   readonly overrun: number;
 }
-export interface PauseResponse extends Omit<PauseNotice, 'kind' | 'ms' | 'overrun'> {
+interface PauseResponse extends Omit<PauseNotice, 'kind' | 'ms' | 'overrun'> {
   readonly kind: 'pauseResponse';
 }
 export type PauseMessage = PauseNotice | PauseResponse;

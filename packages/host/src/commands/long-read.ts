@@ -1,7 +1,6 @@
-/** One read's wait for a long run. The read stays in its queue, which tries it in every iteration. */
+/** One read's wait for a long run. The read stays in its queue, which keeps trying it. */
 import type { Origin } from '@cashe/codec';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
-import type { Attempt } from '../requests/read-queue.js';
 import type { LongRun, LongRunTicket } from './long-runs.js';
 
 /** A turn is kept this long for a read that is not tried, for example because it has ended. */
@@ -25,7 +24,7 @@ export class LongRead implements LongRunTicket {
   }
 
   /** Call this before evaluating the read. Returns why it must wait, or undefined. */
-  wait(): Attempt | undefined {
+  wait(): 'waiting' | 'unloggedExpiry' | undefined {
     if (this.#state === 'over') return undefined;
     // Among many keys with TTLs one has always just expired. Fix the read's time and have it logged
     // now, or the long run would have to be repeated.

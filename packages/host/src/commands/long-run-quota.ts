@@ -13,7 +13,7 @@ const BAN_FACTOR = 10;
 const DEBT_FACTOR = 5;
 /**
  * Debts, in multiples of the limit. Above the first, which takes three endless scripts in a row, a
- * client's scripts get no long run unless they have finished before. Above the second, nothing does.
+ * client's scripts get no long run unless they have finished before. Above the second, none does.
  */
 const NEW_SCRIPTS_DEBT_MAX = 10;
 const DEBT_MAX = 20;
@@ -28,9 +28,9 @@ const HASHED_BYTES_MAX = 64 * 1024;
 export interface Claim {
   readonly origin: Origin;
   readonly client: string;
-  /** The same for units of one principal that run the same script or command on the same key. */
+  /** A hash of the principal, the script or command, and its first key. */
   readonly signature: number;
-  /** The same whatever the script's keys are. 0 if the unit has no script. */
+  /** A hash of the principal and the script. 0 if the unit has no script. */
   readonly script: number;
 }
 

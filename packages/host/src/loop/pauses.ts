@@ -13,7 +13,7 @@ import { PAUSE_MS_MAX, PausedPeers } from './paused-peers.js';
  * `command`: a long command or script. `apply` and `transfer`: a very large change or message.
  * `lua`: the start of the interpreter.
  */
-export type PauseReason = 'command' | 'apply' | 'transfer' | 'lua';
+type PauseReason = 'command' | 'apply' | 'transfer' | 'lua';
 
 export interface PauseRequest {
   readonly reason: PauseReason;
@@ -142,7 +142,7 @@ export class Pauses {
     return Math.max(this.#suspendedSinceMs, nowMs - PAUSE_MS_MAX);
   }
 
-  /** Keeps deadlines from passing for `ms`, because large work that delays others makes progress. */
+  /** Keeps deadlines from passing for `ms`, while large work that delays others goes on. */
   holdDeadlines(ms: number): void {
     const nowMs = this.#ports.clock.nowMs();
     const isRunning = this.#pausedSinceMs === undefined && nowMs >= this.#graceUntilMs;

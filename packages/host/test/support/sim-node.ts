@@ -169,7 +169,7 @@ export class SimNode {
   }
 
   /**
-   * Simulates synchronous work. The node's clock jumps ahead, and it sends and handles nothing until
+   * Simulates synchronous work. The node's clock jumps ahead, and it does nothing more until
    * the other nodes have reached that time.
    */
   block(ms: number): void {

@@ -17,7 +17,7 @@ const PING_PATH = '/cashe.raft.v1.Raft/Ping';
 const CHECKS_PER_INTERVAL = 4;
 const EMPTY = Buffer.alloc(0);
 
-export interface Keepalive {
+interface Keepalive {
   readonly scheduler: Scheduler;
   readonly intervalMs: number;
   readonly timeoutMs: number;

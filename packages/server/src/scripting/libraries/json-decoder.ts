@@ -19,7 +19,7 @@ const punctuation: Readonly<Record<string, string>> = {
   ',': 'T_COMMA',
   '\0': 'T_END',
 };
-/** The same by character code, which is much faster to look up. */
+/** The punctuation tokens by character code, which is much faster to look up. */
 const punctuationOfCode = Array.from(
   { length: 256 },
   (_, code) => punctuation[String.fromCharCode(code)],

@@ -1,5 +1,5 @@
 /**
- * A metered Lua interpreter, and helpers for its C API. Any call into it can throw at a limit, which
+ * A metered Lua interpreter, and helpers for its C API. Any call can throw at a limit, which
  * passes through Lua's `pcall` and leaves the memory inconsistent: call `reset` afterwards.
  */
 import { type Bytes, binaryOf, writeBinary } from '@cashe/codec';

@@ -73,7 +73,7 @@ export class Overview {
       let cancel = (): void => undefined;
       const { calls } = this.#sources;
       const deadlineMs = performance.now() + REPORT_MS;
-      // A node in an announced pause is not reported as unresponsive, unless the pause is very long.
+      // A node in an announced pause is not reported as unresponsive, unless the pause is long.
       const timer = setInterval(() => {
         const lateMs = performance.now() - deadlineMs;
         if (calls.deadlineClockMs() < deadlineMs && lateMs < PAUSED_REPORT_MS) return;
