@@ -24,7 +24,7 @@ function digests(sim: HostCluster): unknown[] {
 }
 
 describe('request routing', () => {
-  it('forwards writes and reads once to the leader', async () => {
+  it('takes writes and reads on a follower', async () => {
     const { sim, client, others } = await ready();
     const [follower] = others as [SimNode];
     expect(await client.write(follower, [set('a', '1')])).toMatchObject({ code: Code.OK });

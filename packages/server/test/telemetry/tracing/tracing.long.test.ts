@@ -153,14 +153,14 @@ describe('a sampled call', () => {
 
   it('that reads has a span on the serving node', async () => {
     register();
-    await throughFollower.get('a');
-    expect(treeOf(await spans(5))).toEqual({
-      'cashe.get': {
-        'cashe.session.read': {
-          'cashe.forward': { 'cashe.forwarded.read': { 'cashe.read': {} } },
-        },
-      },
+    // A follower that a busy machine has left behind forwards the read.
+    const served = await waitUntil('a read that the follower serves', 60_000, async () => {
+      exporter.reset();
+      await throughFollower.get('a');
+      const all = exporter.getFinishedSpans();
+      return all.some(({ name }) => name.startsWith('cashe.forward')) ? undefined : spans(3);
     });
+    expect(treeOf(served)).toEqual({ 'cashe.get': { 'cashe.session.read': { 'cashe.read': {} } } });
   });
 
   it('without the SDK passes its context in gRPC metadata', async () => {
