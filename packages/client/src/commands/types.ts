@@ -112,7 +112,7 @@ export interface Commands<F extends ValueFormat = 'string'>
     commands: T,
     options: CommandTransactionOptions<A>,
   ): Promise<ArrayReplies<T, ValueOf<A>> | null>;
-  /** The same with typed methods: `transaction((tx) => [tx.incr('n'), tx.expire('n', 60)])`. */
+  /** Runs a transaction of typed methods: `transaction((tx) => [tx.incr('n'), tx.ttl('n')])`. */
   transaction<A extends ValueFormat = F, const T extends QueuedCommands = QueuedCommands>(
     commands: Transaction<A, T>,
     options?: CommandTransactionOptions<A> & Unwatched,

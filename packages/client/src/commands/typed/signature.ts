@@ -48,9 +48,11 @@ export interface Signature {
   readonly steps: Step[];
 }
 
-/** Words at which a token is split for its camel-case name. */
-const WORDS =
-  /^(with|library|by(?!te$)|no|max|min|keep|mk|entries|from|store|just|retry|last|deleted|match|incr|abs|idle|ex(?=at)|px(?=at))(?=..)/;
+/** Words after which a token is split for its camel-case name. */
+const PREFIXES =
+  'with library by(?!te$) no max min keep mk entries from store just retry last deleted match ' +
+  'incr abs idle ex(?=at) px(?=at)';
+const WORDS = new RegExp(`^(${PREFIXES.replaceAll(' ', '|')})(?=..)`);
 
 /** Returns the signature of each subcommand, or a single one. */
 export function signaturesOf(syntax: string): Signature[] {

@@ -153,7 +153,7 @@ it('stops at OFF and at RESET, and rejects contradictory options', async () => {
   ]);
 });
 
-it('leaves no stale value in a cache while others write, the leader moves and the shard splits', async () => {
+it('leaves no stale value in a cache through writes, a leader transfer and a split', async () => {
   const keys = Array.from({ length: 16 }, (_, at) => `race:${at}`);
   const client = await tracking('follower');
   const cache = new Map();

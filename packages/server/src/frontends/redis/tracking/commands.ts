@@ -131,7 +131,8 @@ function checkPrefixes(prefixes: Bytes[]): void {
   const bytes = prefixes.reduce((sum, { length }) => sum + length, 0);
   if (prefixes.length > PREFIXES_MAX || bytes > PREFIX_BYTES_MAX) {
     throw new CommandError(
-      `ERR a connection can track at most ${PREFIXES_MAX} prefixes of ${PREFIX_BYTES_MAX} bytes in total`,
+      `ERR a connection can track at most ${PREFIXES_MAX} prefixes of ` +
+        `${PREFIX_BYTES_MAX} bytes in total`,
     );
   }
   // After sorting, a prefix of other names directly precedes one of them.
@@ -139,7 +140,8 @@ function checkPrefixes(prefixes: Bytes[]): void {
   const at = prefixes.findIndex((prefix, index) => prefixes[index + 1]?.startsWith(prefix));
   if (at < 0) return;
   throw new CommandError(
-    `ERR Prefix '${prefixes[at + 1]!.slice(0, 128)}' overlaps with prefix '${prefixes[at]!.slice(0, 128)}'. Prefixes for a single client must not overlap.`,
+    `ERR Prefix '${prefixes[at + 1]!.slice(0, 128)}' overlaps with prefix ` +
+      `'${prefixes[at]!.slice(0, 128)}'. Prefixes for a single client must not overlap.`,
   );
 }
 
@@ -147,7 +149,8 @@ function caching({ tracking }: Connection, args: CommandArgs): Reply {
   const mode = tracking?.options.mode;
   if (tracking === undefined || (mode !== 'optin' && mode !== 'optout')) {
     throw new CommandError(
-      'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
+      'ERR CLIENT CACHING can be called only when the client is in tracking mode with ' +
+        'OPTIN or OPTOUT mode enabled',
     );
   }
   const choice = args[2]!.toUpperCase();
