@@ -18,8 +18,11 @@ import { NONE, PAGE_BYTES_MAX, PAGE_NUMBER_MAX, type Records } from './records.j
 
 /** Leaves space for the `malloc` header, so that a page occupies exactly one kernel huge page. */
 const PAGE_BYTES: number = PAGE_BYTES_MAX - 4096;
-/** Larger items get a dedicated page, so at most 1/8 of a shared page is wasted. */
-const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 8;
+/**
+ * Larger items get a dedicated page, so at most 1/16 of a shared page is wasted. This must stay
+ * below LONG_VALUE.
+ */
+const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 16;
 const ITEM_HEADER_BYTES = 8;
 /** With the prefix of an extended key. */
 const SHORT_STORED_KEY_BYTES_MAX: number = SHORT_KEY_BYTES_MAX + 2;
@@ -362,7 +365,7 @@ export class Pages {
 
   private open(size: number): number {
     const number = this.freeNumbers.pop() ?? this.pages.length;
-    // Page numbers run out at 512 GiB at the earliest, if every value is just large enough to get
+    // Page numbers run out at 256 GiB at the earliest, if every value is just large enough to get
     // its own page.
     if (number > PAGE_NUMBER_MAX) throw new StateMachineError('a group has too many large values');
     this.pages[number] = (size === PAGE_BYTES ? this.empty.pop() : undefined) ?? this.newPage(size);
