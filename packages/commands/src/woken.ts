@@ -1,4 +1,7 @@
-/** The attempt of a blocked client that the leader has woken. See docs/internals.md#blocking-commands. */
+/**
+ * The attempt of a blocked client that the leader has woken. See
+ * docs/internals.md#blocking-commands.
+ */
 import type { Bytes, CommandArgs, CommandUnit } from '@cashe/codec';
 import { SYNTAX_ERROR } from './arguments.js';
 import { type Command, keysOf, NO_KEYS } from './command.js';

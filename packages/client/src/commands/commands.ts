@@ -61,7 +61,9 @@ export function createCommands<F extends ValueFormat>(ports: CommandPorts, as: F
     Commands<F>;
 }
 
-/** The methods that a transaction's callback gets. Each returns its command instead of running it. */
+/**
+ * The methods that a transaction's callback gets. Each returns its command instead of running it.
+ */
 const queue: Record<string, (...given: unknown[]) => MethodCall> = {};
 
 class CommandClient {

@@ -186,7 +186,9 @@ export class MovedCalls {
     this.#awaited = -1;
   }
 
-  /** Finds the calls on the newly blocked slots, and takes back the writes that are not sent yet. */
+  /**
+   * Finds the calls on the newly blocked slots, and takes back the writes that are not sent yet.
+   */
   #collect(): void {
     const unsent = new Set<OpCall>();
     // A command on several slots blocks all of them, so repeat until no slot is added.
@@ -223,7 +225,9 @@ export class MovedCalls {
     }
   }
 
-  /** Adds the released writes to `#sent` if later calls are still held back on one of their slots. */
+  /**
+   * Adds the released writes to `#sent` if later calls are still held back on one of their slots.
+   */
   #awaitReleased(calls: readonly OpCall[], blocked: Set<number>): void {
     for (let size = 0; size < blocked.size; ) {
       size = blocked.size;

@@ -23,8 +23,8 @@ export function settleRejected(
 /**
  * Settles every call of an executed batch. The response lists only the ops that have a special
  * result; each other op succeeded with the next consecutive revision. Ops that another group owns
- * are added to `redirects`. Returns the size of the result payloads, which the server caches until the
- * client acknowledges them.
+ * are added to `redirects`. Returns the size of the result payloads, which the server caches until
+ * the client acknowledges them.
  */
 export function settleWritten(
   ledger: CallLedger,

@@ -6,7 +6,9 @@ import { ByteEdits } from '../strings/byte-edits.js';
 import { cachedCount, checkHeader, encode, isDense, mergeInto, raiseDense } from './encoding.js';
 import { estimate, observe, REGISTER_COUNT } from './estimate.js';
 
-/** The costs of hashing an element and of a pass over all registers, in steps of the work budget. */
+/**
+ * The costs of hashing an element and of a pass over all registers, in steps of the work budget.
+ */
 const STEPS_PER_HASH = 6;
 const HASHED_BYTES_PER_STEP = 4;
 const STEPS_PER_PASS = 200;

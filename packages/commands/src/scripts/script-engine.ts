@@ -36,7 +36,9 @@ export interface ScriptEngine {
   flush(): void;
   /** Runs a loaded script. An error in the script is returned as a reply, and its writes stay. */
   run(call: ScriptCall, context: ScriptContext): Reply;
-  /** Runs a library's code and returns what it registers. Throws a CommandError if it is invalid. */
+  /**
+   * Runs a library's code and returns what it registers. Throws a CommandError if it is invalid.
+   */
   loadLibrary(library: LibrarySource, context: ScriptContext): LibraryFunction[];
   /** Like `run`. It loads the library first, unless the engine still has it. */
   callFunction(call: FunctionCall, context: ScriptContext): Reply;

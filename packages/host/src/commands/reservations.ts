@@ -1,7 +1,7 @@
 /**
  * Keeps other clients from taking an element ahead of a blocked client. Redis serves that client
- * right after the push. Here its pop arrives later, so the commands that would overtake it wait. See
- * docs/internals.md#blocking-commands.
+ * right after the push. Here its pop arrives later, so the commands that would overtake it wait.
+ * See docs/internals.md#blocking-commands.
  */
 import type { Bytes, Origin } from '@cashe/codec';
 import { type KeyChange, takeableCount } from '@cashe/commands';

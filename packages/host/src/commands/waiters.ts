@@ -44,7 +44,9 @@ interface WaiterPorts {
   readonly keysMax: number;
 }
 
-/** The clients that wait for the same thing: a key of one type, or one consumer group of a stream. */
+/**
+ * The clients that wait for the same thing: a key of one type, or one consumer group of a stream.
+ */
 export interface KeyQueue {
   readonly storedKey: Bytes;
   readonly type: ValueType;

@@ -105,7 +105,9 @@ export class ReplicaReads {
     return true;
   }
 
-  /** Like `submit`, but fails unless this replica leads, and never ends before this call returns. */
+  /**
+   * Like `submit`, but fails unless this replica leads, and never ends before this call returns.
+   */
   barrier(deadlineMs: number, done: BarrierDone, origin: Origin = THIS_NODE): boolean {
     const serve = (): Attempt => {
       if (this.#replica.leads) done(Code.OK, '');
@@ -149,7 +151,9 @@ export class ReplicaReads {
     return this.#client.takeHints();
   }
 
-  /** Leader only: counts the keys as just read, so that its next entry refreshes their LRU order. */
+  /**
+   * Leader only: counts the keys as just read, so that its next entry refreshes their LRU order.
+   */
   noteHints(keys: readonly Bytes[]): void {
     if (keys.length === 0 || !this.#replica.leads) return;
     const view = this.#replica.store.keyView(0, this.#ports.hints);

@@ -52,7 +52,9 @@ function slotOf({ key }: LocalCommands): number {
   return key === undefined ? 0 : slotOfBinary(key);
 }
 
-/** The group of all the ops' keys. Undefined unless all ops are valid reads of single keys in it. */
+/**
+ * The group of all the ops' keys. Undefined unless all ops are valid reads of single keys in it.
+ */
 function groupOfOps(ops: readonly Op[], slots: ArrayLike<number>): number | undefined {
   let group: number | undefined;
   for (const { kind, key } of ops) {

@@ -126,7 +126,9 @@ export class CommandGenerator {
     ];
   }
 
-  /** Occasionally returns a flush. In a sharded cluster it covers one shard, as the SDK's parts do. */
+  /**
+   * Occasionally returns a flush. In a sharded cluster it covers one shard, as the SDK's parts do.
+   */
   flush(database: number): CommandArgs | undefined {
     const { flushes, ranges } = this.#swarm;
     // `RangeClient` assumes that only it clears database 0.

@@ -1,4 +1,6 @@
-/** Sends requests of Redis commands through an SDK core, and reports them to the `CommandLedger`. */
+/**
+ * Sends requests of Redis commands through an SDK core, and reports them to the `CommandLedger`.
+ */
 import type { Caller, CasheError, Core } from '@cashe/client/core';
 import {
   type Bytes,

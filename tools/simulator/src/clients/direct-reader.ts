@@ -30,7 +30,9 @@ export class DirectReader {
     this.#generator = new CommandGenerator(this.#random, world.swarm, name);
   }
 
-  /** Does not wait for replies, so that a read can arrive while a ReadIndex request is in flight. */
+  /**
+   * Does not wait for replies, so that a read can arrive while a ReadIndex request is in flight.
+   */
   start(): void {
     const { nodes, swarm, time } = this.#world;
     time.after(this.#random.between(0, 2 * Math.max(THINK_MS_MIN, swarm.thinkMs)), () => {

@@ -27,7 +27,9 @@ function drift({ world, random, any, later }: FaultContext): boolean {
   return driftMax > 1;
 }
 
-/** Models a suspended virtual machine: the process and its monotonic clock stop, not its wall clock. */
+/**
+ * Models a suspended virtual machine: the process and its monotonic clock stop, not its wall clock.
+ */
 function suspend({ later }: FaultContext, node: SimulatedNode): boolean {
   node.pause();
   node.clock.setRate(0);

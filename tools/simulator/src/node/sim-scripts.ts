@@ -1,7 +1,8 @@
 /**
  * A deterministic stand-in for the Lua interpreter. Every script does the same: it calls the
  * commands that its first argument lists as JSON, works for the number of ms in its second one, and
- * returns the replies. As in production, each process has its own script cache, so a new leader may lack a script.
+ * returns the replies. As in production, each process has its own script cache, so a new leader may
+ * lack a script.
  */
 import { createHash } from 'node:crypto';
 import { type Bytes, type CommandArgs, errorTextOf, type Reply } from '@cashe/codec';

@@ -196,7 +196,9 @@ export class CommandLedger {
     states.push(after);
   }
 
-  /** Only a long script may exceed its budget: it may be endless, or share a ban with one that was. */
+  /**
+   * Only a long script may exceed its budget: it may be endless, or share a ban with one that was.
+   */
   #isRejected({ commands }: CommandUnit, reply: Bytes): boolean {
     const [name, , , , , workMs] = commands[0] ?? [];
     if (REJECTED.test(reply)) return true;
@@ -221,7 +223,9 @@ export class CommandLedger {
     }
   }
 
-  /** Empties the families that the shard owns. `model` has the state of the request's own family. */
+  /**
+   * Empties the families that the shard owns. `model` has the state of the request's own family.
+   */
   #flush(command: Bytes, own: Family, model: RedisModel, op: EvaluatedOp): void {
     this.counts.flushes += 1;
     model.values.clear();

@@ -67,7 +67,9 @@ const TRANSFERS_WITHIN_MS = 5_000;
  * node.
  */
 const WATCHERS_WITHIN_MS = 20_000;
-/** Time limit for a client that blocked during the faults. It exceeds the deadline of a lost poll. */
+/**
+ * Time limit for a client that blocked during the faults. It exceeds the deadline of a lost poll.
+ */
 const UNBLOCKED_WITHIN_MS = 10_000;
 /** Time limit for waking a client in a healthy cluster. It is shorter than one poll. */
 const WOKEN_WITHIN_MS = 3_000;

@@ -210,7 +210,9 @@ export class ConsumerGroup {
   }
 }
 
-/** Counts the entries that the group has yet to deliver, or returns undefined without that group. */
+/**
+ * Counts the entries that the group has yet to deliver, or returns undefined without that group.
+ */
 export function undeliveredCount(elements: ReadonlyOrderedMap, group: Bytes): number | undefined {
   const packed = elements.get(GROUP + group);
   if (packed === undefined) return undefined;
