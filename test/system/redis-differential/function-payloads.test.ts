@@ -5,7 +5,8 @@ import { StoreSubject } from './harness/store-subject.js';
 
 // The comment is long enough for Redis to compress the code.
 const library = (name: string) =>
-  `#!lua name=${name}\nredis.register_function('${name}', function() return 7 end) --${'x'.repeat(99)}`;
+  `#!lua name=${name}\nredis.register_function('${name}', function() return 7 end) ` +
+  `--${'x'.repeat(99)}`;
 
 test('Redis and Cashe restore the FUNCTION DUMP of each other', async () => {
   const [redis, cashe] = [await startReference(), new StoreSubject({ scripts: newEngine() })];

@@ -126,6 +126,7 @@ describe('serve', () => {
           redis: {
             advertise: undefined,
             clientAuth: 'none',
+            clusterMode: 'auto',
             listen: undefined,
             sentinelName: 'mymaster',
           },

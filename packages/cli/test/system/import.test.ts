@@ -221,7 +221,8 @@ it('names what it cannot hold of a file of Redis 8, also when it is compressed',
 });
 
 eachSource('copies the function libraries of %s', async (source) => {
-  const code = `#!lua name=lib\nredis.register_function('origin', function() return '${source}' end)`;
+  const origin = `function() return '${source}' end`;
+  const code = `#!lua name=lib\nredis.register_function('origin', ${origin})`;
   await redis.call('FUNCTION', 'LOAD', code);
   const done = await importFrom(await sources[source]());
   await redis.call('FUNCTION', 'FLUSH');

@@ -8,7 +8,7 @@ import type { OpCall } from './op-call.js';
 import { Overtakers } from './overtakers.js';
 
 /** The client's routes, and its calls that are queued for or sent to any group. */
-export interface MovedCallsPorts {
+interface MovedCallsPorts {
   groupOfSlot(slot: number): number;
   /** Records that the group has executed a write to the slot. */
   confirmed(slot: number, group: number): void;

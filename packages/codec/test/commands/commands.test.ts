@@ -45,7 +45,7 @@ const binary = fc.oneof(
   short.map((text) => text.repeat(40)),
 );
 const args = few(binary, 1);
-const requests = fc.record({
+const plainRequests = fc.record({
   database: fc.nat(15),
   protocol: fc.constantFrom(2, 3),
   units: few(
@@ -57,6 +57,10 @@ const requests = fc.record({
   scripts: few(binary),
   suppliesScripts: fc.boolean(),
 });
+const requests = fc.oneof(
+  plainRequests,
+  plainRequests.map((request) => ({ ...request, writer: 2 ** 47 })),
+);
 const results = fc.record({ replies: few(binary), missingScripts: few(binary) });
 const effects = few(
   fc.record({
@@ -110,6 +114,7 @@ describe('requests and results', () => {
       fc.property(requests, results, (request, result) => {
         const generated = CommandRequest.encode({
           ...request,
+          writer: request.writer ?? 0,
           resp3: request.protocol === 3,
           scripts: request.scripts.map(buffer),
           units: request.units.map(({ commands, isTransaction, watches }) => ({
@@ -179,7 +184,7 @@ describe('effects', () => {
     ['a reversed range', [EffectKind.DELETE_ELEMENTS, 'k', '', '', 2, 1]],
     ['a key that is not UTF-8', [EffectKind.PUT, '\xf0', '', '', 0, 0]],
     ['a copy to database 16', [EffectKind.COPY, 'k', '\xff\x10k', '', 0, 0]],
-    ['a patch beyond the largest value', [EffectKind.PATCH, 'k', '', 'v', 8 * 1024 * 1024, 0]],
+    ['a patch beyond the largest value', [EffectKind.PATCH, 'k', '', 'v', 64 * 1024 * 1024, 0]],
     ['an empty tag', [EffectKind.TAG, 'k', '', '\n\0', 0, 0]],
     ['a repeated tag', [EffectKind.TAG, 'k', '', '\n\x01a\n\x01a', 0, 0]],
     ['a flush of database 16', [EffectKind.FLUSH, '', '', '', 16, 0]],

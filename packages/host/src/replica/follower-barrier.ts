@@ -1,6 +1,8 @@
 /** The leader's side of a forwarded ReadIndex: a read barrier whose result goes to a follower. */
+
 import type { Origin } from '@cashe/codec';
-import type { Attempt, PendingRead, ReadView } from '../requests/read-queue.js';
+import type { Attempt } from '../requests/read-attempt.js';
+import type { PendingRead, ReadView } from '../requests/read-queue.js';
 import type { ReadIndexRequest } from './read-index-messages.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 

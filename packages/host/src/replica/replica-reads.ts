@@ -2,6 +2,7 @@
  * One replica's linearizable reads: obtains a read index for each, from its own Raft core or from
  * the leader, and serves it against the applied state. See docs/internals.md#linearizable-reads.
  */
+
 import { type Bytes, Code, type Origin } from '@cashe/codec';
 import type { HeartbeatRequest, Ready } from '@cashe/raft';
 import type { RecencyHints } from '@cashe/store';
@@ -9,13 +10,8 @@ import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
 import { SharedEvaluator } from '../commands/shared-evaluator.js';
 import { Pacing } from '../requests/pacing.js';
-import {
-  type Attempt,
-  NOT_LEADER,
-  type PendingRead,
-  ReadQueue,
-  type ReadView,
-} from '../requests/read-queue.js';
+import type { Attempt } from '../requests/read-attempt.js';
+import { NOT_LEADER, type PendingRead, ReadQueue, type ReadView } from '../requests/read-queue.js';
 import type { BarrierDone } from '../requests/reads.js';
 import { FollowerBarrier } from './follower-barrier.js';
 import { LeaseClock } from './lease-clock.js';

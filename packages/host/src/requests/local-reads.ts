@@ -2,6 +2,7 @@
  * Reads that this node's own frontends pass as objects. They are served by the local replica of
  * their shard, or declined. See docs/internals.md#linearizable-reads.
  */
+
 import {
   Code,
   DecodedOp,
@@ -19,7 +20,8 @@ import { Queries, STEPS_PER_OP } from '../commands/queries.js';
 import type { Replica } from '../replica/replica.js';
 import type { LocalRead } from './calls.js';
 import { mayFollowerServe, needsLeader } from './follower-reads.js';
-import type { Attempt, PendingRead, ReadView } from './read-queue.js';
+import type { Attempt } from './read-attempt.js';
+import type { PendingRead, ReadView } from './read-queue.js';
 import { BARRIER } from './reads.js';
 
 type LocalCommands = Extract<LocalRead, { readonly kind: 'commands' }>;

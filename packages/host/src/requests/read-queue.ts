@@ -8,6 +8,7 @@
  *
  * Every wait ends at the read's deadline. See docs/internals.md#linearizable-reads.
  */
+
 import { Code, type Origin } from '@cashe/codec';
 import type { LogIndex, ReadResult } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
@@ -16,6 +17,7 @@ import type { QueryView } from '../commands/queries.js';
 import type { HostConfig } from '../loop/host-config.js';
 import type { Clock } from '../ports.js';
 import { Deadlines } from './deadlines.js';
+import type { Attempt } from './read-attempt.js';
 
 /** What the reads of one loop iteration may still do. */
 interface ReadBudget {
@@ -34,12 +36,6 @@ export interface ReadView extends QueryView {
   /** Counts a hit or miss of a get or getMany. */
   looked(found: boolean): void;
 }
-
-/**
- * The result of trying to serve a read. After `waiting` it is tried again in the next loop
- * iteration. After `unloggedExpiry` it is tried again once the log has reached the view's time.
- */
-export type Attempt = 'served' | 'waiting' | 'unloggedExpiry';
 
 export interface PendingRead {
   readonly origin: Origin;

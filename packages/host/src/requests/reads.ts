@@ -1,4 +1,5 @@
 /** Serves a batch of read ops, once its read barrier has passed (see read-queue.ts). */
+
 import {
   Code,
   Consistency,
@@ -14,7 +15,8 @@ import type { StateMachine } from '@cashe/store';
 import type { LongRead } from '../commands/long-read.js';
 import type { LongRun } from '../commands/long-runs.js';
 import { Queries, type QueryView, STEPS_PER_OP } from '../commands/queries.js';
-import type { Attempt, PendingRead, ReadView } from './read-queue.js';
+import type { Attempt } from './read-attempt.js';
+import type { PendingRead, ReadView } from './read-queue.js';
 
 export interface QueuedRead {
   readonly batch: ReadBatch;

@@ -171,13 +171,13 @@ describe('a host that is stopped in the middle of a turn', () => {
     const leader = await sim.waitForLeader();
     const client = new HostClient(sim);
     await client.open(leader);
-    // A lone voter confirms a read in the same loop iteration that receives it.
+    // A lone voter confirms a read barrier in the same loop iteration that receives it.
     const startedMs = sim.time.nowMs;
     expect(await client.text(leader, 'a')).toBeUndefined();
     expect(sim.time.nowMs).toBe(startedMs);
     const answers: Code[] = [];
     const stopped = stopInTurn(leader, () => {
-      client.sendRead(leader, ['a'], ({ code }) => answers.push(code));
+      leader.replica.reads.barrier(Number.POSITIVE_INFINITY, (code) => answers.push(code));
     });
     await sim.time.run(50);
     expect(stopped.atMs).toBeDefined();

@@ -71,6 +71,7 @@ class World {
     const parts = [{ group: 2, first: 0, end: SLOTS }];
     const store = {
       appliedIndex: 9,
+      keyView: () => ({ libraries: { version: 0 } }),
       slots: {
         count: SLOTS,
         get state(): SlotState | undefined {

@@ -50,7 +50,7 @@ it.each([
   expect([server.run('fcall', 'f', 0), server.keys.size]).toEqual([1, 0]);
 });
 
-it('changing libraries needs write on all keys, and a function has only its caller’s rights', () => {
+it('changing libraries needs write on all keys, and a function has its caller’s rights', () => {
   const server = serverWith("return redis.call('incr', args[1])");
   const table = server.run('cashe.libraries');
   server.authorizer = granting({ read: '', write: 'mine' });

@@ -319,7 +319,7 @@ describe('malformed entries', () => {
     ],
     ['an unknown field in a policy', commandOf(12, bytesField(1, bytesField(4, [])))],
     ['an unknown field in changes', commandOf(13, bytesField(1, numberField(31, 1)))],
-    ['an unknown eviction in changes', commandOf(13, bytesField(1, numberField(3, 3)))],
+    ['an unknown eviction in changes', commandOf(13, bytesField(1, numberField(3, 4)))],
     ['a factor above 32 bits in changes', commandOf(13, bytesField(1, numberField(4, 2n ** 32n)))],
     ['trailing bytes', bytesOf(header, [0])],
     ['a header cut off', bytesOf([0x0a, 9, 8, 1])],

@@ -1,4 +1,4 @@
-import { mergeInto } from '../../../../packages/commands/src/hyperloglog/encoding.js';
+import { mergeHyperLogLog } from '@cashe/commands';
 import type { Draw } from '../harness/draw.js';
 import type { Family, Generated, Generator, Normalizer } from '../harness/family.js';
 
@@ -158,7 +158,7 @@ const comparableCounter: Normalizer = (reply) => {
   if (typeof reply !== 'string' || !reply.startsWith('HYLL')) return reply;
   if (reply.length < 2950) return reply.slice(0, 8) + reply.slice(16);
   const registers = new Uint8Array(16_384);
-  mergeInto(registers, reply);
+  mergeHyperLogLog(registers, reply);
   return registers.join();
 };
 

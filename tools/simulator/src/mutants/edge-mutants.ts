@@ -58,8 +58,8 @@ export const edgeMutants: readonly Mutant[] = [
     name: 'founded-beyond-memory',
     breaks: "a new cluster's memory limit exceeds what its smallest member can hold",
     test: 'fits the memory limit to all members, or names the smallest',
-    find: 'bytesMax: Math.min(defaultBytesMax, ...reported)',
-    put: 'bytesMax: Math.max(defaultBytesMax, ...reported)',
+    find: 'Math.min(defaultBytesMax, ...reported)',
+    put: 'Math.max(defaultBytesMax, ...reported)',
   },
   {
     name: 'changed-beyond-memory',

@@ -187,7 +187,7 @@ it('restores collections, other databases and binary keys, but no flushed key', 
   await Promise.all([source, target].map(({ cashe }) => cashe.commands.execute(['FLUSHALL'])));
 });
 
-it('restores consumer groups with their times and the pending entries that were deleted', async () => {
+it('restores consumer groups with their times and their deleted pending entries', async () => {
   const { commands } = source.cashe;
   const entries = Array.from({ length: 3000 }, (_, n) => ['XADD', 'jobs', `${n + 1}-0`, 'n', n]);
   await commands.transaction(entries);

@@ -87,7 +87,8 @@ describe('a command', () => {
     const io = fakeIo();
     const code = await runProgram([joined(verb, '-'), '--help'], {} as Actions, io, '1');
     const text = io.out.join('');
-    expect([code, text.startsWith(`Usage: cashe ${joined(verb, '-')} `)]).toEqual([0, true]);
+    expect(code).toBe(0);
+    expect(text).toMatch(new RegExp(`^Usage: cashe ${joined(verb, '-')}[ |]`));
     const names = { consistency: '--stale', previousValues: '--previous', ttlMs: '--ttl' };
     // `scan` includes values only with --json, and `set-many` takes its options in the JSON input.
     const isInJson = verb === 'setMany';

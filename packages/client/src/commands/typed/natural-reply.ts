@@ -6,7 +6,7 @@ import { fieldOf, type Value, valueOfReply } from '../conversions.js';
 import { numberOfDouble, pairsOf } from '../reply-json.js';
 import { camelCase } from './signature.js';
 
-export interface ReplyContext {
+interface ReplyContext {
   readonly as: ValueFormat;
   readonly outcome: CasheOutcome;
   /** Whether the call has this option or subcommand. */

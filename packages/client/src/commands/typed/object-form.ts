@@ -3,7 +3,7 @@ import { quoted } from '@cashe/codec';
 import { invalid } from '../../options/known-options.js';
 import type { Signature, Step, ValueShape } from './signature.js';
 
-export interface EncodedCall {
+interface EncodedCall {
   /** Without the command's name. */
   readonly args: unknown[];
   /** The command's options that are set, by their declared names. */

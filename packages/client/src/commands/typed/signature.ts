@@ -17,18 +17,18 @@ export type ValueShape =
   /** An object with exactly one of the options. */
   | { readonly kind: 'operation'; readonly signature: Signature };
 
-export interface Field {
+interface Field {
   readonly name: string;
   readonly shape: ValueShape;
 }
 
-export interface Option extends Field {
+interface Option extends Field {
   /** The option is valid only together with one of these. */
   readonly needs: string[];
 }
 
 /** Options that exclude each other. */
-export interface Exclusion {
+interface Exclusion {
   readonly names: readonly string[];
   readonly isRequired: boolean;
 }

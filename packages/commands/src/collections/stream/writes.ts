@@ -17,6 +17,7 @@ import {
 import { Stream } from './stream.js';
 import { checkOptions, readOptions, TRIM_SYNTAX, trim } from './trimming.js';
 
+const ENTRY_SYNTAX = '<* | id> field value [field value ...]';
 const write = { group: 'stream', access: 'write', keys: ONE_KEY } as const;
 
 /** Returns the lowest ID that XADD's argument allows: `*`, `ms-*` or a whole ID. */
@@ -125,7 +126,7 @@ export const streamWriteCommands: readonly Command[] = [
     ...write,
     name: 'xadd',
     summary: 'Appends an entry to a stream, and returns its ID.',
-    syntax: `key [NOMKSTREAM] [${TRIM_SYNTAX}] [LIMIT count] <* | id> field value [field value ...]`,
+    syntax: `key [NOMKSTREAM] [${TRIM_SYNTAX}] [LIMIT count] ${ENTRY_SYNTAX}`,
     arity: -5,
     reply: 'string?',
     isBlind: alwaysBlind,

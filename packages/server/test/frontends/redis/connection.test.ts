@@ -25,7 +25,7 @@ describe('a pipeline', () => {
     expect(await replies).toEqual([
       '+OK',
       '+PONG',
-      expect.stringMatching(/^-ERR unknown command 'NOPE'.*docs\/redis.md/),
+      expect.stringMatching(/^-ERR unknown command 'NOPE'.*COMMAND LIST/),
       "-ERR wrong number of arguments for 'get' command",
       '+OK',
       '+QUEUED',

@@ -12,7 +12,7 @@ export interface TrackingOptions {
   readonly redirect: Receiver | undefined;
 }
 
-export interface Receiver extends Pick<Client, 'id' | 'protocol' | 'subscriptions' | 'push'> {
+interface Receiver extends Pick<Client, 'id' | 'protocol' | 'subscriptions' | 'push'> {
   readonly isClosed: boolean;
 }
 
