@@ -1,6 +1,7 @@
 # Every node option, printed by `cashe config example`. Options with a default show that value;
 # the rest are commented out. Flags override the environment, which overrides this file.
-# Unknown keys are rejected.
+# Unknown keys are rejected. For a replicated option, the file gives only the initial value;
+# change it later with `cashe config set`, or `cashe access` for the access policy.
 
 node:
   # --id, CASHE_NODE_ID: name of this node in the cluster, 1 to 64 of A-Z a-z 0-9 . _ -.
@@ -70,58 +71,56 @@ cluster:
   # peer_routes: { raft1: "127.0.0.1:4001" }
   # --replication-factor, CASHE_CLUSTER_REPLICATION_FACTOR: target number of voters per group, 1
   # to 9; rounded down to an odd number that the members can provide. Further members are spares;
-  # cluster-wide, read only at bootstrap.
+  # replicated.
   replication_factor: 3
   # --auto-split, CASHE_CLUSTER_AUTO_SPLIT: whether shards split when there are more nodes than
-  # the replication factor: on, off, or auto, which holds the first split once an SDK too old to
-  # follow it has connected; cluster-wide, read only at bootstrap.
+  # the replication factor: on, off, or auto, which holds the first split if it could break Redis
+  # clients or old SDKs; replicated.
   auto_split: auto
   # CASHE_CLUSTER_REPAIR_AFTER_MS: permanently remove a node that is unreachable for this long, as
   # cashe leave does, and move its replicas; only while most nodes are reachable and enough
-  # remain. At least 60000; cluster-wide, read only at bootstrap.
+  # remain. At least 60000; replicated.
   repair_after_ms: none
 
 cache:
   # --capacity, CASHE_CACHE_CAPACITY: maximum number of entries on one node, so nodes beyond the
-  # replication factor add capacity; 0 or none: only max_bytes applies; cluster-wide, read only at
-  # bootstrap.
+  # replication factor add capacity; 0 or none: only max_bytes applies; replicated.
   capacity: none
   # --max-bytes, CASHE_CACHE_MAX_BYTES: memory limit for the entries on one node, such as
-  # 268435456 or 256MiB, so nodes beyond the replication factor add capacity; cluster-wide, read
-  # only at bootstrap. Default: sized to the memory of the initial members.
+  # 268435456 or 256MiB, so nodes beyond the replication factor add capacity; replicated. Default:
+  # sized to the memory of the initial members.
   # max_bytes: 256MiB
   # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 64MiB;
-  # the default is lower if a member has little memory; cluster-wide, read only at bootstrap.
+  # the default is lower if a member has little memory; replicated.
   max_value_bytes: 16MiB
   # CASHE_CACHE_MAX_REQUEST_BYTES: size limit of the arguments of one command or transaction, up
   # to 256MiB and never below max_value_bytes; 0: 128MiB, or less on a node with under 3.3GiB of
-  # memory; cluster-wide, read only at bootstrap.
+  # memory; replicated.
   max_request_bytes: 0
   # CASHE_CACHE_MAX_REPLY_BYTES: size limit of the reply and the changes of one command or
-  # transaction; as max_request_bytes; cluster-wide, read only at bootstrap.
+  # transaction; as max_request_bytes; replicated.
   max_reply_bytes: 0
   # CASHE_CACHE_MAX_COMMAND_MS: time limit of one command, transaction or script, from 100 to
-  # 60000; its node serves nothing else meanwhile; 0: 3000; cluster-wide, read only at bootstrap.
+  # 60000; its node serves nothing else meanwhile; 0: 3000; replicated.
   max_command_ms: 0
   # --eviction, CASHE_CACHE_EVICTION: when full: lru or allkeys-lru (evict the least recently used
-  # keys), volatile-lru (only those with a TTL) or noeviction (reject writes); cluster-wide, read
-  # only at bootstrap.
+  # keys), volatile-lru (only those with a TTL) or noeviction (reject writes); replicated.
   eviction: lru
   # --default-ttl, CASHE_CACHE_DEFAULT_TTL_MS: time to live of entries that are set without one; 0
-  # or none: they do not expire; cluster-wide, read only at bootstrap.
+  # or none: they do not expire; replicated.
   default_ttl_ms: none
   # --ttl-after-restart, CASHE_CACHE_TTL_AFTER_RESTART: after a restart of all nodes: continue
   # (TTLs count the downtime, by the wall clock) or reset (TTLs restart at full length, as lock
-  # TTLs always do); cluster-wide, read only at bootstrap.
+  # TTLs always do); replicated.
   ttl_after_restart: continue
   # CASHE_CACHE_ENTRY_BYTES: bytes charged per entry in addition to its key and value; 28 more
-  # with a TTL; cluster-wide, read only at bootstrap.
+  # with a TTL; replicated.
   entry_bytes: 72
   # --reads, CASHE_CACHE_READS: lease (fastest; it relies on clocks) or quorum (a majority
-  # confirms each read); cluster-wide, read only at bootstrap.
+  # confirms each read); replicated.
   reads: lease
   # --notify-keyspace-events, CASHE_CACHE_NOTIFY_KEYSPACE_EVENTS: keyspace events to publish to
-  # Redis subscribers, in the letters of Redis, such as KEA; cluster-wide, read only at bootstrap.
+  # Redis subscribers, in the letters of Redis, such as KEA; replicated.
   notify_keyspace_events: none
 
 tls:
@@ -143,13 +142,13 @@ tls:
 
 access:
   # CASHE_ACCESS_ROLES: named roles, each { name, grants: [{ verb, prefix }] }; verbs: read,
-  # write, admin; cluster-wide, read only at bootstrap.
+  # write, admin; replicated.
   # roles: [{ name: app, grants: [{ verb: read, prefix: "" }, { verb: write, prefix: "app:" }] }]
   # CASHE_ACCESS_BINDINGS: role bindings, each { principal, role }; e.g. client/app, token/ci,
-  # client/*, anonymous; cluster-wide, read only at bootstrap.
+  # client/*, anonymous; replicated.
   # bindings: [{ principal: client/app, role: app }]
   # CASHE_ACCESS_TOKENS: bearer tokens, each { name, sha256 }: the SHA-256 of the token in hex,
-  # never the token; cluster-wide, read only at bootstrap.
+  # never the token; replicated.
   # tokens: [{ name: ci, sha256: "<64 hex digits>" }]
   # CASHE_ACCESS_AUDIT: what this node's audit log records (not replicated): denials (denied
   # requests and cluster changes), all (also reads and writes) or none.

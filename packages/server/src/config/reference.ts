@@ -35,7 +35,7 @@ function meaning({ help, aliases = [], replicated }: OptionSpec<unknown>): strin
   return `${help}${replicated === true ? `; ${replicatedNote}` : ''}${also}`;
 }
 
-const replicatedNote = 'cluster-wide, read only at bootstrap';
+const replicatedNote = 'replicated';
 
 /** Escapes a Markdown table cell: `|` everywhere, and `<` outside code spans. */
 function cell(text: string): string {
@@ -50,7 +50,8 @@ export function exampleYaml(): string {
   const intro = [
     'Every node option, printed by `cashe config example`. Options with a default show that value;',
     'the rest are commented out. Flags override the environment, which overrides this file.',
-    'Unknown keys are rejected.',
+    'Unknown keys are rejected. For a replicated option, the file gives only the initial value;',
+    'change it later with `cashe config set`, or `cashe access` for the access policy.',
   ];
   const sections = [...sectionTitles.keys()].map((section) => {
     const options = keysOf(section).flatMap((key) => exampleLines(key));

@@ -115,7 +115,7 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
     flag: { name: '--auto-split', argument: 'MODE' },
     help:
       'whether shards split when there are more nodes than the replication factor: on, off, or ' +
-      'auto, which holds the first split once an SDK too old to follow it has connected',
+      'auto, which holds the first split if it could break Redis clients or old SDKs',
   },
   'cluster.repair_after_ms': {
     ...settingOption('repairAfterMs'),
