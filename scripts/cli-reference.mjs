@@ -54,35 +54,37 @@ const [get, status] = [find('cashe get'), find('cashe status')];
 const rowsOf = (command) => visibleOptions(command).map((option) => optionRow(command, option));
 const connectionRows = rowsOf(get).filter((row) => rowsOf(status).includes(row));
 const nodeRows = rowsOf(find('cashe serve'));
-const sharedOptions = [
-  { rows: connectionRows, label: 'the [connection options](#connection-options)' },
-  { rows: nodeRows, label: 'the flags in [Configuration](configuration.md#options)' },
-];
+
+function takes(command, rows) {
+  const all = rowsOf(command);
+  return rows.filter((row) => all.includes(row)).length > rows.length / 2;
+}
 
 function section(command) {
-  const all = rowsOf(command);
-  const shared = sharedOptions.filter(
-    ({ rows }) => rows.filter((row) => all.includes(row)).length > rows.length / 2,
-  );
-  const own = all.filter((row) => !shared.some(({ rows }) => rows.includes(row)));
+  const shared = [connectionRows, nodeRows].filter((rows) => takes(command, rows)).flat();
+  const own = rowsOf(command).filter((row) => !shared.includes(row));
   const help = command.createHelp();
   const described = command.registeredArguments.filter(({ description }) => description !== '');
   const argumentRows = described.map(
     (argument) => `| ${code(argument.name())} | ${prose(help.argumentDescription(argument))} |`,
   );
   const description = prose(command.description()).replace(/^./, (first) => first.toUpperCase());
-  const takes = shared.map(({ label }) => ` Takes ${label}.`).join('');
+  const nodeFlags = takes(command, nodeRows)
+    ? ' Takes the flags in [Configuration](configuration.md#options).'
+    : '';
   return [
     `### ${nameOf(command)}`,
     `\`${help.commandUsage(command)}\``,
-    `${description.replace(/\.?$/, '.')}${takes}`,
+    `${description.replace(/\.?$/, '.')}${nodeFlags}`,
     ...table([...argumentRows, ...own]),
     ...helpFooter(command),
   ];
 }
 
+const offline = commands.filter((command) => !takes(command, connectionRows));
 const reference = [
   '## Connection options',
+  `All commands take these, except ${offline.map((command) => code(nameOf(command))).join(', ')}.`,
   ...table(connectionRows),
   '## Commands',
   ...commands.flatMap(section),

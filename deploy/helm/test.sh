@@ -3,8 +3,8 @@
 # runc, and restarts, scales and damages the cluster under a load whose results are checked.
 #   npm run build && deploy/helm/test.sh
 # Prints one line per scenario and `N passed, N failed`. It stops at the first failure and names the
-# directory with the logs. Exit codes: 0 passed, 1 failed, 3 not run. "What is tested" in
-# docs/kubernetes.md describes the setup.
+# directory with the logs. Exit codes: 0 passed, 1 failed, 3 not run. "Test the deployments"
+# in CONTRIBUTING.md describes the setup.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -1,4 +1,4 @@
-/** The limits of pub/sub on one node. docs/redis.md lists those that users can run into. */
+/** The limits of pub/sub on one node. Users find them in docs/redis-differences.md. */
 import { SHORT_KEY_BYTES_MAX } from '@cashe/codec';
 
 const KIB = 1024;

@@ -1,10 +1,10 @@
-// Tests that docs/redis.md lists the commands that a node serves. `npm run docs` rewrites it.
+// Tests that docs/redis-commands.md lists a node's commands. `npm run docs` rewrites it.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { startRedisNodes } from '../../support/redis-nodes.js';
 
-const page = join(__dirname, '../../../../../docs/redis.md');
+const page = join(__dirname, '../../../../../docs/redis-commands.md');
 const block = /(<!-- commands: [^\n]*\n)[\s\S]*?(<!-- end of commands -->)/;
 const titles = {
   string: 'String',
@@ -33,7 +33,7 @@ function section(title, commands) {
     const usage = `${name.toUpperCase()} ${syntax}`.trim().replaceAll('|', '\\|');
     return `| \`${usage}\` | ${summary} |\n`;
   });
-  return `### ${title} commands\n\n| Command | Summary |\n|---|---|\n${rows.join('')}`;
+  return `## ${title} commands\n\n| Command | Summary |\n|---|---|\n${rows.join('')}`;
 }
 
 it('lists every command', async () => {
