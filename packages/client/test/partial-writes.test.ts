@@ -1,6 +1,7 @@
 // A write that has run on some shards must never be reported as one without effect.
-import { errorReply, errorTextOf, OK_REPLY, SLOT_COUNT } from '@cashe/codec';
+import { errorReply, errorTextOf, OK_REPLY, SLOT_COUNT, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
+import { failureOfReply } from '../src/commands/reply-errors.js';
 import { runOnAllShards } from '../src/commands/routing/all-shards.js';
 import { runPerShard } from '../src/commands/routing/split-keys.js';
 import { CasheError } from '../src/core/error.js';
@@ -39,4 +40,11 @@ it("one shard's error reply says whether other shards have written", async () =>
     runOnAllShards(['FLUSHDB'], true, scripted(owning(0, 8), full)),
   ]);
   expect(replies.map(errorTextOf)).toEqual([partial, 'OOM full', partial]);
+});
+
+it('a failed script or function may have written, unless it is read-only', () => {
+  const outcomes = ['EVAL', 'FCALL', 'FCALL_RO'].map(
+    (name) => failureOfReply('ERR failed', unitOf([name, 'f', '0']), false).outcome,
+  );
+  expect(outcomes).toEqual(['unknown', 'unknown', 'notCommitted']);
 });

@@ -23,7 +23,7 @@ export function partsOfError(reply: Bytes): { readonly code: string; readonly me
  * whose reply was lost has run.
  */
 export function failureOfReply(reply: Bytes, unit: CommandUnit, wasSplit: boolean): Failure {
-  const isScript = !unit.isTransaction && /^eval(sha)?$/i.test(unit.commands[0]?.[0] ?? '');
+  const isScript = !unit.isTransaction && /^(eval(sha)?|fcall)$/i.test(unit.commands[0]?.[0] ?? '');
   const isPartial =
     (isScript && !rolledBack.test(reply)) || wasSplit || reply.startsWith('REPLYLOST ');
   const { code, message } = partsOfError(reply);
