@@ -39,6 +39,11 @@ import type { Transaction, Watches } from './transaction.js';
  */
 const WORK_MAX = 128;
 const WORK_BYTES = 256;
+/**
+ * The unsent messages that a connection may have while its output is full. That may be due to its
+ * own large replies or to other clients, and does not show that it has stopped reading.
+ */
+const FULL_PUSH_BYTES_MAX = 1024 * 1024;
 
 export class Connection implements Client, PipelineOwner {
   readonly id: number;
@@ -82,6 +87,8 @@ export class Connection implements Client, PipelineOwner {
   #state: 'open' | 'retiring' | 'closing' | 'closed' = 'open';
   #hasInputEnded = false;
   #chargedBytes = 0;
+  /** An upper bound on the part of the unsent output that came from `push`. */
+  #pushedBytes = 0;
   #isOverQuota = false;
   #work = 0;
   #isScheduled = false;
@@ -169,10 +176,14 @@ export class Connection implements Client, PipelineOwner {
   push(message: Bytes): void {
     if (this.#state === 'closed') return;
     const output = this.#output;
-    if (output.isFull || output.bytes > this.port.limits.pushBytesMax) {
+    const { pushBytesMax } = this.port.limits;
+    const bytesMax = output.isFull ? Math.min(pushBytesMax, FULL_PUSH_BYTES_MAX) : pushBytesMax;
+    this.#pushedBytes = Math.min(this.#pushedBytes, output.bytes);
+    if (this.#pushedBytes > bytesMax) {
       this.#dropSlowReader();
       return;
     }
+    this.#pushedBytes += message.length;
     output.add(message);
     this.#schedule();
   }

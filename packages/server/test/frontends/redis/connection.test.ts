@@ -263,6 +263,19 @@ describe('limits', () => {
     expect((await replies).map((reply) => reply.length ?? reply)).toEqual([50_000, 50_000, 3]);
   });
 
+  it('keep a client that gets a message while it reads a large reply', async () => {
+    const receivers = [];
+    const run = (client) => receivers.push(client);
+    const limits = { outputPauseBytes: 100_000, pushBytesMax: 1000 };
+    const client = await start({ limits, commands: [{ name: 'listen', arity: 1, run }] });
+    await client.call('LISTEN');
+    const reply = client.call('GET', 'a');
+    (await leader.next()).answer([`$16000000\r\n${'v'.repeat(16_000_000)}\r\n`]);
+    expect(receivers[0].outputBytes).toBeGreaterThan(100_000);
+    receivers[0].push('+message\r\n');
+    expect([(await reply).length, await client.read()]).toEqual([16_000_000, '+message']);
+  });
+
   it('disconnect a subscriber whose messages pile up', async () => {
     let hookCalls = 0;
     const run = (subscriber) => {
@@ -275,6 +288,30 @@ describe('limits', () => {
     await expect(client.call('FLOOD')).rejects.toThrow('closed');
     await until(() => hookCalls === 1, 'the close hook');
     expect(leader.refusals).toEqual(['slowReader']);
+  });
+});
+
+describe('a transaction loses no invalidation if it contains', () => {
+  const changeAll = ({ port }) => {
+    port.tracking.changed(['in', 'after'].map((key) => ({ key, isFlush: false, writer: 0 })));
+    return 1;
+  };
+
+  it.each([
+    ['CLIENT CACHING YES', 'ON OPTIN', ['in']],
+    ['CLIENT CACHING NO', 'ON OPTOUT', ['in', 'after']],
+    ['CLIENT TRACKING ON', 'OFF', ['in', 'after']],
+  ])('%s', async (queued, before, keys) => {
+    const client = await start({ commands: [{ name: 'change', arity: 1, run: changeAll }] });
+    await client.pipeline('HELLO 3', `CLIENT TRACKING ${before}`, 'MULTI', queued, 'GET in');
+    const executed = client.call('EXEC');
+    (await leader.next()).answer(['*1\r\n:1\r\n']);
+    expect(await executed).toEqual(['+OK', 1]);
+    client.write('GET after\r\nCHANGE\r\nPING\r\n');
+    (await leader.next()).answer([':1\r\n']);
+    const received = [];
+    while (received.at(-1) !== '+PONG') received.push(await client.read());
+    expect(received.filter(Array.isArray)).toEqual(keys.map((key) => ['invalidate', [key]]));
   });
 });
 

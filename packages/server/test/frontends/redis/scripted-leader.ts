@@ -62,6 +62,9 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
       onServing: subscribe,
       deadlineClockMs: realClock.nowMs,
       onPaused: subscribe,
+      onLeader: subscribe,
+      groupsWith: () => [],
+      outdatedMember: () => undefined,
     },
   };
   const log = fakeLogger();

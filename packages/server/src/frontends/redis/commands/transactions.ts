@@ -10,7 +10,7 @@ import {
   type Reply,
 } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
-import type { Later, Responder } from '../client.js';
+import type { Later } from '../client.js';
 import type { Connection } from '../connection.js';
 import { encodeError, tooLarge } from '../error-replies.js';
 import { detached } from '../parser.js';
@@ -112,14 +112,23 @@ function exec(client: Connection): Reply | Later {
   if (watches?.isBroken) return NULL_ARRAY;
   if (watches !== undefined) unit.watch(watches.tokens, watches.firstKey);
   return (responder) => {
+    const { tracking } = client;
+    if (locals.some(({ args }) => /^caching$/i.test(args[1] ?? ''))) tracking?.optIn();
     client.pipeline.add(unit);
     if (locals.length === 0 && !hasSelect) {
       unit.statistics = client.routes.named('exec')?.statistics;
       responder.replyEncoded('');
       return;
     }
+    const finish = (reply: Bytes): void => {
+      const started = client.tracking === tracking ? undefined : client.tracking;
+      // The transaction's CLIENT CACHING must not apply to the next command.
+      client.tracking?.startCommand('exec');
+      responder.replyEncoded(reply);
+      started?.invalidateReads(unit);
+    };
     unit.done = client.guarded((reply) => {
-      if (/^\*\d/.test(reply)) runLocals(client, locals, repliesOf(client, unit, reply), responder);
+      if (/^\*\d/.test(reply)) runLocals(client, locals, repliesOf(client, unit, reply), finish);
       else responder.replyEncoded(reply);
     });
   };
@@ -143,14 +152,14 @@ function runLocals(
   client: Connection,
   [next, ...rest]: readonly QueuedLocal[],
   replies: Bytes[],
-  responder: Responder,
+  done: (reply: Bytes) => void,
 ): void {
   if (next === undefined) {
-    responder.replyEncoded(`*${replies.length}\r\n${replies.join('')}`);
+    done(`*${replies.length}\r\n${replies.join('')}`);
     return;
   }
   client.call(client.routes.named(next.args[0]!)!.local!, next.args, (reply) => {
     replies.splice(next.index, 0, reply);
-    runLocals(client, rest, replies, responder);
+    runLocals(client, rest, replies, done);
   });
 }

@@ -87,6 +87,17 @@ export class ClientTracking implements Tracker {
     this.#isNextInverted = true;
   }
 
+  /** A transaction's CLIENT CACHING runs after its reads, so they are tracked in advance. */
+  optIn(): void {
+    if (this.options.mode === 'optin') this.isInverted = true;
+  }
+
+  /** Invalidates what a transaction read before its own CLIENT TRACKING ON took effect. */
+  invalidateReads(unit: CommandUnit): void {
+    for (const key of unit.commands.flatMap(keysReadBy)) this.invalidate(key);
+    this.flush();
+  }
+
   /** Called when a command starts, unless it is part of a transaction. */
   startCommand(name: string): void {
     this.isInverted = this.#isNextInverted;
