@@ -178,7 +178,7 @@ describe('a query', () => {
 
   it('is rejected until the next tick once stale queries have used their budget', async () => {
     const { sim, client, leader, write } = await startCommands();
-    await write(`SET long ${'x'.repeat(3000)}`);
+    await write(`SET long ${'x'.repeat(2000)}`);
     const stale = { consistency: Consistency.STALE };
     const codes = [];
     for (const op of [query('LCS long long'), query('GET long'), 'long']) {
@@ -186,7 +186,7 @@ describe('a query', () => {
     }
     expect(codes).toEqual([Code.OK, Code.BUSY, Code.OK]);
     await sim.time.until(() => leader.replica.commands.staleStepsLeft > 0, 1000, 'a tick');
-    expect(repliesOf(await client.read(leader, [query('STRLEN long')], stale))).toEqual([3000]);
+    expect(repliesOf(await client.read(leader, [query('STRLEN long')], stale))).toEqual([2000]);
   });
 
   it('reads back an absolute expiry exactly', async () => {

@@ -27,8 +27,9 @@ export async function place(
   config: HostClusterOptions['config'],
   settings?: Partial<Settings>,
   groups: number = 1,
+  nodes: number = 1,
 ): Promise<Place> {
-  const sim = await HostCluster.start({ nodes: 1, groups, config: { ...ONE_BATCH, ...config } });
+  const sim = await HostCluster.start({ nodes, groups, config: { ...ONE_BATCH, ...config } });
   const leader = await sim.waitForLeader();
   // In a sharded cluster, group 0 has no keys.
   const group = groups === 1 ? 0 : 1;

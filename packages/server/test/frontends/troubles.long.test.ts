@@ -101,8 +101,9 @@ const troubles: Readonly<Record<string, () => Promise<void>>> = {
     await Promise.all([plain.get('k'), open.get('k')]);
     const [first, second] = cluster.nodes;
     for (const node of [first, second]) node?.pause();
-    expect(await failure(plain.get('k'))).toMatchObject({ code: 'DEADLINE_EXCEEDED' });
     expect((await failure(plain.set('k', 'v'))).code).toMatch(/DEADLINE_EXCEEDED|UNKNOWN_OUTCOME/);
+    // By now a remaining leader has lost its lease.
+    expect(await failure(plain.get('k'))).toMatchObject({ code: 'DEADLINE_EXCEEDED' });
     expect(await open.get('k')).toBeUndefined();
     expect(await open.getOrSet('k', () => 'loaded')).toBe('loaded');
     await waitUntil('it is not waited for', boundMs, async () => {

@@ -1,5 +1,5 @@
 /** Migrates all slots from one store to another while collections change. */
-import { COMMANDS_FORMAT, Code } from '@cashe/codec';
+import { Code, LARGE_FORMAT } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
 import { restore, sealed } from '../support/driver.js';
@@ -22,7 +22,8 @@ it.each([1, 2, 3, 4])('moves the final state of randomly changing keys: seed %d'
   }
   expect(migration.finish()).toBe(Code.OK);
   expect(contentsOf(target.machine)).toEqual(model.contents());
-  expect(migration.formatMax).toBe(COMMANDS_FORMAT);
+  // One of the model's keys is too long for older formats.
+  expect(migration.formatMax).toBe(LARGE_FORMAT);
   checkInvariants(target.machine);
 });
 

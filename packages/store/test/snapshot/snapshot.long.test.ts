@@ -1,4 +1,5 @@
 /** Taking and restoring snapshots. */
+
 import { DecodedOp, keySpanOf, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import {
@@ -7,6 +8,7 @@ import {
   RESTORE_PER_STEP_MAX,
   StateMachineError,
 } from '../../src/index.js';
+import { RESTORE_BUFFER_BYTES_MAX } from '../../src/limits.js';
 import { batchOf, Driver, restore, scanAll, sealed, setOp, textOf } from '../support/driver.js';
 
 function filled(count: number, settings = {}): Driver {
@@ -154,7 +156,7 @@ describe('a restore', () => {
   it('rejects input that overflows its buffer', () => {
     const restorer = createRestorer();
     const piece = new Uint8Array(16 << 20);
-    for (let at = 0; at < 4; at++) restorer.push(piece);
+    for (let at = 0; at < RESTORE_BUFFER_BYTES_MAX; at += piece.length) restorer.push(piece);
     expect(() => restorer.push(piece)).toThrow(StateMachineError);
   });
 

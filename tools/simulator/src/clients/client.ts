@@ -37,15 +37,20 @@ export class SimClient implements RunClient {
   readonly #recorder: Recorder;
   readonly #workload: Workload;
 
-  constructor(world: World, name: string, endpoints: readonly string[], linksMax: number) {
+  constructor(
+    world: World,
+    name: string,
+    endpoints: readonly string[],
+    linksMax: number,
+    // By default, every other client reads through followers too.
+    readFrom: 'any' | 'leader' = /[13579]$/.test(name) ? 'any' : 'leader',
+  ) {
     this.#world = world;
     this.name = name;
     this.#recorder = new Recorder(world, name, new OwnWrites());
     this.#workload = new Workload(world, this);
     const { time } = world;
     const random = world.random.fork();
-    // Every other client reads through followers too.
-    const readFrom = /[13579]$/.test(name) ? 'any' : 'leader';
     this.core = createCore(
       {
         clock: { nowMs: () => time.nowMs },

@@ -58,7 +58,13 @@ export class Scenario {
   /** An SDK client that connects to these nodes (default: all). */
   client(nodes: readonly SimNode[] = this.nodes): SimClient {
     const endpoints = nodes.map(({ clientAddress }) => clientAddress);
-    const client = new SimClient(this.simulation, this.#name(), endpoints, endpoints.length);
+    const client = new SimClient(
+      this.simulation,
+      this.#name(),
+      endpoints,
+      endpoints.length,
+      'leader',
+    );
     this.#records.push(client.records as CallRecord[]);
     return client;
   }

@@ -44,6 +44,8 @@ const WORK_BYTES = 256;
  * own large replies or to other clients, and does not show that it has stopped reading.
  */
 const FULL_PUSH_BYTES_MAX = 1024 * 1024;
+/** Commands such as SUBSCRIBE run without a work budget, so their size must bound their work. */
+const LOCAL_BYTES_MAX = 4 * 1024 * 1024;
 
 export class Connection implements Client, PipelineOwner {
   readonly id: number;
@@ -391,6 +393,10 @@ export class Connection implements Client, PipelineOwner {
     if (typeof resolved === 'string') return resolved;
     if (!this.isAuthenticated && !local?.isAllowedUnauthenticated) {
       return 'NOAUTH Authentication required.';
+    }
+    const isLocalOnly = command === undefined || name === 'pubsub';
+    if (isLocalOnly && this.#parser.lastBytes > LOCAL_BYTES_MAX) {
+      return `ERR the arguments of '${name}' may have at most ${LOCAL_BYTES_MAX} bytes`;
     }
     if (this.subscriptions === 0 || this.protocol === 3 || local?.isAllowedSubscribed) {
       return undefined;

@@ -62,7 +62,8 @@ function writing({ greedy, leader }: Place, bytes: number): Send {
 }
 
 export async function readBatches(): Promise<void> {
-  const here = await place({ readBatchesMax: BOUND });
+  // A lone voter would serve the reads at once, without queueing them.
+  const here = await place({ readBatchesMax: BOUND }, undefined, 1, 3);
   const { greedy, leader } = here;
   await callsBetween(here, [
     (refused) => greedy.sendRead(leader, ['a'], ({ code }) => refused(code)),

@@ -15,6 +15,12 @@ async function start(options = {}) {
 
 afterEach(() => leader.close());
 
+it('rejects a huge command that the node would run without a work budget', async () => {
+  const client = await start({ valueBytesMax: 8 << 20 });
+  const replies = await client.pipeline(['CLIENT', 'SETNAME', 'n'.repeat(5 << 20)], 'PING');
+  expect(replies).toEqual([expect.stringMatching(/arguments of 'client' may have/), '+PONG']);
+});
+
 describe('a pipeline', () => {
   it('is one request, and keeps local replies and errors in their places', async () => {
     const client = await start();

@@ -16,7 +16,12 @@ import { fakeLogger } from '../../support/fake-logger.js';
 import { RespClient } from '../../support/resp-client.js';
 import { until } from '../../support/until.js';
 
-export async function scriptedLeader({ limits = {}, portLimits = {}, commands = [] } = {}) {
+export async function scriptedLeader({
+  limits = {},
+  portLimits = {},
+  commands = [],
+  valueBytesMax = 1024 * 1024,
+} = {}) {
   const requests = [];
   const refusals = [];
   const clients = [];
@@ -52,7 +57,7 @@ export async function scriptedLeader({ limits = {}, portLimits = {}, commands = 
     contain: (_where, callback) => callback(),
     reporters: { calls: () => undefined, refused: (reason) => refusals.push(reason) },
     calls: {
-      hello: () => ({ limits: deriveLimits(1024 * 1024), groupCount: 1, slots: [] }),
+      hello: () => ({ limits: deriveLimits(valueBytesMax), groupCount: 1, slots: [] }),
       serving: () => true,
       status: () => ({ groups: [] }),
       readLocal: (read) => read.done(undefined),

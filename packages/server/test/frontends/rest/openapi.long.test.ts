@@ -384,7 +384,7 @@ describe('every error code', () => {
     TOO_LARGE: failing('TOO_LARGE'),
     UNSUPPORTED_MEDIA_TYPE: () => ask('POST', '/v1/batch', { body: '{}' }),
     RESOURCE_EXHAUSTED: failing('RESOURCE_EXHAUSTED'),
-    HEAD_TOO_LARGE: () => ask('GET', `/v1/keys/${'k'.repeat(20_000)}`),
+    HEAD_TOO_LARGE: () => ask('GET', `/v1/keys/${'k'.repeat(120_000)}`),
     INTERNAL: () => {
       rest.run = () => Promise.reject(new Error('a bug'));
       return ask('GET', '/v1/keys/k');

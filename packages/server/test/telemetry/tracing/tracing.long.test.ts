@@ -184,7 +184,7 @@ describe('a sampled call', () => {
 describe('a sampled call that fails', () => {
   it('has the code and the outcome, and neither key nor value', async () => {
     register();
-    const call = throughFollower.set('secret'.repeat(1000), 'value');
+    const call = throughFollower.set('secret'.repeat(3000), 'value');
     await expect(call).rejects.toMatchObject({ outcome: 'notCommitted' });
     const span = (await spans(1)).find(({ name }) => name === 'cashe.set');
     expect(span?.status).toEqual({ code: SpanStatusCode.ERROR });
