@@ -30,6 +30,7 @@ export function wrapped(text, width) {
 const unionOf = (types) => [...new Set(types.flatMap(membersOf))].join(' | ');
 const literals = (tokens) => unionOf(tokens.map((token) => `'${token}'`));
 const arrayOf = (type) => (membersOf(type).length > 1 ? `(${type})[]` : `${type}[]`);
+const severalOf = (type) => `${type} | readonly ${arrayOf(type)} | ReadonlySet<${type}>`;
 const objectOf = (entries) => `{ ${entries.map((entry) => entry.join(': ')).join('; ')} }`;
 
 /** Splits a type at the `|` that are outside all brackets. */
@@ -115,7 +116,7 @@ function valueType(shape) {
     case 'object':
       return objectOf(shape.fields.map(({ name, shape }) => [name, valueType(shape)]));
     case 'list':
-      return `Several<${valueType(shape.item)}>`;
+      return severalOf(valueType(shape.item));
     case 'record':
       return 'Pairs';
     default:
@@ -123,18 +124,33 @@ function valueType(shape) {
   }
 }
 
+/** Spells the type out, because mapped types would slow down the type check of every program. */
 function optionsType({ options, exclusions }) {
-  const entryOf = (name, mark) => [name + mark, valueType(options.get(name).shape)];
-  const free = [...options.keys()].filter(
-    (name) => !exclusions.some((one) => one.names.includes(name)),
-  );
-  return [
-    ...(free.length > 0 ? [`Optional<${objectOf(free.map((name) => entryOf(name, '')))}>`] : []),
-    ...exclusions.map(({ names, isRequired }) => {
-      const object = objectOf(names.map((name) => entryOf(name, '')));
-      return `${isRequired ? 'OneOf' : 'AtMostOneOf'}<${object}>`;
-    }),
-  ].join(' & ');
+  const typeOf = (name) => valueType(options.get(name).shape);
+  const optional = (name) => [`${name}?`, `${typeOf(name)} | undefined`];
+  const isExclusive = (name) => exclusions.some(({ names }) => names.includes(name));
+  const free = [...options.keys()].filter((name) => !isExclusive(name));
+  const choices = exclusions.map(({ names, isRequired }) => {
+    const choose = (chosen) =>
+      names.map((name) => {
+        if (name !== chosen) return [`${name}?`, 'undefined'];
+        return isRequired ? [name, typeOf(name)] : optional(name);
+      });
+    return `(${names.map((name) => objectOf(choose(name))).join(' | ')})`;
+  });
+  return [...(free.length > 0 ? [objectOf(free.map(optional))] : []), ...choices].join(' & ');
+}
+
+/** The declarations of the options types, by name. */
+const optionsTypes = new Map();
+
+function declareOptions({ name }, signature) {
+  const type = optionsType(signature);
+  if (type === '') return 'CallOptions';
+  const words = [...name.split('_'), signature.subcommand?.toLowerCase() ?? '', 'options'];
+  const alias = words.map((word) => word.replace(/^./, (first) => first.toUpperCase())).join('');
+  optionsTypes.set(alias, `type ${alias} = CallOptions & ${type};\n`);
+  return alias;
 }
 
 /** Types the arguments up to the first optional one. The rest can be any arguments. */
@@ -217,7 +233,7 @@ function objectForms(command, signature) {
   const isRaw = naturalType(plain) === rawType(plain);
   if (!isCompound && options.size === 0 && isRaw && !command.blocking) return [];
   const fixed = parameters.map(({ name, shape }) => [name, valueType(shape)]);
-  const base = ['CallOptions', optionsType(signature)].filter(Boolean).join(' & ');
+  const base = declareOptions(command, signature);
   // Without an array or an object, the call is positional.
   const mayOmit = isCompound && !exclusions.some(({ isRequired }) => isRequired);
   const formOf = (entries, type, isOptional = false) => {
@@ -272,26 +288,18 @@ function methodOf(command) {
 }
 
 export function methodsSource(commands) {
+  const methods = commands.map(methodOf);
   const replies = commands.map((command) => `  ${command.name}: ${anyRawType(command)};\n`);
   return `import type { CallOptions } from '../../options/options.js';
-import type {
-  AtMostOneOf,
-  CommandArgument,
-  Numeric,
-  OneOf,
-  Optional,
-  Pairs,
-  Results,
-  Several,
-  Text,
-} from '../typed/types.js';
+import type { CommandArgument, Numeric, Pairs, Results, Text } from '../typed/types.js';
 
+${[...optionsTypes.values()].join('')}
 /**
  * \`V\` is the type of a string in a reply, and \`R\` that of a reply without a fixed type. \`K\` says
  * whether a method runs its command or queues it in a transaction.
  */
 export interface CommandMethods<V, R, K extends keyof Results<unknown> = 'run'> {
-${commands.map(methodOf).join('')}}
+${methods.join('')}}
 
 /** The replies of commands that are given as arrays. */
 export interface CommandReplies<V, R> {

@@ -5,20 +5,10 @@ export type CommandArgument = string | number | bigint | Uint8Array;
 export type Text = string | Uint8Array;
 export type Numeric = number | bigint | string;
 
-export type Several<T> = T | readonly T[] | ReadonlySet<T>;
-
 /** Names with their values: an object, a Map, or an array of pairs. */
 export type Pairs =
   | Readonly<Record<string, CommandArgument>>
   | (object & Iterable<readonly [name: CommandArgument, value: CommandArgument]>);
-
-export type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
-
-type Without<T, Name> = { readonly [Other in Exclude<keyof T, Name>]?: undefined };
-export type OneOf<T> = { [Name in keyof T]: Pick<T, Name> & Without<T, Name> }[keyof T];
-export type AtMostOneOf<T> = {
-  [Name in keyof T]: Optional<Pick<T, Name>> & Without<T, Name>;
-}[keyof T];
 
 declare const reply: unique symbol;
 
