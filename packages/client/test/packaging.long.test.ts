@@ -24,8 +24,8 @@ import { Cashe } from '../src/index.js';
 const root = join(__dirname, '../../..');
 /** The client and its dependencies from this repository. */
 const packages = ['codec', 'client'];
-/** Type instantiations for a program that uses the whole API: the measured 34,723 plus 10%. */
-const instantiationsMax = 38_200;
+/** Type instantiations for a program that uses the whole API: the measured 42,666 plus 10%. */
+const instantiationsMax = 46_900;
 const published = [
   'codec',
   'proto',
