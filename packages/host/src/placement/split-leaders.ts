@@ -56,7 +56,8 @@ export function splitLeaderTransfers(input: Leadership): readonly LeaderTransfer
   }
   if (leaderUid === undefined || leaderUid === selfUid) return [];
   const groups = split.parts.map(({ group }) => group);
+  // A leaving replica would hand the leadership straight back, and so could never be removed.
   return placement
-    .filter((one) => one.nodeUid === leaderUid && groups.includes(one.group))
+    .filter((one) => one.nodeUid === leaderUid && !one.leaving && groups.includes(one.group))
     .map(({ group, replicaId }) => ({ group, to: replicaId }));
 }

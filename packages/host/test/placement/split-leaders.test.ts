@@ -30,3 +30,18 @@ it('keeps leadership if the new shard votes here or has not reported', () => {
 it('transfers leadership if the new shard has only a learner here', () => {
   expect(movesWith([12])).toEqual([{ group: 0, to: 2 }]);
 });
+
+it.each([
+  [false, [{ group: 1, to: 11 }]],
+  [true, []],
+])("moves a new shard's leader to the source's node unless it leaves: %s", (leaving, moves) => {
+  const transfers = splitLeaderTransfers({
+    split: { group: 0, parts: [{ group: 1, first: 0, end: SLOT_COUNT }] },
+    placement: [{ group: 1, nodeUid: 'a', replicaId: 11, leaving }],
+    votersOf: () => [11, 12],
+    selfUid: 'b',
+    leaderUid: 'a',
+    source: undefined,
+  });
+  expect(transfers).toEqual(moves);
+});
