@@ -251,7 +251,8 @@ it('reports that a cluster that is too small has evicted imported keys', async (
     run(['config', 'set', 'cache.capacity', keys, `--endpoint=${endpoint}`]);
   await redis.call('MSET', ...Array.from({ length: 60 }, (_, at) => String(at)));
   await capacity('20');
-  const done = await importFrom(urlOf('redis', port)).finally(() => capacity('1000000'));
+  const done = await importFrom(urlOf('redis', port));
+  await capacity('1000000');
   expect(done).toEqual({ code: 1, text: expect.stringContaining('10 or more are gone: evicted') });
 });
 

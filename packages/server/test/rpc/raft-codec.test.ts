@@ -201,6 +201,9 @@ function generatedKind(message: StreamMessage): GroupMessage['kind'] {
       return { $case: 'digestReport', value: message };
     case 'digestVerdict':
       return { $case: 'digestVerdict', value: message };
+    case 'pauseNotice':
+    case 'pauseResponse':
+      throw new Error('pause messages travel in another field of the frame');
   }
 }
 
