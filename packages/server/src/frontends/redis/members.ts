@@ -32,7 +32,7 @@ type PeerStatus = { redisAddress: string; nodeUid: string; waitingFor: string; u
 const RESPONSE_MS = 500;
 /** How long a probe's result is reused, so that a burst of clients costs one round of calls. */
 const REUSE_MS = 250;
-/** How long a client waits for an election before it is told to ask another node. */
+/** How long a client waits for an election before it is sent to another node. */
 const ELECTION_MS = 2000;
 const ELECTION_POLL_MS = 25;
 /** The most members that are listed. A client needs only a few. */
