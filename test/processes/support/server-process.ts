@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
 
 export const repositoryRoot: string = join(__dirname, '../../..');
-/** CI sets the variable to a copy that starts faster; see .ci/bundle-command.mjs. */
+/** The variable names the command of another release, such as one that records a fixture. */
 export const casheCommand: string =
   process.env['TEST_CASHE_COMMAND'] ?? join(repositoryRoot, 'packages/cli/bin/cashe.mjs');
 export const launcherCommand: string = join(repositoryRoot, 'packages/cli/bin/local-cluster.mjs');

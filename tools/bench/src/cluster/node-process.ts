@@ -96,8 +96,7 @@ export class NodeProcess {
       logFile,
       execArgs,
       args,
-      // CI sets the variable to a copy of this build that starts faster.
-      command = process.env['TEST_CASHE_COMMAND'] ?? ownCommand,
+      command = ownCommand,
       runtime = runtimeForNode,
     } = this.#options;
     const log = openSync(logFile, 'a');
