@@ -24,6 +24,7 @@ COPY packages/server/package.json packages/server/
 COPY tools/simulator/package.json tools/simulator/
 COPY packages/store/package.json packages/store/
 COPY packages/testing/package.json packages/testing/
+COPY packages/wal/package.json packages/wal/
 
 FROM manifests AS build
 RUN npm ci --no-progress
@@ -55,6 +56,7 @@ COPY --from=build /build/packages/raft/dist packages/raft/dist
 COPY --from=build /build/packages/store/dist packages/store/dist
 COPY --from=build /build/packages/commands/dist packages/commands/dist
 COPY --from=build /build/packages/host/dist packages/host/dist
+COPY --from=build /build/packages/wal/dist packages/wal/dist
 COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/console/dist packages/console/dist
 COPY --from=build /build/packages/server/dist packages/server/dist

@@ -44,10 +44,11 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['store', /^@cashe\/(codec|proto\/log)$/],
   ['commands', /^@cashe\/codec$/],
   ['host', /^@cashe\/(codec|commands|raft|store)$/],
+  ['wal', /^(node:|@cashe\/(host|raft)$)/],
   ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
   [
     'server',
-    /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|client(\/core|\/commands)?$))/,
+    /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|wal$|client(\/core|\/commands)?$))/,
   ],
   [
     'cli',
@@ -58,7 +59,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['console', /^(preact(\/hooks)?|uplot)$/],
   ['keyv', /^(?!@cashe\/(?!client$))/],
   ['testing', /^(?!@cashe\/(?!(codec|commands|store|client(\/core|\/commands)?)$))/],
-  ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|server\/simulation|client\/core)$))/],
+  ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|wal|server\/simulation|client\/core)$))/],
 ]);
 
 /**
@@ -66,16 +67,18 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
  * src/.
  */
 const allowedInServer: ReadonlyMap<string, RegExp> = new Map([
-  ['wire', /^(?!(wal|rpc|frontends|telemetry|config|node|net)\/)/],
-  ['net', /^(?!(wal|rpc|frontends|config|node)\/)/],
-  ['config', /^(?!(wal|rpc|telemetry|node)\/)/],
-  ['telemetry', /^(?!(wal|rpc|frontends|node)\/)/],
-  ['wal', /^(?!(rpc|frontends|telemetry|config|node)\/|@cashe\/client)/],
-  ['rpc', /^(?!(wal|frontends|telemetry|config|node)\/|@cashe\/client)/],
-  ['frontends/shared', /^(?!(wal|rpc|node|frontends\/(grpc|redis|rest))\/|@cashe\/client$)/],
-  ['frontends/grpc', /^(?!(wal|rpc|node|frontends\/(redis|rest))\/|@cashe\/client$)/],
-  ['frontends/rest', /^(?!(wal|rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$)/],
-  ['frontends/redis', /^(?!(wal|rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$)/],
+  ['wire', /^(?!(rpc|frontends|telemetry|config|node|net)\/|@cashe\/wal)/],
+  ['net', /^(?!(rpc|frontends|config|node)\/|@cashe\/wal)/],
+  ['config', /^(?!(rpc|telemetry|node)\/|@cashe\/wal)/],
+  ['telemetry', /^(?!(rpc|frontends|node)\/|@cashe\/wal)/],
+  ['rpc', /^(?!(frontends|telemetry|config|node)\/|@cashe\/client|@cashe\/wal)/],
+  [
+    'frontends/shared',
+    /^(?!(rpc|node|frontends\/(grpc|redis|rest))\/|@cashe\/client$|@cashe\/wal)/,
+  ],
+  ['frontends/grpc', /^(?!(rpc|node|frontends\/(redis|rest))\/|@cashe\/client$|@cashe\/wal)/],
+  ['frontends/rest', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$|@cashe\/wal)/],
+  ['frontends/redis', /^(?!(rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$|@cashe\/wal)/],
 ]);
 
 export function forbiddenImports(repository: Repository): string[] {

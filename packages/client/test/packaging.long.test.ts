@@ -34,6 +34,7 @@ const published = [
   'store',
   'commands',
   'host',
+  'wal',
   'server',
   'testing',
   'keyv',

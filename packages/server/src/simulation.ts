@@ -1,6 +1,6 @@
 /**
- * Internal exports for the simulator and the host's tests, which run the real WAL, snapshots,
- * bootstrap and Session streams on a simulated disk and network. They may change in any release.
+ * Internal exports for the simulator and the host's tests, which run the real bootstrap and Session
+ * streams on a simulated disk and network. They may change in any release.
  */
 export type { Founder } from './config/options.js';
 export { type BlockedCall, BlockingCommands } from './frontends/shared/commands/blocking.js';
@@ -23,12 +23,3 @@ export { Storage } from './node/wiring/storage.js';
 export type { BootstrapHandler } from './rpc/bootstrap-rpc.js';
 export { configurationCodec } from './rpc/configuration-codec.js';
 export { decodeFrame, encodeFrame } from './rpc/raft-codec.js';
-export { BLOCK_HEADER_BYTES, blockBytes, checkBlock, peekBlock } from './wal/block.js';
-export { openDataDirectory } from './wal/data-directory.js';
-export { completed, type Directory, type DiskFile, type FileDone } from './wal/disk.js';
-export { AssertionFailure, StorageError, systemError } from './wal/errors.js';
-export { FileWal } from './wal/file-wal.js';
-export { openWal } from './wal/open-wal.js';
-export { parseSegmentName } from './wal/segment.js';
-export { openSnapshotStore } from './wal/snapshot-store.js';
-export type { OpenedStorage } from './wal/storage.js';

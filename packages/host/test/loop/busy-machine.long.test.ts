@@ -2,7 +2,7 @@
 // again soon after the load ends. Simulated nodes pause at random, as real nodes did when sharing
 // two cores with eight busy loops.
 import { describe, expect, it } from '@jest/globals';
-import { randomNumbers } from '../../../server/test/support/wal.js';
+import { randomNumbers } from '../../../wal/test/support/wal.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 

@@ -1,6 +1,6 @@
 // Group commit keeps one write in flight, and everything queued meanwhile joins the next write.
 import { describe, expect, it } from '@jest/globals';
-import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -10,7 +10,7 @@ import {
   openTestWal,
   readAll,
   records,
-} from '../../../server/test/support/wal.js';
+} from '../../../wal/test/support/wal.js';
 import { GroupCommit } from '../../src/loop/group-commit.js';
 import type { GroupRecords, StorageDone, Wal, WalError } from '../../src/storage-ports.js';
 

@@ -1,7 +1,7 @@
 // Nodes starved of CPU still elect a leader. Each simulated node repeatedly runs briefly and then
 // pauses for a hundred times as long.
 import { expect, it } from '@jest/globals';
-import { randomNumbers } from '../../../server/test/support/wal.js';
+import { randomNumbers } from '../../../wal/test/support/wal.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 

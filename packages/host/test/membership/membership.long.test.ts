@@ -2,8 +2,8 @@
 
 import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
 import { anonymous } from '../../../server/test/support/origins.js';
+import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';

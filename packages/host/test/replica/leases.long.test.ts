@@ -4,7 +4,7 @@
 // far. LEASE_SEED=n runs one seed, and LEASE_SEEDS=n sets the number of seeds.
 import { Code, type EntryCommand } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { randomNumbers } from '../../../server/test/support/wal.js';
+import { randomNumbers } from '../../../wal/test/support/wal.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 

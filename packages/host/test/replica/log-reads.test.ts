@@ -1,9 +1,9 @@
 // Reading entries back from the WAL for the Raft core: which reads are made, and when a fetch
 // fails.
 import type { Entry, Fetch, StoredEntries } from '@cashe/raft';
-import { StorageError } from '@cashe/server/simulation';
+import { StorageError } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
-import { entries, marker } from '../../../server/test/support/wal.js';
+import { entries, marker } from '../../../wal/test/support/wal.js';
 import { StoredReads } from '../../src/replica/log-reads.js';
 import type { ReplicaContext, ReplicaView } from '../../src/replica/replica-context.js';
 import type { EntriesDone, GroupLog, Wal } from '../../src/storage-ports.js';

@@ -12,7 +12,7 @@ import { ENTRY_OVERHEAD_BYTES, type Entry } from '@cashe/raft';
 import { configurationCodec, decodeFrame, encodeFrame } from '@cashe/server/simulation';
 import { createStore, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
-import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import {
   append,
   hardState,
@@ -20,7 +20,7 @@ import {
   openTestWal,
   records,
   testEnvironment,
-} from '../../../server/test/support/wal.js';
+} from '../../../wal/test/support/wal.js';
 import { bootReplica } from '../../src/replica/boot.js';
 
 const COUNT = 300;

@@ -1,12 +1,12 @@
 // Regression tests for host guarantees that were once broken.
 
 import { Code, Consistency, FORMAT_VERSION, type WriteAnswer } from '@cashe/codec';
-import { FileWal, openSnapshotStore } from '@cashe/server/simulation';
 import type { NodeRecord } from '@cashe/store';
+import { FileWal, openSnapshotStore } from '@cashe/wal';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
 import { anonymous } from '../../../server/test/support/origins.js';
-import { randomBytes } from '../../../server/test/support/wal.js';
+import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
+import { randomBytes } from '../../../wal/test/support/wal.js';
 import { GroupCommit } from '../../src/loop/group-commit.js';
 import { planMembership } from '../../src/membership/membership-plan.js';
 import { Peers } from '../../src/node/peers.js';

@@ -12,7 +12,7 @@ import {
 } from '@cashe/codec';
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import { newGenesisRecord, readGenesis } from '@cashe/server/simulation';
-import { type append, randomNumbers } from '../../../server/test/support/wal.js';
+import { type append, randomNumbers } from '../../../wal/test/support/wal.js';
 import { type Cluster, hostConfig } from '../../src/index.js';
 import type { HostConfig } from '../../src/loop/host-config.js';
 import type { AdminResponse, ReplicaAddress } from '../../src/ports.js';

@@ -3,9 +3,10 @@ import { crc32 } from 'node:zlib';
 import { Code } from '@cashe/codec';
 import type { Publication } from '@cashe/commands';
 import type { ReplicaId } from '@cashe/raft';
-import { configurationCodec, type FileWal, openSnapshotStore } from '@cashe/server/simulation';
-import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
-import { append, openTestWal, randomBytes } from '../../../server/test/support/wal.js';
+import { configurationCodec } from '@cashe/server/simulation';
+import { type FileWal, openSnapshotStore } from '@cashe/wal';
+import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
+import { append, openTestWal, randomBytes } from '../../../wal/test/support/wal.js';
 import { Cluster, NodeCalls, noAudit } from '../../src/index.js';
 import type { HostConfig } from '../../src/loop/host-config.js';
 import type {

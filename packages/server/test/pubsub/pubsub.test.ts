@@ -1,9 +1,9 @@
 // Tests pub/sub between nodes on virtual time.
 import { type AccessPolicy, parseKeyspaceEvents, storedKeyOf } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
+import { randomNumbers } from '../../../wal/test/support/wal.js';
 import { defaultPubSubLimits, type PubSubLimits } from '../../src/pubsub/limits.js';
 import { anonymous, originOf } from '../support/origins.js';
-import { randomNumbers } from '../support/wal.js';
 import { Listener, PubSubWorld, type WorldNode } from './support/pubsub-world.js';
 
 function three(limits?: Partial<PubSubLimits>): [PubSubWorld, WorldNode, WorldNode, WorldNode] {

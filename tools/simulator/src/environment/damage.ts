@@ -9,7 +9,7 @@ import {
   checkBlock,
   parseSegmentName,
   peekBlock,
-} from '@cashe/server/simulation';
+} from '@cashe/wal';
 import type { Inode } from './inode.js';
 import type { MemoryDisk } from './memory-disk.js';
 import type { SeededRandom } from './random.js';

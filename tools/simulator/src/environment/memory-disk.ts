@@ -4,12 +4,7 @@
  * decides whether each unsynced 4 KiB page or directory entry is kept.
  */
 import type { StorageDone } from '@cashe/host';
-import {
-  type Directory,
-  type DiskFile,
-  type FileDone,
-  systemError,
-} from '@cashe/server/simulation';
+import { type Directory, type DiskFile, type FileDone, systemError } from '@cashe/wal';
 import type { DiskFaults, DiskOperation } from './disk-faults.js';
 import { Inode } from './inode.js';
 import type { SeededRandom } from './random.js';

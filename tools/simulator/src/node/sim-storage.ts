@@ -7,7 +7,7 @@ import {
   openDataDirectory,
   openSnapshotStore,
   openWal,
-} from '@cashe/server/simulation';
+} from '@cashe/wal';
 import type { Delays } from '../run/swarm-timing.js';
 
 interface StorageEnvironment {

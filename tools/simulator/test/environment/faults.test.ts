@@ -3,7 +3,7 @@
 
 import type { PeerMessage } from '@cashe/host';
 import type { RaftStatus } from '@cashe/raft';
-import type { DiskFile } from '@cashe/server/simulation';
+import type { DiskFile } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
 import { DiskFaults } from '../../src/environment/disk-faults.js';
 import { MemoryDisk } from '../../src/environment/memory-disk.js';

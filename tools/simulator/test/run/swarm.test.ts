@@ -1,6 +1,6 @@
 import { deriveLimits, encodedOpBytes, keySpanOf, opFor, RECENCY_HINTS_MAX } from '@cashe/codec';
-import { blockBytes } from '@cashe/server/simulation';
 import { envelopeBytesMax, recencyHintBytesMax } from '@cashe/store';
+import { blockBytes } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
 import { steadyLoad } from '../../src/cli/steady-load.js';
 import { SeededRandom } from '../../src/environment/random.js';

@@ -1,5 +1,5 @@
 // Tests simulated delays: slow event loop steps, and reads that race with writes.
-import type { DiskFile } from '@cashe/server/simulation';
+import type { DiskFile } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
 import { DiskFaults } from '../../src/environment/disk-faults.js';
 import { MemoryDisk } from '../../src/environment/memory-disk.js';

@@ -2,7 +2,7 @@
 
 import type { Recovery, RecoveryReport } from '@cashe/server/process';
 import { RecoveryRefusal } from '@cashe/server/process';
-import { StorageError } from '@cashe/server/simulation';
+import { StorageError } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
 import {
   type RecoverOptions,

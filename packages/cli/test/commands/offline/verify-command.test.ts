@@ -1,9 +1,9 @@
 // The report and the exit code of `cashe verify` for intact, damaged and uncheckable directories.
 
 import type { Verification } from '@cashe/server/process';
-import { StorageError } from '@cashe/server/simulation';
+import { StorageError } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
-import { hardState, marker } from '../../../../server/test/support/wal.js';
+import { hardState, marker } from '../../../../wal/test/support/wal.js';
 import { verifyActions } from '../../../src/commands/offline/verify-command.js';
 import { CommandError, exitCodes } from '../../../src/program/exit-codes.js';
 import { fakeIo } from '../../support/io.js';

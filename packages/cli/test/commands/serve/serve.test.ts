@@ -2,7 +2,7 @@
 import { InvariantError } from '@cashe/raft';
 import { AddressInUseError, BindError, ConfigError } from '@cashe/server/calls';
 import type { ExitReason, RunningNode } from '@cashe/server/config';
-import { AssertionFailure } from '@cashe/server/simulation';
+import { AssertionFailure } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
 import { resolve as resolveConfig } from '../../../../server/test/support/config.js';
 import { type FakeLogger, fakeLogger } from '../../../../server/test/support/fake-logger.js';

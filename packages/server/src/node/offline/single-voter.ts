@@ -16,7 +16,7 @@ import {
 } from '@cashe/host';
 import type { LogIndex, ReplicaId } from '@cashe/raft';
 import { beginHistory, type ClusterStart, createStore } from '@cashe/store';
-import { completed } from '../../wal/index.js';
+import { completed } from '@cashe/wal';
 import {
   isLive,
   ownNode,

@@ -12,9 +12,6 @@ import {
 } from '@cashe/host';
 import type { Entry, LogIndex, SnapshotMeta, Term } from '@cashe/raft';
 import { type AppliedEntry, createStore, decodeEntry, type StateMachine } from '@cashe/store';
-import { errorText } from '../../net/errors.js';
-import { realScheduler } from '../../real-time.js';
-import { configurationCodec } from '../../rpc/configuration-codec.js';
 import {
   corrupt,
   type InspectedStorage,
@@ -22,7 +19,10 @@ import {
   requireUnlocked,
   type SegmentView,
   StorageError,
-} from '../../wal/index.js';
+} from '@cashe/wal';
+import { errorText } from '../../net/errors.js';
+import { realScheduler } from '../../real-time.js';
+import { configurationCodec } from '../../rpc/configuration-codec.js';
 import { logError, recordError } from '../bootstrap/directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from '../bootstrap/records.js';
 

@@ -12,6 +12,7 @@ import {
 } from '@cashe/proto';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { append, hardState, records } from '../../../../wal/test/support/wal.js';
 import {
   genesisTerms,
   type Identity,
@@ -21,7 +22,6 @@ import {
 import { openRecovery } from '../../../src/node/offline/recover.js';
 import { Storage } from '../../../src/node/wiring/storage.js';
 import { resolve } from '../../support/config.js';
-import { append, hardState, records } from '../../support/wal.js';
 
 const MIB = 1024 * 1024;
 const sizes = { segmentBytes: 12 * MIB, walBytesMax: 64 * MIB };

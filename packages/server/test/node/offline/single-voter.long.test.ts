@@ -6,21 +6,10 @@
 import { type EntryCommand, FORMAT_VERSION, openPolicy } from '@cashe/codec';
 import type { Configuration, Entry } from '@cashe/raft';
 import { beginHistory, checkInvariants, encodeEntry } from '@cashe/store';
+import type { FileWal, OpenedStorage } from '@cashe/wal';
+import { openDataDirectory, openSnapshotStore } from '@cashe/wal';
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import {
-  genesisTerms,
-  newGenesisRecord,
-  readGenesis,
-} from '../../../src/node/bootstrap/records.js';
-import { emptyGroup, makeOnlyVoter } from '../../../src/node/offline/single-voter.js';
-import { nodesOf, type Survivor, survivorIn } from '../../../src/node/offline/survivor.js';
-import { Storage } from '../../../src/node/wiring/storage.js';
-import { configurationCodec } from '../../../src/rpc/configuration-codec.js';
-import { openDataDirectory } from '../../../src/wal/data-directory.js';
-import type { FileWal } from '../../../src/wal/file-wal.js';
-import { openSnapshotStore } from '../../../src/wal/snapshot-store.js';
-import type { OpenedStorage } from '../../../src/wal/storage.js';
-import { SteppedDisk } from '../../support/memory-disk.js';
+import { SteppedDisk } from '../../../../wal/test/support/memory-disk.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -31,7 +20,16 @@ import {
   randomNumbers,
   records,
   SEGMENT_BYTES,
-} from '../../support/wal.js';
+} from '../../../../wal/test/support/wal.js';
+import {
+  genesisTerms,
+  newGenesisRecord,
+  readGenesis,
+} from '../../../src/node/bootstrap/records.js';
+import { emptyGroup, makeOnlyVoter } from '../../../src/node/offline/single-voter.js';
+import { nodesOf, type Survivor, survivorIn } from '../../../src/node/offline/survivor.js';
+import { Storage } from '../../../src/node/wiring/storage.js';
+import { configurationCodec } from '../../../src/rpc/configuration-codec.js';
 
 const GROUPS = [0, 1, 2];
 const LAST_INDEX = 10;

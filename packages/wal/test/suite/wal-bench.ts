@@ -1,8 +1,8 @@
 /** The test fixture for one `Wal` implementation on one medium, with the suite's shared checks. */
 import { expect } from '@jest/globals';
-import { StorageError } from '../../../src/wal/errors.js';
-import { SteppedDisk } from '../../support/memory-disk.js';
-import { append, closeWal } from '../../support/wal.js';
+import { StorageError } from '../../src/errors.js';
+import { SteppedDisk } from '../support/memory-disk.js';
+import { append, closeWal } from '../support/wal.js';
 import type { ChangedRange } from './changed-range.js';
 import { type DiskImage, EMPTY_IMAGE, type Medium, type MediumFactory } from './medium.js';
 import { digest, powerLosses, stoppedEverywhere } from './power-loss.js';

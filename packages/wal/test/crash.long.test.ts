@@ -9,9 +9,9 @@
 import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
 import type { Entry } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
-import { completed } from '../../src/wal/disk.js';
-import { openSnapshotStore } from '../../src/wal/snapshot-store.js';
-import { SteppedDisk } from '../support/memory-disk.js';
+import { completed } from '../src/disk.js';
+import { openSnapshotStore } from '../src/snapshot-store.js';
+import { SteppedDisk } from './support/memory-disk.js';
 import {
   append,
   entries,
@@ -27,7 +27,7 @@ import {
   testEnvironment,
   texts,
   writeSnapshot,
-} from '../support/wal.js';
+} from './support/wal.js';
 
 const GROUPS = 2;
 const STEPS = 60;

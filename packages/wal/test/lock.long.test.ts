@@ -8,9 +8,9 @@ import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { lockDirectory } from '../../src/wal/lock.js';
+import { lockDirectory } from '../src/lock.js';
 
-const BUILT_LOCK = join(__dirname, '../../dist/wal/lock.js');
+const BUILT_LOCK = join(__dirname, '../dist/lock.js');
 const HOLD = `
   const { lockDirectory } = await import(process.argv[1]);
   try {

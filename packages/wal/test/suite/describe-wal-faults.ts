@@ -2,7 +2,7 @@
 
 import type { Wal, WalError } from '@cashe/host';
 import { describe, expect } from '@jest/globals';
-import { append, closeWal, entries, records } from '../../support/wal.js';
+import { append, closeWal, entries, records } from '../support/wal.js';
 import type { BenchTest } from './bench-test.js';
 import { Faults, FaultyDirectory, type FaultyStep } from './faulty-directory.js';
 import { EMPTY_IMAGE } from './medium.js';

@@ -10,12 +10,16 @@ import { basename, join } from 'node:path';
 import { FORMAT_VERSION, openPolicy, type StateDigest } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import { createStore, encodeEntry, type StateMachine } from '@cashe/store';
+import { PAGE_BYTES } from '@cashe/wal';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { genesisTerms, newGenesisRecord, readGenesis } from '../../src/node/bootstrap/records.js';
-import { type Verification, verifyDirectory } from '../../src/node/offline/verify.js';
-import { Storage } from '../../src/node/wiring/storage.js';
-import { PAGE_BYTES } from '../../src/wal/block.js';
-import { append, hardState, records, writeSnapshot } from '../support/wal.js';
+import { append, hardState, records, writeSnapshot } from '../../../../wal/test/support/wal.js';
+import {
+  genesisTerms,
+  newGenesisRecord,
+  readGenesis,
+} from '../../../src/node/bootstrap/records.js';
+import { type Verification, verifyDirectory } from '../../../src/node/offline/verify.js';
+import { Storage } from '../../../src/node/wiring/storage.js';
 
 const KIB = 1024;
 /** A block takes at least one page, so sixteen appends fill a segment. */

@@ -4,7 +4,7 @@
  * kernel may write them back in any order.
  */
 import { createHash } from 'node:crypto';
-import { SteppedDisk } from '../../support/memory-disk.js';
+import { SteppedDisk } from '../support/memory-disk.js';
 import type { DiskImage } from './medium.js';
 
 /** With up to this many unsynced changes, all subsets are tried (2^6 disk states). */

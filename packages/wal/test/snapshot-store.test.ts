@@ -4,10 +4,10 @@
 
 import type { SnapshotStore, SnapshotWriter } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
-import { completed, result } from '../../src/wal/disk.js';
-import { AssertionFailure } from '../../src/wal/errors.js';
-import { openSnapshotStore } from '../../src/wal/snapshot-store.js';
-import { SteppedDisk } from '../support/memory-disk.js';
+import { completed, result } from '../src/disk.js';
+import { AssertionFailure } from '../src/errors.js';
+import { openSnapshotStore } from '../src/snapshot-store.js';
+import { SteppedDisk } from './support/memory-disk.js';
 import {
   meta,
   nextChunk,
@@ -16,7 +16,7 @@ import {
   randomNumbers,
   readSnapshot,
   writeSnapshot,
-} from '../support/wal.js';
+} from './support/wal.js';
 
 function openStore(disk: SteppedDisk, seed = 1): Promise<SnapshotStore> {
   return openSnapshotStore(disk.root, randomBytes(randomNumbers(seed)));

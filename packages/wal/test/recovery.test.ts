@@ -6,10 +6,10 @@
 
 import type { WalErrorKind } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
-import { PAGE_BYTES } from '../../src/wal/block.js';
-import { StorageError } from '../../src/wal/errors.js';
-import type { FileWal } from '../../src/wal/file-wal.js';
-import { SteppedDisk } from '../support/memory-disk.js';
+import { PAGE_BYTES } from '../src/block.js';
+import { StorageError } from '../src/errors.js';
+import type { FileWal } from '../src/file-wal.js';
+import { SteppedDisk } from './support/memory-disk.js';
 import {
   append,
   closeWal,
@@ -22,7 +22,7 @@ import {
   SEGMENT_BYTES,
   testEnvironment,
   texts,
-} from '../support/wal.js';
+} from './support/wal.js';
 
 /** A WAL with one bootstrapped group. */
 async function founded(disk: SteppedDisk): Promise<FileWal> {

@@ -11,9 +11,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { completed, type DiskFile, result } from '../../src/wal/disk.js';
-import { openNodeDisk } from '../../src/wal/node-disk.js';
-import { openStorage } from '../../src/wal/storage.js';
+import { completed, type DiskFile, result } from '../src/disk.js';
+import { openNodeDisk } from '../src/node-disk.js';
+import { openStorage } from '../src/storage.js';
 import {
   append,
   entries,
@@ -23,7 +23,7 @@ import {
   records,
   testEnvironment,
   texts,
-} from '../support/wal.js';
+} from './support/wal.js';
 
 const PAGE_BYTES = 4096;
 const SIZES = { segmentBytes: 16 * PAGE_BYTES, blockBytesMax: 16 * 1024, walBytesMax: 1 << 30 };
@@ -33,8 +33,8 @@ const ENTRY_PAGES = 3;
 /** The unit of `ulimit -f` in POSIX. */
 const ULIMIT_UNIT_BYTES = 512;
 
-const BUILT = new URL('../../dist/wal/index.js', pathToFileURL(__filename));
-const WORKER = new URL('../../dist/wal/sync-worker.js', pathToFileURL(__filename));
+const BUILT = new URL('../dist/index.js', pathToFileURL(__filename));
+const WORKER = new URL('../dist/sync-worker.js', pathToFileURL(__filename));
 
 /** Appends until an error, then prints the acknowledged count and the errors of later appends. */
 const CHILD = `

@@ -10,9 +10,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import type { Directory } from '../../../src/wal/disk.js';
-import { openNodeDisk } from '../../../src/wal/node-disk.js';
-import { SteppedDisk } from '../../support/memory-disk.js';
+import type { Directory } from '../../src/disk.js';
+import { openNodeDisk } from '../../src/node-disk.js';
+import { SteppedDisk } from '../support/memory-disk.js';
 
 /** Every file by its path below the root. */
 export type DiskImage = ReadonlyMap<string, Uint8Array>;

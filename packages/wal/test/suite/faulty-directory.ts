@@ -1,7 +1,7 @@
 /** A `Directory` wrapper that records every operation and can fail any of them. */
 import type { StorageDone, WalError } from '@cashe/host';
-import type { Directory, DiskFile, FileDone } from '../../../src/wal/disk.js';
-import { systemError } from '../../../src/wal/errors.js';
+import type { Directory, DiskFile, FileDone } from '../../src/disk.js';
+import { systemError } from '../../src/errors.js';
 
 export type FaultyStep = 'create' | 'write' | 'datasync' | 'rename' | 'unlink' | 'sync';
 

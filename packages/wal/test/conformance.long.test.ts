@@ -1,7 +1,6 @@
 /** Runs the conformance suite against the file WAL and snapshot store, in memory and on disk. */
-import { openWal } from '../../src/wal/open-wal.js';
-import { openSnapshotStore } from '../../src/wal/snapshot-store.js';
-import { randomBytes, randomNumbers, testEnvironment } from '../support/wal.js';
+import { openWal } from '../src/open-wal.js';
+import { openSnapshotStore } from '../src/snapshot-store.js';
 import {
   describeSnapshotStore,
   type SnapshotStoreImplementation,
@@ -9,6 +8,7 @@ import {
 import { describeWal } from './suite/describe-wal.js';
 import { fileMedium, memoryMedium } from './suite/medium.js';
 import { type OpenWal, SUITE_BLOCK_BYTES_MAX, SUITE_SEGMENT_BYTES } from './suite/wal-history.js';
+import { randomBytes, randomNumbers, testEnvironment } from './support/wal.js';
 
 const openFileWal: OpenWal = (parent, seed) =>
   openWal({

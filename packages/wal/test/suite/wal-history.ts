@@ -3,7 +3,7 @@
  * after reopening, so it does not depend on the on-disk format.
  */
 import type { GroupRecords, Wal } from '@cashe/host';
-import type { Directory } from '../../../src/wal/disk.js';
+import type { Directory } from '../../src/disk.js';
 import {
   append,
   closeWal,
@@ -13,7 +13,7 @@ import {
   readAll,
   records,
   texts,
-} from '../../support/wal.js';
+} from '../support/wal.js';
 
 /** The suite's blocks take up to four pages. */
 export const SUITE_BLOCK_BYTES_MAX = 12 * 1024;

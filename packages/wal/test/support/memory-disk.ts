@@ -12,7 +12,7 @@ import {
   type OpenFile,
   type Write,
 } from '../../../../tools/simulator/test/support/disk.js';
-import { systemError } from '../../src/wal/errors.js';
+import { systemError } from '../../src/errors.js';
 
 /** The steps that modify the disk. */
 export type Step = Exclude<DiskStep, 'open' | 'list' | 'read' | 'size' | 'close'>;

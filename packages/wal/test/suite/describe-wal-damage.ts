@@ -1,6 +1,6 @@
 /** Tests a `Wal` against corruption: every flipped bit and every truncation of a small log. */
 import { describe, expect } from '@jest/globals';
-import { StorageError } from '../../../src/wal/errors.js';
+import { StorageError } from '../../src/errors.js';
 import type { BenchTest } from './bench-test.js';
 import { changedRange } from './changed-range.js';
 import { type DiskImage, EMPTY_IMAGE, withFile } from './medium.js';

@@ -11,9 +11,9 @@ import type {
   Wal,
 } from '@cashe/host';
 import type { Configuration, Entry, HardState, SnapshotMeta } from '@cashe/raft';
-import { completed, type Directory, result } from '../../src/wal/disk.js';
-import type { FileWal, WalEnvironment } from '../../src/wal/file-wal.js';
-import { openWal } from '../../src/wal/open-wal.js';
+import { completed, type Directory, result } from '../../src/disk.js';
+import type { FileWal, WalEnvironment } from '../../src/file-wal.js';
+import { openWal } from '../../src/open-wal.js';
 
 export const SEGMENT_BYTES = 64 * 1024;
 export const BLOCK_BYTES_MAX = 16 * 1024;

@@ -4,10 +4,10 @@
 
 import type { DataDirectory } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
-import { openDataDirectory } from '../../src/wal/data-directory.js';
-import { completed } from '../../src/wal/disk.js';
-import { SteppedDisk } from '../support/memory-disk.js';
-import { randomBytes, randomNumbers } from '../support/wal.js';
+import { openDataDirectory } from '../src/data-directory.js';
+import { completed } from '../src/disk.js';
+import { SteppedDisk } from './support/memory-disk.js';
+import { randomBytes, randomNumbers } from './support/wal.js';
 
 function open(disk: SteppedDisk, seed = 1): Promise<DataDirectory> {
   return openDataDirectory(disk.root, randomBytes(randomNumbers(seed)));

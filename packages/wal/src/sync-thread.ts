@@ -8,7 +8,7 @@ import { assert } from './errors.js';
 import { JOBS_MAX, type SyncFailure, SyncJobs } from './sync-job.js';
 
 /** The worker script. It points into dist/ even when tests run the TypeScript sources. */
-export const syncWorkerUrl: URL = new URL('../../dist/wal/sync-worker.js', import.meta.url);
+export const syncWorkerUrl: URL = new URL('../dist/sync-worker.js', import.meta.url);
 
 /** `failure` is undefined if the data was written and synced. */
 type SyncDone = (failure: SyncFailure | undefined) => void;

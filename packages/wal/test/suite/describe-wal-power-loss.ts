@@ -1,7 +1,7 @@
 /** Tests a `Wal` against a power loss at every step, with every disk state that it can leave. */
 import { describe, expect } from '@jest/globals';
-import { SteppedDisk } from '../../support/memory-disk.js';
-import { closeWal, entries, records } from '../../support/wal.js';
+import { SteppedDisk } from '../support/memory-disk.js';
+import { closeWal, entries, records } from '../support/wal.js';
 import type { BenchTest } from './bench-test.js';
 import { changedRange } from './changed-range.js';
 import { type DiskImage, withFile } from './medium.js';

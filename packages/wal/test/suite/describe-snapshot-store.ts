@@ -6,10 +6,10 @@
 
 import type { SnapshotStore, SnapshotWriter } from '@cashe/host';
 import { describe, expect } from '@jest/globals';
-import { completed, type Directory, result } from '../../../src/wal/disk.js';
-import { StorageError } from '../../../src/wal/errors.js';
-import type { SteppedDisk } from '../../support/memory-disk.js';
-import { meta, readSnapshot, writeSnapshot } from '../../support/wal.js';
+import { completed, type Directory, result } from '../../src/disk.js';
+import { StorageError } from '../../src/errors.js';
+import type { SteppedDisk } from '../support/memory-disk.js';
+import { meta, readSnapshot, writeSnapshot } from '../support/wal.js';
 import { type BenchTest, testsWith } from './bench-test.js';
 import { Faults, FaultyDirectory, type FaultyStep } from './faulty-directory.js';
 import {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { lockByPipe, pipeHolder } from '../../src/wal/pipe-lock.js';
+import { lockByPipe, pipeHolder } from '../src/pipe-lock.js';
 
 const namespace = process.platform === 'win32' ? undefined : '/tmp/';
 

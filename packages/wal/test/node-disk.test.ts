@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { completed, type DiskFile, result } from '../../src/wal/disk.js';
-import { type NodeDisk, openNodeDisk } from '../../src/wal/node-disk.js';
-import { openStorage } from '../../src/wal/storage.js';
-import { SyncThread } from '../../src/wal/sync-thread.js';
+import { completed, type DiskFile, result } from '../src/disk.js';
+import { type NodeDisk, openNodeDisk } from '../src/node-disk.js';
+import { openStorage } from '../src/storage.js';
+import { SyncThread } from '../src/sync-thread.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -22,12 +22,12 @@ import {
   SEGMENT_BYTES,
   testEnvironment,
   texts,
-} from '../support/wal.js';
+} from './support/wal.js';
 
 /** Far above any real file descriptor, so it cannot refer to an open file. */
 const NO_SUCH_FD = 2 ** 30;
 
-const BUILT_WORKER = pathToFileURL(join(__dirname, '../../dist/wal/sync-worker.js'));
+const BUILT_WORKER = pathToFileURL(join(__dirname, '../dist/sync-worker.js'));
 const SIZES = {
   segmentBytes: SEGMENT_BYTES,
   blockBytesMax: BLOCK_BYTES_MAX,

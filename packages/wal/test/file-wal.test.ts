@@ -2,10 +2,10 @@
 
 import type { StorageDone } from '@cashe/host';
 import { describe, expect, it, jest } from '@jest/globals';
-import { type Directory, type DiskFile, result } from '../../src/wal/disk.js';
-import { AssertionFailure } from '../../src/wal/errors.js';
-import type { FileWal } from '../../src/wal/file-wal.js';
-import { SteppedDisk } from '../support/memory-disk.js';
+import { type Directory, type DiskFile, result } from '../src/disk.js';
+import { AssertionFailure } from '../src/errors.js';
+import type { FileWal } from '../src/file-wal.js';
+import { SteppedDisk } from './support/memory-disk.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -20,7 +20,7 @@ import {
   SEGMENT_BYTES,
   testEnvironment,
   texts,
-} from '../support/wal.js';
+} from './support/wal.js';
 
 const NOTHING: StorageDone = () => undefined;
 

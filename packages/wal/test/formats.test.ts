@@ -12,16 +12,16 @@ import {
   PAGE_BYTES,
   peekBlock,
   sealBlock,
-} from '../../src/wal/block.js';
-import { ByteReader, ByteWriter, MalformedBytes } from '../../src/wal/bytes.js';
-import { decodeRecordFile, encodeRecordFile } from '../../src/wal/record-file.js';
+} from '../src/block.js';
+import { ByteReader, ByteWriter, MalformedBytes } from '../src/bytes.js';
+import { decodeRecordFile, encodeRecordFile } from '../src/record-file.js';
 import {
   decodeEntries,
   decodeRecord,
   encodeRecords,
   recordBytes,
   type WalRecord,
-} from '../../src/wal/records.js';
+} from '../src/records.js';
 import {
   decodeFrame,
   decodeHead,
@@ -29,7 +29,7 @@ import {
   encodeFrame,
   encodeHead,
   encodeTrailer,
-} from '../../src/wal/snapshot-format.js';
+} from '../src/snapshot-format.js';
 
 const SALT = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
 const number = fc.maxSafeNat();
