@@ -18,6 +18,7 @@ COPY packages/commands/package.json packages/commands/
 COPY packages/console/package.json packages/console/
 COPY packages/host/package.json packages/host/
 COPY packages/keyv/package.json packages/keyv/
+COPY packages/lua/package.json packages/lua/
 COPY packages/proto/package.json packages/proto/
 COPY packages/raft/package.json packages/raft/
 COPY packages/server/package.json packages/server/
@@ -57,6 +58,7 @@ COPY --from=build /build/packages/store/dist packages/store/dist
 COPY --from=build /build/packages/commands/dist packages/commands/dist
 COPY --from=build /build/packages/host/dist packages/host/dist
 COPY --from=build /build/packages/wal/dist packages/wal/dist
+COPY --from=build /build/packages/lua/dist packages/lua/dist
 COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/console/dist packages/console/dist
 COPY --from=build /build/packages/server/dist packages/server/dist

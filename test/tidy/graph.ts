@@ -45,10 +45,11 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['commands', /^@cashe\/codec$/],
   ['host', /^@cashe\/(codec|commands|raft|store)$/],
   ['wal', /^(node:|@cashe\/(host|raft)$)/],
+  ['lua', /^(node:|@cashe\/(codec|commands)$)/],
   ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
   [
     'server',
-    /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|wal$|client(\/core|\/commands)?$))/,
+    /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|wal$|lua$|client(\/core|\/commands)?$))/,
   ],
   [
     'cli',

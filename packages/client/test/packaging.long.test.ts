@@ -35,6 +35,7 @@ const published = [
   'commands',
   'host',
   'wal',
+  'lua',
   'server',
   'testing',
   'keyv',

@@ -11,6 +11,7 @@ import {
   type NodeView,
   type TimerHandle,
 } from '@cashe/host';
+import type { LuaEngine } from '@cashe/lua';
 import { tailError } from '../config/limit-rules.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory } from '../config/memory.js';
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
@@ -32,7 +33,6 @@ import {
   type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
-import type { LuaEngine } from '../scripting/engine.js';
 import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { NodeSources } from '../telemetry/metrics/sources.js';

@@ -4,7 +4,7 @@
  * uses no scripts never pay for it.
  */
 import { byNode, type Calls, type Logger } from '@cashe/host';
-import type { LuaEngine } from '../scripting/engine.js';
+import type { LuaEngine } from '@cashe/lua';
 import type { Relay, RelayHandler } from '../wire/relay.js';
 
 const START_MS_MAX = 3000;

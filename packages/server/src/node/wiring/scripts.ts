@@ -2,12 +2,10 @@
 import { getHeapStatistics } from 'node:v8';
 import { errorReply } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
+import type { NodeCommands, ScriptLogLine } from '@cashe/lua';
+import { LuaEngine, scriptMemoryIn } from '@cashe/lua';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import { inspectFromScript } from '../../pubsub/script-inspection.js';
-import { LuaEngine } from '../../scripting/engine.js';
-import { scriptMemoryIn } from '../../scripting/limits.js';
-import type { ScriptLogLine } from '../../scripting/script-log.js';
-import type { NodeCommands } from '../../scripting/script-run.js';
 import type { RedisPort } from './redis.js';
 
 const STEPS_PER_INFO = 2000;

@@ -1,7 +1,8 @@
 /** `math.random` and `math.randomseed` with POSIX's `lrand48` generator, which Redis uses. */
-import type { LuaFunction } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
+
 import type { CurrentRun, ScriptRun } from '../script-run.js';
+import type { LuaFunction } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 
 const RANDOM_MAX = 2 ** 31 - 1;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { StringCache } from '../../src/scripting/lua/string-cache.js';
+import { StringCache } from '../src/wasm/string-cache.js';
 
 describe("the cache of Lua's strings", () => {
   it('returns what the memory holds now, whatever was read at that address before', () => {

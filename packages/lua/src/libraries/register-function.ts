@@ -1,10 +1,10 @@
 /** `redis.register_function`, with which a library names its functions while it is loaded. */
 import type { Bytes } from '@cashe/codec';
-import { type LuaFunction, LuaType, REGISTRY, type State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
 import { pushTagged } from '../replies.js';
 import type { CurrentRun, Registration } from '../script-run.js';
 import { SCRIPT_FLAGS } from '../shebang.js';
+import { type LuaFunction, LuaType, REGISTRY, type State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 
 const SUBJECT = 'redis.register_function';
 const NAME = /^\w+$/;

@@ -1,8 +1,8 @@
 /** The `struct` library, with the sizes and the byte order of a 64-bit little-endian machine. */
 import type { Bytes } from '@cashe/codec';
-import type { State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
 import { toInt64 } from '../numbers.js';
+import type { State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 import { decodeFloat, decodeInteger, encodeFloat, encodeInteger } from './binary-numbers.js';
 
 const INTEGER_BYTES_MAX = 32;

@@ -16,10 +16,10 @@ import {
   MOVED_BYTES_PER_STEP,
 } from './limits.js';
 import { ScriptLru } from './lru.js';
-import { compileLua, type LuaModule } from './lua/instantiate.js';
-import { Lua } from './lua/lua.js';
 import { ScriptLog, type ScriptLogLine } from './script-log.js';
 import type { NodeCommands } from './script-run.js';
+import { compileLua, type LuaModule } from './wasm/instantiate.js';
+import { Lua } from './wasm/lua.js';
 
 const STEPS_PER_LOAD = 25;
 /**

@@ -10,11 +10,11 @@ import { randomFunctions } from './libraries/random.js';
 import { pushRedisLibrary } from './libraries/redis.js';
 import { pushStructLibrary } from './libraries/struct.js';
 import { wideFormat, wideToNumber } from './libraries/wide-integers.js';
-import { GLOBALS, type LuaFunction, LuaType, type State } from './lua/api.js';
-import { processCpuMs } from './lua/cpu-clock.js';
-import type { Lua } from './lua/lua.js';
 import type { ScriptLog } from './script-log.js';
 import type { CurrentRun, NodeCommands } from './script-run.js';
+import { GLOBALS, type LuaFunction, LuaType, type State } from './wasm/api.js';
+import { processCpuMs } from './wasm/cpu-clock.js';
+import type { Lua } from './wasm/lua.js';
 
 /** The main thread keeps the real globals at this stack position. */
 export const REAL_GLOBALS = 1;

@@ -1,6 +1,6 @@
 import { binaryOfText, errorTextOf, textOfBinary } from '@cashe/codec';
 import fc from 'fast-check';
-import { serversSharingAnEngine } from '../support/script-server.js';
+import { serversSharingAnEngine } from './support/script-server.js';
 
 const server = serversSharingAnEngine()();
 const runs = { numRuns: 150 };

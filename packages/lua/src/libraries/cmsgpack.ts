@@ -1,8 +1,8 @@
 /** The `cmsgpack` library. Like Redis's, it has no binary or extension types. */
 import type { Bytes } from '@cashe/codec';
 import { DATA_NESTING_MAX } from '../limits.js';
-import { LuaType, type State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
+import { LuaType, type State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 import { decodeFloat, decodeInteger, encodeFloat, encodeInteger } from './binary-numbers.js';
 import { arrayShape } from './table-shape.js';
 

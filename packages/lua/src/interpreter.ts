@@ -14,13 +14,13 @@ import {
   RETAINED_BYTES_MAX,
 } from './limits.js';
 import { ScriptLru } from './lru.js';
-import { LuaType, REGISTRY, type State } from './lua/api.js';
-import type { Lua } from './lua/lua.js';
 import { oneLine, popReply, untilZero } from './replies.js';
 import { buildSandbox, REAL_GLOBALS } from './sandbox.js';
 import type { ScriptLog } from './script-log.js';
 import type { NodeCommands, Registration, ScriptRun } from './script-run.js';
 import { parseShebang, type ScriptHeader } from './shebang.js';
+import { LuaType, REGISTRY, type State } from './wasm/api.js';
+import type { Lua } from './wasm/lua.js';
 
 /** The error handler's position on Lua's stack. Between scripts, nothing is above it. */
 const ERROR_HANDLER = REAL_GLOBALS + 1;

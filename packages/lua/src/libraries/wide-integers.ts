@@ -3,9 +3,9 @@
  * bits that they have in Redis, without which `%d` would garble a timestamp in ms.
  */
 import type { Bytes } from '@cashe/codec';
-import { type LuaFunction, LuaType } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
 import { toInt64 } from '../numbers.js';
+import { type LuaFunction, LuaType } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 
 const DIRECTIVE = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.)/gs;
 const radixes: Readonly<Record<string, number>> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 };

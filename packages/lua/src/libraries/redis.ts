@@ -1,12 +1,12 @@
 /** The `redis` table. */
 import { createHash } from 'node:crypto';
 import { type Bytes, errorReply, errorTextOf, type Reply } from '@cashe/codec';
-import { LuaType, type State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
 import { formatNumber } from '../numbers.js';
 import { pushReply, pushTagged, untilZero } from '../replies.js';
 import type { ScriptLog } from '../script-log.js';
 import type { CurrentRun, NodeCommands, ScriptRun } from '../script-run.js';
+import { LuaType, type State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 import { registerFunction } from './register-function.js';
 
 const STEPS_PER_DIGEST = 30;

@@ -1,8 +1,8 @@
 import { decodeReply, errorReply, errorTextOf, OK_REPLY, unitOf } from '@cashe/codec';
-import { sha1 } from '../../src/scripting/libraries/redis.js';
-import { CACHED_BYTES_MAX, CACHED_SCRIPTS_MAX } from '../../src/scripting/limits.js';
-import { ScriptLog } from '../../src/scripting/script-log.js';
-import { newEngine, serversSharingAnEngine } from '../support/script-server.js';
+import { sha1 } from '../src/libraries/redis.js';
+import { CACHED_BYTES_MAX, CACHED_SCRIPTS_MAX } from '../src/limits.js';
+import { ScriptLog } from '../src/script-log.js';
+import { newEngine, serversSharingAnEngine } from './support/script-server.js';
 
 const newServer = serversSharingAnEngine();
 

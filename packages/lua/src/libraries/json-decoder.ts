@@ -1,8 +1,8 @@
 /** `cjson.decode`. It accepts what Lua CJSON does, and reports errors in its words. */
 import { type Bytes, binaryOfText } from '@cashe/codec';
-import type { State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
 import type { JsonSettings } from '../script-run.js';
+import type { State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 import { markArray } from './table-shape.js';
 
 const STEPS_PER_TOKEN = 1;

@@ -1,6 +1,6 @@
 // Runs scripts through the Redis port of three real nodes.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type RedisNodes, startRedisNodes } from '../support/redis-nodes.js';
+import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
 
 const INCREMENT = 'redis.call("set", KEYS[1], (redis.call("get", KEYS[1]) or 0) + 1) return 1';
 

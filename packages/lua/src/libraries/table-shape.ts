@@ -1,6 +1,6 @@
 /** Decides whether a Lua table is an array, for the JSON and MessagePack encoders. */
-import { LuaType, type State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
+import { LuaType, type State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 
 /**
  * If all keys of the table on top of the stack are positive integers, returns their count and the

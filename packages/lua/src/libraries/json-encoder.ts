@@ -1,9 +1,9 @@
 /** `cjson.encode`. Strings are bytes, and pass through without a check of their encoding. */
 import { type Bytes, writeBinary } from '@cashe/codec';
-import { LuaType, type State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
 import { formatNumber } from '../numbers.js';
 import type { JsonSettings } from '../script-run.js';
+import { LuaType, type State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 import { ByteSink } from './byte-sink.js';
 import { arrayShape, isMarkedArray } from './table-shape.js';
 

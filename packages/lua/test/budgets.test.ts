@@ -1,7 +1,7 @@
 import { decodeReply, errorTextOf } from '@cashe/codec';
 import { CROSS_SLOT } from '@cashe/commands';
-import { CpuClock } from '../../src/scripting/lua/cpu-clock.js';
-import { serversSharingAnEngine } from '../support/script-server.js';
+import { CpuClock } from '../src/wasm/cpu-clock.js';
+import { serversSharingAnEngine } from './support/script-server.js';
 
 const newServer = serversSharingAnEngine();
 const WRITE = 'redis.call("set", "a", 1)';

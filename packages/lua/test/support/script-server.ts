@@ -1,7 +1,7 @@
 // A model server with the real Lua engine.
 import { errorTextOf } from '@cashe/codec';
 import { ModelServer } from '../../../commands/test/support/model-server.js';
-import { LuaEngine } from '../../src/scripting/engine.js';
+import { LuaEngine } from '../../src/engine.js';
 
 export const newEngine = () => new LuaEngine(() => undefined);
 

@@ -1,8 +1,8 @@
 /** The `cjson` library. Its settings last until the script ends. */
 import { DATA_NESTING_MAX } from '../limits.js';
-import { type LuaFunction, LuaType, type State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
 import type { CurrentRun, JsonSettings } from '../script-run.js';
+import { type LuaFunction, LuaType, type State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 import { JsonDecoder } from './json-decoder.js';
 import { JsonEncoder } from './json-encoder.js';
 

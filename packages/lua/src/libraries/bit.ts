@@ -1,6 +1,6 @@
 /** The `bit` library: operations on 32-bit integers, with the interface of LuaBitOp. */
-import type { LuaFunction, State } from '../lua/api.js';
-import type { Lua } from '../lua/lua.js';
+import type { LuaFunction, State } from '../wasm/api.js';
+import type { Lua } from '../wasm/lua.js';
 
 /** Adding this rounds to an integer, with ties to even, and leaves it in the double's low bits. */
 const ROUNDER = 2 ** 52 + 2 ** 51;

@@ -11,9 +11,9 @@ import {
   type TypedReply,
 } from '@cashe/codec';
 import { overBudget, REPLY_NESTING_MAX } from './limits.js';
-import { LuaType, type State } from './lua/api.js';
-import type { Lua } from './lua/lua.js';
 import { formatNumber, parseDouble, toInt64 } from './numbers.js';
+import { LuaType, type State } from './wasm/api.js';
+import type { Lua } from './wasm/lua.js';
 
 /** The stack slots that one level of nesting needs. */
 const SLOTS_PER_LEVEL = 6;
