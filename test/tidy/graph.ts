@@ -72,6 +72,7 @@ const allowedInServer: ReadonlyMap<string, RegExp> = new Map([
   ['net', /^(?!(rpc|frontends|config|node)\/|@cashe\/wal)/],
   ['config', /^(?!(rpc|telemetry|node)\/|@cashe\/wal)/],
   ['telemetry', /^(?!(rpc|frontends|node)\/|@cashe\/wal)/],
+  ['legacy', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/(client$|wal))/],
   ['rpc', /^(?!(frontends|telemetry|config|node)\/|@cashe\/client|@cashe\/wal)/],
   [
     'frontends/shared',

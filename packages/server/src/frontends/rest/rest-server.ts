@@ -1,12 +1,12 @@
 /** The REST frontend: creates the HTTP port and registers its routes. */
 import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
+import { addCompatRoutes, compatHint } from '../../legacy/rest/routes.js';
 import { connectionOrigins } from '../../net/connection-origins.js';
 import { addBackupRoute } from './backup-route.js';
 import { addBatchRoute } from './batch-route.js';
 import type { BrowserPolicy } from './browser-guard.js';
 import { addClusterRoutes } from './cluster-routes.js';
-import { addCompatRoutes, compatHint } from './compat/routes.js';
 import { addConsoleRoutes } from './console-routes.js';
 import { addDescribeRoute } from './describe-route.js';
 import { addDesiredStateRoutes } from './desired-state-routes.js';
