@@ -6,12 +6,12 @@
 
 export { ConfigError } from './config/errors.js';
 export { redisFlagHint } from './config/redis-directives.js';
-export { describeFailure } from './failure.js';
 export { formatAddress, parseAddress } from './net/address.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './net/errors.js';
 export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
-export { readTextFile, unreadable } from './text-file.js';
+export { describeFailure } from './node/failure.js';
+export { readTextFile, unreadable } from './system/text-file.js';
 export {
   BACKUP_FIRST_LINE,
   BACKUP_FIRST_LINE_WITH_PARTS,

@@ -17,6 +17,6 @@ export {
   type RunningCluster,
   startCluster,
   startNode,
-} from './embedding.js';
+} from './embedding/embedding.js';
 export type { ClientAuth } from './net/tls-acceptor.js';
 export type { NodeTuning } from './node/runtime.js';

@@ -10,5 +10,5 @@ export {
   type VerifiedState,
   verifyDirectory,
 } from './node/offline/verify.js';
-export { startNode } from './node.js';
+export { startNode } from './node/start-node.js';
 export { createLogger } from './telemetry/log.js';

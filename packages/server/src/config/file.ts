@@ -2,7 +2,7 @@
 import { decodeYaml, TextInputError } from '@cashe/codec';
 import { Lexer } from 'yaml';
 import { isMinicache, minicacheSource } from '../legacy/minicache-file.js';
-import { readTextFile } from '../text-file.js';
+import { readTextFile } from '../system/text-file.js';
 import { ConfigError } from './errors.js';
 import { redisConfError } from './redis-directives.js';
 import { sectionsSource } from './sections-file.js';

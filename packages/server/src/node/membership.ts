@@ -11,8 +11,8 @@ import {
 import type { RaftCore, RaftStatus, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { ExitReason } from '../config/options.js';
-import { realClock, realScheduler } from '../real-time.js';
 import type { LocalIdentity } from '../rpc/index.js';
+import { realClock, realScheduler } from '../system/real-time.js';
 import { type Pausing, pause } from './bootstrap/admission.js';
 
 const UPDATE_MS = 5_000;

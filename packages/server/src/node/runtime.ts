@@ -15,7 +15,6 @@ import type { LuaEngine } from '@cashe/lua';
 import { tailError } from '../config/limit-rules.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory } from '../config/memory.js';
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
-import { describeFailure } from '../failure.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
 import { defaultGrpcLimits, type GrpcLimits } from '../frontends/grpc/limits.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
@@ -24,7 +23,6 @@ import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatche
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
-import { realClock, realScheduler, turnScheduler } from '../real-time.js';
 import {
   configurationCodec,
   createTransport,
@@ -33,6 +31,7 @@ import {
   type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
+import { realClock, realScheduler, turnScheduler } from '../system/real-time.js';
 import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { NodeSources } from '../telemetry/metrics/sources.js';
@@ -59,6 +58,7 @@ import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
+import { describeFailure } from './failure.js';
 import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
 import { mappedPages, releaseFreedMemory } from './page-memory.js';
 import { ScriptReadiness } from './script-readiness.js';

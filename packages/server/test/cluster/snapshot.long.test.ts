@@ -8,7 +8,7 @@ import { type Cashe, connect } from '@cashe/client';
 import { type GroupStatus, Role } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Founder, RunningNode } from '../../src/config/options.js';
-import { type EmbeddedNodeOptions, startNode } from '../../src/embedding.js';
+import { type EmbeddedNodeOptions, startNode } from '../../src/embedding/embedding.js';
 
 const kib = 1024;
 const mib = 1024 * kib;

@@ -7,7 +7,7 @@ import { connect } from '@cashe/client';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { memberAt } from '../../src/node/bootstrap/member-client.js';
 import { openRecovery } from '../../src/node/offline/recover.js';
-import { startNode } from '../../src/node.js';
+import { startNode } from '../../src/node/start-node.js';
 import { resolve } from '../support/config.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { until } from '../support/until.js';

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { initialSettings, openPolicy } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { newGenesisRecord, readGenesis } from '../../src/node/bootstrap/records.js';
+import { startNode } from '../../src/node/start-node.js';
 import { Storage } from '../../src/node/wiring/storage.js';
-import { startNode } from '../../src/node.js';
 import { resolve } from '../support/config.js';
 import { fakeLogger } from '../support/fake-logger.js';
 

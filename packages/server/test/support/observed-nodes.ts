@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '@cashe/bench';
 import type { Founder, RunningNode } from '../../src/config/options.js';
-import { startNode } from '../../src/node.js';
+import { startNode } from '../../src/node/start-node.js';
 import { resolve } from './config.js';
 import { fakeLogger } from './fake-logger.js';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
 import { freePorts } from '@cashe/bench';
 import type { RunningNode } from '../../src/config/options.js';
-import { type EmbeddedNodeOptions, startNode } from '../../src/embedding.js';
+import { type EmbeddedNodeOptions, startNode } from '../../src/embedding/embedding.js';
 import { RespClient } from './resp-client.js';
 
 export { encodeCommand, RespClient } from './resp-client.js';

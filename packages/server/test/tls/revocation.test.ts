@@ -9,7 +9,7 @@ import { credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
 import { TlsMaterial } from '../../src/net/tls-material.js';
-import { realScheduler } from '../../src/real-time.js';
+import { realScheduler } from '../../src/system/real-time.js';
 import { Place } from '../support/access-node.js';
 import { answer, until } from '../support/api-fixture.js';
 import { replaceFile, TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';

@@ -7,7 +7,7 @@
 import type { Bytes } from '@cashe/codec';
 import type { Calls, Logger } from '@cashe/host';
 import type { PubSub } from '../../pubsub/pubsub.js';
-import { realClock } from '../../real-time.js';
+import { realClock } from '../../system/real-time.js';
 import type { RedisMember, RedisMembers } from './members.js';
 
 /** A node is down after this many failed probes in a row: 2 s after a crash, 4 s after a hang. */

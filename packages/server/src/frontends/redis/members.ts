@@ -4,7 +4,7 @@
  */
 import { byNode, type Calls } from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
-import { realClock } from '../../real-time.js';
+import { realClock } from '../../system/real-time.js';
 import type { Relay } from '../../wire/relay.js';
 
 export interface RedisMember {

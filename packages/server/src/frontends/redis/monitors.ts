@@ -1,6 +1,6 @@
 /** The connections that have sent MONITOR, and the lines that they get. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
-import { realClock } from '../../real-time.js';
+import { realClock } from '../../system/real-time.js';
 import type { Client } from './client.js';
 
 /** A line shows this much of a command, so that a huge one cannot stall the node. */

@@ -24,7 +24,7 @@ import {
 } from '@cashe/codec';
 import type { LocalRead } from '@cashe/host';
 import { errorText } from '../../net/errors.js';
-import { realClock } from '../../real-time.js';
+import { realClock } from '../../system/real-time.js';
 import { type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';

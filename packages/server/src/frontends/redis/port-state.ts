@@ -12,7 +12,7 @@ import {
 } from '@cashe/codec';
 import { ANONYMOUS, grantedText, type Logger, Quotas } from '@cashe/host';
 import type { ClusterMode } from '../../config/options.js';
-import { realClock } from '../../real-time.js';
+import { realClock } from '../../system/real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
 import { ClusterReader } from '../shared/changed-keys/cluster-reader.js';
 import type { ChangedKeysPoll } from '../shared/changed-keys/poll.js';

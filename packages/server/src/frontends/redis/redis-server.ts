@@ -12,7 +12,7 @@ import { bindAll } from '../../net/listener.js';
 import { principalOfSocket } from '../../net/peer-identity.js';
 import { RejectionLog } from '../../net/rejections.js';
 import { type PortTls, TlsAcceptor } from '../../net/tls-acceptor.js';
-import { realClock } from '../../real-time.js';
+import { realClock } from '../../system/real-time.js';
 import { type CommandParts, connectionCommands } from './commands/index.js';
 import { infoReply } from './commands/info.js';
 import { usedBytesOf } from './commands/info-sections.js';

@@ -10,7 +10,7 @@ import {
 } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import type { AdminResponse, Calls } from '@cashe/host';
-import { realScheduler } from '../../real-time.js';
+import { realScheduler } from '../../system/real-time.js';
 import { expectResponse } from '../shared/admin-calls.js';
 import type { ConfigParameter } from './commands/config.js';
 

@@ -1,6 +1,6 @@
 /** Records the latency, result code and (if sampled) trace span of each client Session batch. */
 import { Code, codeName, type SessionRequest, type SessionResponse } from '@cashe/codec';
-import { realClock } from '../../real-time.js';
+import { realClock } from '../../system/real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
 import type { NodeSpan, Tracing } from '../../telemetry/tracing/tracing.js';
 

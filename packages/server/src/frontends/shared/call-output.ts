@@ -1,6 +1,6 @@
 /** Charges the response of one unary gRPC or REST call to the output budget until it is sent. */
 import type { Origin } from '@cashe/codec';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
 import { refused } from './failure.js';
 import type { SettledOp } from './ops.js';
 import type { OutputAccount, OutputBudget } from './output-budget.js';

@@ -14,7 +14,7 @@ import {
   Quotas,
   type Requester,
 } from '@cashe/host';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
 import type { Frontend, Reporters } from '../../telemetry/metrics/reporters.js';
 import type { Tracing } from '../../telemetry/tracing/tracing.js';
 import { type AdminResponseOf, expectResponse, throwRejection } from './admin-calls.js';

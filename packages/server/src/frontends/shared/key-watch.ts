@@ -10,7 +10,7 @@ import {
   type WatchQuery,
 } from '@cashe/codec';
 import { Watch } from '@cashe/host';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
 import type { Authenticated } from './authenticate.js';
 import type { Dispatcher } from './dispatcher.js';
 import { type CallFailure, hostFailure, notInCluster } from './failure.js';

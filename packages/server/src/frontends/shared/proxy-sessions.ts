@@ -24,7 +24,7 @@ import {
   type ReadResult,
 } from '@cashe/codec';
 import { type Calls, Quotas } from '@cashe/host';
-import { realRandom, realScheduler } from '../../real-time.js';
+import { realRandom, realScheduler } from '../../system/real-time.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import { CallError, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';

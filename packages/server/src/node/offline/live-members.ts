@@ -1,7 +1,7 @@
 /** Probes the other members' client ports, so that `cashe recover` knows which still run. */
 import type { NodeRecord } from '@cashe/store';
-import { realScheduler } from '../../real-time.js';
 import type { PeerMaterial } from '../../rpc/index.js';
+import { realScheduler } from '../../system/real-time.js';
 import { type MemberView, memberAt, type ReplicasView } from '../bootstrap/member-client.js';
 
 /** The probe timeout. It is long so that a busy node is not mistaken for a dead one. */

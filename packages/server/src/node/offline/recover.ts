@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '@cashe/host';
 import type { Configuration } from '@cashe/raft';
 import type { NodeOptions } from '../../config/options.js';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
 import { AuditLog } from '../../telemetry/audit-log.js';
 import { createLogger } from '../../telemetry/log.js';
 import { Storage } from '../wiring/storage.js';

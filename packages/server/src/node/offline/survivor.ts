@@ -7,8 +7,8 @@ import { bootReplica, type GroupLog } from '@cashe/host';
 import type { Configuration, LogIndex, Term } from '@cashe/raft';
 import { createStore, type NodeRecord, type PlacedReplica, type StateMachine } from '@cashe/store';
 import { type InspectedStorage, inspectStorage, requireUnlocked } from '@cashe/wal';
-import { realScheduler } from '../../real-time.js';
 import { configurationCodec } from '../../rpc/configuration-codec.js';
+import { realScheduler } from '../../system/real-time.js';
 import type { Admission } from '../bootstrap/admission.js';
 import { decodeIdentity, readGenesis } from '../bootstrap/records.js';
 

@@ -21,8 +21,8 @@ import {
   StorageError,
 } from '@cashe/wal';
 import { errorText } from '../../net/errors.js';
-import { realScheduler } from '../../real-time.js';
 import { configurationCodec } from '../../rpc/configuration-codec.js';
+import { realScheduler } from '../../system/real-time.js';
 import { logError, recordError } from '../bootstrap/directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from '../bootstrap/records.js';
 

@@ -3,7 +3,7 @@
 import type { AccessPorts, Calls, Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
 import { Authenticator } from '../../frontends/shared/authenticate.js';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
 import { AuditLog } from '../../telemetry/audit-log.js';
 import { auditSinkOf } from '../../telemetry/log.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';

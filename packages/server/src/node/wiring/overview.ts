@@ -1,11 +1,11 @@
 /** Connects a node's activity statistics to its replicas, and builds the cluster overview. */
 import type { Calls, Cluster, Logger } from '@cashe/host';
 import { Overview } from '../../frontends/shared/overview/overview.js';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
+import { packageVersion } from '../../system/version.js';
 import { Activity } from '../../telemetry/activity/activity.js';
 import { readinessChecks } from '../../telemetry/metrics/health.js';
 import type { NodeSources } from '../../telemetry/metrics/sources.js';
-import { packageVersion } from '../../version.js';
 import type { Relay } from '../../wire/relay.js';
 
 interface OverviewWiring {

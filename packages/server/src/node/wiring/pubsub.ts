@@ -6,7 +6,7 @@ import type { AccessPorts, Calls, Logger } from '@cashe/host';
 import { ChannelAccess } from '../../pubsub/channel-access.js';
 import { defaultPubSubLimits } from '../../pubsub/limits.js';
 import { PubSub } from '../../pubsub/pubsub.js';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
 import type { PubSubNetwork } from '../../wire/pubsub.js';
 
 interface PubSubWiring {

@@ -16,7 +16,7 @@ import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import type { PubSub } from '../../pubsub/pubsub.js';
-import { packageVersion } from '../../version.js';
+import { packageVersion } from '../../system/version.js';
 import type { Relay } from '../../wire/relay.js';
 
 export interface RedisPort {

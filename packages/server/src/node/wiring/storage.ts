@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { deriveLimits, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
 import { type FileWal, type OpenedStorage, openStorage, syncWorkerUrl } from '@cashe/wal';
-import { realClock, realScheduler } from '../../real-time.js';
+import { realClock, realScheduler } from '../../system/real-time.js';
 import { type Admission, AdmissionError } from '../bootstrap/admission.js';
 import { logError, mixedFiles } from '../bootstrap/directory-owner.js';
 import {

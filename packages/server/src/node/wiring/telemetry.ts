@@ -3,6 +3,7 @@
 import type { Cluster, ClusterPorts, HostObserver, HostTracer, NodeCalls } from '@cashe/host';
 import type { HttpOptions } from '../../config/options.js';
 import type { PeerHandler, PeerTransport } from '../../rpc/index.js';
+import { packageVersion } from '../../system/version.js';
 import { Metrics } from '../../telemetry/metrics/metrics.js';
 import type { Reporters } from '../../telemetry/metrics/reporters.js';
 import type { NodeSources } from '../../telemetry/metrics/sources.js';
@@ -10,7 +11,6 @@ import { tracedForwarded, tracedTransport } from '../../telemetry/tracing/forwar
 import { hostTracer } from '../../telemetry/tracing/host-spans.js';
 import { AppendSpans, ReplicatedTraces } from '../../telemetry/tracing/replication-spans.js';
 import { Tracing } from '../../telemetry/tracing/tracing.js';
-import { packageVersion } from '../../version.js';
 
 interface ObservedParts extends Pick<ClusterPorts, 'transport'> {
   readonly tracer: HostTracer;

@@ -4,8 +4,8 @@ import type { Logger } from '@cashe/host';
 import type { NodeOptions, TlsOptions } from '../../config/options.js';
 import type { PortTls } from '../../net/tls-acceptor.js';
 import { TlsMaterial } from '../../net/tls-material.js';
-import { realScheduler } from '../../real-time.js';
 import { defaultTransportLimits, type TransportLimits } from '../../rpc/index.js';
+import { realScheduler } from '../../system/real-time.js';
 import { Storage, type StorageSizes } from './storage.js';
 
 /**

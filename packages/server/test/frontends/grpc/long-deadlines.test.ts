@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { describe, expect, it, jest } from '@jest/globals';
-import { realScheduler } from '../../../src/real-time.js';
+import { realScheduler } from '../../../src/system/real-time.js';
 import { RestNodes } from '../rest/support/rest-nodes.js';
 
 describe('a very long gRPC deadline', () => {

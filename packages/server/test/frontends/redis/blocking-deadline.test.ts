@@ -2,7 +2,7 @@ import { Code } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { blockingCommands } from '../../../src/frontends/redis/blocking.js';
 import { BlockingCommands } from '../../../src/frontends/shared/commands/blocking.js';
-import { realClock, realScheduler } from '../../../src/real-time.js';
+import { realClock, realScheduler } from '../../../src/system/real-time.js';
 import { until } from '../../support/until.js';
 import { scriptedLeader } from './scripted-leader.js';
 

@@ -6,7 +6,7 @@ import { connect } from '@cashe/client';
 import { Verb } from '@cashe/client/admin';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/config/options.js';
-import { startNode } from '../../../src/embedding.js';
+import { startNode } from '../../../src/embedding/embedding.js';
 import { RespClient } from '../../support/resp-client.js';
 
 const MIB = 1024 * 1024;

@@ -11,7 +11,7 @@ import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
 import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
 import { OutputBudget } from '../../../src/frontends/shared/output-budget.js';
-import { realClock, realScheduler } from '../../../src/real-time.js';
+import { realClock, realScheduler } from '../../../src/system/real-time.js';
 import { fakeLogger } from '../../support/fake-logger.js';
 import { RespClient } from '../../support/resp-client.js';
 import { until } from '../../support/until.js';

@@ -12,7 +12,7 @@ import { HttpPort } from '../../../src/frontends/rest/http-port.js';
 import { defaultHttpLimits } from '../../../src/frontends/rest/limits.js';
 import type { RunningNode } from '../../../src/index.js';
 import { TlsMaterial } from '../../../src/net/tls-material.js';
-import { realScheduler } from '../../../src/real-time.js';
+import { realScheduler } from '../../../src/system/real-time.js';
 import { TestCa, type TestPair, TestPairFiles } from '../../support/certificates.js';
 import { post, RestNodes } from './support/rest-nodes.js';
 

@@ -7,8 +7,8 @@ import type { Founder } from '../../../src/config/options.js';
 import type { AdmissionContext } from '../../../src/node/bootstrap/admission.js';
 import { Bootstrap, foundersHash } from '../../../src/node/bootstrap/bootstrap.js';
 import { genesisTerms, newGenesisRecord } from '../../../src/node/bootstrap/records.js';
-import { realScheduler } from '../../../src/real-time.js';
 import type { BootstrapResponse, FoundRequest } from '../../../src/rpc/index.js';
+import { realScheduler } from '../../../src/system/real-time.js';
 
 const founders: readonly Founder[] = ['n1', 'n2', 'n3'].map((id, index) => ({
   id,

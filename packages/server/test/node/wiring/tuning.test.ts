@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { hostConfig } from '@cashe/host';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/config/options.js';
-import { startNode } from '../../../src/embedding.js';
+import { startNode } from '../../../src/embedding/embedding.js';
 import { hostSettings } from '../../../src/node/wiring/tuning.js';
 import { resolve } from '../../support/config.js';
 

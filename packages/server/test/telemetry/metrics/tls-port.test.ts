@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/config/options.js';
-import { startNode } from '../../../src/embedding.js';
+import { startNode } from '../../../src/embedding/embedding.js';
 import { TestCa, TestPairFiles } from '../../support/certificates.js';
 import { get, seriesOf } from '../../support/observed-nodes.js';
 

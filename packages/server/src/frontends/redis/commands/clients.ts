@@ -2,7 +2,7 @@
 import { type Bytes, type CommandArgs, OK_REPLY, type Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
 import { formatAddress } from '../../../net/address.js';
-import { realClock } from '../../../real-time.js';
+import { realClock } from '../../../system/real-time.js';
 import type { Connection } from '../connection.js';
 import { detached } from '../parser.js';
 import type { SlowEntry } from '../slow-log.js';

@@ -4,7 +4,7 @@ import { DATABASE_COUNT } from '@cashe/codec';
 import type { NodeView } from '@cashe/host';
 import { nodeMemory } from '../../../config/memory.js';
 import type { PubSub } from '../../../pubsub/pubsub.js';
-import { realClock } from '../../../real-time.js';
+import { realClock } from '../../../system/real-time.js';
 import type { Connection } from '../connection.js';
 import type { PortState } from '../port-state.js';
 import { redisPolicyName } from '../setting-parameters.js';

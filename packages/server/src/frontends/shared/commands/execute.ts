@@ -11,7 +11,7 @@ import {
   type Reply,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit } from '@cashe/commands';
-import { realScheduler } from '../../../real-time.js';
+import { realScheduler } from '../../../system/real-time.js';
 import type { CallContext, Dispatcher } from '../dispatcher.js';
 import { CallError, failureOf, invalidArgument } from '../failure.js';
 import { mayBlock } from './blocking.js';

@@ -3,19 +3,19 @@
 import { join as joinPath } from 'node:path';
 import type { AccessPolicy } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
-import { ConfigError } from './config/errors.js';
-import { readConfigFile } from './config/file.js';
-import { nodeMemory } from './config/memory.js';
-import type { AuditLevel, Founder, RunningNode } from './config/options.js';
-import { resolveOptions } from './config/resolve.js';
-import { type OptionKey, optionKeys, optionSpecs, sectionOf } from './config/schema.js';
-import type { CacheValues } from './config/sections/cache.js';
-import type { SettingOptions } from './config/setting-option.js';
-import type { Given, Source } from './config/source.js';
-import { rejectMisspelled } from './embedded-option-names.js';
-import type { ClientAuth } from './net/tls-acceptor.js';
-import type { NodeTuning } from './node/runtime.js';
-import { startNode as startResolved } from './node.js';
+import { ConfigError } from '../config/errors.js';
+import { readConfigFile } from '../config/file.js';
+import { nodeMemory } from '../config/memory.js';
+import type { AuditLevel, Founder, RunningNode } from '../config/options.js';
+import { resolveOptions } from '../config/resolve.js';
+import { type OptionKey, optionKeys, optionSpecs, sectionOf } from '../config/schema.js';
+import type { CacheValues } from '../config/sections/cache.js';
+import type { SettingOptions } from '../config/setting-option.js';
+import type { Given, Source } from '../config/source.js';
+import type { ClientAuth } from '../net/tls-acceptor.js';
+import type { NodeTuning } from '../node/runtime.js';
+import { startNode as startResolved } from '../node/start-node.js';
+import { rejectMisspelled } from './option-names.js';
 
 type Camel<Name extends string> = Name extends `${infer Head}_${infer Rest}`
   ? `${Head}${Capitalize<Camel<Rest>>}`

@@ -1,9 +1,9 @@
 /** Starts one node from fully resolved options. */
 
 import type { Logger } from '@cashe/host';
-import type { NodeOptions, RunningNode } from './config/options.js';
-import { NodeRuntime, type NodeTuning } from './node/runtime.js';
-import { createLogger } from './telemetry/log.js';
+import type { NodeOptions, RunningNode } from '../config/options.js';
+import { createLogger } from '../telemetry/log.js';
+import { NodeRuntime, type NodeTuning } from './runtime.js';
 
 /**
  * Starts a node in this process and resolves once its ports are bound. The result's `ready` promise

@@ -1,5 +1,5 @@
 import { misspelledOption } from '@cashe/codec';
-import { ConfigError } from './config/errors.js';
+import { ConfigError } from '../config/errors.js';
 
 /**
  * Maps option names that users may know from the command line or from other servers (in lower case)

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
-import { startCluster, startNode } from '../src/index.js';
+import { startCluster, startNode } from '../../src/index.js';
 
 const dataDir = mkdtempSync(join(tmpdir(), 'cashe-names-'));
 const base = { dataDir, listen: '127.0.0.1:0', raftListen: '127.0.0.1:0' };
