@@ -49,7 +49,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
   [
     'server',
-    /^(?!@cashe\/(?!proto$|codec$|commands$|raft$|store$|host$|wal$|lua$|client(\/core|\/commands)?$))/,
+    /^(?!@cashe\/(?!(proto|codec|commands|raft|store|host|wal|lua|client(\/core|\/commands)?)$))/,
   ],
   [
     'cli',
@@ -68,19 +68,16 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
  * src/.
  */
 const allowedInServer: ReadonlyMap<string, RegExp> = new Map([
-  ['wire', /^(?!(rpc|frontends|telemetry|config|node|net)\/|@cashe\/wal)/],
-  ['net', /^(?!(rpc|frontends|config|node)\/|@cashe\/wal)/],
-  ['config', /^(?!(rpc|telemetry|node)\/|@cashe\/wal)/],
-  ['telemetry', /^(?!(rpc|frontends|node)\/|@cashe\/wal)/],
-  ['legacy', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/(client$|wal))/],
-  ['rpc', /^(?!(frontends|telemetry|config|node)\/|@cashe\/client|@cashe\/wal)/],
-  [
-    'frontends/shared',
-    /^(?!(rpc|node|frontends\/(grpc|redis|rest))\/|@cashe\/client$|@cashe\/wal)/,
-  ],
-  ['frontends/grpc', /^(?!(rpc|node|frontends\/(redis|rest))\/|@cashe\/client$|@cashe\/wal)/],
-  ['frontends/rest', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$|@cashe\/wal)/],
-  ['frontends/redis', /^(?!(rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$|@cashe\/wal)/],
+  ['wire', /^(?!(rpc|frontends|telemetry|config|node|net)\/)/],
+  ['net', /^(?!(rpc|frontends|config|node)\/)/],
+  ['config', /^(?!(rpc|telemetry|node)\/)/],
+  ['telemetry', /^(?!(rpc|frontends|node)\/)/],
+  ['legacy', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$)/],
+  ['rpc', /^(?!(frontends|telemetry|config|node)\/|@cashe\/client)/],
+  ['frontends/shared', /^(?!(rpc|node|frontends\/(grpc|redis|rest))\/|@cashe\/client$)/],
+  ['frontends/grpc', /^(?!(rpc|node|frontends\/(redis|rest))\/|@cashe\/client$)/],
+  ['frontends/rest', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$)/],
+  ['frontends/redis', /^(?!(rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$)/],
 ]);
 
 export function forbiddenImports(repository: Repository): string[] {
@@ -90,6 +87,7 @@ export function forbiddenImports(repository: Repository): string[] {
     if (!specifier.startsWith('.') && allowed?.test(specifier) === false) return true;
     const folder =
       /^packages\/server\/src\/(frontends\/[^/]+|[^/]+)\//.exec(source.file)?.[1] ?? '';
+    if (specifier === '@cashe/wal' && folder !== '' && folder !== 'node') return true;
     const inside = specifier.startsWith('.')
       ? (target ?? '').replace('packages/server/src/', '')
       : specifier;
