@@ -29,21 +29,8 @@ function optionRow(command, option) {
   return `| ${code(option.flags)} | ${prose(text)} |`;
 }
 
-function table(rows) {
-  return rows.length === 0 ? [] : [['| argument | meaning |', '|---|---|', ...rows].join('\n')];
-}
-
-/** The text that a command appends to its help, usually examples. */
-function helpFooter(command) {
-  let help = '';
-  command.configureOutput({
-    writeOut: (text) => {
-      help += text;
-    },
-  });
-  command.outputHelp();
-  const footer = help.replace(command.helpInformation(), '').trim();
-  return footer === '' ? [] : [`\`\`\`text\n${footer}\n\`\`\``];
+function table(columns, rows) {
+  return [`| ${columns.join(' | ')} |`, `|${'---|'.repeat(columns.length)}`, ...rows].join('\n');
 }
 
 const commands = leafCommands(await commandTree());
@@ -60,34 +47,30 @@ function takes(command, rows) {
   return rows.filter((row) => all.includes(row)).length > rows.length / 2;
 }
 
-function section(command) {
+/** Names the options without describing them, which `--help` does. */
+function commandRow(command) {
   const shared = [connectionRows, nodeRows].filter((rows) => takes(command, rows)).flat();
-  const own = rowsOf(command).filter((row) => !shared.includes(row));
-  const help = command.createHelp();
-  const described = command.registeredArguments.filter(({ description }) => description !== '');
-  const argumentRows = described.map(
-    (argument) => `| ${code(argument.name())} | ${prose(help.argumentDescription(argument))} |`,
-  );
-  const description = prose(command.description()).replace(/^./, (first) => first.toUpperCase());
-  const nodeFlags = takes(command, nodeRows)
-    ? ' Takes the flags in [Configuration](configuration.md#options).'
-    : '';
-  return [
-    `### ${nameOf(command)}`,
-    `\`${help.commandUsage(command)}\``,
-    `${description.replace(/\.?$/, '.')}${nodeFlags}`,
-    ...table([...argumentRows, ...own]),
-    ...helpFooter(command),
-  ];
+  const options = visibleOptions(command)
+    .filter((option) => !shared.includes(optionRow(command, option)))
+    .map((option) => code(option.long));
+  if (takes(command, nodeRows)) options.unshift('[node flags](configuration.md#options)');
+  const usage = command
+    .createHelp()
+    .commandUsage(command)
+    .replace(/^cashe | \[options\]/g, '');
+  return `| ${code(usage)} | ${prose(command.description())} | ${options.join(', ')} |`;
 }
 
-const offline = commands.filter((command) => !takes(command, connectionRows));
+const offline = commands
+  .filter((command) => !takes(command, connectionRows))
+  .map((command) => code(nameOf(command).replace('cashe ', '')));
 const reference = [
-  '## Connection options',
-  `All commands take these, except ${offline.map((command) => code(nameOf(command))).join(', ')}.`,
-  ...table(connectionRows),
   '## Commands',
-  ...commands.flatMap(section),
+  '`cashe COMMAND --help` explains the arguments and options of a command.',
+  table(['command', 'purpose', 'options'], commands.map(commandRow)),
+  '## Connection options',
+  `All commands take these, except ${offline.join(', ')}.`,
+  table(['option', 'meaning'], connectionRows),
 ].join('\n\n');
 const page = readFileSync(path, 'utf8');
 if (!generated.test(page)) throw new Error('docs/cli.md has no markers for the command reference');

@@ -28,12 +28,18 @@ function entriesOf(flat) {
   return flat.flatMap((name, at) => (at % 2 === 0 ? [[name, flat[at + 1]]] : []));
 }
 
+// Data commands do what they do in Redis, so their syntax is enough. These groups often differ.
+const described = ['Connection', 'Server'];
+
+const usageOf = ({ name, syntax }) => `${name.toUpperCase()} ${syntax}`.trim();
+const rowOf = (command) =>
+  `| \`${usageOf(command).replaceAll('|', '\\|')}\` | ${command.summary} |`;
+
 function section(title, commands) {
-  const rows = commands.map(({ name, syntax, summary }) => {
-    const usage = `${name.toUpperCase()} ${syntax}`.trim().replaceAll('|', '\\|');
-    return `| \`${usage}\` | ${summary} |\n`;
-  });
-  return `## ${title} commands\n\n| Command | Summary |\n|---|---|\n${rows.join('')}`;
+  const lines = described.includes(title)
+    ? ['| Command | Summary |', '|---|---|', ...commands.map(rowOf)]
+    : ['```text', ...commands.map(usageOf), '```'];
+  return `## ${title} commands\n\n${lines.join('\n')}\n`;
 }
 
 it('lists every command', async () => {
