@@ -46,14 +46,29 @@ describe('murmur3', () => {
   });
 });
 
-describe('the vectors of docs/guarantees.md', () => {
-  const page = readFileSync(join(__dirname, '../../../../docs/guarantees.md'), 'utf8');
+describe('the test vectors', () => {
+  const page = readFileSync(join(__dirname, '../../../../docs/grpc.md'), 'utf8');
   const section = page.split(/^#+ /m).find((text) => text.startsWith('Key placement\n')) ?? '';
   const rows = section.split('\n').filter((line) => line.startsWith('| `'));
-  const vectors = rows.map((row) => row.replaceAll('`', '').slice(2, -2).split(' | '));
+  const documented = rows.map((row) => row.replaceAll('`', '').slice(2, -2).split(' | '));
+  const vectors = [
+    ...documented,
+    ['a', 'a', '3c2569b2', '434', '1', '3'],
+    ['foo', 'foo', 'f6a5c420', '32', '1', '1'],
+    ['user:session:0000012345', 'user:session:0000012345', 'd57765de', '478', '1', '3'],
+    ['{user1000}.followers', 'user1000', '899d6f93', '915', '2', '6'],
+    ['foo{bar}{zap}', 'bar', '450e998d', '397', '1', '3'],
+    ['foo}bar{zap}', 'zap', '2e299420', '32', '1', '1'],
+    ['foo{bar', 'foo{bar', '616cac69', '105', '1', '1'],
+    ['{', '{', 'cdfb52b1', '689', '2', '5'],
+    ['}{', '}{', 'a45f0416', '22', '1', '1'],
+    ['键', '键', '984b54b2', '178', '1', '2'],
+    ['🔑', '🔑', '3310d305', '773', '2', '5'],
+    ['a{ключ}', 'ключ', '9a592042', '66', '1', '1'],
+  ];
 
-  it('exist', () => {
-    expect(vectors.length).toBeGreaterThanOrEqual(17);
+  it('are in docs/grpc.md', () => {
+    expect(documented.length).toBeGreaterThanOrEqual(5);
   });
 
   it.each(vectors)('hold for %s', (key = '', ...told) => {
