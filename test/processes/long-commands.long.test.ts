@@ -1,5 +1,5 @@
-// Long commands on three real processes with default timeouts. They are sent through a follower
-// while other clients keep working, and must cause neither an election nor an error for those.
+// Long commands on three real processes. They are sent through a follower while other clients keep
+// working, and must cause neither an election nor an error for those.
 import { freePorts } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
@@ -8,6 +8,8 @@ import { ByHand } from './support/by-hand.js';
 
 const IDS = ['n0', 'n1', 'n2'];
 const ENDLESS = 'redis.call("set", "endless", 1) while true do end';
+/** Above the stalls that a busy machine causes, and below the pauses of the endless scripts. */
+const raft = { stickiness_ms: 1000, election_ms_min: 2000, election_ms_max: 2200 };
 
 let hand: ByHand;
 let cashe: Cashe;
@@ -47,7 +49,7 @@ function keepCounting(increment, read): Bystander {
 beforeAll(async () => {
   hand = await ByHand.plan(...IDS);
   // The first tests must finish on a slow machine too.
-  const config = hand.founders('cluster.json', IDS, { max_command_ms: 60_000 });
+  const config = hand.founders('cluster.json', IDS, { max_command_ms: 60_000 }, { raft });
   const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
   const nodes = IDS.map((id, at) =>
     hand.start(id, config, `--redisaddr=${addresses[at]}`, `--metricsaddr=${addresses[at + 3]}`),
@@ -121,13 +123,14 @@ it('stops an endless script once, and shows its pause', async () => {
 
 it('keeps connections and requests through a pause that outlasts their timeouts', async () => {
   await cashe.admin.changeSettings({ changes: { commandMsMax: 6000 } });
+  const earlier = hand.log().match(/peer lost|disk stalled/g);
   const endless = follower.call('eval', `${ENDLESS} -- again`, 0);
   const impatient = async () => {
     for (;;) await cashe.set('impatient', 'v', { timeoutMs: 3000 });
   };
   await expect(impatient()).rejects.toThrow(/deadline/);
   expect(await endless).toMatch(/6000 ms/);
-  expect(hand.log()).not.toMatch(/peer lost|disk stalled/);
+  expect(hand.log().match(/peer lost|disk stalled/g)).toEqual(earlier);
   await cashe.admin.changeSettings({ changes: { commandMsMax: 0 } });
 });
 

@@ -9,7 +9,7 @@ import { dirname, extname, join } from 'node:path';
 import { ClusterProcess, nodeStatus, waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
-import { Project, repository } from './support/projects.js';
+import { Project } from './support/projects.js';
 
 /** Each workload's file, and the arguments that it gets after the node's URL. */
 const workloads: readonly (readonly [title: string, file: string, ...args: string[]])[] = [
@@ -29,10 +29,10 @@ const workloads: readonly (readonly [title: string, file: string, ...args: strin
 /** Generous, so that a busy machine fails no test. */
 const timeoutMs = 60_000;
 const workloadMsMax = 15 * timeoutMs;
-/** A busy machine may cause an election. Long commands without pauses would cause dozens. */
+/** Above most stalls that a busy machine causes, and below the duration of many commands here. */
+const raft = { stickiness_ms: 500, election_ms_min: 800, election_ms_max: 1000 };
+/** A busy machine may still cause an election. Long commands without pauses would cause many. */
 const ELECTIONS_MAX = 3;
-/** CI's bundle turns off the optimizing compiler, which long commands need. */
-const command = join(repository, 'packages/cli/bin/cashe.mjs');
 
 const project = new Project();
 const interpreters: Record<string, string> = {
@@ -74,8 +74,9 @@ beforeAll(async () => {
   interpreters['.py'] = join(dirname(celery.trim()), 'python');
   await project.run('npm', 'ci', '--omit=optional', '--prefer-offline');
   // Only the time limits are not the defaults, because tests must pass on a busy machine.
-  const config = { cache: { max_command_ms: timeoutMs }, limits: { call_deadline_ms: timeoutMs } };
-  cluster = await ClusterProcess.start({ command, args: ['--redisaddr=127.0.0.1:0'], config });
+  const limits = { call_deadline_ms: timeoutMs };
+  const config = { cache: { max_command_ms: timeoutMs }, limits, raft };
+  cluster = await ClusterProcess.start({ args: ['--redisaddr=127.0.0.1:0'], config });
   firstTerm = await currentTerm();
 });
 

@@ -158,6 +158,11 @@ export interface CommandContext {
    * own work.
    */
   charge(steps: number): void;
+  /**
+   * Must precede slow work that cannot be counted in steps, such as starting the interpreter. It
+   * may throw, so that the unit runs again in an announced pause.
+   */
+  beforeStall(): void;
   /** Records a keyspace event, which is published after the commit. */
   notify(eventClass: EventClass, event: string, key: Bytes, database?: number): void;
   /** Publishes after the commit. Returns the number of subscribers. */

@@ -114,8 +114,11 @@ export class LuaEngine implements ScriptEngine {
 
   #started(context: ScriptContext): Interpreter {
     if (this.#interpreter !== undefined) return this.#interpreter;
+    if (this.#module === undefined) {
+      context.beforeStall?.();
+      this.onStarted?.();
+    }
     context.charge(STEPS_PER_START);
-    if (this.#module === undefined) this.onStarted?.();
     this.#module ??= compileLua();
     this.#interpreter = new Interpreter(
       new Lua(this.#module, this.#memoryBytesMax),

@@ -40,13 +40,13 @@ export class ByHand {
   }
 
   /** Writes a config file that lists the initial members, and returns its `--config` flag. */
-  founders(name: string, ids: readonly string[], settings: object = {}): string {
+  founders(name: string, ids: readonly string[], cache: object = {}, others: object = {}): string {
     const file = join(this.directory, name);
     const genesis = ids.map((id) => {
       const { client, raft } = this.place(id);
       return { id, client, raft };
     });
-    writeFileSync(file, JSON.stringify({ cluster: { genesis }, cache: settings }));
+    writeFileSync(file, JSON.stringify({ cluster: { genesis }, cache, ...others }));
     return `--config=${file}`;
   }
 

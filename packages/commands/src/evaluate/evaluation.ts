@@ -343,6 +343,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.stepsUsed += steps;
   }
 
+  beforeStall(): void {
+    this.#limit.beforeStall?.();
+  }
+
   #check(pendingSteps: number): void {
     const steps = this.stepsUsed + pendingSteps;
     if (this.overlay.outputBytes > this.outputBytesMax) throw new OutputTooLarge();

@@ -10,6 +10,8 @@ export interface WorkLimit {
    * `pendingSteps` are about to be done. Throws a LimitError or NeedsLongRun to roll the unit back.
    */
   check(unit: CommandUnit, steps: number, pendingSteps: number): void;
+  /** Called before the unit blocks the node with work that has no steps. May throw NeedsLongRun. */
+  beforeStall?(): void;
   /** Called when a unit that was checked has run to its end. */
   finished?(): void;
 }

@@ -7,6 +7,7 @@ export interface ScriptContext {
   readonly nowMs: number;
   random(): number;
   charge(steps: number): void;
+  beforeStall?(): void;
   mayRead(key: Bytes): boolean;
   call(args: CommandArgs, options: { protocol: Protocol; isReadOnly: boolean }): Reply;
 }

@@ -9,6 +9,7 @@ import {
   STEPS_MAX,
   type WorkLimit,
 } from '@cashe/commands';
+import type { NodeRecord } from '@cashe/store';
 import type { ReplicaContext } from '../replica/replica-context.js';
 import { type Claim, claimOf } from './long-run-quota.js';
 import type { LongRun } from './long-runs.js';
@@ -71,17 +72,26 @@ export class UnitLimit implements WorkLimit {
     run.check(elapsedMs, steps, pendingSteps);
   }
 
+  beforeStall(): void {
+    const isInPause = this.#run?.isOver === false;
+    if (!isInPause && this.#olderMember() === undefined) throw new NeedsLongRun();
+  }
+
   finished(): void {
     const { claim, unit } = this.#attempt as Attempt;
     this.#context.longRuns.quota.finished(claim);
     if (this.#run?.unit === unit) this.#run.hasFinished = true;
   }
 
+  #olderMember(): NodeRecord | undefined {
+    return this.#context.members().find(({ formatVersionMax }) => formatVersionMax < PAUSES_FORMAT);
+  }
+
   #begin(unit: CommandUnit): Attempt {
-    const { clock, longRuns, members } = this.#context;
+    const { clock, longRuns } = this.#context;
     const claim = claimOf(this.#origin, unit);
     const attempt = { unit, claim, sinceMs: clock.nowMs() };
-    const older = members().find(({ formatVersionMax }) => formatVersionMax < PAUSES_FORMAT);
+    const older = this.#olderMember();
     if (older !== undefined) {
       const rejection = overShortBudget(`longer commands need node ${older.nodeId} to be upgraded`);
       return { ...attempt, stepsMax: STEPS_MAX, msMax: UNANNOUNCED_MS_MAX, rejection };

@@ -13,7 +13,7 @@ const EFFECTS_MAX = 16_384;
 /** A smaller entry cannot hold that many. */
 const INSPECTED_BYTES_MIN = 8 * EFFECTS_MAX;
 /** Generous bounds, since a pause ends as soon as its work does. */
-const MS_PER_EFFECT_MAX = 0.02;
+const MS_PER_EFFECT_MAX = 0.05;
 const BASE_MS = 1000;
 /** Each part of a very large entry holds the deadlines of the requests behind it for this long. */
 const PART_MS_MAX = 1000;

@@ -229,7 +229,8 @@ export class RedisServer {
     const { calls } = dispatcher;
     const wasShedding = this.#isShedding;
     if (calls.serving() || calls.hello() === undefined) this.#servedMs = nowMs;
-    this.#isShedding = nowMs - this.#servedMs > limits.isolationMs;
+    // A member's pause can delay an election, or the news of its result.
+    this.#isShedding = calls.deadlineClockMs() - this.#servedMs > limits.isolationMs;
     if (!this.#isShedding) return;
     const connections = this.#connections.size;
     if (!wasShedding) log.warn('closing Redis connections: no leader', { connections });
