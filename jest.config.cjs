@@ -2,7 +2,6 @@
 // thread runs what `npm run build` wrote to dist.
 module.exports = {
   testEnvironment: '<rootDir>/test/jest/environment.cjs',
-  runtime: '<rootDir>/test/jest/runtime.cjs',
   roots: ['<rootDir>/packages', '<rootDir>/tools', '<rootDir>/test'],
   testMatch: ['**/test/**/*.test.ts'],
   // System tests need programs beyond Node: `npm run test:system`.
@@ -24,6 +23,8 @@ module.exports = {
   // One more worker than a two-core machine has cores, because tests often wait for I/O or
   // elections.
   maxWorkers: 3,
+  // Each test file loads its own modules, and Jest does not free all of them.
+  workerIdleMemoryLimit: '1GB',
   testSequencer: '<rootDir>/test/jest/sequencer.cjs',
   reporters: ['default', '<rootDir>/test/jest/totals.cjs'],
 };

@@ -9,9 +9,10 @@ process.env.NODE_COMPILE_CACHE ??= join(__dirname, '../../.tsbuild/compile-cache
 
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
-const { context, global, resetGlobals } = require('./global.cjs');
+const { newContext } = require('./global.cjs');
 const { endProcesses, guardProcesses } = require('./process-guard.cjs');
 const { trackStorages } = require('./storage-tracker.cjs');
+const { trackTimers } = require('./timer-tracker.cjs');
 
 /**
  * The timeout of every test and hook. It is long so that a busy machine fails no test; only a hung
@@ -29,17 +30,24 @@ process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 module.exports = class {
   #file;
   #before = process.cpuUsage();
-  global = global;
-  moduleMocker = new ModuleMocker(global);
+  #context;
+  #cancelTimers;
+  global;
+  moduleMocker;
   fakeTimersModern;
 
   constructor({ projectConfig }, { testPath }) {
+    const { context, global } = newContext();
     this.#file = testPath;
+    this.#context = context;
+    this.#cancelTimers = trackTimers(global);
+    this.global = global;
+    this.moduleMocker = new ModuleMocker(global);
     this.fakeTimersModern = new ModernFakeTimers({ config: projectConfig, global });
   }
 
   getVmContext() {
-    return context;
+    return this.#context;
   }
 
   exportConditions() {
@@ -60,7 +68,8 @@ module.exports = class {
   async teardown() {
     await endProcesses();
     this.fakeTimersModern.dispose();
-    resetGlobals();
+    this.#cancelTimers();
+    this.#context = null;
     disableStorages();
     const { user, system } = process.cpuUsage(this.#before);
     const cpuMs = (user + system) / 1_000;

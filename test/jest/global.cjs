@@ -1,9 +1,6 @@
-// The global object that all test files of a worker share, so that they can share modules too.
-// Changes that a file makes to it are undone after the file.
+// A test file's global object. That of Jest's own environment is too slow for the code under test.
 const { constants, createContext, runInContext } = require('node:vm');
 const { installCommonGlobals } = require('jest-util');
-const { remember } = require('./remember.cjs');
-const { trackTimers } = require('./timer-tracker.cjs');
 
 /** Node's own modules return instances of these, so `instanceof` needs the outer classes. */
 const outerClasses = ['Buffer', 'ArrayBuffer', 'Uint8Array'];
@@ -38,14 +35,4 @@ function newContext() {
   return { context, global };
 }
 
-const { context, global } = newContext();
-const cancelTimers = trackTimers(global);
-const restorers = [global, global.process, global.process.env].map(remember);
-
-/** Leaves the global object as the next test file expects it. */
-function resetGlobals() {
-  cancelTimers();
-  for (const restore of restorers) restore();
-}
-
-module.exports = { context, global, resetGlobals };
+module.exports = { newContext };

@@ -1,6 +1,5 @@
-// Test files share one global object. A timer that one file leaves behind, such as a gRPC channel's
-// reconnect backoff, would fire during a later file and schedule its successor on that file's fake
-// clock.
+// A timer that a test file leaves behind, such as a gRPC channel's reconnect backoff, would keep
+// running during later files and keep all modules of its file in memory.
 
 /** Records the timers made through `global`. Returns a function that cancels all of them. */
 function trackTimers(global) {
