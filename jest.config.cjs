@@ -14,7 +14,7 @@ module.exports = {
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
-    '^@cashe/proto/log$': '<rootDir>/packages/proto/src/log.ts',
+    '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',
     '^@cashe/server/config$': '<rootDir>/packages/server/src/config/index.ts',
     '^@cashe/server/([^/]+)$': '<rootDir>/packages/server/src/$1.ts',
     '^@cashe/(bench|chaos|simulator)$': '<rootDir>/tools/$1/src/index.ts',

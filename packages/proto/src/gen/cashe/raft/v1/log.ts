@@ -3,12 +3,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { AccessPolicy, CacheSettings, SettingsChanges } from "../../v1/cluster.js";
-
-/**
- * Stored formats: log entries, Raft configurations and the genesis record. Replicas of different
- * releases share them, so every change needs a new `format_version`.
- */
+import { AccessPolicy, CacheSettings, SettingsChanges } from "../../v1/cluster_log.js";
 
 /** SlotStep is a step in migrating slots from a source group to a target group. */
 export const SlotStep = {

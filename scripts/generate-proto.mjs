@@ -1,0 +1,140 @@
+// Generates the sources of @cashe/proto with ts-proto. Run by gen.sh.
+//
+//   node scripts/generate-proto.mjs DESCRIPTOR_SET.binpb OUTPUT_DIRECTORY
+//
+// ts-proto writes one module per .proto file, and a module with a service imports grpc-js. This
+// script therefore rearranges the descriptors first, as if the services had files of their own.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import {
+  CodeGeneratorRequestSchema,
+  CodeGeneratorResponseSchema,
+  FileDescriptorProtoSchema,
+  FileDescriptorSetSchema,
+} from '@bufbuild/protobuf/wkt';
+
+const options = [
+  'env=both',
+  'esModuleInterop=true',
+  'importSuffix=.js',
+  'outputServices=grpc-js',
+  'outputJsonMethods=true',
+  'annotateFilesWithVersion=false',
+  'exportCommonSymbols=false',
+  'forceLong=number',
+  'useJsTypeOverride=true',
+  'oneof=unions-value',
+  'useOptionals=none',
+  'useExactTypes=false',
+  'useDate=false',
+  'unrecognizedEnum=false',
+  'enumsAsLiterals=true',
+  'removeEnumPrefix=true',
+];
+
+/** A file's lists of declarations, with the field numbers by which comments refer to them. */
+const lists = { messageType: 4, enumType: 5, service: 6 };
+
+const [descriptorFile, outputDirectory] = process.argv.slice(2);
+const readDescriptors = () => fromBinary(FileDescriptorSetSchema, readFileSync(descriptorFile));
+
+/** The full names of a file's messages and of all types that they refer to. */
+function typesUsedBy(root, files) {
+  const namedMessages = (file) =>
+    file.messageType.map((message) => [`.${file.package}.${message.name}`, message]);
+  const messages = new Map(files.flatMap(namedMessages));
+  const used = new Set(namedMessages(root).map(([name]) => name));
+  for (const name of used) {
+    for (const { typeName } of messages.get(name)?.field ?? []) used.add(typeName);
+  }
+  return used;
+}
+
+/** Distributes a file's declarations, with their comments, over the files that `suffixOf` names. */
+function split(file, suffixOf) {
+  const parts = new Map();
+  const locations = file.sourceCodeInfo.location;
+  for (const [list, number] of Object.entries(lists)) {
+    for (const [index, declaration] of file[list].entries()) {
+      const suffix = suffixOf(list, `.${file.package}.${declaration.name}`);
+      const name = file.name.replace(/\.proto$/, `${suffix}.proto`);
+      if (!parts.has(name)) {
+        const init = { name, package: file.package, syntax: file.syntax, sourceCodeInfo: {} };
+        parts.set(name, create(FileDescriptorProtoSchema, init));
+      }
+      const part = parts.get(name);
+      const newIndex = part[list].push(declaration) - 1;
+      for (const location of locations) {
+        const [first, second, ...rest] = location.path;
+        if (first !== number || second !== index) continue;
+        part.sourceCodeInfo.location.push({ ...location, path: [number, newIndex, ...rest] });
+      }
+    }
+  }
+  return [...parts.values()];
+}
+
+/** Also separates the few public types that the log contains, so that the store loads only these. */
+function rearrange(files) {
+  const log = files.find(({ name }) => name === 'cashe/raft/v1/log.proto');
+  const logged = typesUsedBy(log, files);
+  return files.flatMap((file) =>
+    split(file, (list, name) => {
+      if (list === 'service') return '_grpc';
+      return file !== log && logged.has(name) ? '_log' : '';
+    }),
+  );
+}
+
+function runTsProto(protoFile) {
+  const request = create(CodeGeneratorRequestSchema, {
+    protoFile,
+    fileToGenerate: protoFile.map(({ name }) => name),
+    parameter: options.join(','),
+  });
+  const plugin = createRequire(import.meta.url).resolve('ts-proto/protoc-gen-ts_proto');
+  const input = toBinary(CodeGeneratorRequestSchema, request);
+  const output = execFileSync(process.execPath, [plugin], { input, maxBuffer: 2 ** 28 });
+  const { error, file } = fromBinary(CodeGeneratorResponseSchema, output);
+  if (error !== '') throw new Error(error);
+  return file.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Two modules that declare the same name make the entry points ambiguous, which tsc reports. */
+function entryPointSource(modules, folder = '.') {
+  return modules
+    .map(({ name }) => `export * from '${folder}/${name.replace(/ts$/, 'js')}';\n`)
+    .join('');
+}
+
+function descriptorSource() {
+  const set = readDescriptors();
+  for (const file of set.file) file.sourceCodeInfo = undefined;
+  const base64 = Buffer.from(toBinary(FileDescriptorSetSchema, set)).toString('base64');
+  const lines = base64.match(/.{1,94}/g).map((line) => `  '${line}',\n`);
+  return `/** The FileDescriptorSet of every service, base64. */
+export const descriptorSetBase64: string = [\n${lines.join('')}].join('');\n`;
+}
+
+function write(name, content) {
+  const path = join(outputDirectory, name);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, content);
+}
+
+const header = '// Code generated by gen.sh. DO NOT EDIT.\n\n';
+const modules = runTsProto(rearrange(readDescriptors().file));
+const matching = (pattern) => modules.filter(({ name }) => pattern.test(name));
+
+rmSync(join(outputDirectory, 'gen'), { recursive: true, force: true });
+for (const { name, content } of modules) {
+  write(`gen/${name}`, content.replace(/^(\/\/ source: .*)_(grpc|log)\.proto$/m, '$1.proto'));
+}
+write('descriptor.ts', header + descriptorSource());
+write('gen/log.ts', header + entryPointSource(matching(/[/_]log\.ts$/)));
+write('gen/messages.ts', header + entryPointSource(matching(/(?<!_grpc)\.ts$/)));
+const descriptorExport = "export { descriptorSetBase64 } from './descriptor.js';\n";
+write('index.ts', header + descriptorExport + entryPointSource(modules, './gen'));
