@@ -83,6 +83,7 @@ export {
   binaryOf,
   binaryOfText,
   bytesOfBinary,
+  detached,
   textOfBinary,
   writeBinary,
 } from './commands/binary.js';

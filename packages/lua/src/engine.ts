@@ -1,5 +1,5 @@
 /** The script engine of a node: the cache of sources, and an interpreter that starts on demand. */
-import { type Bytes, errorTextOf, type LibraryFunction, type Reply } from '@cashe/codec';
+import { type Bytes, detached, errorTextOf, type LibraryFunction, type Reply } from '@cashe/codec';
 import type {
   FunctionCall,
   LibrarySource,
@@ -127,9 +127,4 @@ export class LuaEngine implements ScriptEngine {
     );
     return this.#interpreter;
   }
-}
-
-/** Copies a string, which may be a slice that keeps a whole request in memory. */
-function detached(text: Bytes): Bytes {
-  return Buffer.from(text, 'latin1').toString('latin1');
 }

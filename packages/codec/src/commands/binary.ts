@@ -47,6 +47,14 @@ export function bytesOfBinary(text: Bytes): Uint8Array {
   return bytes;
 }
 
+/**
+ * Copies a binary string that is kept for long. V8 stores a slice as a reference to the whole
+ * string, so a short argument would keep its entire request in memory.
+ */
+export function detached(text: Bytes): Bytes {
+  return binaryOf(bytesOfBinary(text));
+}
+
 /** Encodes text as UTF-8. */
 export function binaryOfText(text: string): Bytes {
   if (!HIGH_BYTE.test(text)) return text;

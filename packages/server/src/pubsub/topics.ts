@@ -1,5 +1,5 @@
 /** The subscriptions of the whole cluster as this node knows them, by channel and by pattern. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, detached } from '@cashe/codec';
 import { globMatches } from '@cashe/commands';
 import type { SubscriptionKind } from '../wire/pubsub.js';
 import type { PubSubLimits } from './limits.js';
@@ -27,11 +27,6 @@ class OverBudget {}
 export function literalPrefix(pattern: Bytes): Bytes {
   const special = pattern.search(/[*?[\\]/);
   return special < 0 ? pattern : pattern.slice(0, special);
-}
-
-/** Copies a string that may be a slice of a large buffer, which it would keep in memory. */
-function detached(name: Bytes): Bytes {
-  return Buffer.from(name, 'latin1').toString('latin1');
 }
 
 export function subscriberCount({ local, remote }: Topic<unknown, unknown>): number {

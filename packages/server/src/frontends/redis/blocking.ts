@@ -1,9 +1,8 @@
 /** The blocking commands of the Redis port. In a transaction or script they do not block. */
-import { type Bytes, type CommandArgs, encodeReply, errorReply } from '@cashe/codec';
+import { type Bytes, type CommandArgs, detached, encodeReply, errorReply } from '@cashe/codec';
 import { commands } from '@cashe/commands';
 import { type BlockingCommands, mayBlock } from '../shared/commands/blocking.js';
 import type { Client, ConnectionCommand, Responder } from './client.js';
-import { detached } from './parser.js';
 
 const UNBLOCKED: Bytes = encodeReply(
   errorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK'),

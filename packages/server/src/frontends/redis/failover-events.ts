@@ -4,7 +4,7 @@
  * command, and some clients resend their unanswered commands when they reconnect. See
  * docs/internals.md#sentinel-and-cluster-mode.
  */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, detached } from '@cashe/codec';
 import type { Calls, Logger } from '@cashe/host';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import { realClock } from '../../system/real-time.js';
@@ -56,7 +56,7 @@ export class FailoverEvents {
     const names = this.#askedNames;
     names.delete(name);
     // A copy, because the argument is a slice of the client's input.
-    names.add(Buffer.from(name, 'latin1').toString('latin1'));
+    names.add(detached(name));
     for (const oldest of names) if (names.size > NAMES_MAX) names.delete(oldest);
   }
 

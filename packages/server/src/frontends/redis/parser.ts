@@ -1,5 +1,11 @@
 /** An incremental parser of requests: RESP arrays of bulk strings, and inline commands. */
-import { ARGUMENT_HEAP_BYTES, argumentsMaxFor, type Bytes, type CommandArgs } from '@cashe/codec';
+import {
+  ARGUMENT_HEAP_BYTES,
+  argumentsMaxFor,
+  type Bytes,
+  type CommandArgs,
+  detached,
+} from '@cashe/codec';
 import { splitInline } from './inline.js';
 
 /** Malformed input. The connection replies with the message and closes. */
@@ -47,11 +53,6 @@ const TLS_HANDSHAKE = 0x16;
  */
 const HTTP_LINE =
   /^((POST|Host:)(\s|$)|(GET|HEAD|PUT|DELETE|OPTIONS|PATCH|CONNECT|PRI) \S+ HTTP\/\d)/i;
-
-/** Copies an argument, which otherwise keeps the whole chunk of input that it came in alive. */
-export function detached(text: Bytes): Bytes {
-  return Buffer.from(text, 'latin1').toString('latin1');
-}
 
 export class RequestParser {
   /** Maximum total size of a command's arguments, including ARGUMENT_BYTES of overhead for each. */

@@ -3,9 +3,8 @@
  * to a leader that does not have it.
  */
 import { createHash } from 'node:crypto';
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, detached } from '@cashe/codec';
 import type { RedisLimits } from './limits.js';
-import { detached } from './parser.js';
 
 export interface Script {
   readonly digest: Bytes;

@@ -1,7 +1,6 @@
 /** The most recent slow requests of one node, for SLOWLOG. */
-import type { Bytes, CommandArgs, Origin } from '@cashe/codec';
+import { type Bytes, type CommandArgs, detached, type Origin } from '@cashe/codec';
 import type { Pause } from '@cashe/host';
-import { detached } from './parser.js';
 
 export interface SlowEntry {
   readonly id: number;

@@ -133,10 +133,10 @@ function copySmallChunks(stream: ServerHttp2Stream): void {
 
 /** Shared by all streams, to avoid a closure per stream. */
 function pushDetached(this: Readable, chunk: Buffer | null, encoding?: BufferEncoding): boolean {
-  return Readable.prototype.push.call(this, chunk && detached(chunk), encoding);
+  return Readable.prototype.push.call(this, chunk && copiedIfSmall(chunk), encoding);
 }
 
-function detached(chunk: Buffer): Buffer {
+function copiedIfSmall(chunk: Buffer): Buffer {
   const packetBytes = chunk.buffer.byteLength;
   if (packetBytes <= SMALL_PACKET_BYTES || packetBytes <= PACKET_RATIO_MAX * chunk.length)
     return chunk;

@@ -1,5 +1,5 @@
 /** Estimates the most used keys from weighted samples, in bounded memory. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, detached } from '@cashe/codec';
 
 export interface KeyRate {
   /** The key as the store holds it, which also encodes its Redis database. */
@@ -54,9 +54,4 @@ export class HotKeys {
     const all = [...this.#scores];
     return all.sort(([, a], [, b]) => b.reads + b.writes - a.reads - a.writes).slice(0, countMax);
   }
-}
-
-/** Copies a key, which as a slice would keep its whole request in memory. */
-export function detached(key: Bytes): Bytes {
-  return Buffer.from(key, 'latin1').toString('latin1');
 }

@@ -6,12 +6,12 @@ import {
   type CommandRequest,
   type DecodedOp,
   decodeCommandRequest,
+  detached,
   KEY_BYTES_MAX,
   opRule,
   storedKeyOf,
 } from '@cashe/codec';
 import { commandNamed, keysOf } from '@cashe/commands';
-import { detached } from './hot-keys.js';
 
 interface SlowBatch {
   readonly wallMs: number;

@@ -1,10 +1,9 @@
 /** CLIENT and SLOWLOG. Only an admin sees the connections and requests of other principals. */
-import { type Bytes, type CommandArgs, OK_REPLY, type Reply } from '@cashe/codec';
+import { type Bytes, type CommandArgs, detached, OK_REPLY, type Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
 import { formatAddress } from '../../../net/address.js';
 import { realClock } from '../../../system/real-time.js';
 import type { Connection } from '../connection.js';
-import { detached } from '../parser.js';
 import type { SlowEntry } from '../slow-log.js';
 import { redirectIdOf, trackingFlagsOf, trackingSubcommands } from '../tracking/commands.js';
 import { type PortCommand, quoted, type Subcommand, withSubcommands } from './subcommands.js';

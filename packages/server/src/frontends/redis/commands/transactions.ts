@@ -3,6 +3,7 @@ import {
   type Bytes,
   type CommandArgs,
   decodeReply,
+  detached,
   isArrayReply,
   NULL_ARRAY,
   OK_REPLY,
@@ -13,7 +14,6 @@ import { CommandError } from '@cashe/commands';
 import type { Later } from '../client.js';
 import type { Connection } from '../connection.js';
 import { encodeError, tooLarge } from '../error-replies.js';
-import { detached } from '../parser.js';
 import type { PendingUnit } from '../pending-unit.js';
 import { type QueuedLocal, Transaction, Watches } from '../transaction.js';
 import type { PortCommand } from './subcommands.js';

@@ -1,10 +1,9 @@
 /** The subcommands of CLIENT for client-side caching. */
-import { type Bytes, type CommandArgs, OK_REPLY, type Reply } from '@cashe/codec';
+import { type Bytes, type CommandArgs, detached, OK_REPLY, type Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
 import type { Later } from '../client.js';
 import type { Subcommand } from '../commands/subcommands.js';
 import type { Connection } from '../connection.js';
-import { detached } from '../parser.js';
 import { ClientTracking, type TrackingOptions } from './client-tracking.js';
 
 const SYNTAX_ERROR = 'ERR syntax error';

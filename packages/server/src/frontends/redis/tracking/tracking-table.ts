@@ -2,10 +2,9 @@
  * The keys and prefixes that this node's connections track, and the delivery of the cluster's
  * changes to them. See docs/internals.md#client-side-caching.
  */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, detached } from '@cashe/codec';
 import type { ChangedKey } from '@cashe/host';
 import type { ChangedKeysListener } from '../../shared/changed-keys/shard-reader.js';
-import { detached } from '../parser.js';
 
 export interface Tracker {
   /** Changes with this writer are not reported. 0 if all are. */
