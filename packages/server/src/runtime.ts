@@ -1,10 +1,12 @@
 // @cashe/server/runtime is internal: it may change in any release.
 /**
- * The recommended V8 flags and malloc settings for a server process. They take effect only at
- * process start. See docs/internals.md#performance-decisions.
+ * What starts a server process: the launcher, and the recommended V8 flags and malloc settings.
+ * These take effect only at process start. See docs/internals.md#performance-decisions.
  */
 import { availableParallelism } from 'node:os';
 import { nodeMemory } from './config/memory.js';
+
+export { type ProcessExit, Subprocess } from './system/subprocess.js';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 

@@ -1,7 +1,6 @@
 /** One `cashe` command as a real process, with its log. */
-import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { waitUntil } from '@cashe/bench';
+import { Subprocess, waitUntil } from '@cashe/bench';
 
 export const repositoryRoot: string = join(__dirname, '../../..');
 /** The variable names the command of another release, such as one that records a fixture. */
@@ -35,39 +34,31 @@ export class ServerProcess {
   readonly lines: LogLine[] = [];
   stdout = '';
   readonly args: readonly string[];
-  readonly #child: ChildProcess;
+  readonly #process: Subprocess;
   readonly #watches: Set<Watch> = new Set();
   #rest = '';
-  #isRunning = true;
 
   /** `command` is a file that Node runs. */
   constructor(args: readonly string[], command: string = casheCommand) {
     this.args = args;
-    this.#child = spawn(process.execPath, [command, ...args], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    this.#child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+    this.#process = Subprocess.node([command, ...args], { output: 'pipe', hasChannel: false });
+    this.#process.child.stdout?.setEncoding('utf8').on('data', (text: string) => {
       this.stdout += text;
     });
-    this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => this.#take(text));
-    this.exited = new Promise((resolve) => {
-      this.#child.once('exit', () => {
-        this.#isRunning = false;
-      });
-      this.#child.once('close', (code, signal) => resolve({ code, signal }));
-    });
+    this.#process.child.stderr?.setEncoding('utf8').on('data', (text: string) => this.#take(text));
+    this.exited = this.#process.exited.then(({ exitCode, signal }) => ({ code: exitCode, signal }));
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.#process.child.pid ?? 0;
   }
 
   get isRunning(): boolean {
-    return this.#isRunning;
+    return this.#process.isRunning;
   }
 
   signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal);
+    this.#process.child.kill(signal);
   }
 
   /** SIGKILL; resolves when the process is gone. */

@@ -1,8 +1,7 @@
 /** Runs the nodes of an example configuration as processes, each with its own data directory. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, openSync } from 'node:fs';
+
 import { join } from 'node:path';
+import { Subprocess } from '@cashe/bench';
 import { casheCommand } from '../../processes/support/server-process.js';
 
 export const repository: string = join(__dirname, '../../..');
@@ -17,20 +16,20 @@ export interface Finished {
 
 /** Runs a Node script until it exits. */
 export async function runScript(args: readonly string[], cwd: string): Promise<Finished> {
-  const child = spawn(process.execPath, args, { cwd, stdio: ['ignore', 'pipe', 'pipe'] });
+  const { child, exited } = Subprocess.node(args, { cwd, output: 'pipe', hasChannel: false });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (part: string) => {
+    stream?.setEncoding('utf8').on('data', (part: string) => {
       output += part;
     });
   }
-  const [exitCode] = (await once(child, 'close')) as [number | null];
+  const { exitCode } = await exited;
   return { exitCode, output };
 }
 
 export class ExampleCluster {
   readonly #directory: string;
-  readonly #children: ChildProcess[] = [];
+  readonly #nodes: Subprocess[] = [];
 
   /** `directory` is the nodes' working directory, against which relative paths are resolved. */
   constructor(directory: string) {
@@ -38,28 +37,13 @@ export class ExampleCluster {
   }
 
   start(args: readonly string[]): void {
-    const log = openSync(join(this.#directory, 'nodes.log'), 'a');
-    // The IPC channel makes the node exit when this process dies.
-    const child = spawn(process.execPath, [casheCommand, ...args], {
-      cwd: this.#directory,
-      stdio: ['ignore', log, log, 'ipc'],
-    });
-    closeSync(log);
-    this.#children.push(child);
+    const output = { file: join(this.#directory, 'nodes.log') };
+    this.#nodes.push(Subprocess.node([casheCommand, ...args], { cwd: this.#directory, output }));
   }
 
   /** Stops all nodes; resolves to their exit codes. */
-  stop(): Promise<(number | null)[]> {
-    return Promise.all(
-      this.#children.splice(0).map(async (child) => {
-        if (child.exitCode !== null || child.signalCode !== null) return child.exitCode;
-        const exited = once(child, 'exit');
-        const timer = setTimeout(() => child.kill('SIGKILL'), stopTimeoutMs);
-        child.kill('SIGTERM');
-        const [exitCode] = (await exited) as [number | null];
-        clearTimeout(timer);
-        return exitCode;
-      }),
-    );
+  async stop(): Promise<(number | null)[]> {
+    const exits = await Promise.all(this.#nodes.splice(0).map((node) => node.stop(stopTimeoutMs)));
+    return exits.map(({ exitCode }) => exitCode);
   }
 }

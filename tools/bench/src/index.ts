@@ -3,6 +3,7 @@
  * the tests.
  */
 
+export { type ProcessExit, Subprocess } from '@cashe/server/runtime';
 export { CallerProcess } from './caller/caller-process.js';
 export { type CallerOp, callerOps } from './caller/messages.js';
 export { balanced, balanceMsMax, waitForMembers } from './cluster/balance.js';
@@ -25,7 +26,7 @@ export {
 } from './cluster/cluster-process.js';
 export { freePorts } from './cluster/free-ports.js';
 export type { ProcessUsage } from './cluster/node-probe.js';
-export type { NodeExit, NodeProcess } from './cluster/node-process.js';
+export type { NodeProcess } from './cluster/node-process.js';
 export { waitUntil } from './cluster/wait-until.js';
 export {
   parseCommand,

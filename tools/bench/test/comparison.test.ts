@@ -4,7 +4,7 @@ import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { EtcdClient } from '../src/clients/etcd-client.js';
-import { ForeignProcess } from '../src/compare/foreign-process.js';
+import { startForeign } from '../src/compare/foreign-process.js';
 import { isComparison, parseCompareOptions } from '../src/compare/options.js';
 import { inkColor, plotOf, subjectStyles } from '../src/compare/plot.js';
 import { reportOf } from '../src/compare/report.js';
@@ -137,7 +137,7 @@ describe('the plot', () => {
 describe('third-party servers', () => {
   it('report how to install a missing program', async () => {
     const program = { command: 'no-such-server', debianPackage: 'no-such-package' };
-    await expect(ForeignProcess.start(program, [], '/dev/null')).rejects.toThrow(
+    await expect(startForeign(program, [], '/dev/null')).rejects.toThrow(
       'no-such-server is not installed; on Debian: apt-get update && apt-get install -y no-such-pa',
     );
   });

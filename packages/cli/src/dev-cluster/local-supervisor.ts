@@ -2,9 +2,10 @@
  * Supervises the processes of the local cluster: start, restart after a crash, ordered shutdown.
  */
 import type { StatusResponse } from '@cashe/proto';
+import type { ProcessExit, Subprocess } from '@cashe/server/runtime';
 import { leaderOf } from '../commands/cluster/cluster-text.js';
 import { openCluster } from '../connection/cluster-client.js';
-import { LocalProcess, type NodeExit } from './local-node.js';
+import { startLocalNode } from './local-node.js';
 import { clientAddress, type LocalNode, type LocalPlan } from './local-plan.js';
 import { decideRestart, restartDefaults } from './restart-policy.js';
 
@@ -23,7 +24,7 @@ const stopTimeoutMs = 15_000;
 
 interface Slot {
   readonly node: LocalNode;
-  process: LocalProcess;
+  process: Subprocess;
   restarts: number;
 }
 
@@ -58,25 +59,26 @@ export class LocalCluster {
     for (const slot of this.#slots) this.#watch(slot);
   }
 
-  #spawn(node: LocalNode): LocalProcess {
-    return new LocalProcess(this.#command, node.args, (line) => {
+  #spawn(node: LocalNode): Subprocess {
+    return startLocalNode(this.#command, node.args, (line) => {
       this.#print(`${node.id} | ${line}`);
     });
   }
 
   #watch(slot: Slot): void {
-    const onExit = (exit: NodeExit): void => {
+    const startedMs = performance.now();
+    const onExit = (exit: ProcessExit): void => {
       if (this.#stopping !== undefined) return;
-      this.#onUnexpectedEnd(slot, exit);
+      this.#onUnexpectedEnd(slot, exit, performance.now() - startedMs);
       this.#noteEnd();
     };
     void slot.process.exited.then(onExit);
   }
 
-  #onUnexpectedEnd(slot: Slot, exit: NodeExit): void {
+  #onUnexpectedEnd(slot: Slot, exit: ProcessExit, ranMs: number): void {
     const { restarts } = slot;
     const decision = decideRestart(
-      { ...exit, hasServed: this.#hasServed, restarts },
+      { ...exit, ranMs, hasServed: this.#hasServed, restarts },
       restartDefaults,
     );
     const how = exit.signal ?? `exit code ${exit.exitCode}`;
@@ -142,7 +144,7 @@ export class LocalCluster {
   }
 
   kill(): void {
-    for (const slot of this.#slots) slot.process.kill();
+    for (const slot of this.#slots) void slot.process.kill();
   }
 }
 

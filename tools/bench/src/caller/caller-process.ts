@@ -1,7 +1,7 @@
 /** Starts and controls a child process that runs one SDK client (see caller-worker.ts). */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
+
 import { fileURLToPath } from 'node:url';
+import { Subprocess } from '@cashe/server/runtime';
 import { ProcessCalls } from '../cluster/process-calls.js';
 import type { LoadResult } from '../load/load.js';
 import type { CallerRequest, MeasuredCalls, SteadyCalls, SteadyResult } from './messages.js';
@@ -10,14 +10,12 @@ const workerFile = fileURLToPath(new URL('../../dist/caller/caller-worker.js', i
 const callTimeoutMs = 60_000;
 
 export class CallerProcess {
-  readonly #child: ChildProcess;
+  readonly #process: Subprocess;
   readonly #calls: ProcessCalls;
 
   private constructor() {
-    this.#child = spawn(process.execPath, [workerFile], {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    });
-    this.#calls = new ProcessCalls(this.#child, 'caller process');
+    this.#process = Subprocess.node([workerFile]);
+    this.#calls = new ProcessCalls(this.#process.child, 'caller process');
   }
 
   static async connect(endpoints: readonly string[]): Promise<CallerProcess> {
@@ -46,10 +44,7 @@ export class CallerProcess {
 
   /** Resolves when the process has exited. */
   async stop(): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const ended = once(this.#child, 'exit');
-    if (this.#child.connected) this.#child.disconnect();
-    await ended;
+    await this.#process.disconnect();
   }
 
   #request<T>(request: CallerRequest, extraMs = 0): Promise<T> {

@@ -1,8 +1,7 @@
 /** Controls one real server process: start, kill, pause and restart. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { runtimeForNode } from '@cashe/server/runtime';
+import { type ProcessExit, runtimeForNode, Subprocess } from '@cashe/server/runtime';
 import type { ProcessUsage } from './node-probe.js';
 import { ProcessCalls } from './process-calls.js';
 import { guardProcess } from './process-guard.js';
@@ -25,15 +24,9 @@ interface NodeProcessOptions {
   readonly runtime: typeof runtimeForNode | undefined;
 }
 
-export interface NodeExit {
-  readonly exitCode: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
-
 interface Run {
-  readonly child: ChildProcess;
+  readonly subprocess: Subprocess;
   readonly calls: ProcessCalls;
-  readonly exited: Promise<NodeExit>;
 }
 
 // These paths resolve from both src/ (in tests) and dist/.
@@ -81,12 +74,12 @@ export class NodeProcess {
 
   /** Undefined while the node is not running. */
   get pid(): number | undefined {
-    return this.#run?.child.pid;
+    return this.#run?.subprocess.child.pid;
   }
 
   /** Resolves when the current process exits. */
-  get exited(): Promise<NodeExit> {
-    return this.#running().exited;
+  get exited(): Promise<ProcessExit> {
+    return this.#running().subprocess.exited;
   }
 
   /** Spawns the process. Use `ClusterProcess.waitUntilServing` to wait for readiness. */
@@ -99,45 +92,45 @@ export class NodeProcess {
       command = ownCommand,
       runtime = runtimeForNode,
     } = this.#options;
-    const log = openSync(logFile, 'a');
     const { env, execArgv } = runtime(execArgs);
-    // The node exits when the IPC channel closes, so it cannot outlive this process.
-    const child = spawn(process.execPath, [...execArgv, '--import', probeUrl, command, ...args], {
+    const subprocess = Subprocess.node([...execArgv, '--import', probeUrl, command, ...args], {
       env,
-      stdio: ['ignore', log, log, 'ipc'],
+      output: { file: logFile },
     });
-    closeSync(log);
-    this.#run = { child, calls: new ProcessCalls(child, this.id), exited: this.#watch(child) };
+    this.#run = { subprocess, calls: new ProcessCalls(subprocess.child, this.id) };
+    // Kill the node when this process exits. A paused or stuck node would not notice that its IPC
+    // channel has closed.
+    const killWithMe = (): void => void subprocess.kill();
+    process.once('exit', killWithMe);
+    void subprocess.exited.then(() => {
+      process.removeListener('exit', killWithMe);
+      this.#run = undefined;
+      this.#noLongerPaused();
+    });
   }
 
   /**
    * Sends the signal and resolves when the process has exited. Does nothing if it is not running.
    */
-  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<NodeExit | undefined> {
-    const run = this.#run;
-    if (run === undefined) return undefined;
-    run.child.kill(signal);
-    return run.exited;
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<ProcessExit | undefined> {
+    return this.#run?.subprocess.kill(signal);
   }
 
   /** Sends SIGTERM, then SIGKILL if the process has not exited within `withinMs`. */
   async stop(withinMs: number): Promise<void> {
-    if (this.#run === undefined) return;
     if (this.isPaused) this.resume();
-    const timer = setTimeout(() => this.#run?.child.kill('SIGKILL'), withinMs);
-    await this.kill('SIGTERM');
-    clearTimeout(timer);
+    await this.#run?.subprocess.stop(withinMs);
   }
 
   /** Suspends the process with SIGSTOP. Its sockets stay open. */
   pause(): void {
-    const { child } = this.#running();
+    const { child } = this.#running().subprocess;
     if (!this.isPaused && child.pid !== undefined) this.#endPauseGuard = guardProcess(child.pid);
     child.kill('SIGSTOP');
   }
 
   resume(): void {
-    this.#running().child.kill('SIGCONT');
+    this.#running().subprocess.child.kill('SIGCONT');
     this.#noLongerPaused();
   }
 
@@ -175,24 +168,5 @@ export class NodeProcess {
   #running(): Run {
     if (this.#run === undefined) throw new Error(`${this.id} is not running`);
     return this.#run;
-  }
-
-  #watch(child: ChildProcess): Promise<NodeExit> {
-    // Kill the node when this process exits. A paused or stuck node would not notice that its IPC
-    // channel has closed.
-    const killWithMe = (): void => {
-      child.kill('SIGKILL');
-    };
-    process.once('exit', killWithMe);
-    return new Promise((resolve) => {
-      const finish = (exitCode: number | null, signal: NodeJS.Signals | null): void => {
-        process.removeListener('exit', killWithMe);
-        this.#run = undefined;
-        this.#noLongerPaused();
-        resolve({ exitCode, signal });
-      };
-      child.once('exit', finish);
-      child.once('error', () => finish(null, null));
-    });
   }
 }

@@ -1,15 +1,17 @@
 /** Runs Redis or etcd on loopback for comparison, with data in a temporary directory. */
+
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Subprocess } from '@cashe/server/runtime';
 import type { Redis } from 'ioredis';
 import { EtcdClient } from '../clients/etcd-client.js';
 import { hostAndPort, infoField, openRedis } from '../clients/redis-client.js';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
 import type { ServerCpu } from '../rounds/trial.js';
-import { ForeignProcess, type ForeignProgram } from './foreign-process.js';
+import { type ForeignProgram, startForeign } from './foreign-process.js';
 import type { Rival } from './subjects.js';
 
 const redis: ForeignProgram = { command: 'redis-server', debianPackage: 'redis-server' };
@@ -17,13 +19,14 @@ const etcd: ForeignProgram = { command: 'etcd', debianPackage: 'etcd-server' };
 const etcdNodes = 3;
 const redisReplicas = 2;
 const startTimeoutMs = 30_000;
+const stopTimeoutMs = 5_000;
 const logTailBytes = 2_000;
 
 export class RivalServer {
   /** The address to send the load to. */
   endpoint = '';
   readonly #dir: string;
-  readonly #processes: ForeignProcess[] = [];
+  readonly #processes: Subprocess[] = [];
   /** A connection to each Redis process, the primary first. */
   readonly #monitors: Redis[] = [];
 
@@ -48,7 +51,7 @@ export class RivalServer {
   async stop(): Promise<void> {
     for (const monitor of this.#monitors) monitor.disconnect();
     try {
-      await Promise.all(this.#processes.map((one) => one.stop()));
+      await Promise.all(this.#processes.map((one) => one.stop(stopTimeoutMs)));
     } finally {
       rmSync(this.#dir, { recursive: true, force: true });
     }
@@ -134,7 +137,7 @@ export class RivalServer {
 
   async #spawn(program: ForeignProgram, args: readonly string[], name: string): Promise<void> {
     const logFile = join(this.#dir, `${name}.log`);
-    this.#processes.push(await ForeignProcess.start(program, args, logFile));
+    this.#processes.push(await startForeign(program, args, logFile));
   }
 
   #waitUntil<T>(what: string, poll: () => Promise<T | undefined>): Promise<T> {

@@ -1,7 +1,7 @@
 /** Starts and controls the load generator process (see load-worker.ts). */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
+
 import { fileURLToPath } from 'node:url';
+import { Subprocess } from '@cashe/server/runtime';
 import type { ProcessUsage } from '../cluster/node-probe.js';
 import { ProcessCalls } from '../cluster/process-calls.js';
 import type { LoadResult } from './load.js';
@@ -13,15 +13,13 @@ const workerFile = fileURLToPath(new URL('../../dist/load/load-worker.js', impor
 const callTimeoutMs = 60_000;
 
 export class LoadProcess {
-  readonly #child: ChildProcess;
+  readonly #process: Subprocess;
   readonly #calls: ProcessCalls;
 
   /** `execArgs` are Node.js arguments for the child. */
   constructor(execArgs: readonly string[]) {
-    this.#child = spawn(process.execPath, [...execArgs, workerFile], {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    });
-    this.#calls = new ProcessCalls(this.#child, 'load process');
+    this.#process = Subprocess.node([...execArgs, workerFile]);
+    this.#calls = new ProcessCalls(this.#process.child, 'load process');
   }
 
   /** Replaces the process's clients with new ones. */
@@ -52,10 +50,7 @@ export class LoadProcess {
 
   /** Resolves when the process has exited. */
   async stop(): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const ended = once(this.#child, 'exit');
-    this.#child.disconnect();
-    await ended;
+    await this.#process.disconnect();
   }
 
   #request<T>(request: LoadRequest, extraMs = 0): Promise<T> {

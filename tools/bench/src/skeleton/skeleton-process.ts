@@ -1,11 +1,10 @@
 /** Launches the skeleton's processes: a leader, two followers and the load generator. */
-import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { runtimeForNode } from '@cashe/server/runtime';
+import { runtimeForNode, Subprocess } from '@cashe/server/runtime';
 import { freePorts } from '../cluster/free-ports.js';
 import type { ProcessUsage } from '../cluster/node-probe.js';
 import { ProcessCalls } from '../cluster/process-calls.js';
@@ -18,7 +17,7 @@ const loadFile = fileURLToPath(new URL('../../dist/skeleton/load.js', import.met
 const callTimeoutMs = 60_000;
 
 interface Child {
-  readonly process: ChildProcess;
+  readonly process: Subprocess;
   readonly calls: ProcessCalls;
 }
 
@@ -40,7 +39,7 @@ export class SkeletonProcess {
       const file = join(skeleton.#dir, String(port));
       const others = addresses.filter((_, at) => ports[at] !== port);
       const child = skeleton.#spawn('--import', probe, nodeFile, String(port), file, ...others);
-      await once(child.process, 'message');
+      await once(child.process.child, 'message');
     }
     skeleton.#spawn(loadFile, ...(isSpread ? addresses : addresses.slice(0, 1)));
     return skeleton;
@@ -59,23 +58,15 @@ export class SkeletonProcess {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(
-      this.#children.map(async ({ process: child }) => {
-        const ended = once(child, 'exit');
-        child.kill('SIGKILL');
-        await ended;
-      }),
-    );
+    await Promise.all(this.#children.map((child) => child.process.kill()));
     rmSync(this.#dir, { recursive: true, force: true });
   }
 
   #spawn(...args: readonly string[]): Child {
     const { env, execArgv } = runtimeForNode();
-    const child = spawn(process.execPath, [...execArgv, ...args], {
-      env,
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    });
-    const entry = { process: child, calls: new ProcessCalls(child, 'a process of the skeleton') };
+    const started = Subprocess.node([...execArgv, ...args], { env });
+    const calls = new ProcessCalls(started.child, 'a process of the skeleton');
+    const entry = { process: started, calls };
     this.#children.unshift(entry);
     return entry;
   }

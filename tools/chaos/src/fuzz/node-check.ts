@@ -1,7 +1,7 @@
 /** Checks the nodes during a fuzz run for crashes, resource leaks and unexpected log output. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ClusterProcess, NodeExit, ProcessUsage } from '@cashe/bench';
+import type { ClusterProcess, ProcessExit, ProcessUsage } from '@cashe/bench';
 import { waitUntil } from '@cashe/bench';
 import { isDefectLine, isRuntimeDefect, type RuntimeDefect } from './runtime-defect.js';
 
@@ -113,7 +113,7 @@ export class NodeCheck {
     void node.exited.then((exit) => this.#onExit(node, exit));
   }
 
-  #onExit(node: WatchedNode, exit: NodeExit): void {
+  #onExit(node: WatchedNode, exit: ProcessExit): void {
     if (this.#isOver) return;
     const { id } = node;
     const suspects = this.#suspects(id);

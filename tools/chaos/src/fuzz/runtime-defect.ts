@@ -3,7 +3,7 @@
  * with a bad length after the connection was terminated (CVE-2026-27135). Any other crash, or this
  * one on a patched Node.js, is a finding.
  */
-import type { NodeExit } from '@cashe/bench';
+import type { ProcessExit } from '@cashe/bench';
 
 export interface RuntimeDefect {
   readonly node: string;
@@ -26,7 +26,7 @@ export function isDefectLine(line: string): boolean {
  * node before. Those crashes are still in the node's log and must not be counted again.
  */
 export function isRuntimeDefect(
-  { signal }: NodeExit,
+  { signal }: ProcessExit,
   log: string,
   earlier: number,
   nghttp2: string | undefined,

@@ -2,11 +2,9 @@
  * Runs the greedy client in a child process and collects its statistics. The client takes all the
  * server resources it can get, to test per-client quotas.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { type ClusterProcess, setFirstAccess } from '@cashe/bench';
+import { type ClusterProcess, Subprocess, setFirstAccess } from '@cashe/bench';
 import { Verb } from '@cashe/proto';
 import type { GreedyStats } from './greedy-stats.js';
 
@@ -15,14 +13,12 @@ const workerFile = fileURLToPath(new URL('../../dist/greedy/greedy-worker.js', i
 const accessTimeoutMs = 10_000;
 
 export class GreedyProcess {
-  readonly #child: ChildProcess;
+  readonly #process: Subprocess;
   #figures: GreedyStats | undefined;
 
   private constructor(address: string, token: string, everyMs: number) {
-    this.#child = spawn(process.execPath, [workerFile, token, address, String(everyMs)], {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    });
-    this.#child.on('message', (figures: GreedyStats) => {
+    this.#process = Subprocess.node([workerFile, token, address, String(everyMs)]);
+    this.#process.child.on('message', (figures: GreedyStats) => {
       this.#figures = figures;
     });
   }
@@ -57,14 +53,11 @@ export class GreedyProcess {
   }
 
   get hasEnded(): boolean {
-    return this.#child.exitCode !== null || this.#child.signalCode !== null;
+    return !this.#process.isRunning;
   }
 
   /** Resolves when the process has ended. */
   async stop(): Promise<void> {
-    if (this.hasEnded) return;
-    const ended = once(this.#child, 'exit');
-    this.#child.kill('SIGKILL');
-    await ended;
+    await this.#process.kill();
   }
 }
