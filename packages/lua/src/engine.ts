@@ -18,7 +18,7 @@ import {
 import { ScriptLru } from './lru.js';
 import { ScriptLog, type ScriptLogLine } from './script-log.js';
 import type { NodeCommands } from './script-run.js';
-import { compileLua, type LuaModule } from './wasm/instantiate.js';
+import { compileLua, type LuaModule, readLua } from './wasm/instantiate.js';
 import { Lua } from './wasm/lua.js';
 
 const STEPS_PER_LOAD = 25;
@@ -119,7 +119,7 @@ export class LuaEngine implements ScriptEngine {
       this.onStarted?.();
     }
     context.charge(STEPS_PER_START);
-    this.#module ??= compileLua();
+    this.#module ??= compileLua(readLua());
     this.#interpreter = new Interpreter(
       new Lua(this.#module, this.#memoryBytesMax),
       this.#log,

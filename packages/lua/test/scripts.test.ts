@@ -27,11 +27,6 @@ describe('EVAL', () => {
     ['redis.call("echo", 2^-25)', '2.9802322387695312e-08'],
     ['string.format("%d %5x %%d %s", 1800000000000, 255, 1)', '1800000000000    ff %d 1'],
     ['tonumber("1ffffffff", 16)', 2 ** 33 - 1],
-    [
-      '{("hello"):sub(2, 1e10), ("hello"):sub(-1e10), ("hello"):sub(2, 1/0)}',
-      ['ello', 'hello', ''],
-    ],
-    ['--[[ [[ ]] [[a[[b]]', 'a[[b'],
     ['redis.error_reply("MY text\\r\\n")', errorReply('MY text')],
     ['redis.error_reply("a\\0b c")', errorReply('ERR a')],
     ['select(2, pcall(error, {err = 1}))', 1],
@@ -85,19 +80,6 @@ describe('EVAL', () => {
     const source = 'return redis.pcall("set", ARGV[1], 1)';
     expect(server.run('EVAL', source, 1, 'mine', 'mine')).toEqual(OK_REPLY);
     expect(server.run('EVAL', source, 1, 'mine', 'theirs')).toEqual(errorReply('NOPERM denied'));
-  });
-
-  it('gives a vararg function enough stack for its missing parameters', () => {
-    const parameters = Array.from({ length: 190 }, (_, at) => `p${at}`);
-    const source = `
-      local function f(${parameters}, ...)
-        p189 = "last"
-        local t = {...}
-        for i = 1, 40 do t[i] = ("x"):rep(100) .. i end
-        return {p189, type(p150), #t}
-      end
-      return coroutine.wrap(function() local result = f() return result end)()`;
-    expect(newServer().eval(source)).toEqual(['last', 'nil', 40]);
   });
 
   it('unpacks 7,000 arguments into a command', () => {

@@ -2,6 +2,7 @@
  * Instantiates the Lua interpreter of the wasmoon-lua5.1 package. The package's JavaScript is not
  * used: it loads asynchronously, and it would connect the interpreter to files and processes.
  */
+import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { LuaApi, LuaFunction } from './api.js';
@@ -44,11 +45,25 @@ const REFUEL_IMPORT = { index: 5, name: '_emscripten_get_now_is_monotonic' };
 /** The compiled interpreter, from which instances are made. */
 export type LuaModule = object;
 
-export function compileLua(): LuaModule {
-  const path = createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm');
-  const module = new WebAssembly.Module(metered(readFileSync(path), REFUEL_IMPORT.index, patched));
+/** The patches and the memory layout hold for this build only. See the package's README. */
+const LUA_FILE = 'wasmoon-lua5.1/dist/liblua5.1.wasm';
+const LUA_SHA256 = 'cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610';
+
+export function readLua(): Buffer {
+  return readFileSync(createRequire(import.meta.url).resolve(LUA_FILE));
+}
+
+export function compileLua(binary: Buffer): LuaModule {
+  const sha256 = createHash('sha256').update(binary).digest('hex');
+  if (sha256 !== LUA_SHA256) {
+    throw new Error(
+      `${LUA_FILE} has the SHA-256 ${sha256}, expected ${LUA_SHA256}: ` +
+        'reinstall Cashe, without overriding the version of that package',
+    );
+  }
+  const module = new WebAssembly.Module(metered(binary, REFUEL_IMPORT.index, patched));
   if (WebAssembly.Module.imports(module)[REFUEL_IMPORT.index]?.name !== REFUEL_IMPORT.name) {
-    throw new Error(`${path} is not the build of Lua that Cashe depends on`);
+    throw new Error(`import ${REFUEL_IMPORT.index} of ${LUA_FILE} is not ${REFUEL_IMPORT.name}`);
   }
   return module;
 }
