@@ -378,7 +378,7 @@ export type {
   ClientHello,
   CloseSession,
   Counted,
-  EntryCommand,
+  ControlOp,
   EntryHeader,
   EntryPart,
   EntryPayload,

@@ -49,7 +49,11 @@ export interface StateDigest {
  */
 export type SlotStep = 'take' | 'open' | 'drop' | 'give' | 'keep' | 'gone' | 'clean';
 
-export type EntryCommand =
+/**
+ * A change to sessions, membership, placement, slots, settings or the access policy. It has a log
+ * entry of its own, without client batches.
+ */
+export type ControlOp =
   | { readonly kind: 'openSession'; readonly owner: string }
   | { readonly kind: 'closeSession'; readonly session: number; readonly principal: string }
   | {
@@ -154,7 +158,7 @@ export interface EntryHeader {
   readonly envelopes: readonly BatchEnvelope[];
   readonly recencyHints: readonly KeySpan[];
   readonly digest: StateDigest | undefined;
-  readonly command: EntryCommand | undefined;
+  readonly control: ControlOp | undefined;
   /**
    * Set if the entry holds Redis commands that the leader has evaluated: the log index of the state
    * that they ran against. The batches then hold results and writes instead of ops.
@@ -166,7 +170,7 @@ export interface EntryHeader {
 export interface EntryPayload {
   readonly header: EntryHeader;
   readonly batches: readonly Uint8Array[];
-  /** Set if the entry is only a part of a larger one. It then has no batches and no command. */
+  /** Set if the entry is only a part of a larger one. It then has no batches and no control op. */
   readonly part?: EntryPart;
 }
 

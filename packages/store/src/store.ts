@@ -5,7 +5,7 @@
  * 2. Remove a bounded number of expired keys.
  * 3. Evict a bounded number of keys and sessions, if a limit was lowered.
  * 4. Apply the recency hints.
- * 5. Execute the command, or the batches' ops in order, each with the evictions it causes.
+ * 5. Execute the control op, or the batches' ops in order, each with the evictions it causes.
  * 6. Record the state digest.
  *
  * A part of a large entry is only staged, and the steps run for the whole entry at its last part.
@@ -20,7 +20,7 @@ import {
   DATABASE_COUNT,
   type DecodedOp,
   decodeLibraries,
-  type EntryCommand,
+  type ControlOp,
   type EntryPayload,
   type KeySpan,
   type KeyView,
@@ -36,7 +36,7 @@ import { AccessTable } from './cluster/access-table.js';
 import { groupBudget, slotsFor, splitBudget } from './cluster/group-budget.js';
 import { NodeTable } from './cluster/nodes.js';
 import { SettingsTable } from './cluster/settings-table.js';
-import { type CommandResponse, commandDone, isMeta } from './command-response.js';
+import { type ControlResponse, controlDone, isMeta } from './control-response.js';
 import { decodeCommitted } from './decoded-entry.js';
 import { DigestSum, type Hashed } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
@@ -84,13 +84,13 @@ import type {
   StoreStats,
 } from './types.js';
 
-type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
-type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
+type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
+type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
 
 const noResponses: readonly BatchResponse[] = Object.freeze([]);
 const onlyStaged: AppliedEntry = Object.freeze({
   answers: noResponses,
-  command: undefined,
+  control: undefined,
   metaChanged: false,
   digest: undefined,
 });
@@ -164,12 +164,12 @@ export class Store implements StateMachine {
     engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);
     this.sessions.trim(engine.nowMs);
     useAll(engine, header.recencyHints);
-    const { command } = header;
-    const answer = command === undefined ? undefined : this.execute(command, index, payload);
+    const { control } = header;
+    const answer = control === undefined ? undefined : this.execute(control, index, payload);
     const answers = round ?? this.applyBatches(decoded);
     this.digests.put(index, this.sum());
-    const metaChanged = answer !== undefined && answer.code === Code.OK && isMeta(command);
-    return { answers, command: answer, metaChanged, digest: header.digest };
+    const metaChanged = answer !== undefined && answer.code === Code.OK && isMeta(control);
+    return { answers, control: answer, metaChanged, digest: header.digest };
   }
 
   get isStaging(): boolean {
@@ -433,43 +433,43 @@ export class Store implements StateMachine {
     this.appliedIndex = index;
   }
 
-  private execute(command: EntryCommand, index: number, payload: EntryPayload): CommandResponse {
+  private execute(control: ControlOp, index: number, payload: EntryPayload): ControlResponse {
     const { nowMs } = this.engine;
-    if (command.kind === 'openSession') {
-      const code = this.sessions.open(index, command.owner, nowMs);
-      return code === Code.OK ? commandDone : { code, message: 'too many sessions are in use' };
+    if (control.kind === 'openSession') {
+      const code = this.sessions.open(index, control.owner, nowMs);
+      return code === Code.OK ? controlDone : { code, message: 'too many sessions are in use' };
     }
-    if (command.kind === 'closeSession') {
-      const code = this.sessions.close(command.session, command.principal);
-      return code === Code.OK ? commandDone : { code, message: '' };
+    if (control.kind === 'closeSession') {
+      const code = this.sessions.close(control.session, control.principal);
+      return code === Code.OK ? controlDone : { code, message: '' };
     }
-    if (command.kind === 'changeSettings') return this.changeSettings(command);
-    if (command.kind === 'moveSlots') return this.moveSlots(command, index);
-    if (command.kind === 'moveKeys') return this.moveKeys(command);
-    if (command.kind === 'setBudget') {
-      this.slots.setBudget(command);
+    if (control.kind === 'changeSettings') return this.changeSettings(control);
+    if (control.kind === 'moveSlots') return this.moveSlots(control, index);
+    if (control.kind === 'moveKeys') return this.moveKeys(control);
+    if (control.kind === 'setBudget') {
+      this.slots.setBudget(control);
       this.share();
-      return commandDone;
+      return controlDone;
     }
     const { groupId } = this.genesis;
-    if (command.kind === 'setAccess') return this.accessTable.apply(command, groupId);
+    if (control.kind === 'setAccess') return this.accessTable.apply(control, groupId);
     if (groupId !== 0) {
       return {
         code: Code.INVALID_ARGUMENT,
         message: 'membership commands are valid only in group 0',
       };
     }
-    const isAutoSplit = command.kind === 'splitGroup' && command.isAutomatic;
+    const isAutoSplit = control.kind === 'splitGroup' && control.isAutomatic;
     if (isAutoSplit && !allowsAutoSplit(this.settings(), this.groups().count)) {
       return { code: Code.ABORTED, message: 'automatic splits are held' };
     }
-    const answer = this.nodeTable.apply(command, index, payload.header.formatVersion);
+    const answer = this.nodeTable.apply(control, index, payload.header.formatVersion);
     if (answer.code === Code.OK) this.hashOfNodes = this.nodeTable.hash();
     return answer;
   }
 
-  changeSettings(command: Extract<EntryCommand, { kind: 'changeSettings' }>): CommandResponse {
-    const answer = this.settingsTable.apply(command, this.genesis.groupId);
+  changeSettings(control: Extract<ControlOp, { kind: 'changeSettings' }>): ControlResponse {
+    const answer = this.settingsTable.apply(control, this.genesis.groupId);
     this.share();
     return answer;
   }
@@ -502,34 +502,34 @@ export class Store implements StateMachine {
     this.share();
   }
 
-  private moveSlots(command: MoveSlots, index: number): CommandResponse {
-    const answer = this.slots.apply(command, index);
+  private moveSlots(control: MoveSlots, index: number): ControlResponse {
+    const answer = this.slots.apply(control, index);
     if (answer.code !== Code.OK) return answer;
-    if (command.step === 'open' || command.step === 'drop') {
-      this.engine.changes?.lostCopies.ended(command.step === 'open');
+    if (control.step === 'open' || control.step === 'drop') {
+      this.engine.changes?.lostCopies.ended(control.step === 'open');
     }
-    if (command.step === 'open' || command.step === 'clean') {
+    if (control.step === 'open' || control.step === 'clean') {
       // The import is over, so the memory that it still occupies becomes part of the grant.
       this.slots.changeGrant(({ slots, imported }) => ({
         slots: slots + Math.round(slotsFor(this.settings(), this.genesis.groupCount, imported)),
         imported: noUsage,
       }));
     }
-    if (command.libraries !== undefined) {
-      this.engine.libraries.adopt(decodeLibraries(binaryOf(command.libraries)));
+    if (control.libraries !== undefined) {
+      this.engine.libraries.adopt(decodeLibraries(binaryOf(control.libraries)));
     }
-    // When an import commits, the command carries the source group's revision. Continue from there,
+    // When an import commits, the control op carries the source group's revision. Continue from there,
     // so that a migrated key's revision never decreases.
-    this.engine.revision = Math.max(this.engine.revision, command.revision);
+    this.engine.revision = Math.max(this.engine.revision, control.revision);
     this.share();
     return answer;
   }
 
-  private moveKeys(command: MoveKeys): CommandResponse {
+  private moveKeys(control: MoveKeys): ControlResponse {
     const { capacity, changes } = this.engine;
     const { bytes, entries } = capacity;
-    changes?.lostCopies.importing(command.keys);
-    const answer = moveKeys(this, command);
+    changes?.lostCopies.importing(control.keys);
+    const answer = moveKeys(this, control);
     if (this.slots.state.grant === undefined) return answer;
     // A copy that expired and was sent again is added twice, so cap the sums at the actual usage.
     const changed = (imported: number, before: number, now: number): number =>

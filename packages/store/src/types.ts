@@ -71,10 +71,10 @@ export interface BatchResponse {
 export interface AppliedEntry {
   /** One response per batch. */
   readonly answers: readonly BatchResponse[];
-  /** The result of the entry's command, if it has one. */
-  readonly command: { readonly code: Code; readonly message: string } | undefined;
+  /** The result of the entry's control op, if it has one. */
+  readonly control: { readonly code: Code; readonly message: string } | undefined;
   /**
-   * Whether the entry applied a command that changes nodes, placement, settings or the access
+   * Whether the entry applied a control op that changes nodes, placement, settings or the access
    * policy.
    */
   readonly metaChanged: boolean;

@@ -35,7 +35,7 @@ function playSessions(driver: Driver, step: Step): void {
   const { appliedIndex } = driver.machine;
   const session = (step.elapsedMs * 7 + dice) % (appliedIndex + 1);
   const owner = dice % 2 === 0 ? 'alice' : 'owner3';
-  if (dice === 4) driver.command({ kind: 'closeSession', session, principal: owner });
+  if (dice === 4) driver.control({ kind: 'closeSession', session, principal: owner });
   const sequence = 1 + (step.elapsedMs % 4);
   const firstOutstanding = Math.max(1, sequence - dice);
   const fields = { session, sequence, firstOutstanding, principal: owner, crc: dice };

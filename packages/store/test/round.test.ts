@@ -14,7 +14,7 @@ describe('a round', () => {
     const driver = new Driver();
     driver.session = driver.open();
     commit(driver, largeHash('cold', 1), [effectFor.put('warm', 'v')]);
-    driver.command({ kind: 'changeSettings', changes: { entriesMax: 1 }, revision: 0 });
+    driver.control({ kind: 'changeSettings', changes: { entriesMax: 1 }, revision: 0 });
     commit(driver, [effectFor.putElement('cold', 'new', 'v')]);
     expect(contentsOf(driver.machine)).toEqual({
       cold: described('hash', 0, [numbered(0), 'value', 'new', 'v']),

@@ -6,7 +6,7 @@ import {
   COUNT_MIN,
   CodecError,
   changeableSettings,
-  type EntryCommand,
+  type ControlOp,
   encodeTransaction,
   keySpanOf,
   ofClear,
@@ -93,7 +93,7 @@ function valueFor(rule: SettingRule): fc.Arbitrary<number | string> {
   if (rule.kind === 'choice') return fc.constantFrom(...rule.choices);
   return rule.max > 0xffffffff ? strange : word;
 }
-const command: fc.Arbitrary<EntryCommand> = fc.oneof(
+const control: fc.Arbitrary<ControlOp> = fc.oneof(
   fc.record({ kind: fc.constant('openSession' as const), owner: name }),
   fc.record({ kind: fc.constant('openSession' as const), owner: fc.constant('client/one') }),
   fc.record({ kind: fc.constant('closeSession' as const), session: strange, principal: name }),
@@ -132,13 +132,13 @@ const entry = fc
     clusterTimeMs: strange,
     restartLeases: fc.boolean(),
     recencyHints: fc.array(key.map(keySpanOf), { maxLength: 2 }),
-    command,
+    control,
     batches: fc.array(batch, { maxLength: 2 }),
-    isCommand: fc.boolean(),
+    isControl: fc.boolean(),
   })
-  .map(({ batches, isCommand, command: one, ...header }) => {
-    if (isCommand)
-      return encodeEntry({ header: headerOf({ ...header, command: one }), batches: [] });
+  .map(({ batches, isControl, control: one, ...header }) => {
+    if (isControl)
+      return encodeEntry({ header: headerOf({ ...header, control: one }), batches: [] });
     const envelopes = batches.map(({ ops, ...envelope }) => {
       return { ...envelope, opCount: ops.length, verdicts: [] };
     });

@@ -8,7 +8,7 @@ import {
   type DerivedLimits,
   decodeOps,
   deriveLimits,
-  type EntryCommand,
+  type ControlOp,
   type EntryHeader,
   formatVersionOf,
   initialSettings,
@@ -104,10 +104,10 @@ export class TestNode {
     if (request.kind === 'read') return [this.#read(request)];
     const { transmission } = request;
     if (request.kind === 'open') {
-      return [this.#command({ kind: 'openSession', owner: PRINCIPAL }, transmission)];
+      return [this.#control({ kind: 'openSession', owner: PRINCIPAL }, transmission)];
     }
     const { session } = request;
-    return [this.#command({ kind: 'closeSession', session, principal: PRINCIPAL }, transmission)];
+    return [this.#control({ kind: 'closeSession', session, principal: PRINCIPAL }, transmission)];
   }
 
   #hello(): ServerHello {
@@ -129,13 +129,13 @@ export class TestNode {
   #apply(fields: Partial<EntryHeader>, batches: readonly Uint8Array[] = []): AppliedEntry {
     const recencyHints = this.#store.keysRead(this.#hints);
     const header = {
-      formatVersion: Math.max(formatVersionOf(fields.command), formatOfHints(recencyHints)),
+      formatVersion: Math.max(formatVersionOf(fields.control), formatOfHints(recencyHints)),
       clusterTimeMs: this.#clusterTimeMs(),
       restartLeases: false,
       envelopes: [],
       recencyHints,
       digest: undefined,
-      command: undefined,
+      control: undefined,
       ...fields,
     };
     const data = encodeEntry({ header, batches });
@@ -164,11 +164,11 @@ export class TestNode {
   }
 
   /**
-   * Applies an open or close session command. A session's id is the index of the entry that opened
+   * Applies an open or close session control op. A session's id is the index of the entry that opened
    * it.
    */
-  #command(command: EntryCommand, transmission: number): SessionAnswer {
-    const { command: response } = this.#apply({ command });
+  #control(control: ControlOp, transmission: number): SessionAnswer {
+    const { control: response } = this.#apply({ control });
     const { code, message } = response ?? { code: Code.OK, message: '' };
     return { kind: 'session', transmission, code, message, session: this.#store.appliedIndex };
   }

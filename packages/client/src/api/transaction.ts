@@ -47,7 +47,7 @@ interface Count<N extends number | bigint> extends Omit<IncrementOptions<N>, key
   readonly increment: string;
 }
 
-/** One op of a transaction. The property named after the command holds the key: `{ get: 'k' }`. */
+/** One op of a transaction. The property named after the op holds the key: `{ get: 'k' }`. */
 export type TransactionStep<V = string | Uint8Array> =
   | { readonly get: string }
   | ({ readonly set: string; readonly value: V } & Expiry & Tagged)
@@ -103,8 +103,8 @@ export type TransactionResult<Request extends TransactionRequest<unknown>, V> =
 /** The result of a transaction whose ops are not known at compile time. */
 export type AnyTransactionResult = BranchResult<boolean, readonly unknown[]>;
 
-const commands = ['get', 'set', 'delete', 'touch', 'increment'] as const;
-type Command = (typeof commands)[number];
+const opNames = ['get', 'set', 'delete', 'touch', 'increment'] as const;
+type OpName = (typeof opNames)[number];
 type Step = TransactionStep;
 
 /** A validated transaction op, with the conversion for its result. */
@@ -162,12 +162,12 @@ export function transactionWithin<V>(
 ): TransactionRequest {
   const request = checkedOptions(input, transactionTables.request);
   const within = (given: TransactionStep<V>): Step => {
-    const command = commandOf(given);
-    const step = checkedOptions(given, transactionTables[command]);
-    const key = keyOf(Reflect.get(step, command));
+    const opName = opNameOf(given);
+    const step = checkedOptions(given, transactionTables[opName]);
+    const key = keyOf(Reflect.get(step, opName));
     const tags = 'set' in step && step.tags ? { tags: step.tags.map(keyOf) } : {};
     const value = 'set' in step ? { value: encode(key, step.value) } : {};
-    return { ...step, [command]: key, ...value, ...tags } as Step;
+    return { ...step, [opName]: key, ...value, ...tags } as Step;
   };
   return {
     if: request.if?.map((spec) => {
@@ -186,19 +186,19 @@ function conditionOf(spec: KeyCondition): CodecCondition {
   return value === undefined ? rest : { ...rest, value: bytesOf(rest.key, value) };
 }
 
-function commandOf(step: TransactionStep<unknown>): Command {
-  const named = commands.filter(
-    (command) => typeof step === 'object' && step !== null && command in step,
+function opNameOf(step: TransactionStep<unknown>): OpName {
+  const named = opNames.filter(
+    (opName) => typeof step === 'object' && step !== null && opName in step,
   );
-  const [command] = named;
-  if (command !== undefined && named.length === 1) return command;
-  throw invalid(`a transaction op needs exactly one of the properties ${commands.join(', ')}`);
+  const [opName] = named;
+  if (opName !== undefined && named.length === 1) return opName;
+  throw invalid(`a transaction op needs exactly one of the properties ${opNames.join(', ')}`);
 }
 
 function opOf(given: Step): Op {
-  const command = commandOf(given);
-  const step = checkedOptions(given, transactionTables[command]);
-  requireKey(Reflect.get(step, command));
+  const opName = opNameOf(given);
+  const step = checkedOptions(given, transactionTables[opName]);
+  requireKey(Reflect.get(step, opName));
   if ('get' in step) return opFor.get(step.get);
   if ('set' in step) {
     const { set: key, value } = step;

@@ -1,5 +1,5 @@
 /**
- * Log format versions: the oldest format that supports each command and cluster feature. See
+ * Log format versions: the oldest format that supports each control op and cluster feature. See
  * docs/internals.md#format-versions.
  */
 
@@ -15,7 +15,7 @@ import { COMMANDS_FORMAT } from '../commands/effects.js';
 import { LIBRARIES_FORMAT } from '../commands/libraries.js';
 import { LARGE_FORMAT } from '../limits.js';
 import { opsFormat } from '../ops/ops.js';
-import type { EntryCommand } from '../types.js';
+import type { ControlOp } from '../types.js';
 import { movesCommandKeys, movesLongKeys } from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
@@ -55,31 +55,31 @@ export function formatOfNodes(nodes: readonly Place[]): number {
 }
 
 /**
- * Returns the oldest format that supports the command. Entries use the oldest possible format, so
+ * Returns the oldest format that supports the control op. Entries use the oldest possible format, so
  * that nodes on an older release keep applying the log until a new feature is used. `formatOf` does
  * the same for ops.
  */
-export function formatVersionOf(command: EntryCommand | undefined): number {
-  if (command?.kind === 'barNode') return 2;
-  if (command?.kind === 'addNode') return formatOfNodes([{ ...command, cordoned: false }]);
-  if (command?.kind === 'updateNode') {
-    const { cordoned, zone } = command;
+export function formatVersionOf(control: ControlOp | undefined): number {
+  if (control?.kind === 'barNode') return 2;
+  if (control?.kind === 'addNode') return formatOfNodes([{ ...control, cordoned: false }]);
+  if (control?.kind === 'updateNode') {
+    const { cordoned, zone } = control;
     return cordoned === undefined && zone === undefined ? 1 : PLACES_FORMAT;
   }
-  if (command?.kind === 'placeReplica' || command?.kind === 'dropReplica') return PLACES_FORMAT;
-  if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
-  if (command?.kind === 'moveKeys' && movesLongKeys(command.keys)) return LARGE_FORMAT;
-  if (command?.kind === 'moveKeys' && movesCommandKeys(command.keys)) return COMMANDS_FORMAT;
-  if (command?.kind === 'moveSlots' && command.libraries !== undefined) return LIBRARIES_FORMAT;
-  if (command?.kind === 'setBudget') return COMMANDS_FORMAT;
-  if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
-  if (command?.kind !== 'changeSettings') return 1;
-  const { changes } = command;
+  if (control?.kind === 'placeReplica' || control?.kind === 'dropReplica') return PLACES_FORMAT;
+  if (control?.kind === 'splitGroup' && control.isAutomatic) return AUTO_SPLIT_FORMAT;
+  if (control?.kind === 'moveKeys' && movesLongKeys(control.keys)) return LARGE_FORMAT;
+  if (control?.kind === 'moveKeys' && movesCommandKeys(control.keys)) return COMMANDS_FORMAT;
+  if (control?.kind === 'moveSlots' && control.libraries !== undefined) return LIBRARIES_FORMAT;
+  if (control?.kind === 'setBudget') return COMMANDS_FORMAT;
+  if (control !== undefined && splitKinds.has(control.kind)) return SLOTS_FORMAT;
+  if (control?.kind !== 'changeSettings') return 1;
+  const { changes } = control;
   const changed = changeableSettings.filter((name) => changes[name] !== undefined);
   return Math.max(formatOfChanges(changed), formatOfValues(changed, changes));
 }
 
-const splitCommands: ReadonlySet<EntryCommand['kind']> = new Set([
+const splitKinds: ReadonlySet<ControlOp['kind']> = new Set([
   'splitGroup',
   'endSplit',
   'moveSlots',

@@ -106,12 +106,12 @@ describe('a policy', () => {
     expect(validateAccessPolicy(policy)).toBeUndefined();
     expect(accessPolicyBytes(policy)).toBeGreaterThan(0.9 * ACCESS_POLICY_BYTES_MAX);
     const { entryBytesMax: room } = deriveLimits(VALUE_BYTES_MAX_MIN);
-    const command = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
-    const header = { ...emptyHeader, command };
+    const control = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
+    const header = { ...emptyHeader, control };
     const data = encodeEntry({ header, batches: [] });
     expect(data.length).toBeLessThanOrEqual(room);
     expect(data.length).toBeLessThanOrEqual(accessPolicyBytes(policy) + 256);
-    expect(decodeEntry(data).header.command).toEqual(command);
+    expect(decodeEntry(data).header.control).toEqual(control);
   });
 
   it('requires names of 1 to 64 allowed characters', () => {

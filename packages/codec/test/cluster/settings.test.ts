@@ -32,7 +32,7 @@ const changes: SettingsChanges = {
 describe('a settings change', () => {
   it('encodes to the same bytes as in earlier releases', () => {
     const payload = decodeEntry(Buffer.from(written, 'hex'));
-    expect(payload.header.command).toEqual({ kind: 'changeSettings', changes, revision: 3 });
+    expect(payload.header.control).toEqual({ kind: 'changeSettings', changes, revision: 3 });
     expect(Buffer.from(encodeEntry(payload)).toString('hex')).toBe(written);
   });
 

@@ -8,7 +8,7 @@ import {
   type Count,
   changeableSettings,
   countFrom,
-  type EntryCommand,
+  type ControlOp,
   type EntryPayload,
   encodeClearRange,
   encodeTransaction,
@@ -360,7 +360,7 @@ const movedKeys: fc.Arbitrary<Uint8Array> = fc
     }
     return writer.finish(nowMs);
   });
-const command: fc.Arbitrary<EntryCommand> = fc.oneof(
+const control: fc.Arbitrary<ControlOp> = fc.oneof(
   fc.record({ kind: kind('openSession'), owner: text }),
   fc.record({ kind: kind('closeSession'), session: uint64, principal: text }),
   fc.record({
@@ -422,17 +422,17 @@ export const entryPayload: fc.Arbitrary<EntryPayload> = fc
         nil: undefined,
       }),
     }),
-    command,
+    control,
     fc.boolean(),
   )
-  .map(([batches, header, oneCommand, isCommand]) => ({
+  .map(([batches, header, oneControl, isControl]) => ({
     header: {
       formatVersion: FORMAT_VERSION,
       ...header,
-      envelopes: isCommand ? [] : batches.map(([one]) => one),
-      command: isCommand ? oneCommand : undefined,
+      envelopes: isControl ? [] : batches.map(([one]) => one),
+      control: isControl ? oneControl : undefined,
     },
-    batches: isCommand ? [] : batches.map(([, ops]) => ops),
+    batches: isControl ? [] : batches.map(([, ops]) => ops),
   }));
 
 /** Corrupts valid bytes by truncating, replacing, inserting or removing. */

@@ -35,8 +35,8 @@ export class GroupQuotas {
     if (this.#sessions !== undefined && store === this.#store) return this.#sessions;
     this.#store = store;
     const clusterTimeMs = (): number => this.#replica.clusterClock.stamp(this.#nowMs());
-    this.#sessions = new SessionQuotas(store, clusterTimeMs, (command, done) => {
-      const isQueued = this.#replica.command(command, this.#nowMs() + EVICTION_MS, done);
+    this.#sessions = new SessionQuotas(store, clusterTimeMs, (control, done) => {
+      const isQueued = this.#replica.proposeControl(control, this.#nowMs() + EVICTION_MS, done);
       if (!isQueued) done();
     });
     return this.#sessions;

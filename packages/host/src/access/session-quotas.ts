@@ -12,7 +12,7 @@ import {
   Code,
   type DecodedOp,
   decodeTransaction,
-  type EntryCommand,
+  type ControlOp,
   type Op,
   type Origin,
   opRule,
@@ -64,7 +64,7 @@ interface ResponseCost {
  * Proposes the log entry that closes an idle session. Calls `done` once it is applied or has
  * failed.
  */
-type Evict = (command: EntryCommand, done: () => void) => void;
+type Evict = (control: ControlOp, done: () => void) => void;
 
 export class SessionQuotas implements SessionWatcher {
   readonly #store: StateMachine;
@@ -183,8 +183,8 @@ export class SessionQuotas implements SessionWatcher {
       const idle = this.#store.idleSessions(this.#clusterTimeMs(), EVICTED_MAX);
       for (const { id, owner } of idle) {
         this.#evicted.add(id);
-        const command = { kind: 'closeSession', session: id, principal: owner } as const;
-        this.#evict(command, () => this.#evicted.delete(id));
+        const control = { kind: 'closeSession', session: id, principal: owner } as const;
+        this.#evict(control, () => this.#evicted.delete(id));
       }
     }
     if (this.#evicted.size === 0) return { code: Code.RESOURCE_EXHAUSTED, message: quotas.refusal };

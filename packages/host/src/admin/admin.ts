@@ -30,7 +30,7 @@ import type {
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
-import { runCommand } from './admin-command.js';
+import { runControl } from './run-control.js';
 import { untilCancelled } from './admin-retry.js';
 import { type Caller, DesiredState, type SettingsRule } from './desired-state.js';
 import type { Room } from './memory-budget.js';
@@ -92,7 +92,7 @@ export class Admin {
   #waits: Wait[] = [];
   readonly #waitQuotas = new Quotas('clusterWaits', () => WAITS_MAX);
   #steppedAtMs = 0;
-  /** Whether a command to drop a node record is in flight. */
+  /** Whether a control op to drop a node record is in flight. */
   #dropping = false;
 
   /** `meta` is this node's replica of the meta group. */
@@ -233,7 +233,7 @@ export class Admin {
   }
 
   /**
-   * Deletes the record of a node that has been removed from every group. Only one such command is
+   * Deletes the record of a node that has been removed from every group. Only one such control op is
    * in flight at a time, because a duplicate could delete the record of a node that has since
    * rejoined.
    */
@@ -245,7 +245,7 @@ export class Admin {
     if (node === undefined) return;
     const { nodeId, nodeUid } = node;
     const deadlineMs = this.#parts.clock.nowMs() + this.#parts.membershipMs;
-    this.#dropping = this.#meta.command({ kind: 'removeNode', nodeUid }, deadlineMs, (result) => {
+    this.#dropping = this.#meta.proposeControl({ kind: 'removeNode', nodeUid }, deadlineMs, (result) => {
       this.#dropping = false;
       if (result.code === Code.OK) this.#parts.log.info('member removed', { nodeId, nodeUid });
     });
@@ -308,7 +308,7 @@ export class Admin {
       }
       this.#parts.log.info('member asked to leave', { nodeId, nodeUid });
       const leave = { kind: 'updateNode', nodeUid, leaving: true, ...KEEP_RECORD } as const;
-      runCommand(this.#meta, leave, deadlineMs, done, next);
+      runControl(this.#meta, leave, deadlineMs, done, next);
     });
   }
 

@@ -10,7 +10,7 @@ import {
   Code,
   changedSettings,
   changesWithin,
-  type EntryCommand,
+  type ControlOp,
   FORMAT_VERSION,
   type Origin,
   permissionsOf,
@@ -30,14 +30,14 @@ import type {
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
-import { runCommand } from './admin-command.js';
+import { runControl } from './run-control.js';
 import { memoryBudgetError, type Room, takenBytes } from './memory-budget.js';
 import { rejection } from './rejection.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
   Replica,
-  'group' | 'leads' | 'store' | 'barrier' | 'readQuotaMessage' | 'command'
+  'group' | 'leads' | 'store' | 'barrier' | 'readQuotaMessage' | 'proposeControl'
 >;
 
 type DesiredStateCall = Extract<
@@ -126,12 +126,12 @@ export class DesiredState {
     const { group } = replica;
     if (replica === this.#meta) this.#checkFit();
     if (replica === this.#meta || !replica.leads || this.#updating.has(group)) return;
-    const command = this.#missing(replica);
-    if (command === undefined) return;
-    const { kind } = command;
+    const control = this.#missing(replica);
+    if (control === undefined) return;
+    const { kind } = control;
     const deadlineMs = this.#parts.clock.nowMs() + this.#parts.membershipMs;
     this.#updating.add(group);
-    const queued = replica.command(command, deadlineMs, ({ code, message }) => {
+    const queued = replica.proposeControl(control, deadlineMs, ({ code, message }) => {
       this.#updating.delete(group);
       this.#parts.log.info('configuration sent to a shard', { group, kind, code, message });
     });
@@ -142,7 +142,7 @@ export class DesiredState {
    * The next update that the shard lacks. The policy goes first, so that revocations apply
    * promptly.
    */
-  #missing(replica: StateReplica): EntryCommand | undefined {
+  #missing(replica: StateReplica): ControlOp | undefined {
     const { store } = this.#meta;
     const accessRevision = store.accessRevision();
     if (replica.store.accessRevision() < accessRevision) {
@@ -235,7 +235,7 @@ export class DesiredState {
       else done(rejection(Code.ABORTED, replacedBefore(revision, expectedRevision)));
       return;
     }
-    this.#command({ kind: 'setAccess', policy, expectedRevision }, caller, done, () => {
+    this.#control({ kind: 'setAccess', policy, expectedRevision }, caller, done, () => {
       this.#parts.log.info('access policy set', {
         revision: expectedRevision + 1,
         by: caller.origin.principal,
@@ -265,7 +265,7 @@ export class DesiredState {
       done(rejection(Code.INVALID_ARGUMENT, problem));
       return;
     }
-    this.#command({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
+    this.#control({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
       const changed = differences(before, settings);
       this.#parts.log.info('settings changed', { ...changed, by: caller.origin.principal });
       return this.#settingsResponse();
@@ -279,8 +279,8 @@ export class DesiredState {
     return memoryBudgetError(settings, [ownMemoryBudget, ...otherMemoryBudgets()]);
   }
 
-  #command(command: EntryCommand, caller: Caller, done: Done, response: () => AdminResponse): void {
-    runCommand(this.#meta, command, caller.deadlineMs, done, () => {
+  #control(control: ControlOp, caller: Caller, done: Done, response: () => AdminResponse): void {
+    runControl(this.#meta, control, caller.deadlineMs, done, () => {
       this.#whenPropagated(caller, done, response);
     });
   }

@@ -143,7 +143,7 @@ export class Round {
         envelopes: this.#envelopes,
         recencyHints,
         digest,
-        command: undefined,
+        control: undefined,
         evaluatedAfter: store.appliedIndex,
       },
       batches: this.#batches,
@@ -153,7 +153,7 @@ export class Round {
       data: encodeEntry(payload),
       decoded: decodeRound(payload),
       writes: this.#writes,
-      command: undefined,
+      control: undefined,
       onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
       unlogged: this.#unlogged.length === 0 ? undefined : this.#unlogged,
     };

@@ -2,9 +2,9 @@
  * Admits joining nodes, and bans the ids of removed nodes until an admin readmits them. Runs on the
  * meta group's leader.
  */
-import { Code, type EntryCommand, FORMAT_VERSION } from '@cashe/codec';
+import { Code, type ControlOp, FORMAT_VERSION } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
-import { runCommand } from '../admin/admin-command.js';
+import { runControl } from '../admin/run-control.js';
 import type { Caller } from '../admin/desired-state.js';
 import { memoryBudgetError } from '../admin/memory-budget.js';
 import { rejection } from '../admin/rejection.js';
@@ -59,7 +59,7 @@ export class Admission {
     }
     const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax } = call;
     const record = { nodeUid, clientAddress, raftAddress, formatVersionMax };
-    const command: EntryCommand =
+    const control: ControlOp =
       existing === undefined
         ? { kind: 'addNode', nodeId, ...record, zone }
         : {
@@ -68,7 +68,7 @@ export class Admission {
             ...record,
             ...(zone !== existing.zone && { zone }),
           };
-    runCommand(this.#meta, command, caller.deadlineMs, done, ({ index }) => {
+    runControl(this.#meta, control, caller.deadlineMs, done, ({ index }) => {
       this.#parts.log.info('member admitted', { nodeId, nodeUid, raftAddress });
       const node = this.#node((candidate) => candidate.nodeUid === nodeUid);
       this.#awaitMembership(node?.replicaId ?? index, caller, done);
@@ -106,8 +106,8 @@ export class Admission {
       next();
       return;
     }
-    const command = { kind: 'barNode', nodeId, barred } as const;
-    const old = outdatedMember(this.#meta.store.nodes(), command);
+    const control = { kind: 'barNode', nodeId, barred } as const;
+    const old = outdatedMember(this.#meta.store.nodes(), control);
     if (old !== undefined) {
       // A member's release is too old to apply a ban. Remove the node without one, because removal
       // must also work during a rolling upgrade.
@@ -116,7 +116,7 @@ export class Admission {
       next();
       return;
     }
-    runCommand(this.#meta, command, deadlineMs, done, () => {
+    runControl(this.#meta, control, deadlineMs, done, () => {
       this.#parts.log.info(barred ? 'node id banned' : 'node id readmitted', { nodeId });
       next();
     });

@@ -67,7 +67,7 @@ export class AutoRemove {
     if (nodeUid === undefined) return;
     const nodeId = nodes.find((node) => node.nodeUid === nodeUid)?.nodeId;
     const leave = { kind: 'updateNode', nodeUid, leaving: true, ...KEEP_RECORD } as const;
-    this.#isBusy = this.#meta.command(leave, clock.nowMs() + membershipMs, ({ code }) => {
+    this.#isBusy = this.#meta.proposeControl(leave, clock.nowMs() + membershipMs, ({ code }) => {
       this.#isBusy = false;
       if (code !== Code.OK) return;
       log.warn('removing a member that was unresponsive too long', {

@@ -1,6 +1,6 @@
 /** Cordons or uncordons a node. A cordoned node avoids leadership and promotion to voter. */
 import { Code } from '@cashe/codec';
-import { runCommand } from '../admin/admin-command.js';
+import { runControl } from '../admin/run-control.js';
 import { rejection } from '../admin/rejection.js';
 import type { AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -16,7 +16,7 @@ interface Cordon {
  */
 export function setCordon(
   { nodeId, cordoned }: Cordon,
-  { meta, log }: { readonly meta: Pick<Replica, 'command' | 'store'>; readonly log: Logger },
+  { meta, log }: { readonly meta: Pick<Replica, 'proposeControl' | 'store'>; readonly log: Logger },
   deadlineMs: number,
   done: (response: AdminResponse) => void,
 ): void {
@@ -31,7 +31,7 @@ export function setCordon(
   }
   const { nodeUid } = node;
   const kept = { clientAddress: '', raftAddress: '', formatVersionMax: 0, leaving: false };
-  runCommand(meta, { kind: 'updateNode', nodeUid, ...kept, cordoned }, deadlineMs, done, () => {
+  runControl(meta, { kind: 'updateNode', nodeUid, ...kept, cordoned }, deadlineMs, done, () => {
     log.info(cordoned ? 'member cordoned' : 'member uncordoned', { nodeId });
     done({ kind: 'admin', result: 'cordonSet' });
   });

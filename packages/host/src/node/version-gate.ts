@@ -1,5 +1,5 @@
 /**
- * The format version gate for rolling upgrades. An op or command that some member could not apply
+ * The format version gate for rolling upgrades. An op or control op that some member could not apply
  * is rejected, naming that member, until all are upgraded. See docs/internals.md#format-versions.
  */
 import {
@@ -8,7 +8,7 @@ import {
   type DecodedOp,
   type DecodedOps,
   decodeTransaction,
-  type EntryCommand,
+  type ControlOp,
   formatOf,
   formatOfKeys,
   formatOfNodes,
@@ -27,9 +27,9 @@ type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;
 
 export function outdatedMember(
   nodes: readonly NodeRecord[],
-  command: EntryCommand,
+  control: ControlOp,
 ): NodeRecord | undefined {
-  return olderThan(nodes, formatVersionOf(command));
+  return olderThan(nodes, formatVersionOf(control));
 }
 
 /**

@@ -9,7 +9,7 @@ import type { Replica } from '../replica/replica.js';
 import { isMoving, type ReportedGroup } from './group-heartbeats.js';
 import { setBudget } from './split-budget.js';
 
-type Shard = Pick<Replica, 'isSettled' | 'store' | 'command'>;
+type Shard = Pick<Replica, 'isSettled' | 'store' | 'proposeControl'>;
 
 /** A shard returns a loan when its data fills at most this fraction of its own share. */
 const RETURN_BELOW = 3 / 4;
@@ -28,7 +28,7 @@ export class MemoryLoans {
     for (const replica of replicas) {
       const slots = abandonedBudget(replica, groups);
       if (slots === undefined && !this.#isDue(replica, groups)) continue;
-      this.#isBusy = replica.command(setBudget(slots ?? 0), Infinity, () => {
+      this.#isBusy = replica.proposeControl(setBudget(slots ?? 0), Infinity, () => {
         this.#isBusy = false;
       });
       return;

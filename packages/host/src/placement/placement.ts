@@ -2,12 +2,12 @@
  * Executes the steps planned by `placement-plan.ts` on the meta group's leader, one log entry at a
  * time. The shard leaders then change their membership and report the result.
  */
-import { Code, type EntryCommand, keyGroupCount, SLOT_COUNT } from '@cashe/codec';
+import { Code, type ControlOp, keyGroupCount, SLOT_COUNT } from '@cashe/codec';
 import { slotsPerNode } from '@cashe/store';
 import { rejection } from '../admin/rejection.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import type { CommandResult } from '../requests/writes.js';
+import type { ControlResult } from '../requests/writes.js';
 import type { ReportedGroup } from './group-heartbeats.js';
 import { decideMove, type ReplicaMove } from './manual-move.js';
 import { estimateBudgets } from './memory-loans.js';
@@ -202,13 +202,13 @@ export class Placement {
     return this.#meta.store.groups().later.length === 0 ? 'groups' : 'slots';
   }
 
-  #take(step: PlacementStep, done?: (result: CommandResult) => void): void {
-    const command = commandOf(step, this.#unit);
+  #take(step: PlacementStep, done?: (result: ControlResult) => void): void {
+    const control = controlOf(step, this.#unit);
     // A new replica's id is the index of this entry, so first pad the log until that index exceeds
     // the ids in use.
-    if (command.kind === 'placeReplica' && !this.#meta.padLogForIds()) return;
-    // No deadline: a command that timed out could still commit, concurrently with the next step.
-    this.#isBusy = this.#meta.command(command, Infinity, (result) => {
+    if (control.kind === 'placeReplica' && !this.#meta.padLogForIds()) return;
+    // No deadline: a control op that timed out could still commit, concurrently with the next step.
+    this.#isBusy = this.#meta.proposeControl(control, Infinity, (result) => {
       const { code, message } = result;
       this.#isBusy = false;
       done?.(result);
@@ -223,7 +223,7 @@ function hasToCatchUp({ nodeId }: { nodeId: string }, { splitting }: PlacementIn
   return `${nodeId} is still catching up or is not responding`;
 }
 
-function commandOf(step: PlacementStep, unit: 'groups' | 'slots'): EntryCommand {
+function controlOf(step: PlacementStep, unit: 'groups' | 'slots'): ControlOp {
   switch (step.kind) {
     case 'drop':
       return { kind: 'dropReplica', group: step.group, replicaId: step.replicaId };

@@ -11,7 +11,7 @@
 import {
   bytesOfBinary,
   Code,
-  type EntryCommand,
+  type ControlOp,
   encodeLibraries,
   type SlotStep,
 } from '@cashe/codec';
@@ -24,7 +24,7 @@ import { currentPart } from './split-leaders.js';
 /** The part of Replica that this module uses. */
 type MovingReplica = Pick<
   Replica,
-  'group' | 'term' | 'isSettled' | 'leads' | 'store' | 'command' | 'clusterClock'
+  'group' | 'term' | 'isSettled' | 'leads' | 'store' | 'proposeControl' | 'clusterClock'
 >;
 
 interface MigrationParts {
@@ -74,7 +74,7 @@ export class SlotMigration {
   readonly #parts: MigrationParts;
   readonly #budget: SplitBudget = new SplitBudget();
   #walk: Walk | undefined;
-  /** Whether a migration command is in flight. */
+  /** Whether a migration control op is in flight. */
   #isWaiting = false;
 
   constructor(parts: MigrationParts) {
@@ -210,8 +210,8 @@ export class SlotMigration {
 
   #send(walk: Walk, keys: Uint8Array): boolean {
     const { attempt, into, portions } = walk;
-    const command = { kind: 'moveKeys', attempt, portion: portions, keys } as const;
-    const isQueued = into.command(command, Infinity, ({ code }) => {
+    const control = { kind: 'moveKeys', attempt, portion: portions, keys } as const;
+    const isQueued = into.proposeControl(control, Infinity, ({ code }) => {
       walk.inFlight -= 1;
       if (code !== Code.OK) walk.hasFailed = true;
     });
@@ -237,8 +237,8 @@ export class SlotMigration {
     const [portions, revision] = step === 'open' ? [walk?.portions ?? 0, latest + 1] : [0, 0];
     const slots = { group, first, end, attempt, portions, revision };
     const libraries = step === 'open' ? newerLibraries(walk?.store, replica.store) : undefined;
-    const command: EntryCommand = { kind: 'moveSlots', step, ...slots, libraries };
-    this.#isWaiting = replica.command(command, Infinity, ({ code, index, message }) => {
+    const control: ControlOp = { kind: 'moveSlots', step, ...slots, libraries };
+    this.#isWaiting = replica.proposeControl(control, Infinity, ({ code, index, message }) => {
       this.#isWaiting = false;
       if (code === Code.OK) done?.(index);
       else {

@@ -4,13 +4,13 @@
  * free memory. All amounts are counted in slots: the cache limits of a shard with that many slots.
  * See docs/internals.md#memory-during-a-split.
  */
-import { Code, type EntryCommand } from '@cashe/codec';
+import { Code, type ControlOp } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { outdatedMember } from '../node/version-gate.js';
 import type { Replica } from '../replica/replica.js';
 
-type Party = Pick<Replica, 'group' | 'store' | 'command'>;
-type SetBudget = Extract<EntryCommand, { kind: 'setBudget' }>;
+type Party = Pick<Replica, 'group' | 'store' | 'proposeControl'>;
+type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
 
 interface Demand {
   /** The slots that the shard owns. */
@@ -40,9 +40,9 @@ export class SplitBudget {
     if (this.#inFlight > 0) return false;
     if (!arePartners(source, target)) {
       const slots = budgetOf(source);
-      const command = setBudget(slots, target.group, slots + budgetOf(target));
-      if (outdatedMember(members, command) !== undefined) return true;
-      this.#propose(source, command);
+      const control = setBudget(slots, target.group, slots + budgetOf(target));
+      if (outdatedMember(members, control) !== undefined) return true;
+      this.#propose(source, control);
       return false;
     }
     const isGranted = target.store.slots.state.grant !== undefined;
@@ -86,8 +86,8 @@ export class SplitBudget {
     });
   }
 
-  #propose(replica: Party, command: SetBudget, done?: () => void): void {
-    const isQueued = replica.command(command, Infinity, ({ code }) => {
+  #propose(replica: Party, control: SetBudget, done?: () => void): void {
+    const isQueued = replica.proposeControl(control, Infinity, ({ code }) => {
       this.#inFlight -= 1;
       if (code === Code.OK) done?.();
     });

@@ -9,7 +9,7 @@ import { outdatedMember } from '../node/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
-type Meta = Pick<Replica, 'store' | 'isSettled' | 'command'>;
+type Meta = Pick<Replica, 'store' | 'isSettled' | 'proposeControl'>;
 
 /**
  * Interval between a node's reports of reasons to block automatic splits, and the deadline of each
@@ -91,9 +91,9 @@ export class HoldRecorder {
     const holds = unrecorded(this.#meta, this.#reported);
     if (holds === 0 || this.#isRecording || !isSettled) return;
     const changes = { splitHolds: store.settings().splitHolds | holds };
-    const command = { kind: 'changeSettings', changes, revision: 0 } as const;
-    if (outdatedMember(store.nodes(), command) !== undefined) return;
-    this.#isRecording = this.#meta.command(command, Infinity, ({ code }) => {
+    const control = { kind: 'changeSettings', changes, revision: 0 } as const;
+    if (outdatedMember(store.nodes(), control) !== undefined) return;
+    this.#isRecording = this.#meta.proposeControl(control, Infinity, ({ code }) => {
       this.#isRecording = false;
       if (code === Code.OK) this.step();
     });

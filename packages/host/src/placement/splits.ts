@@ -4,7 +4,7 @@
  */
 import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap, SplitHold } from '@cashe/codec';
 import type { GroupsState, NodeRecord, Split } from '@cashe/store';
-import { runCommand } from '../admin/admin-command.js';
+import { runControl } from '../admin/run-control.js';
 import { rejection } from '../admin/rejection.js';
 import { JoinWait, waitingJoiners } from '../membership/joining-nodes.js';
 import { outdatedMember } from '../node/version-gate.js';
@@ -159,7 +159,7 @@ export class Splits {
   #end(split: Split): void {
     if (this.#isEnding || !this.#progress(split).isOver) return;
     const { group } = split;
-    this.#isEnding = this.#meta.command({ kind: 'endSplit', group }, Infinity, ({ code }) => {
+    this.#isEnding = this.#meta.proposeControl({ kind: 'endSplit', group }, Infinity, ({ code }) => {
       this.#isEnding = false;
       if (code === Code.OK) this.#parts.log.info('a group was split', { group });
     });
@@ -191,8 +191,8 @@ export class Splits {
     // The `isAutomatic` flag lets the state machine reject the split if automatic splits have been
     // disabled. Omit the flag while any member runs a release that cannot decode it. That is safe,
     // because the settings that disable them cannot be changed until every member is upgraded.
-    const command = call.isAutomatic && !outdatedMember(store.nodes(), marked) ? marked : plain;
-    runCommand(this.#meta, command, deadlineMs, done, () => {
+    const control = call.isAutomatic && !outdatedMember(store.nodes(), marked) ? marked : plain;
+    runControl(this.#meta, control, deadlineMs, done, () => {
       const { split } = store.groups();
       const begun = (split?.parts ?? []).map((part) => part.group);
       this.#parts.log.info('a group is being split', { group, into: begun });

@@ -198,8 +198,8 @@ class BootTail {
  */
 function allowsLeases({ kind, data }: Entry): boolean {
   if (kind !== 'normal') return false;
-  const { command } = decodeEntry(data).header;
-  return command?.kind === 'changeSettings' && command.changes.reads === 'lease';
+  const { control } = decodeEntry(data).header;
+  return control?.kind === 'changeSettings' && control.changes.reads === 'lease';
 }
 
 function apply(store: StateMachine, entry: Entry): AppliedEntry | undefined {

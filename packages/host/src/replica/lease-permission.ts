@@ -22,7 +22,7 @@ export class LeasePermission {
   /** Called after the leader appends entries at `firstIndex`. */
   appended(built: readonly BuiltEntry[], firstIndex: LogIndex): void {
     const place = built.findLastIndex(
-      ({ decoded }) => decoded.payload.header.command?.kind === 'changeSettings',
+      ({ decoded }) => decoded.payload.header.control?.kind === 'changeSettings',
     );
     if (place < 0) return;
     this.#changeIndex = firstIndex + place;

@@ -8,7 +8,7 @@ import {
   Code,
   type DecodedOp,
   type DerivedLimits,
-  type EntryCommand,
+  type ControlOp,
   type Origin,
 } from '@cashe/codec';
 import type {
@@ -37,7 +37,7 @@ import { Pacing } from '../requests/pacing.js';
 import { type BarrierDone, BatchRead, type QueuedRead } from '../requests/reads.js';
 import {
   type BuiltEntry,
-  type CommandResult,
+  type ControlResult,
   clockEntry,
   type EntryStamp,
   type QueuedWrite,
@@ -220,13 +220,13 @@ export class Replica implements ReplicaView {
     return this.reads.quotaMessage;
   }
 
-  command(
-    command: EntryCommand,
+  proposeControl(
+    control: ControlOp,
     deadlineMs: number,
-    done: (result: CommandResult) => void,
+    done: (result: ControlResult) => void,
   ): boolean {
     this.#context.wake();
-    return this.#writes.pushCommand(command, deadlineMs, done);
+    return this.#writes.pushControl(control, deadlineMs, done);
   }
 
   /** Wraps the callback of a client's batch, so that the batch is counted once it is served. */

@@ -28,14 +28,14 @@ export function inParts(
       // A view of the part's own entry lets the whole entry be freed.
       const bytes = data.subarray(data.length - payload.part.bytes.length);
       const decoded = { payload: { ...payload, part: { ...payload.part, bytes } }, ops: [] };
-      const requests = at === parts.length - 1 ? entry : { writes: [], command: undefined };
+      const requests = at === parts.length - 1 ? entry : { writes: [], control: undefined };
       return { ...requests, data, decoded };
     });
   });
 }
 
-/** Only entries with keys are cut. Replicas inspect the other commands before they apply them. */
+/** Only entries with keys are cut. Replicas inspect the other control ops before they apply them. */
 function isDivisible({ decoded: { payload } }: BuiltEntry): boolean {
-  const { command } = payload.header;
-  return payload.part === undefined && (command === undefined || command.kind === 'moveKeys');
+  const { control } = payload.header;
+  return payload.part === undefined && (control === undefined || control.kind === 'moveKeys');
 }

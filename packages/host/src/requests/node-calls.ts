@@ -57,10 +57,10 @@ import {
   submitFollowerRead,
   submitOpen,
   submitRead,
-  submitSessionCommand,
+  submitSessionControl,
   submitWrite,
 } from './submit.js';
-import { type CommandResult, rejectedWrite } from './writes.js';
+import { type ControlResult, rejectedWrite } from './writes.js';
 
 interface NodeCallsPorts {
   readonly clock: Clock;
@@ -277,7 +277,7 @@ export class NodeCalls implements Calls {
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + open.remainingMs;
     const call = { kind: 'open', open, origin } as const;
-    this.#sessionCommand(open, hop, call, done, (replica, result) =>
+    this.#sessionControl(open, hop, call, done, (replica, result) =>
       submitOpen(replica, this.#quotasOf(replica), origin, deadlineMs, result),
     );
   }
@@ -294,20 +294,20 @@ export class NodeCalls implements Calls {
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + CLOSE_MS;
     const { principal } = origin;
-    const command = { kind: 'closeSession', session: close.session, principal } as const;
+    const control = { kind: 'closeSession', session: close.session, principal } as const;
     const call = { kind: 'close', close, origin } as const;
-    this.#sessionCommand(close, hop, call, done, (replica, result) => {
+    this.#sessionControl(close, hop, call, done, (replica, result) => {
       const quotas = this.#quotasOf(replica);
-      submitSessionCommand(replica, quotas, origin, { command, deadlineMs }, result);
+      submitSessionControl(replica, quotas, origin, { control, deadlineMs }, result);
     });
   }
 
-  #sessionCommand(
+  #sessionControl(
     request: OpenSession | CloseSession,
     hop: number,
     call: ForwardedCall,
     done: (response: SessionAnswer) => void,
-    submit: (replica: Replica, result: (result: CommandResult) => void) => void,
+    submit: (replica: Replica, result: (result: ControlResult) => void) => void,
   ): void {
     const { transmission } = request;
     const respond = (code: Code, message: string, session: number): void =>

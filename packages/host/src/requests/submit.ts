@@ -9,7 +9,7 @@ import {
   type DecodedOp,
   type DecodedOps,
   decodeOps,
-  type EntryCommand,
+  type ControlOp,
   groupOfSlot,
   isCommandWait,
   type OpsKind,
@@ -27,9 +27,9 @@ import type { Replica } from '../replica/replica.js';
 import { mayFollowerServe } from './follower-reads.js';
 import { type BarrierDone, queriesOf, rejectedRead, serveRead } from './reads.js';
 import {
-  type CommandResult,
+  type ControlResult,
   type QueuedWrite,
-  rejectedCommand,
+  rejectedControl,
   rejectedWrite,
   responseOf,
 } from './writes.js';
@@ -214,21 +214,21 @@ export function submitOpen(
   quotas: GroupQuotas,
   origin: Origin,
   deadlineMs: number,
-  done: (result: CommandResult) => void,
+  done: (result: ControlResult) => void,
 ): void {
   const denied = replica.access.checkOpen(origin);
   if (denied !== undefined) {
-    done(rejectedCommand(Code.PERMISSION_DENIED, denied));
+    done(rejectedControl(Code.PERMISSION_DENIED, denied));
     return;
   }
   const { sessions } = quotas;
   const refusal = sessions.open(origin);
   if (refusal !== undefined) {
-    done(rejectedCommand(refusal.code, refusal.message));
+    done(rejectedControl(refusal.code, refusal.message));
     return;
   }
-  const command = { kind: 'openSession', owner: origin.principal } as const;
-  submitSessionCommand(replica, quotas, origin, { command, deadlineMs }, (result) => {
+  const control = { kind: 'openSession', owner: origin.principal } as const;
+  submitSessionControl(replica, quotas, origin, { control, deadlineMs }, (result) => {
     sessions.opened(origin, result.code === Code.OK ? result.index : 0);
     done(result);
   });
@@ -238,23 +238,23 @@ export function submitOpen(
  * Queues the opening or closing of a session. Each needs its own log entry, so they are subject to
  * a fair-share quota.
  */
-export function submitSessionCommand(
+export function submitSessionControl(
   replica: Replica,
   { sessionCalls }: GroupQuotas,
   origin: Origin,
-  { command, deadlineMs }: { readonly command: EntryCommand; readonly deadlineMs: number },
-  done: (result: CommandResult) => void,
+  { control, deadlineMs }: { readonly control: ControlOp; readonly deadlineMs: number },
+  done: (result: ControlResult) => void,
 ): void {
   if (!sessionCalls.take(origin, 1)) {
-    done(rejectedCommand(Code.BUSY, sessionCalls.refusal));
+    done(rejectedControl(Code.BUSY, sessionCalls.refusal));
     return;
   }
-  const ended = (result: CommandResult): void => {
+  const ended = (result: ControlResult): void => {
     sessionCalls.give(origin, 1);
     done(result);
   };
-  const queued = replica.command(command, deadlineMs, ended);
-  if (!queued) ended(rejectedCommand(Code.BUSY, 'too many commands are waiting'));
+  const queued = replica.proposeControl(control, deadlineMs, ended);
+  if (!queued) ended(rejectedControl(Code.BUSY, 'too many commands are waiting'));
 }
 /**
  * Serves a stale read from this replica's applied state and reports its age. It does not affect LRU

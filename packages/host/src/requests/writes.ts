@@ -1,12 +1,12 @@
 /**
- * The leader's write path: a bounded queue of batches and commands, the builder that packs them
+ * The leader's write path: a bounded queue of batches and control ops, the builder that packs them
  * into log entries, and the waiters that respond when an entry is applied.
  */
 import {
   Code,
   type DecodedOp,
   type DerivedLimits,
-  type EntryCommand,
+  type ControlOp,
   type EntryPayload,
   formatVersionOf,
   type KeySpan,
@@ -31,13 +31,13 @@ import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
 import { type UnloggedResult, UnloggedResults } from './unlogged-results.js';
 
-/** The result of an internal command, such as opening a session or updating a node record. */
-export interface CommandResult {
+/** The result of a control op, such as opening a session or updating a node record. */
+export interface ControlResult {
   readonly code: Code;
   readonly outcome: Outcome;
   readonly message: string;
   /**
-   * The index of the command's entry, if committed. Session and replica ids are derived from it.
+   * The index of the control op's entry, if committed. Session and replica ids are derived from it.
    */
   readonly index: LogIndex;
 }
@@ -67,10 +67,10 @@ export interface QueuedWrite {
   readonly released: () => void;
 }
 
-interface QueuedCommand {
-  readonly command: EntryCommand;
+interface QueuedControl {
+  readonly control: ControlOp;
   readonly deadlineMs: number;
-  readonly done: (result: CommandResult) => void;
+  readonly done: (result: ControlResult) => void;
 }
 
 /** What the leader adds to the next entry. */
@@ -86,7 +86,7 @@ export interface BuiltEntry {
   readonly data: Uint8Array;
   readonly decoded: DecodedEntry;
   readonly writes: readonly QueuedWrite[];
-  readonly command: QueuedCommand | undefined;
+  readonly control: QueuedControl | undefined;
   /**
    * Called when an entry of evaluated Redis commands is applied, unless the state machine ignored
    * it because it does not directly follow the state that they were evaluated against.
@@ -115,21 +115,21 @@ export class Writes {
   #queueBytes = 0;
   /** How many of the queued batches hold Redis commands. */
   #evaluatedCount = 0;
-  #commands: QueuedCommand[] = [];
+  #controls: QueuedControl[] = [];
   /** Batches that wait for a long run, or behind one of their session that does. */
   #parked: QueuedWrite[] = [];
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
   readonly #unlogged = new UnloggedResults();
   /** Requests that already got a timeout response, but whose entry may still commit. */
-  readonly #timedOut: Set<QueuedWrite | QueuedCommand> = new Set();
+  readonly #timedOut: Set<QueuedWrite | QueuedControl> = new Set();
 
   constructor(config: HostConfig) {
     this.#config = config;
   }
 
   get hasQueued(): boolean {
-    return this.#queue.length > this.#head || this.#commands.length > 0;
+    return this.#queue.length > this.#head || this.#controls.length > 0;
   }
 
   get queuedBytes(): number {
@@ -179,13 +179,13 @@ export class Writes {
     return chargeOf(batch.ops.length, this.#config.proposalBytesMax);
   }
 
-  pushCommand(
-    command: EntryCommand,
+  pushControl(
+    control: ControlOp,
     deadlineMs: number,
-    done: (result: CommandResult) => void,
+    done: (result: ControlResult) => void,
   ): boolean {
-    if (this.#commands.length >= this.#config.proposalsMax) return false;
-    this.#commands.push({ command, deadlineMs, done });
+    if (this.#controls.length >= this.#config.proposalsMax) return false;
+    this.#controls.push({ control, deadlineMs, done });
     this.#deadlines.note(deadlineMs);
     return true;
   }
@@ -199,18 +199,18 @@ export class Writes {
     this.#unlogged.expire(nowMs);
     if (!this.#deadlines.areDue(nowMs)) return;
     this.unpark();
-    const isAwaited = (one: QueuedWrite | QueuedCommand): boolean =>
+    const isAwaited = (one: QueuedWrite | QueuedControl): boolean =>
       this.#deadlines.awaits(one, nowMs);
     const queue = this.#queue.slice(this.#head);
-    const commands = this.#commands;
+    const controls = this.#controls;
     this.#replaceQueue(queue.filter(isAwaited));
-    this.#commands = commands.filter(isAwaited);
+    this.#controls = controls.filter(isAwaited);
     for (const write of queue) {
       if (write.deadlineMs <= nowMs)
         this.#completeWrite(write, rejectedWrite(write, TOO_LATE, UNSENT));
     }
-    for (const command of commands) {
-      if (command.deadlineMs <= nowMs) command.done(rejectedCommand(TOO_LATE, UNSENT));
+    for (const control of controls) {
+      if (control.deadlineMs <= nowMs) control.done(rejectedControl(TOO_LATE, UNSENT));
     }
     for (const entry of [...this.#waiters.values(), ...held]) this.#timeOut(entry, nowMs);
   }
@@ -226,16 +226,16 @@ export class Writes {
     }
   }
 
-  #timeOut({ writes, command }: BuiltEntry, nowMs: number): void {
+  #timeOut({ writes, control }: BuiltEntry, nowMs: number): void {
     for (const write of writes) {
       if (this.#timedOut.has(write) || this.#deadlines.awaits(write, nowMs)) continue;
       this.#timedOut.add(write);
       write.done(writeResponse(write, TOO_LATE, Outcome.UNKNOWN, UNAPPLIED));
     }
-    if (command === undefined || this.#timedOut.has(command)) return;
-    if (this.#deadlines.awaits(command, nowMs)) return;
-    this.#timedOut.add(command);
-    command.done({ code: TOO_LATE, outcome: Outcome.UNKNOWN, message: UNAPPLIED, index: 0 });
+    if (control === undefined || this.#timedOut.has(control)) return;
+    if (this.#deadlines.awaits(control, nowMs)) return;
+    this.#timedOut.add(control);
+    control.done({ code: TOO_LATE, outcome: Outcome.UNKNOWN, message: UNAPPLIED, index: 0 });
   }
 
   #completeWrite(write: QueuedWrite, response: WriteAnswer): void {
@@ -243,13 +243,13 @@ export class Writes {
     if (!this.#timedOut.delete(write)) write.done(response);
   }
 
-  #completeCommand(command: QueuedCommand | undefined, result: CommandResult): void {
-    if (command !== undefined && !this.#timedOut.delete(command)) command.done(result);
+  #completeControl(control: QueuedControl | undefined, result: ControlResult): void {
+    if (control !== undefined && !this.#timedOut.delete(control)) control.done(result);
   }
 
   /**
    * Builds entries from the queue: batches are packed into as few as the limits allow, and each
-   * internal command (such as opening a session) gets its own. `permit` rejects forbidden ops. It
+   * control op (such as opening a session) gets its own. `permit` rejects forbidden ops. It
    * runs this late so that the current policy decides, not the one from when the batch arrived.
    */
   take(
@@ -258,12 +258,12 @@ export class Writes {
     permit: (write: QueuedWrite) => QueuedWrite,
   ): BuiltEntry[] {
     const built: BuiltEntry[] = [];
-    // Internal commands, such as opening a session, get at most half of the entries built in one
+    // Control ops, such as opening a session, get at most half of the entries built in one
     // call, so that they cannot starve write batches.
     while (built.length < this.#config.entriesPerStepMax / 2) {
-      const command = this.#commands.shift();
-      if (command === undefined) break;
-      built.push(buildEntry([], command, stamp(0)));
+      const control = this.#controls.shift();
+      if (control === undefined) break;
+      built.push(buildEntry([], control, stamp(0)));
     }
     while (built.length < this.#config.entriesPerStepMax) {
       const writes = this.#takeBatches(limits, permit);
@@ -344,8 +344,8 @@ export class Writes {
    * to be applied.
    */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
-    for (const [i, { data, decoded, writes, command, onAccepted, unlogged }] of built.entries()) {
-      const waiter = { data, decoded, writes, command, onAccepted, unlogged, term };
+    for (const [i, { data, decoded, writes, control, onAccepted, unlogged }] of built.entries()) {
+      const waiter = { data, decoded, writes, control, onAccepted, unlogged, term };
       this.#waiters.set(firstIndex + i, waiter);
       this.proposedCount += writes.length;
     }
@@ -357,7 +357,7 @@ export class Writes {
       for (const write of entry.writes) {
         this.#completeWrite(write, rejectedWrite(write, code, message));
       }
-      this.#completeCommand(entry.command, rejectedCommand(code, message));
+      this.#completeControl(entry.control, rejectedControl(code, message));
     }
   }
 
@@ -365,11 +365,11 @@ export class Writes {
   rejectQueued(code: Code, message: string): void {
     this.unpark();
     const queued = this.#queue.slice(this.#head);
-    const commands = this.#commands;
+    const controls = this.#controls;
     this.#replaceQueue([]);
-    this.#commands = [];
+    this.#controls = [];
     for (const write of queued) this.#completeWrite(write, rejectedWrite(write, code, message));
-    for (const command of commands) command.done(rejectedCommand(code, message));
+    for (const control of controls) control.done(rejectedControl(code, message));
   }
 
   /**
@@ -402,7 +402,7 @@ export class Writes {
       const response = this.#unlogged.restore(write.batch, result.answers[i] as BatchResponse);
       this.#completeWrite(write, responseOf(write, response));
     }
-    this.#completeCommand(waiter.command, commandResponse(result, index));
+    this.#completeControl(waiter.control, controlResult(result, index));
   }
 
   /**
@@ -419,7 +419,7 @@ export class Writes {
         const response = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
         this.#completeWrite(write, response);
       }
-      this.#completeCommand(waiter.command, {
+      this.#completeControl(waiter.control, {
         code: Code.UNKNOWN_OUTCOME,
         outcome: Outcome.UNKNOWN,
         message,
@@ -455,13 +455,13 @@ function sizeOf(write: QueuedWrite): number {
 
 function buildEntry(
   writes: readonly QueuedWrite[],
-  command: QueuedCommand | undefined,
+  control: QueuedControl | undefined,
   stamp: EntryStamp,
 ): BuiltEntry {
   const payload: EntryPayload = {
     header: {
       formatVersion: Math.max(
-        formatVersionOf(command?.command),
+        formatVersionOf(control?.control),
         formatOfHints(stamp.recencyHints),
         ...writes.map((write) => write.format),
       ),
@@ -470,12 +470,12 @@ function buildEntry(
       envelopes: writes.map(envelopeOf),
       recencyHints: stamp.recencyHints,
       digest: stamp.digest,
-      command: command?.command,
+      control: control?.control,
     },
     batches: writes.map((write) => write.batch.ops),
   };
   const decoded = { payload, ops: writes.map((write) => write.ops) };
-  return { data: encodeEntry(payload), decoded, writes, command };
+  return { data: encodeEntry(payload), decoded, writes, control };
 }
 
 function envelopeOf(write: QueuedWrite): EntryPayload['header']['envelopes'][number] {
@@ -524,12 +524,12 @@ export function rejectedWrite(
   return writeResponse(write, code, Outcome.NOT_COMMITTED, message);
 }
 
-export function rejectedCommand(code: Code, message: string): CommandResult {
+export function rejectedControl(code: Code, message: string): ControlResult {
   return { code, outcome: Outcome.NOT_COMMITTED, message, index: 0 };
 }
 
-function commandResponse(result: AppliedEntry, index: LogIndex): CommandResult {
-  const response = result.command ?? { code: Code.OK, message: '' };
+function controlResult(result: AppliedEntry, index: LogIndex): ControlResult {
+  const response = result.control ?? { code: Code.OK, message: '' };
   const outcome = response.code === Code.OK ? Outcome.COMMITTED : Outcome.NOT_COMMITTED;
   return { code: response.code, outcome, message: response.message, index };
 }

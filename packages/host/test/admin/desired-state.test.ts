@@ -3,7 +3,7 @@
 
 import {
   Code,
-  type EntryCommand,
+  type ControlOp,
   FORMAT_VERSION,
   formatVersionOf,
   initialSettings,
@@ -20,15 +20,15 @@ import {
 } from '../../src/admin/desired-state.js';
 import { outdatedLeader } from '../../src/node/version-gate.js';
 import type { AdminResponse } from '../../src/ports.js';
-import type { CommandResult } from '../../src/requests/writes.js';
+import type { ControlResult } from '../../src/requests/writes.js';
 
-/** A fake replica that applies its proposed commands only when the test says so. */
+/** A fake replica that applies its proposed control ops only when the test says so. */
 class Double implements StateReplica {
   readonly group: number;
   readonly store: StateMachine;
   leads = true;
   isFull = false;
-  readonly queued: { command: EntryCommand; done: (result: CommandResult) => void }[] = [];
+  readonly queued: { control: ControlOp; done: (result: ControlResult) => void }[] = [];
 
   constructor(group: number, nodes: readonly NodeRecord[] = []) {
     this.group = group;
@@ -43,8 +43,8 @@ class Double implements StateReplica {
     });
   }
 
-  command(command: EntryCommand, _deadlineMs: number, done: (result: CommandResult) => void) {
-    if (!this.isFull) this.queued.push({ command, done });
+  proposeControl(control: ControlOp, _deadlineMs: number, done: (result: ControlResult) => void) {
+    if (!this.isFull) this.queued.push({ control, done });
     return !this.isFull;
   }
 
@@ -56,7 +56,7 @@ class Double implements StateReplica {
   }
 
   apply(): void {
-    for (const { command, done } of this.queued.splice(0)) {
+    for (const { control, done } of this.queued.splice(0)) {
       const header = {
         formatVersion: FORMAT_VERSION,
         clusterTimeMs: 0,
@@ -64,10 +64,10 @@ class Double implements StateReplica {
         envelopes: [],
         recencyHints: [],
         digest: undefined,
-        command,
+        control,
       };
       const index = this.store.appliedIndex + 1;
-      const { command: answer } = this.store.apply(
+      const { control: answer } = this.store.apply(
         index,
         encodeEntry({ header, batches: [] }),
         undefined,
@@ -140,10 +140,10 @@ describe("settings that a member's release does not support", () => {
 
   it('are omitted from the updates sent to shards', () => {
     const [meta, other] = [new Double(0, [older]), new Double(1)];
-    meta.command({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
+    meta.proposeControl({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
     meta.apply();
     intended(meta).step(other);
-    expect(other.queued.map(({ command }) => formatVersionOf(command))).toEqual([1]);
+    expect(other.queued.map(({ control }) => formatVersionOf(control))).toEqual([1]);
     other.apply();
     expect(other.store.settings()).toEqual(meta.store.settings());
   });
@@ -162,7 +162,7 @@ describe("a shard's settings", () => {
     const state = intended(meta);
     state.step(other);
     expect(other.queued).toEqual([]);
-    meta.command({ kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 }, 0, () => 0);
+    meta.proposeControl({ kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 }, 0, () => 0);
     meta.apply();
     state.step(other);
     state.step(other);
@@ -177,7 +177,7 @@ describe("a shard's settings", () => {
   it('are updated only by its leader, which retries if the queue is full', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     const state = intended(meta);
-    meta.command({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
+    meta.proposeControl({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
     meta.apply();
     other.leads = false;
     state.step(other);
@@ -202,18 +202,18 @@ describe("a shard's access policy", () => {
   it('is updated before its settings, and a stale update is ignored', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     const state = intended(meta);
-    meta.command({ kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 }, 0, () => 0);
-    meta.command({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
-    meta.command({ kind: 'setAccess', policy: openPolicy, expectedRevision: 2 }, 0, () => 0);
+    meta.proposeControl({ kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 }, 0, () => 0);
+    meta.proposeControl({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
+    meta.proposeControl({ kind: 'setAccess', policy: openPolicy, expectedRevision: 2 }, 0, () => 0);
     meta.apply();
     state.step(other);
-    expect(other.queued.map(({ command }) => command.kind)).toEqual(['setAccess']);
-    other.command({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
+    expect(other.queued.map(({ control }) => control.kind)).toEqual(['setAccess']);
+    other.proposeControl({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
     other.apply();
     expect(other.store.access()).toEqual(openPolicy);
     expect(other.store.accessRevision()).toBe(3);
     state.step(other);
-    expect(other.queued.map(({ command }) => command.kind)).toEqual(['changeSettings']);
+    expect(other.queued.map(({ control }) => control.kind)).toEqual(['changeSettings']);
   });
 
   it('is awaited by the caller, and a timeout names the lagging shards', () => {
@@ -230,7 +230,7 @@ describe("a shard's access policy", () => {
 
   it('is also awaited by a retry of a change that the meta group has', () => {
     const [meta, other] = [new Double(0), new Double(1)];
-    meta.command({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
+    meta.proposeControl({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
     meta.apply();
     const answers: AdminResponse[] = [];
     const caller = { origin: originOf('admin/a'), deadlineMs: 9 };

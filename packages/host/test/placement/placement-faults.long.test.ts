@@ -90,7 +90,7 @@ describe('a node that joined under a release with all groups on all nodes', () =
   });
 });
 
-describe('a slow placement command', () => {
+describe('a slow placement step', () => {
   it('blocks the next one, whatever changes meanwhile', async () => {
     const { sim } = await grouped({ joiners: 1 });
     const planner = await leaderOf(sim, 0);

@@ -1,6 +1,6 @@
 // Measures how long migrating slots are unavailable. Runs SlotMigration alone, on stubbed group
-// states, with commands that are applied when the test says so.
-import { Code, type EntryCommand } from '@cashe/codec';
+// states, with control ops that are applied when the test says so.
+import { Code, type ControlOp } from '@cashe/codec';
 import type { SlotState } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { SlotMigration } from '../../src/placement/slot-migration.js';
@@ -9,8 +9,8 @@ type Parts = ConstructorParameters<typeof SlotMigration>[0];
 type Moving = NonNullable<ReturnType<Parts['replicaOf']>>;
 
 interface Sent {
-  readonly command: EntryCommand;
-  readonly done: Parameters<Moving['command']>[2];
+  readonly control: ControlOp;
+  readonly done: Parameters<Moving['proposeControl']>[2];
 }
 
 const SLOTS = 64;
@@ -47,7 +47,7 @@ class World {
     this.#states.set(group, { ...idle, map: new Uint16Array(SLOTS).fill(1), ...change });
   }
 
-  /** The commands proposed to the group since the last call. */
+  /** The control ops proposed to the group since the last call. */
   sent(group: number): Sent[] {
     const sent = this.#sent.get(group) ?? [];
     this.#sent.set(group, []);
@@ -86,25 +86,25 @@ class World {
       settingsRevision: () => 1,
       stats: () => ({ revision: 7 }),
     };
-    const command: Moving['command'] = (wanted, _deadlineMs, done) => {
-      this.#sent.set(group, [...(this.#sent.get(group) ?? []), { command: wanted, done }]);
+    const proposeControl: Moving['proposeControl'] = (wanted, _deadlineMs, done) => {
+      this.#sent.set(group, [...(this.#sent.get(group) ?? []), { control: wanted, done }]);
       return true;
     };
     const clusterClock = { stamp: (nowMs: number) => nowMs };
-    const replica = { group, term: 1, isSettled: true, leads: true, store, command, clusterClock };
+    const replica = { group, term: 1, isSettled: true, leads: true, store, proposeControl, clusterClock };
     return replica as unknown as Moving;
   }
 }
 
 const missing: Sent = {
-  command: { kind: 'endSplit', group: 0 },
+  control: { kind: 'endSplit', group: 0 },
   done: () => {
-    throw new Error('no such command');
+    throw new Error('no such control op');
   },
 };
 
 function steps(sent: readonly Sent[]): string[] {
-  return sent.map(({ command }) => (command.kind === 'moveSlots' ? command.step : command.kind));
+  return sent.map(({ control }) => (control.kind === 'moveSlots' ? control.step : control.kind));
 }
 
 describe('migrating slots', () => {
@@ -118,7 +118,7 @@ describe('migrating slots', () => {
     expect(steps(world.sent(2))).toEqual(['moveKeys']);
     const [give] = world.sent(1);
     expect(steps(give ? [give] : [])).toEqual(['give']);
-    // A key is written before the source group applies the command that gives up the slots.
+    // A key is written before the source group applies the control op that gives up the slots.
     world.keys.push(new Uint8Array(1));
     world.nowMs = 30;
     world.become(1, { giving: { attempt: 5, group: 2, first: 0, end: SLOTS } });

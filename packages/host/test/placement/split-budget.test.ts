@@ -1,4 +1,4 @@
-import { Code, type EntryCommand } from '@cashe/codec';
+import { Code, type ControlOp } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Driver, setOp } from '../../../store/test/support/driver.js';
@@ -7,16 +7,16 @@ import { planPlacement } from '../../src/placement/placement-plan.js';
 import { finalBudget, SplitBudget, setBudget } from '../../src/placement/split-budget.js';
 import type { Replica } from '../../src/replica/replica.js';
 
-/** A leader that applies each command at once, and reports the results when `settle` is called. */
+/** A leader that applies each control op at once, and reports the results when `settle` is called. */
 function leaderOf(driver: Driver): Replica & { settle(): void } {
   const pending: ((result: { code: Code }) => void)[] = [];
   return {
     group: driver.genesis.groupId,
     isSettled: true,
     store: driver.machine,
-    command: (command: EntryCommand, _deadlineMs: number, done: (typeof pending)[number]) => {
+    proposeControl: (control: ControlOp, _deadlineMs: number, done: (typeof pending)[number]) => {
       pending.push(done);
-      return driver.command(command).code === Code.OK;
+      return driver.control(control).code === Code.OK;
     },
     settle: () => {
       for (const done of pending.splice(0)) done({ code: Code.OK });
@@ -87,7 +87,7 @@ it('keeps the share of an overfull target whose split began before budgets exist
   const drivers = [1, 2].map((groupId) => {
     const driver = new Driver({ eviction: 'noeviction' }, { groupId, groupCount: 3 });
     driver.write(Array.from({ length: 20 }, (_, at) => setOp(`key${at}`, 'value')));
-    driver.command({ kind: 'changeSettings', changes: { entriesMax: 30 }, revision: 2 });
+    driver.control({ kind: 'changeSettings', changes: { entriesMax: 30 }, revision: 2 });
     return driver;
   });
   const [source, target] = drivers.map(leaderOf);
@@ -104,10 +104,10 @@ it('releases a source that recovery has left with the partner of a finished spli
   const source = leaderOf(driver);
   const loans = new MemoryLoans(() => undefined);
   // Group 3 has no slots in the table, so this node may just not know of the split yet.
-  driver.command(setBudget(400, 3, 1024));
+  driver.control(setBudget(400, 3, 1024));
   loans.step(groups, [source]);
   expect(driver.machine.slots.state.grant?.partner).toBe(3);
-  driver.command(setBudget(400, 2, 1024));
+  driver.control(setBudget(400, 2, 1024));
   loans.step(groups, [source]);
   expect(driver.machine.slots.state.grant).toMatchObject({ slots: 400, partner: 0, pool: 0 });
 });

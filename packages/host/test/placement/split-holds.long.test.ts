@@ -84,10 +84,10 @@ describe('cluster.auto_split', () => {
   it('rejects an automatic split that reaches the log after the hold', async () => {
     const { sim, leader } = await start();
     const nodeUids = [leader.nodeUid];
-    const command = { kind: 'splitGroup', group: 0, into: 2, nodeUids, isAutomatic: true };
+    const control = { kind: 'splitGroup', group: 0, into: 2, nodeUids, isAutomatic: true };
     leader.calls.oldClientConnected(anonymous);
     const result = await new HostClient(sim, anonymous).wait((done) =>
-      leader.replica.command(command, Infinity, done),
+      leader.replica.proposeControl(control, Infinity, done),
     );
     expect(result).toMatchObject({ code: Code.ABORTED, message: 'automatic splits are held' });
     expect(groupsOf(sim).count).toBe(1);

@@ -2,7 +2,7 @@
 // Simulated nodes get seeded faults, frequent enough to overlap with unexpired lease grants. Every
 // node that believes it leads is read continuously, and must return every write applied anywhere so
 // far. LEASE_SEED=n runs one seed, and LEASE_SEEDS=n sets the number of seeds.
-import { Code, type EntryCommand } from '@cashe/codec';
+import { Code, type ControlOp } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { randomNumbers } from '../../../wal/test/support/wal.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -115,16 +115,16 @@ class Run {
 
   #changeSetting(): void {
     const changes = { reads: this.#pick(['lease', 'lease', 'quorum'] as const) };
-    this.#command({ kind: 'changeSettings', changes, revision: 0 });
+    this.#control({ kind: 'changeSettings', changes, revision: 0 });
   }
 
-  #command(command: EntryCommand): void {
+  #control(control: ControlOp): void {
     const deadlineMs = this.#sim.time.nowMs + 1_000;
-    this.#sim.leader()?.replica.command(command, deadlineMs, () => undefined);
+    this.#sim.leader()?.replica.proposeControl(control, deadlineMs, () => undefined);
   }
 
   #write(): void {
-    this.#command({ kind: 'closeSession', session: 1, principal: '' });
+    this.#control({ kind: 'closeSession', session: 1, principal: '' });
   }
 
   #readAll(): void {

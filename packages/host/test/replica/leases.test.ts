@@ -19,8 +19,8 @@ describe('a leader lease', () => {
     await sim.time.run(200);
   };
   const change = (reads: Settings['reads']): void => {
-    const command = { kind: 'changeSettings', changes: { reads }, revision: 0 } as const;
-    leader.replica.command(command, sim.time.nowMs + 5_000, () => undefined);
+    const control = { kind: 'changeSettings', changes: { reads }, revision: 0 } as const;
+    leader.replica.proposeControl(control, sim.time.nowMs + 5_000, () => undefined);
   };
   /** Whether a read is served faster than a round trip to a follower. */
   const answersAlone = async (): Promise<boolean> => {

@@ -33,7 +33,7 @@ function smallEntry(at: number): Uint8Array {
     envelopes: [],
     recencyHints: [`key${at}`].map(keySpanOf),
     digest: undefined,
-    command: undefined,
+    control: undefined,
   };
   const data = encodeEntry({ header, batches: [] });
   // Stands in for the responses, frames and names that fill the rest of Node's buffer pool.

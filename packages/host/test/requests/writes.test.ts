@@ -60,7 +60,7 @@ function setup(config: Parameters<typeof hostConfig>[0] = {}): {
 }
 
 function applied(answers: readonly BatchResponse[]): AppliedEntry {
-  return { answers, command: undefined, metaChanged: false, digest: undefined };
+  return { answers, control: undefined, metaChanged: false, digest: undefined };
 }
 
 describe('proposing', () => {
@@ -86,12 +86,12 @@ describe('proposing', () => {
     expect(bytes.take().map((entry) => entry.writes.length)).toEqual([2, 1]);
   });
 
-  it('gives each command an entry of its own', () => {
+  it('gives each control op an entry of its own', () => {
     const { writes, push, take } = setup();
     push(1);
-    writes.pushCommand({ kind: 'openSession', owner: 'anonymous' }, 1000, () => undefined);
+    writes.pushControl({ kind: 'openSession', owner: 'anonymous' }, 1000, () => undefined);
     const built = take();
-    expect(built.map((entry) => entry.command?.command.kind)).toEqual(['openSession', undefined]);
+    expect(built.map((entry) => entry.control?.control.kind)).toEqual(['openSession', undefined]);
   });
 
   it('fails a batch that is past its deadline instead of proposing it', () => {
@@ -119,7 +119,7 @@ describe('outcomes', () => {
     const codes: Code[] = [];
     push(1, 1, 20, 50);
     push(2);
-    writes.pushCommand({ kind: 'openSession', owner: '' }, 50, ({ code }) => codes.push(code));
+    writes.pushControl({ kind: 'openSession', owner: '' }, 50, ({ code }) => codes.push(code));
     const built = take();
     writes.expire(49, built);
     expect(answers).toEqual([]);

@@ -21,7 +21,7 @@ export function settingEntry(valueBytes: number): Uint8Array {
     envelopes: [envelope],
     recencyHints: [],
     digest: undefined,
-    command: undefined,
+    control: undefined,
   };
   return encodeEntry({ header, batches: [ops.finish(new Uint8Array(8))] });
 }

@@ -3,11 +3,11 @@
  * Group 0 assigns the revisions. Other groups receive each revision through their own log and
  * ignore outdated ones.
  */
-import { type AccessPolicy, Code, type EntryCommand, validateAccessPolicy } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-response.js';
+import { type AccessPolicy, Code, type ControlOp, validateAccessPolicy } from '@cashe/codec';
+import { type ControlResponse, controlDone } from '../control-response.js';
 import { Hash64 } from '../digest/hash.js';
 
-type SetAccess = Extract<EntryCommand, { kind: 'setAccess' }>;
+type SetAccess = Extract<ControlOp, { kind: 'setAccess' }>;
 
 export class AccessTable {
   policy: AccessPolicy;
@@ -20,18 +20,18 @@ export class AccessTable {
     this.hash = hashPolicy(policy);
   }
 
-  apply({ policy, expectedRevision }: SetAccess, groupId: number): CommandResponse {
-    if (groupId !== 0 && expectedRevision < this.revision) return commandDone;
+  apply({ policy, expectedRevision }: SetAccess, groupId: number): ControlResponse {
+    if (groupId !== 0 && expectedRevision < this.revision) return controlDone;
     const problem = validateAccessPolicy(policy);
     if (problem !== undefined) return { code: Code.INVALID_ARGUMENT, message: problem };
     const hash = hashPolicy(policy);
     if (groupId === 0 && expectedRevision !== this.revision) {
       // The leader may have proposed the same change twice; the duplicate succeeds too.
       const isRepeated = expectedRevision + 1 === this.revision && isSame(hash, this.hash);
-      return isRepeated ? commandDone : replacedBefore(this.revision, expectedRevision);
+      return isRepeated ? controlDone : replacedBefore(this.revision, expectedRevision);
     }
     this.replace(policy, expectedRevision + 1);
-    return commandDone;
+    return controlDone;
   }
 
   /** Replaces the policy without any checks. Used by `apply` and when restoring a snapshot. */
@@ -42,7 +42,7 @@ export class AccessTable {
   }
 }
 
-function replacedBefore(revision: number, expected: number): CommandResponse {
+function replacedBefore(revision: number, expected: number): ControlResponse {
   const message =
     `the policy is at revision ${revision}, not ${expected}: ` +
     'read it again and reapply your change';

@@ -3,14 +3,14 @@
  * when a whole split has finished; migrations in progress are recorded in the logs of the groups
  * involved. `state` is immutable, and every change replaces it.
  */
-import { Code, type EntryCommand, initialSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-response.js';
+import { Code, type ControlOp, initialSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
+import { type ControlResponse, controlDone } from '../control-response.js';
 import type { Hash64 } from '../digest/hash.js';
 import { GROUPS_MAX } from '../limits.js';
 import type { GroupsState, SlotPart } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica } from '../types.js';
 
-type SplitGroup = Extract<EntryCommand, { kind: 'splitGroup' }>;
+type SplitGroup = Extract<ControlOp, { kind: 'splitGroup' }>;
 
 export class GroupTable {
   state: GroupsState;
@@ -31,7 +31,7 @@ export class GroupTable {
     { group, into, nodeUids }: SplitGroup,
     index: number,
     nodes: readonly NodeRecord[],
-  ): readonly PlacedReplica[] | CommandResponse {
+  ): readonly PlacedReplica[] | ControlResponse {
     const { count, later, slots, split } = this.state;
     if (split !== undefined) return rejected(`group ${split.group} is still being split`);
     const first = slots.indexOf(group);
@@ -68,13 +68,13 @@ export class GroupTable {
     );
   }
 
-  end(group: number): CommandResponse {
+  end(group: number): ControlResponse {
     const { slots, split } = this.state;
     if (split?.group !== group) return rejected(`group ${group} is not being split`);
     const map = slots.slice();
     for (const part of split.parts) map.fill(part.group, part.first, part.end);
     this.state = { ...this.state, slots: map, split: undefined };
-    return commandDone;
+    return controlDone;
   }
 
   addTo(hash: Hash64): void {
@@ -93,6 +93,6 @@ export class GroupTable {
   }
 }
 
-function rejected(message: string): CommandResponse {
+function rejected(message: string): ControlResponse {
   return { code: Code.INVALID_ARGUMENT, message };
 }

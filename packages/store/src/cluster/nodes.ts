@@ -3,24 +3,24 @@
  * progress keeps a consistent view. Error messages are produced by `apply` and must be
  * deterministic.
  */
-import { Code, type EntryCommand } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-response.js';
+import { Code, type ControlOp } from '@cashe/codec';
+import { type ControlResponse, controlDone } from '../control-response.js';
 import { Hash64 } from '../digest/hash.js';
 import { BANNED_MAX, NODES_MAX } from '../limits.js';
 import type { NodeRecord, StoreGenesis } from '../types.js';
 import { GroupTable } from './group-table.js';
 import { PlacementTable } from './placement.js';
 
-type NodeCommand = Extract<
-  EntryCommand,
+type NodeControl = Extract<
+  ControlOp,
   {
     kind:
       | ('addNode' | 'updateNode' | 'removeNode' | 'barNode')
       | ('placeReplica' | 'dropReplica' | 'splitGroup' | 'endSplit');
   }
 >;
-type AddNode = Extract<EntryCommand, { kind: 'addNode' }>;
-type UpdateNode = Extract<EntryCommand, { kind: 'updateNode' }>;
+type AddNode = Extract<ControlOp, { kind: 'addNode' }>;
+type UpdateNode = Extract<ControlOp, { kind: 'updateNode' }>;
 
 export class NodeTable {
   records: readonly NodeRecord[];
@@ -36,29 +36,29 @@ export class NodeTable {
   }
 
   /** `index` and `formatVersion` are those of the log entry. */
-  apply(command: NodeCommand, index: number, formatVersion: number): CommandResponse {
-    switch (command.kind) {
+  apply(control: NodeControl, index: number, formatVersion: number): ControlResponse {
+    switch (control.kind) {
       case 'addNode':
-        return this.add(command, index, formatVersion);
+        return this.add(control, index, formatVersion);
       case 'updateNode':
-        return this.update(command);
+        return this.update(control);
       case 'removeNode':
-        return this.remove(command.nodeUid);
+        return this.remove(control.nodeUid);
       case 'barNode':
-        return this.bar(command.nodeId, command.barred);
+        return this.bar(control.nodeId, control.barred);
       case 'placeReplica':
       case 'dropReplica':
-        return this.placement.apply(command, index, this);
+        return this.placement.apply(control, index, this);
       case 'splitGroup': {
-        const begun = this.groups.split(command, index, this.records);
+        const begun = this.groups.split(control, index, this.records);
         if ('code' in begun) return begun;
         this.placement.replicas = [...this.placement.replicas, ...begun];
-        return commandDone;
+        return controlDone;
       }
       case 'endSplit':
-        return this.groups.end(command.group);
+        return this.groups.end(control.group);
       default:
-        return unreachable(command);
+        return unreachable(control);
     }
   }
 
@@ -89,14 +89,14 @@ export class NodeTable {
    * Adds a node. If its uid is already a member (a retry, or changed addresses), updates its
    * record.
    */
-  private add(command: AddNode, index: number, formatVersion: number): CommandResponse {
-    const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, zone } = command;
+  private add(control: AddNode, index: number, formatVersion: number): ControlResponse {
+    const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, zone } = control;
     if (formatVersionMax < formatVersion) return tooOld(nodeId, formatVersionMax, formatVersion);
     const known = this.find(nodeUid);
     if (known !== undefined) {
       if (known.nodeId !== nodeId) return otherId(known, nodeId);
       this.replace({ ...known, clientAddress, raftAddress, formatVersionMax, zone });
-      return commandDone;
+      return controlDone;
     }
     if (this.records.some((node) => node.replicaId >= index)) return indexTaken(index);
     const namesake = this.records.find((node) => node.nodeId === nodeId);
@@ -109,32 +109,32 @@ export class NodeTable {
     const addresses = { clientAddress, raftAddress };
     const record = { nodeId, nodeUid, ...addresses, replicaId: index, formatVersionMax, zone };
     this.records = [...this.records, { ...record, leaving: false, cordoned: false }];
-    return commandDone;
+    return controlDone;
   }
 
   /**
-   * Updates a node's record. A field keeps its current value if the command leaves it undefined, or
+   * Updates a node's record. A field keeps its current value if the control op leaves it undefined, or
    * gives an empty address or a format version of 0. `leaving` cannot be undone.
    */
-  private update(command: UpdateNode): CommandResponse {
-    const known = this.find(command.nodeUid);
-    if (known === undefined) return unknownNode(command.nodeUid);
-    if (command.leaving && !this.records.some((node) => node !== known && !node.leaving)) {
+  private update(control: UpdateNode): ControlResponse {
+    const known = this.find(control.nodeUid);
+    if (known === undefined) return unknownNode(control.nodeUid);
+    if (control.leaving && !this.records.some((node) => node !== known && !node.leaving)) {
       return lastMember(known.nodeId);
     }
     this.replace({
       ...known,
-      clientAddress: command.clientAddress || known.clientAddress,
-      raftAddress: command.raftAddress || known.raftAddress,
-      formatVersionMax: command.formatVersionMax || known.formatVersionMax,
-      leaving: known.leaving || command.leaving,
-      cordoned: command.cordoned ?? known.cordoned,
-      zone: command.zone ?? known.zone,
+      clientAddress: control.clientAddress || known.clientAddress,
+      raftAddress: control.raftAddress || known.raftAddress,
+      formatVersionMax: control.formatVersionMax || known.formatVersionMax,
+      leaving: known.leaving || control.leaving,
+      cordoned: control.cordoned ?? known.cordoned,
+      zone: control.zone ?? known.zone,
     });
-    return commandDone;
+    return controlDone;
   }
 
-  private remove(nodeUid: string): CommandResponse {
+  private remove(nodeUid: string): ControlResponse {
     const known = this.find(nodeUid);
     if (known === undefined) return unknownNode(nodeUid);
     if (this.placement.replicas.some((replica) => replica.nodeUid === nodeUid)) {
@@ -142,16 +142,16 @@ export class NodeTable {
       return { code: Code.INVALID_ARGUMENT, message };
     }
     this.records = this.records.filter((node) => node.nodeUid !== nodeUid);
-    return commandDone;
+    return controlDone;
   }
 
   /** A ban does not affect a current member; it only stops a new node from joining with that id. */
-  private bar(nodeId: string, barred: boolean): CommandResponse {
-    if (this.barred.includes(nodeId) === barred) return commandDone;
+  private bar(nodeId: string, barred: boolean): ControlResponse {
+    if (this.barred.includes(nodeId) === barred) return controlDone;
     if (barred && this.barred.length >= BANNED_MAX) return tooManyBanned();
     const others = this.barred.filter((id) => id !== nodeId);
     this.barred = barred ? [...others, nodeId] : others;
-    return commandDone;
+    return controlDone;
   }
 
   private find(nodeUid: string): NodeRecord | undefined {
@@ -164,33 +164,33 @@ export class NodeTable {
 }
 
 /**
- * A new replica's id is the log index of the command, which early in the log can collide with the
+ * A new replica's id is the log index of the control op, which early in the log can collide with the
  * initial members' ids 1 to n. The leader normally avoids this by padding the log.
  */
-function indexTaken(index: number): CommandResponse {
+function indexTaken(index: number): ControlResponse {
   return { code: Code.BUSY, message: `${index} is already a replica id: retry` };
 }
 
-function lastMember(nodeId: string): CommandResponse {
+function lastMember(nodeId: string): ControlResponse {
   const message = `${nodeId} is the last member and cannot leave: stop it instead`;
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function unknownNode(nodeUid: string): CommandResponse {
+function unknownNode(nodeUid: string): ControlResponse {
   return { code: Code.NOT_FOUND, message: `no node has the uid ${nodeUid}` };
 }
 
-function bannedId(nodeId: string): CommandResponse {
+function bannedId(nodeId: string): ControlResponse {
   const message = `node ${nodeId} was removed: an admin has to readmit it`;
   return { code: Code.PERMISSION_DENIED, message };
 }
 
-function tooManyBanned(): CommandResponse {
+function tooManyBanned(): ControlResponse {
   const message = `${BANNED_MAX} node ids are banned, which is the maximum`;
   return { code: Code.RESOURCE_EXHAUSTED, message };
 }
 
-function otherUid(namesake: NodeRecord, nodeUid: string): CommandResponse {
+function otherUid(namesake: NodeRecord, nodeUid: string): ControlResponse {
   const { nodeId, nodeUid: knownUid } = namesake;
   const message =
     `node ${nodeId} is a member with the uid ${knownUid}, not ${nodeUid}: ` +
@@ -198,20 +198,20 @@ function otherUid(namesake: NodeRecord, nodeUid: string): CommandResponse {
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function otherId(known: NodeRecord, nodeId: string): CommandResponse {
+function otherId(known: NodeRecord, nodeId: string): ControlResponse {
   const message =
     `the node with the uid ${known.nodeUid} is a member as ${known.nodeId}, not ${nodeId}: ` +
     `start it as ${known.nodeId}, or remove ${known.nodeId} first`;
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function tooOld(nodeId: string, formatVersionMax: number, formatVersion: number): CommandResponse {
+function tooOld(nodeId: string, formatVersionMax: number, formatVersion: number): ControlResponse {
   const message =
     `node ${nodeId} applies log formats up to ${formatVersionMax}, the cluster writes ` +
     `${formatVersion}: upgrade the node first`;
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function unreachable(command: never): never {
-  throw new TypeError(`unexpected command ${JSON.stringify(command)}`);
+function unreachable(control: never): never {
+  throw new TypeError(`unexpected command ${JSON.stringify(control)}`);
 }

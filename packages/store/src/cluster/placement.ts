@@ -4,15 +4,15 @@
  * permanently removed the replica, and only then may the node delete its data. The list is
  * immutable and is replaced on change, so a snapshot in progress keeps a consistent view.
  */
-import { Code, type EntryCommand } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-response.js';
+import { Code, type ControlOp } from '@cashe/codec';
+import { type ControlResponse, controlDone } from '../control-response.js';
 import type { Hash64 } from '../digest/hash.js';
 import type { GroupsState } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';
 
-type PlacementCommand = Extract<EntryCommand, { kind: 'placeReplica' | 'dropReplica' }>;
-type PlaceReplica = Extract<EntryCommand, { kind: 'placeReplica' }>;
-type DropReplica = Extract<EntryCommand, { kind: 'dropReplica' }>;
+type PlacementControl = Extract<ControlOp, { kind: 'placeReplica' | 'dropReplica' }>;
+type PlaceReplica = Extract<ControlOp, { kind: 'placeReplica' }>;
+type DropReplica = Extract<ControlOp, { kind: 'dropReplica' }>;
 
 /** The other tables of group 0 that placement depends on. */
 interface Cluster {
@@ -31,11 +31,11 @@ export class PlacementTable {
     );
   }
 
-  /** `index` is the command's log index. */
-  apply(command: PlacementCommand, index: number, cluster: Cluster): CommandResponse {
-    return command.kind === 'dropReplica'
-      ? this.drop(command)
-      : this.place(command, index, cluster);
+  /** `index` is the control op's log index. */
+  apply(control: PlacementControl, index: number, cluster: Cluster): ControlResponse {
+    return control.kind === 'dropReplica'
+      ? this.drop(control)
+      : this.place(control, index, cluster);
   }
 
   addTo(hash: Hash64): void {
@@ -51,7 +51,7 @@ export class PlacementTable {
     { group, nodeUid, leaves }: PlaceReplica,
     index: number,
     { groups, records: nodes }: Cluster,
-  ): CommandResponse {
+  ): ControlResponse {
     const { count, later } = groups.state;
     if (group < 1 || group >= count) return rejected(`there is no shard ${group}`);
     if (nodeUid === '' && leaves === 0)
@@ -62,7 +62,7 @@ export class PlacementTable {
     const others = this.replicas.map((one) => (one === leaving ? { ...one, leaving: true } : one));
     if (nodeUid === '') {
       this.replicas = others;
-      return commandDone;
+      return controlDone;
     }
     const node = nodes.find((one) => one.nodeUid === nodeUid);
     if (node === undefined)
@@ -78,26 +78,26 @@ export class PlacementTable {
       return { code: Code.BUSY, message: `${index} is already a replica id: retry` };
     }
     this.replicas = [...others, { group, nodeUid, replicaId: index, leaving: false }];
-    return commandDone;
+    return controlDone;
   }
 
   /**
-   * Only a replica marked as leaving can be dropped, so that a command based on outdated
+   * Only a replica marked as leaving can be dropped, so that a control op based on outdated
    * information never removes a healthy replica.
    */
-  private drop({ group, replicaId }: DropReplica): CommandResponse {
+  private drop({ group, replicaId }: DropReplica): ControlResponse {
     const known = this.replicas.find((one) => one.group === group && one.replicaId === replicaId);
     if (known === undefined) return unknownReplica(group, replicaId);
     if (!known.leaving) return rejected(`replica ${replicaId} of group ${group} is not leaving`);
     this.replicas = this.replicas.filter((one) => one !== known);
-    return commandDone;
+    return controlDone;
   }
 }
 
-function rejected(message: string): CommandResponse {
+function rejected(message: string): ControlResponse {
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function unknownReplica(group: number, replicaId: number): CommandResponse {
+function unknownReplica(group: number, replicaId: number): ControlResponse {
   return { code: Code.NOT_FOUND, message: `group ${group} has no replica ${replicaId}` };
 }

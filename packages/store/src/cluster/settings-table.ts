@@ -6,15 +6,15 @@
 import {
   Code,
   changedSettings,
-  type EntryCommand,
+  type ControlOp,
   type Settings,
   settingsInUse,
   validateSettings,
 } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-response.js';
+import { type ControlResponse, controlDone } from '../control-response.js';
 import { Hash64 } from '../digest/hash.js';
 
-type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
+type ChangeSettings = Extract<ControlOp, { kind: 'changeSettings' }>;
 
 export class SettingsTable {
   current: Settings;
@@ -26,8 +26,8 @@ export class SettingsTable {
     this.hash = hashSettings(settings);
   }
 
-  apply({ changes, revision }: ChangeSettings, groupId: number): CommandResponse {
-    if (groupId !== 0 && revision <= this.revision) return commandDone;
+  apply({ changes, revision }: ChangeSettings, groupId: number): ControlResponse {
+    if (groupId !== 0 && revision <= this.revision) return controlDone;
     const settings = changedSettings(this.current, changes);
     const problem = validateSettings(settings);
     if (problem !== undefined) return { code: Code.INVALID_ARGUMENT, message: problem };
@@ -37,7 +37,7 @@ export class SettingsTable {
     else if (!isSame) this.revision += 1;
     this.current = settings;
     this.hash = hash;
-    return commandDone;
+    return controlDone;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Codec of a normal Raft log entry: the leader's header followed by each batch's unmodified bytes.
- * It is hand-written because every write passes through it; commands use generated code.
+ * It is hand-written because every write passes through it; control ops use generated code.
  *
  * Decoding is strict, because every replica and every later replay must read exactly what the
  * leader wrote. An unknown field means a newer format, which this release must not apply. See
@@ -14,7 +14,7 @@ import {
   createReader,
   createWriter,
   ENTRY_OPS_MAX,
-  type EntryCommand,
+  type ControlOp,
   type EntryHeader,
   type EntryPart,
   type EntryPayload,
@@ -33,7 +33,7 @@ import {
   type WireReader,
   type WireWriter,
 } from '@cashe/codec';
-import { encodeCommand, readCommand } from './commands.js';
+import { encodeControl, readControl } from './control-ops.js';
 
 /** Upper bound on an entry's fixed overhead: framing, the header's scalar fields and the digest. */
 const BASE_BYTES_MAX = 112;
@@ -68,8 +68,8 @@ function readStoredHint(reader: WireReader): KeySpan {
   throw new CodecError('entry: the list of recently read keys has a malformed key');
 }
 
-/** Returns an upper bound on the encoded size, excluding any command. */
-function bytesWithoutCommand(payload: EntryPayload): number {
+/** Returns an upper bound on the encoded size, excluding any control op. */
+function bytesWithoutControl(payload: EntryPayload): number {
   const { header, batches } = payload;
   let bytes = BASE_BYTES_MAX;
   for (const { principal, verdicts } of header.envelopes) {
@@ -83,8 +83,8 @@ function bytesWithoutCommand(payload: EntryPayload): number {
 
 /** Returns an upper bound on the encoded size. */
 export function entryBytesMax(payload: EntryPayload): number {
-  const { command } = payload.header;
-  return bytesWithoutCommand(payload) + (command === undefined ? 0 : encodeCommand(command).length);
+  const { control } = payload.header;
+  return bytesWithoutControl(payload) + (control === undefined ? 0 : encodeControl(control).length);
 }
 
 /**
@@ -94,8 +94,8 @@ export function entryBytesMax(payload: EntryPayload): number {
 export function encodeEntry(payload: EntryPayload): Uint8Array {
   checkEntry(payload);
   const { header } = payload;
-  const command = header.command && encodeCommand(header.command);
-  const writer = createWriter(bytesWithoutCommand(payload) + (command?.length ?? 0));
+  const control = header.control && encodeControl(header.control);
+  const writer = createWriter(bytesWithoutControl(payload) + (control?.length ?? 0));
   writer.begin(1, header.envelopes.length > 1 || header.recencyHints.length > 0 ? 128 : 0);
   writer.uint(1, header.formatVersion);
   writer.uint(2, header.clusterTimeMs);
@@ -104,7 +104,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   const hintsField = header.recencyHints.some(isExtended) ? 25 : 5;
   for (const key of header.recencyHints) writer.keyAlways(hintsField, key);
   if (header.digest !== undefined) writeStateDigest(writer, 6, header.digest);
-  if (command !== undefined) writer.raw(command);
+  if (control !== undefined) writer.raw(control);
   writer.uint(24, header.evaluatedAfter ?? 0);
   writer.end();
   for (const batch of payload.batches) writer.bytesAlways(2, batch);
@@ -137,7 +137,7 @@ function readHeader(reader: WireReader): EntryHeader {
   let clusterTimeMs = 0;
   let restartLeases = false;
   let digest: EntryHeader['digest'];
-  let command: EntryCommand | undefined;
+  let control: ControlOp | undefined;
   let evaluatedAfter = 0;
   let seen = 0;
   const outer = reader.enter();
@@ -151,7 +151,7 @@ function readHeader(reader: WireReader): EntryHeader {
     else if (tag === 0xca) recencyHints.push(readStoredHint(reader));
     else if (tag === 0x32) digest = readStateDigest(reader);
     else if (tag === 0xc0) evaluatedAfter = reader.uint();
-    else if (command === undefined) command = readCommand(reader, tag);
+    else if (control === undefined) control = readControl(reader, tag);
     else throw new CodecError('entry: more than one command');
   }
   reader.leave(outer);
@@ -162,7 +162,7 @@ function readHeader(reader: WireReader): EntryHeader {
     envelopes,
     recencyHints,
     digest,
-    command,
+    control,
   };
   return evaluatedAfter === 0 ? header : { ...header, evaluatedAfter };
 }
@@ -180,25 +180,25 @@ function readFormatVersion(reader: WireReader): number {
 
 /** Checks the consistency rules between an entry's parts, on both encode and decode. */
 function checkEntry({ header, batches, part }: EntryPayload): void {
-  const { envelopes, recencyHints, command, formatVersion } = header;
+  const { envelopes, recencyHints, control, formatVersion } = header;
   check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'a known format version');
-  check(formatVersion >= formatVersionOf(command), 'a format that supports the command');
+  check(formatVersion >= formatVersionOf(control), 'a format that supports the command');
   check(formatVersion >= formatOfHints(recencyHints), 'a format that supports extended keys');
   if (header.evaluatedAfter !== undefined) {
     check(formatVersion >= COMMANDS_FORMAT, 'a format that supports Redis commands');
     check(
-      command === undefined && !header.restartLeases,
+      control === undefined && !header.restartLeases,
       'no header command or TTL reset together with Redis commands',
     );
   }
   if (part !== undefined) {
     check(formatVersion >= LARGE_FORMAT, 'a format that supports parts');
-    check(command === undefined && batches.length === 0, 'no command or batches with a part');
+    check(control === undefined && batches.length === 0, 'no command or batches with a part');
     const { offset, totalBytes, bytes } = part;
     check(bytes.length > 0 && offset + bytes.length <= totalBytes, 'a part within its entry');
   }
   check(envelopes.length === batches.length, 'one envelope per batch');
-  check(command === undefined || batches.length === 0, 'no batches with a command');
+  check(control === undefined || batches.length === 0, 'no batches with a command');
   check(recencyHints.length <= RECENCY_HINTS_MAX, `at most ${RECENCY_HINTS_MAX} recency hints`);
   let ops = 0;
   for (const { opCount, verdicts } of envelopes) {

@@ -23,7 +23,7 @@ export function partsOf(whole: DecodedEntry, data: Uint8Array, partBytes: number
         envelopes: [],
         recencyHints: [],
         digest: undefined,
-        command: undefined,
+        control: undefined,
       },
       batches: [],
       part: { offset, totalBytes: data.length, effectCount, bytes },

@@ -4,7 +4,7 @@ import {
   decodeCountPage,
   decodeMovedKeys,
   decodeScanPage,
-  type EntryCommand,
+  type ControlOp,
   encodeCountPage,
   encodeScanPage,
   type MovedKey,
@@ -13,7 +13,7 @@ import {
   type ReadResult,
 } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
-import { type CommandResponse, commandDone } from '../command-response.js';
+import { type ControlResponse, controlDone } from '../control-response.js';
 import type { Engine } from '../engine/engine.js';
 import { UNKNOWN_HOLDER } from '../engine/locks.js';
 import { NONE, STRING_TYPE } from '../engine/records.js';
@@ -21,7 +21,7 @@ import { later } from '../engine/ttl-restart.js';
 import { collectionItem, contentOf, type RestoredRecord } from '../engine/written.js';
 import type { SlotTable } from './slot-table.js';
 
-type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
+type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
 
 interface Importer {
   readonly engine: Engine;
@@ -35,13 +35,13 @@ interface Importer {
 export function moveKeys(
   importer: Importer,
   { attempt, keys: encoded, portion }: MoveKeys,
-): CommandResponse {
+): ControlResponse {
   const { engine, slots } = importer;
   const { gone, keys, nowMs } = decodeMovedKeys(encoded);
   if (attempt === 0) {
     if (!slots.state.hasStrays) return outOfSequence;
     for (const key of gone) if (!slots.has(key)) engine.forget(key);
-    return commandDone;
+    return controlDone;
   }
   if (!slots.countChunk(attempt, portion)) return outOfSequence;
   for (const key of gone) if (slots.takes(key)) engine.forget(key);
@@ -53,7 +53,7 @@ export function moveKeys(
       return lostCollection;
     }
   }
-  return commandDone;
+  return controlDone;
 }
 
 /**
@@ -122,12 +122,12 @@ function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecor
   };
 }
 
-const outOfSequence: CommandResponse = {
+const outOfSequence: ControlResponse = {
   code: Code.ABORTED,
   message: 'the chunk is out of sequence for the slot migration',
 };
 
-const lostCollection: CommandResponse = {
+const lostCollection: ControlResponse = {
   code: Code.ABORTED,
   message: 'a collection expired in the target before its new TTL arrived',
 };

@@ -13,20 +13,20 @@
  */
 import {
   Code,
-  type EntryCommand,
+  type ControlOp,
   initialSlots,
   type KeyPlace,
   packSlots,
   type SlotMap,
   slotOfKeyAt,
 } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-response.js';
+import { type ControlResponse, controlDone } from '../control-response.js';
 import { Hash64 } from '../digest/hash.js';
 import type { StoreGenesis } from '../types.js';
 import type { Grant, SlotState, SlotsView, Usage } from './types.js';
 
-type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
-type SetBudget = Extract<EntryCommand, { kind: 'setBudget' }>;
+type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
+type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
 
 export const noUsage: Usage = Object.freeze({ bytes: 0, entries: 0 });
 
@@ -125,18 +125,18 @@ export class SlotTable implements SlotsView {
     this.#state = { ...this.#state, grant: { ...grant, ...change(grant) } };
   }
 
-  /** `index` is the command's log index. */
-  apply(command: MoveSlots, index: number): CommandResponse {
-    const state = this.#after(command, index);
+  /** `index` is the control op's log index. */
+  apply(control: MoveSlots, index: number): ControlResponse {
+    const state = this.#after(control, index);
     if (state === undefined) {
-      return { code: Code.ABORTED, message: `migration step ${command.step} is out of sequence` };
+      return { code: Code.ABORTED, message: `migration step ${control.step} is out of sequence` };
     }
     this.restore(state);
-    return commandDone;
+    return controlDone;
   }
 
-  #after(command: MoveSlots, index: number): SlotState | undefined {
-    const { attempt, end, first, group, portions, step } = command;
+  #after(control: MoveSlots, index: number): SlotState | undefined {
+    const { attempt, end, first, group, portions, step } = control;
     const state = this.#state;
     const { giving, hasStrays, taking } = state;
     const isIdle = taking === undefined && giving === undefined;

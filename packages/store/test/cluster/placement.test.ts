@@ -1,5 +1,5 @@
 /** Group 0's table of shard replicas. */
-import { Code, type EntryCommand, formatOfGroups } from '@cashe/codec';
+import { Code, type ControlOp, formatOfGroups } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Driver, restore, sealed } from '../support/driver.js';
 
@@ -20,16 +20,16 @@ function founded(): Driver {
   return new Driver({}, { groupCount: 3, nodes: [node('a', 1), node('b', 2)] });
 }
 
-const place = (group: number, nodeUid: string, leaves = 0): EntryCommand => {
+const place = (group: number, nodeUid: string, leaves = 0): ControlOp => {
   return { kind: 'placeReplica', group, nodeUid, leaves };
 };
-const drop = (group: number, replicaId: number): EntryCommand => {
+const drop = (group: number, replicaId: number): ControlOp => {
   return { kind: 'dropReplica', group, replicaId };
 };
 
 function join(driver: Driver, nodeId: string): void {
   const addresses = { clientAddress: '', raftAddress: '', formatVersionMax: 10 };
-  driver.command({ kind: 'addNode', nodeId, nodeUid: `u${nodeId}`, zone: '', ...addresses });
+  driver.control({ kind: 'addNode', nodeId, nodeUid: `u${nodeId}`, zone: '', ...addresses });
 }
 
 describe('replica placements', () => {
@@ -51,7 +51,7 @@ describe('replica placements', () => {
     const driver = founded();
     for (let entries = 0; entries < 3; entries += 1) driver.entry({});
     join(driver, 'c');
-    expect(driver.command(place(1, 'uc', 2)).code).toBe(Code.OK);
+    expect(driver.control(place(1, 'uc', 2)).code).toBe(Code.OK);
     const replicaId = driver.machine.appliedIndex;
     const inOne = driver.machine.placement().filter(({ group }) => group === 1);
     expect(inOne).toEqual([
@@ -63,25 +63,25 @@ describe('replica placements', () => {
 
   it('can be dropped only for a leaving replica', () => {
     const driver = founded();
-    expect(driver.command(drop(1, 2))).toMatchObject({
+    expect(driver.control(drop(1, 2))).toMatchObject({
       code: Code.INVALID_ARGUMENT,
       message: 'replica 2 of group 1 is not leaving',
     });
-    driver.command(place(1, '', 2));
-    expect(driver.command(drop(1, 2)).code).toBe(Code.OK);
-    expect(driver.command(drop(1, 2)).code).toBe(Code.NOT_FOUND);
+    driver.control(place(1, '', 2));
+    expect(driver.control(drop(1, 2)).code).toBe(Code.OK);
+    expect(driver.control(drop(1, 2)).code).toBe(Code.NOT_FOUND);
   });
 
   it('prevent the removal of their node', () => {
     const driver = founded();
     const remove = { kind: 'removeNode', nodeUid: 'ub' } as const;
     const message = 'node b still hosts shard replicas';
-    expect(driver.command(remove)).toEqual({ code: Code.INVALID_ARGUMENT, message });
+    expect(driver.control(remove)).toEqual({ code: Code.INVALID_ARGUMENT, message });
     for (const group of [1, 2]) {
-      driver.command(place(group, '', 2));
-      driver.command(drop(group, 2));
+      driver.control(place(group, '', 2));
+      driver.control(drop(group, 2));
     }
-    expect(driver.command(remove).code).toBe(Code.OK);
+    expect(driver.control(remove).code).toBe(Code.OK);
   });
 
   it.each([
@@ -91,17 +91,17 @@ describe('replica placements', () => {
     [place(1, 'ua'), 'node a already has a replica of group 1'],
     [place(1, 'ux'), 'no node has the uid ux'],
     [place(1, '', 9), 'group 1 has no replica 9'],
-  ])('are rejected: %j', (command, message) => {
+  ])('are rejected: %j', (control, message) => {
     const driver = founded();
     const before = driver.machine.placement();
-    expect(driver.command(command).message).toBe(message);
+    expect(driver.control(control).message).toBe(message);
     expect(driver.machine.placement()).toEqual(before);
   });
 
   it('are part of the digest and of snapshots', () => {
     const driver = founded();
     const { high, low } = driver.machine.digest();
-    driver.command(place(1, '', 2));
+    driver.control(place(1, '', 2));
     const other = founded();
     other.entry({});
     expect(other.machine.digest()).not.toEqual(driver.machine.digest());

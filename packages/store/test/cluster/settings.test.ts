@@ -17,7 +17,7 @@ import {
 import { counted, Driver, restore, sealed, setOp } from '../support/driver.js';
 
 function change(driver: Driver, changes: SettingsChanges, revision = 0): Code {
-  const { code } = driver.command({ kind: 'changeSettings', changes, revision });
+  const { code } = driver.control({ kind: 'changeSettings', changes, revision });
   checkInvariants(driver.machine);
   return code;
 }
@@ -90,8 +90,8 @@ describe('settings', () => {
   it('out of range are rejected and change nothing', () => {
     const driver = new Driver();
     const before = driver.machine.settings();
-    const command = { kind: 'changeSettings', changes: { bytesMax: 0 }, revision: 0 } as const;
-    const { code, message } = driver.command(command);
+    const control = { kind: 'changeSettings', changes: { bytesMax: 0 }, revision: 0 } as const;
+    const { code, message } = driver.control(control);
     expect([code, message]).toEqual([
       Code.INVALID_ARGUMENT,
       `bytesMax is 0; it must be an integer from 1 to ${Number.MAX_SAFE_INTEGER}`,
@@ -176,7 +176,7 @@ describe('a lowered limit', () => {
     const driver = filled(count, new Driver({ bytesMax, entryBytes: 0 }));
     expect(driver.machine.stats()).toMatchObject({ entries: count, evictions: 0 });
     // The write that follows the settings change must not evict the whole excess at once.
-    driver.command({ kind: 'changeSettings', changes: { entryBytes: 1024 }, revision: 0 });
+    driver.control({ kind: 'changeSettings', changes: { entryBytes: 1024 }, revision: 0 });
     driver.set('new', 'v');
     expect(driver.machine.stats().entries).toBe(count - EVICTIONS_PER_ENTRY_MAX);
     driver.clock(0);
@@ -240,13 +240,13 @@ describe('a lowered limit', () => {
     expect(driver.machine.stats().sessions).toBe(1);
     expect(driver.machine.session(used)).toBeDefined();
     const late = { kind: 'openSession', owner: 'late' } as const;
-    expect(driver.command(late).code).toBe(Code.RESOURCE_EXHAUSTED);
+    expect(driver.control(late).code).toBe(Code.RESOURCE_EXHAUSTED);
   });
 });
 
 describe('the access policy', () => {
   const set = (driver: Driver, next: AccessPolicy, expectedRevision: number): Code =>
-    driver.command({ kind: 'setAccess', policy: next, expectedRevision }).code;
+    driver.control({ kind: 'setAccess', policy: next, expectedRevision }).code;
 
   it('is replaced by compare-and-set; an immediate retry succeeds', () => {
     const driver = new Driver();
@@ -271,10 +271,10 @@ describe('the access policy', () => {
 
   it('change is reported as a metadata change in every group', () => {
     const driver = new Driver();
-    const command = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
-    expect(driver.entry({ command }).metaChanged).toBe(true);
+    const control = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
+    expect(driver.entry({ control }).metaChanged).toBe(true);
     const other = new Driver({}, { groupId: 2 });
-    expect(other.command(command).code).toBe(Code.OK);
+    expect(other.control(control).code).toBe(Code.OK);
     expect(other.machine.access()).toEqual(driver.machine.access());
   });
 

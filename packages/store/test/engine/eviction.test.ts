@@ -106,7 +106,7 @@ describe('volatile-lru', () => {
   const held = (driver: Driver, keys: string): string =>
     [...keys].filter((key) => driver.get(key) !== undefined).join('');
   const change = (driver: Driver, changes: SettingsChanges) =>
-    driver.command({ kind: 'changeSettings', changes, revision: 0 });
+    driver.control({ kind: 'changeSettings', changes, revision: 0 });
 
   it('evicts the coldest key with a TTL, and names the cause when none is left', () => {
     const driver = new Driver({ eviction: 'volatile-lru', entriesMax: 3 });

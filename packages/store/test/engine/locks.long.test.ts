@@ -23,7 +23,7 @@ function lockUntilRejected(driver: Driver, prefix: string) {
 }
 
 function change(driver: Driver, changes) {
-  expect(driver.command({ kind: 'changeSettings', changes, revision: 0 }).code).toBe(Code.OK);
+  expect(driver.control({ kind: 'changeSettings', changes, revision: 0 }).code).toBe(Code.OK);
 }
 
 describe('a lock', () => {

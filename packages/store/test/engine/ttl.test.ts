@@ -38,7 +38,7 @@ describe('expiry', () => {
     const driver = new Driver();
     driver.set('before', '1');
     const changes = { defaultTtlMs: 100 };
-    driver.command({ kind: 'changeSettings', changes, revision: 0 });
+    driver.control({ kind: 'changeSettings', changes, revision: 0 });
     driver.set('after', '1');
     driver.set('own', '1', 30);
     driver.set('new', '1', 0, true);
@@ -144,7 +144,7 @@ describe('expiry', () => {
     driver.session = session;
     expect(driver.machine.needsClock()).toBe(true);
     driver.set('a', '1', 100);
-    driver.command({ kind: 'closeSession', session, principal: 'alice' });
+    driver.control({ kind: 'closeSession', session, principal: 'alice' });
     expect(driver.machine.needsClock()).toBe(true);
     driver.clock(100);
     expect(driver.machine.needsClock()).toBe(false);

@@ -3,7 +3,7 @@ import {
   CodecError,
   changeableSettings,
   ENTRY_OPS_MAX,
-  type EntryCommand,
+  type ControlOp,
   type EntryHeader,
   type EntryPayload,
   FORMAT_VERSION,
@@ -39,36 +39,36 @@ function generated({ header, batches }: EntryPayload): Generated {
       ...header,
       envelopes: header.envelopes.map((one) => ({ ...one, verdicts: [...one.verdicts] })),
       recencyHints: header.recencyHints.map(keyText),
-      command: header.command && commandCase(header.command),
+      command: header.control && controlCase(header.control),
     },
     batches: [...batches],
   });
 }
 
-function commandCase(command: EntryCommand): GeneratedHeader['command'] {
-  switch (command.kind) {
+function controlCase(control: ControlOp): GeneratedHeader['command'] {
+  switch (control.kind) {
     case 'openSession':
-      return asCase(command);
+      return asCase(control);
     case 'closeSession':
-      return asCase(command);
+      return asCase(control);
     case 'addNode':
-      return asCase(command);
+      return asCase(control);
     case 'updateNode':
-      return asCase(command);
+      return asCase(control);
     case 'removeNode':
-      return asCase(command);
+      return asCase(control);
     case 'barNode':
-      return asCase(command);
+      return asCase(control);
     case 'placeReplica':
-      return asCase(command);
+      return asCase(control);
     case 'dropReplica':
-      return asCase(command);
+      return asCase(control);
     case 'setAccess': {
-      const { policy, expectedRevision } = command;
+      const { policy, expectedRevision } = control;
       return { $case: 'setAccess', value: { policy: generatedPolicy(policy), expectedRevision } };
     }
     case 'changeSettings': {
-      const { changes, revision } = command;
+      const { changes, revision } = control;
       const stated = changeableSettings.flatMap((name) => {
         const value = changes[name];
         return value === undefined ? [] : [[name, settingNumber(name, value)]];
@@ -77,19 +77,19 @@ function commandCase(command: EntryCommand): GeneratedHeader['command'] {
       return { $case: 'changeSettings', value: { changes: message, revision } };
     }
     case 'splitGroup':
-      return { $case: 'splitGroup', value: { ...command, nodeUids: [...command.nodeUids] } };
+      return { $case: 'splitGroup', value: { ...control, nodeUids: [...control.nodeUids] } };
     case 'setBudget':
-      return asCase(command);
+      return asCase(control);
     case 'endSplit':
-      return asCase(command);
+      return asCase(control);
     case 'moveSlots': {
       const steps = ['take', 'open', 'drop', 'give', 'keep', 'gone', 'clean'];
-      const step = (1 + steps.indexOf(command.step)) as SlotStep;
-      return { $case: 'moveSlots', value: { ...command, step } };
+      const step = (1 + steps.indexOf(control.step)) as SlotStep;
+      return { $case: 'moveSlots', value: { ...control, step } };
     }
     case 'moveKeys': {
-      const keys = command.keys.length === 0 ? undefined : MovedKeys.decode(command.keys);
-      return { $case: 'moveKeys', value: { ...command, keys } };
+      const keys = control.keys.length === 0 ? undefined : MovedKeys.decode(control.keys);
+      return { $case: 'moveKeys', value: { ...control, keys } };
     }
   }
 }
@@ -163,7 +163,7 @@ const plain: EntryHeader = {
   envelopes: [],
   recencyHints: [],
   digest: undefined,
-  command: undefined,
+  control: undefined,
 };
 const envelope = {
   session: 1,
@@ -190,12 +190,12 @@ describe('an inconsistent entry', () => {
     ['a batch without an envelope', { header: plain, batches: [batch] }],
     ['an envelope without a batch', { header: { ...plain, envelopes: [envelope] }, batches: [] }],
     [
-      'a command beside a batch',
+      'a control op beside a batch',
       {
         header: {
           ...plain,
           envelopes: [envelope],
-          command: { kind: 'openSession', owner: 'x' },
+          control: { kind: 'openSession', owner: 'x' },
         },
         batches: [batch],
       },
@@ -234,24 +234,24 @@ describe('an inconsistent entry', () => {
       },
     ],
     [
-      'a command that the format does not have',
+      'a control op that the format does not have',
       {
         header: {
           ...plain,
           formatVersion: 1,
-          command: { kind: 'barNode', nodeId: 'n', barred: true },
+          control: { kind: 'barNode', nodeId: 'n', barred: true },
         },
         batches: [],
       },
     ],
     [
       'a zone that the format does not have',
-      { header: { ...plain, formatVersion: 9, command: { ...update, zone: '' } }, batches: [] },
+      { header: { ...plain, formatVersion: 9, control: { ...update, zone: '' } }, batches: [] },
     ],
     [
       'a cordon that the format does not have',
       {
-        header: { ...plain, formatVersion: 9, command: { ...update, cordoned: false } },
+        header: { ...plain, formatVersion: 9, control: { ...update, cordoned: false } },
         batches: [],
       },
     ],
@@ -276,7 +276,7 @@ describe('malformed entries', () => {
   const header = bytesField(1, version);
   const envelopeOf = (...fields: readonly number[]): Uint8Array =>
     bytesOf(bytesField(1, [...version, ...bytesField(4, fields)]), bytesField(2, []));
-  const commandOf = (field: number, body: readonly number[]): Uint8Array =>
+  const controlOf = (field: number, body: readonly number[]): Uint8Array =>
     bytesOf(bytesField(1, [...version, ...bytesField(field, body)]));
   it('are derived from a valid entry', () => {
     expect(decodeEntry(bytesOf(header)).header.formatVersion).toBe(FORMAT_VERSION);
@@ -290,13 +290,13 @@ describe('malformed entries', () => {
     ['an unknown field in the header', bytesOf(bytesField(1, [...version, ...numberField(12, 1)]))],
     ['a repeated field in the header', bytesOf(bytesField(1, [...version, ...version]))],
     [
-      'two commands',
+      'two control ops',
       bytesOf(bytesField(1, [...version, ...bytesField(7, []), ...bytesField(8, [])])),
     ],
-    ['an unknown field in a command', bytesOf(bytesField(1, [...version, 0x3a, 2, 0x10, 1]))],
-    ['a repeated field in a command', bytesOf(bytesField(1, [...version, 0x3a, 4, 10, 0, 10, 0]))],
+    ['an unknown field in a control op', bytesOf(bytesField(1, [...version, 0x3a, 2, 0x10, 1]))],
+    ['a repeated field in a control op', bytesOf(bytesField(1, [...version, 0x3a, 4, 10, 0, 10, 0]))],
     [
-      "a command's uint32 above 32 bits",
+      "a control op's uint32 above 32 bits",
       bytesOf(bytesField(1, [...version, ...bytesField(10, numberField(4, 2n ** 32n))])),
     ],
     ['an unknown field in an envelope', envelopeOf(...numberField(8, 1))],
@@ -308,19 +308,19 @@ describe('malformed entries', () => {
       'an unknown code in a verdict',
       envelopeOf(...numberField(6, 1), ...bytesField(7, numberField(2, 99))),
     ],
-    ['a command without its body', bytesOf(bytesField(1, [...version, ...bytesField(12, [])]))],
+    ['a control op without its body', bytesOf(bytesField(1, [...version, ...bytesField(12, [])]))],
     [
       'an unknown verb in a policy',
-      commandOf(12, bytesField(1, bytesField(1, bytesField(2, numberField(1, 4))))),
+      controlOf(12, bytesField(1, bytesField(1, bytesField(2, numberField(1, 4))))),
     ],
     [
       'a repeated field in a policy',
-      commandOf(12, bytesField(1, bytesField(3, [...textField(1, 'a'), ...textField(1, 'b')]))),
+      controlOf(12, bytesField(1, bytesField(3, [...textField(1, 'a'), ...textField(1, 'b')]))),
     ],
-    ['an unknown field in a policy', commandOf(12, bytesField(1, bytesField(4, [])))],
-    ['an unknown field in changes', commandOf(13, bytesField(1, numberField(31, 1)))],
-    ['an unknown eviction in changes', commandOf(13, bytesField(1, numberField(3, 4)))],
-    ['a factor above 32 bits in changes', commandOf(13, bytesField(1, numberField(4, 2n ** 32n)))],
+    ['an unknown field in a policy', controlOf(12, bytesField(1, bytesField(4, [])))],
+    ['an unknown field in changes', controlOf(13, bytesField(1, numberField(31, 1)))],
+    ['an unknown eviction in changes', controlOf(13, bytesField(1, numberField(3, 4)))],
+    ['a factor above 32 bits in changes', controlOf(13, bytesField(1, numberField(4, 2n ** 32n)))],
     ['trailing bytes', bytesOf(header, [0])],
     ['a header cut off', bytesOf([0x0a, 9, 8, 1])],
     ['an envelope that leaves the header', bytesOf([0x0a, 4, ...version, 0x22, 9], [1, 1, 1])],

@@ -150,7 +150,7 @@ describe('opening and closing', () => {
     const driver = withBatches(2);
     const { session } = driver;
     const close = (id: number, principal: string) =>
-      driver.command({ kind: 'closeSession', session: id, principal }).code;
+      driver.control({ kind: 'closeSession', session: id, principal }).code;
     expect(close(session, 'mallory')).toBe(Code.SESSION_CONFLICT);
     expect(close(999, 'alice')).toBe(Code.SESSION_UNKNOWN);
     expect(close(session, 'alice')).toBe(Code.OK);
@@ -161,7 +161,7 @@ describe('opening and closing', () => {
 });
 
 describe('limits of the session table', () => {
-  const open = (driver: Driver) => driver.command({ kind: 'openSession', owner: 'alice' }).code;
+  const open = (driver: Driver) => driver.control({ kind: 'openSession', owner: 'alice' }).code;
 
   it('evicts the longest idle session to open one', () => {
     const driver = fresh({ sessionsMax: 2, sessionIdleMs: 100 });

@@ -26,7 +26,7 @@ describe('a budget', () => {
     const migration = new Migration(small);
     const { source, target } = migration;
     commit(source, largeHash('h', 2000));
-    target.command(budget(1));
+    target.control(budget(1));
     migration.begin();
     while (!migration.isAtEnd) {
       migration.copy(2);
@@ -52,11 +52,11 @@ describe('a budget', () => {
     expect(target.machine.stats()).toMatchObject({ entries: 10, evictions: 20 });
   });
 
-  it('that was raised applies to the commands of the very next entry', () => {
+  it('that was raised applies to the control ops of the very next entry', () => {
     const driver = new Driver({ ...small, entriesMax: SLOT_COUNT });
-    driver.command(budget(2));
+    driver.control(budget(2));
     driver.session = driver.open();
-    driver.command(budget(4));
+    driver.control(budget(4));
     commit(
       driver,
       ['a', 'b', 'c', 'd'].map((key) => effectFor.put(key, 'value')),

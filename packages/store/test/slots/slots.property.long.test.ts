@@ -59,13 +59,13 @@ class Pair {
   moveTo(step: 'take' | 'open' | 'drop' | 'clean', expected: Code = Code.OK): void {
     const [attempt, portions] = [this.#attempt, this.#portions];
     const { revision } = this.from.machine.stats();
-    const command = { kind: 'moveSlots', step, ...MOVE, group: 0, attempt, portions } as const;
-    expect(this.to.command({ ...command, revision }).code).toBe(expected);
+    const control = { kind: 'moveSlots', step, ...MOVE, group: 0, attempt, portions } as const;
+    expect(this.to.control({ ...control, revision }).code).toBe(expected);
   }
 
   moveFrom(step: 'give' | 'gone' | 'keep' | 'clean'): void {
-    const command = { kind: 'moveSlots', step, ...MOVE, ...nothing } as const;
-    expect(this.from.command({ ...command, attempt: this.#attempt }).code).toBe(Code.OK);
+    const control = { kind: 'moveSlots', step, ...MOVE, ...nothing } as const;
+    expect(this.from.control({ ...control, attempt: this.#attempt }).code).toBe(Code.OK);
   }
 
   /** Returns false once nothing is left to copy. */
@@ -73,7 +73,7 @@ class Pair {
     const keys = this.#walk?.next(this.from.clusterTimeMs, visitsMax) ?? 'end';
     if (typeof keys === 'string') return keys === 'more';
     const [attempt, portion] = [this.#attempt, this.#portions];
-    expect(this.to.command({ kind: 'moveKeys', attempt, portion, keys }).code).toBe(Code.OK);
+    expect(this.to.control({ kind: 'moveKeys', attempt, portion, keys }).code).toBe(Code.OK);
     this.#portions += 1;
     return true;
   }
@@ -104,7 +104,7 @@ class Pair {
     const walk = machine.walkKeys({ isWanted, keysOnly: true });
     for (let keys = walk.next(0, 3); keys !== 'end'; keys = walk.next(0, 3)) {
       if (keys === 'more') continue;
-      driver.command({ kind: 'moveKeys', attempt: 0, portion: 0, keys });
+      driver.control({ kind: 'moveKeys', attempt: 0, portion: 0, keys });
     }
     walk.stop();
   }
@@ -168,8 +168,8 @@ describe('migrating slots', () => {
     pair.begin();
     pair.from.set(MOVED[0]!, 'x');
     pair.copy(9);
-    const command = { kind: 'moveSlots', step: 'open', ...MOVE, ...nothing } as const;
-    expect(pair.to.command({ ...command, attempt: 1 }).code).toBe(Code.ABORTED);
+    const control = { kind: 'moveSlots', step: 'open', ...MOVE, ...nothing } as const;
+    expect(pair.to.control({ ...control, attempt: 1 }).code).toBe(Code.ABORTED);
     pair.moveTo('drop');
     pair.moveTo('open', Code.ABORTED);
     pair.moveTo('take', Code.ABORTED);

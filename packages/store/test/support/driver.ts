@@ -2,7 +2,7 @@ import {
   type BatchEnvelope,
   type Code,
   DecodedOp,
-  type EntryCommand,
+  type ControlOp,
   type EntryHeader,
   type EntryPayload,
   formatVersionOf,
@@ -65,13 +65,13 @@ export function batchOf(ops: readonly Op[]): Uint8Array {
 
 export function headerOf(fields: Partial<EntryHeader>): EntryHeader {
   return {
-    formatVersion: formatVersionOf(fields.command),
+    formatVersion: formatVersionOf(fields.control),
     clusterTimeMs: 0,
     restartLeases: false,
     envelopes: [],
     recencyHints: [],
     digest: undefined,
-    command: undefined,
+    control: undefined,
     ...fields,
   };
 }
@@ -112,8 +112,8 @@ export class Driver {
     return this.machine.apply(this.machine.appliedIndex + 1, data, undefined);
   }
 
-  command(command: EntryCommand): { readonly code: Code; readonly message: string } {
-    const { command: answer } = this.entry({ command });
+  control(control: ControlOp): { readonly code: Code; readonly message: string } {
+    const { control: answer } = this.entry({ control });
     if (answer === undefined) throw new Error('no answer');
     return answer;
   }
@@ -121,7 +121,7 @@ export class Driver {
   /** Opens a session and returns its id. */
   open(owner = 'alice'): number {
     const index = this.machine.appliedIndex + 1;
-    this.command({ kind: 'openSession', owner });
+    this.control({ kind: 'openSession', owner });
     return index;
   }
 

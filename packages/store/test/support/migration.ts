@@ -37,16 +37,16 @@ export class Migration {
     const keys = this.#walk!.next(this.source.clusterTimeMs, visitsMax);
     if (typeof keys === 'string') return Code.OK;
     const attempt = this.#attempt;
-    const command = { kind: 'moveKeys', attempt, portion: this.#portions++, keys } as const;
+    const control = { kind: 'moveKeys', attempt, portion: this.#portions++, keys } as const;
     this.sentBytes += keys.length;
-    this.formatMax = Math.max(this.formatMax, formatVersionOf(command));
-    return this.target.command(command).code;
+    this.formatMax = Math.max(this.formatMax, formatVersionOf(control));
+    return this.target.control(control).code;
   }
 
   /** Makes the source stop serving the slots. */
   give(): void {
     const move = { group: 1, first: 0, end: this.#end, attempt: this.#attempt };
-    this.source.command({ kind: 'moveSlots', step: 'give', ...move, portions: 0, revision: 0 });
+    this.source.control({ kind: 'moveSlots', step: 'give', ...move, portions: 0, revision: 0 });
   }
 
   /** Copies the rest and opens the slots. */
@@ -59,6 +59,6 @@ export class Migration {
     const { revision } = this.source.machine.stats();
     const range = { group: 0, first: 0, end: this.#end };
     const progress = { attempt: this.#attempt, portions: this.#portions, revision };
-    return this.target.command({ kind: 'moveSlots', step, ...range, ...progress }).code;
+    return this.target.control({ kind: 'moveSlots', step, ...range, ...progress }).code;
   }
 }

@@ -50,10 +50,10 @@ export class CasheSubject implements Subject {
       nodes: [],
       access: openPolicy,
     });
-    const command = { kind: 'openSession', owner: 'bench' } as const;
+    const control = { kind: 'openSession', owner: 'bench' } as const;
     this.machine.apply(
       1,
-      encodeEntry({ header: { ...emptyHeader, command }, batches: [] }),
+      encodeEntry({ header: { ...emptyHeader, control }, batches: [] }),
       undefined,
     );
     this.#session = 1;
@@ -128,7 +128,7 @@ const emptyHeader = {
   envelopes: [],
   recencyHints: [],
   digest: undefined,
-  command: undefined,
+  control: undefined,
 };
 
 function keyOf(key: number): string {

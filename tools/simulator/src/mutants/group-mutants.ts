@@ -41,8 +41,8 @@ export const groupMutants: readonly Mutant[] = [
     name: 'order-not-awaited',
     breaks: 'the planner proposes a step while the previous one may still commit',
     test: 'blocks the next one, whatever changes meanwhile',
-    find: 'this.#isBusy = this.#meta.command(command, Infinity,',
-    put: 'this.#isBusy = this.#meta.command(command, this.#parts.clock.nowMs() + 100,',
+    find: 'this.#isBusy = this.#meta.proposeControl(control, Infinity,',
+    put: 'this.#isBusy = this.#meta.proposeControl(control, this.#parts.clock.nowMs() + 100,',
   },
   {
     name: 'room-not-made',

@@ -142,9 +142,9 @@ export class Ledger {
     if (expected === undefined || result === undefined) return;
     const where = `${replicaName(nodeId, this.group)}, entry ${entry.index}`;
     checkResponses(where, expected.answers, result.answers);
-    const { command } = expected;
-    if (command !== undefined && command !== result.command?.code) {
-      fail(`${where}: the command returned ${result.command?.code}, expected ${command}`);
+    const { control } = expected;
+    if (control !== undefined && control !== result.control?.code) {
+      fail(`${where}: the control op returned ${result.control?.code}, expected ${control}`);
     }
     checkCounts(where, expected.counts, store);
     checkDesiredState(where, expected, store);

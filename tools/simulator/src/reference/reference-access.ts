@@ -2,9 +2,9 @@
  * A simple, independent model of access control. Keeps every policy of the run with its log index
  * and evaluates requests by scanning all grants.
  */
-import { type AccessPolicy, Code, type EntryCommand } from '@cashe/codec';
+import { type AccessPolicy, Code, type ControlOp } from '@cashe/codec';
 
-type SetAccess = Extract<EntryCommand, { kind: 'setAccess' }>;
+type SetAccess = Extract<ControlOp, { kind: 'setAccess' }>;
 
 interface InForce {
   readonly index: number;

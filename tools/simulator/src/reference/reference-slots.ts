@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   Code,
-  type EntryCommand,
+  type ControlOp,
   encodeScanPage,
   initialSlots,
   keyOfStored,
@@ -15,7 +15,7 @@ import {
 import { SimulationFailure } from '../run/failure.js';
 import type { ReferenceRecord } from './reference-cache.js';
 
-type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
+type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
 type Records = ReadonlyMap<string, ReferenceRecord>;
 
 interface Move {
@@ -120,14 +120,14 @@ export class ReferenceSlots {
    * Applies one step of a slot migration. Returns ABORTED if the step does not fit the current
    * state. `records` are the group's current keys.
    */
-  apply(command: MoveSlots, index: number, records: Records): Code {
-    if (!this.#move(command, index, records)) return Code.ABORTED;
+  apply(control: MoveSlots, index: number, records: Records): Code {
+    if (!this.#move(control, index, records)) return Code.ABORTED;
     this.hasInitialSlots = false;
     return Code.OK;
   }
 
-  #move(command: MoveSlots, index: number, records: Records): boolean {
-    const { attempt, end, first, group, step } = command;
+  #move(control: MoveSlots, index: number, records: Records): boolean {
+    const { attempt, end, first, group, step } = control;
     const [taking, giving] = [this.#taking, this.#giving];
     const isFree = taking === undefined && giving === undefined;
     const owned = this.#map.slice(first, end).filter((owner) => owner === this.#group).length;
@@ -138,11 +138,11 @@ export class ReferenceSlots {
       this.room = this.#count() + end - first;
     } else if (step === 'give' && isReady && owned === end - first) {
       this.#giving = { attempt, group, first, end };
-      const given = [...records].filter(([key]) => isIn(command, key));
+      const given = [...records].filter(([key]) => isIn(control, key));
       this.#between.give(this.#group, this.#giving, new Map(given));
       this.#map.fill(group, first, end);
     } else if (step === 'open' && taking?.attempt === attempt) {
-      if (taking.portions !== command.portions) return false;
+      if (taking.portions !== control.portions) return false;
       this.#arrived(taking, records);
       this.#own(taking);
       this.#taking = undefined;

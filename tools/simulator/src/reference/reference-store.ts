@@ -15,7 +15,7 @@ import {
   decodeOpsForApply,
   decodeStep,
   decodeTransaction,
-  type EntryCommand,
+  type ControlOp,
   type EntryPayload,
   EXTENDED_KEY_MARK,
   encodeTransactionResult,
@@ -45,18 +45,18 @@ import { ReferenceParts } from './reference-parts.js';
 import { ReferenceSessions } from './reference-sessions.js';
 import { ReferenceSlots, type SlotsBetween } from './reference-slots.js';
 
-type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
-type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
-type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
+type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
+type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
+type ChangeSettings = Extract<ControlOp, { kind: 'changeSettings' }>;
 
 /** The expected responses for one entry, and the expected statistics and settings after it. */
 export interface ReferenceResult {
   readonly answers: readonly BatchResponse[];
   /**
-   * Result code of the entry's control command, such as a settings change. Undefined if the entry
+   * Result code of the entry's control op, such as a settings change. Undefined if the entry
    * has none, or if the model ignores it, as it does membership changes.
    */
-  readonly command: Code | undefined;
+  readonly control: Code | undefined;
   readonly counts: ReferenceCounts;
   readonly settings: Settings;
   readonly settingsRevision: number;
@@ -157,21 +157,21 @@ export class ReferenceStore {
     cache.shrink();
     this.#sessions.trim(cache.nowMs);
     for (const key of header.recencyHints) cache.use(keyOf(key));
-    const command = this.#execute(header.command, index);
+    const control = this.#execute(header.control, index);
     const answers =
       round ??
       header.envelopes.map((envelope, at) => {
         return this.#answer(envelope, batches[at] ?? new Uint8Array(0));
       });
-    return this.#resultOf(answers, command);
+    return this.#resultOf(answers, control);
   }
 
-  #resultOf(answers: readonly BatchResponse[], command: Code | undefined): ReferenceResult {
+  #resultOf(answers: readonly BatchResponse[], control: Code | undefined): ReferenceResult {
     const revisions = {
       settingsRevision: this.settingsRevision,
       accessRevision: this.access.revision,
     };
-    return { answers, command, counts: this.counts(), settings: this.#settings, ...revisions };
+    return { answers, control, counts: this.counts(), settings: this.#settings, ...revisions };
   }
 
   counts(): ReferenceCounts {
@@ -233,16 +233,16 @@ export class ReferenceStore {
     if (this.#cache.keysOf(database).some((key) => this.slots.takes(key))) this.slots.dropImport();
   }
 
-  #execute(command: EntryCommand | undefined, index: number): Code | undefined {
+  #execute(control: ControlOp | undefined, index: number): Code | undefined {
     const { nowMs } = this.#cache;
-    if (command?.kind === 'openSession') return this.#sessions.open(index, command.owner, nowMs);
-    if (command?.kind === 'changeSettings') return this.#change(command);
-    if (command?.kind === 'setAccess') return this.access.set(command, index);
-    if (command?.kind === 'moveSlots') return this.#moveSlots(command, index);
-    if (command?.kind === 'moveKeys') return this.#importing(() => this.#moveKeys(command));
-    if (command?.kind === 'setBudget') return this.#setBudget(command.slots);
-    if (command?.kind !== 'closeSession') return undefined;
-    return this.#sessions.close(command.session, command.principal);
+    if (control?.kind === 'openSession') return this.#sessions.open(index, control.owner, nowMs);
+    if (control?.kind === 'changeSettings') return this.#change(control);
+    if (control?.kind === 'setAccess') return this.access.set(control, index);
+    if (control?.kind === 'moveSlots') return this.#moveSlots(control, index);
+    if (control?.kind === 'moveKeys') return this.#importing(() => this.#moveKeys(control));
+    if (control?.kind === 'setBudget') return this.#setBudget(control.slots);
+    if (control?.kind !== 'closeSession') return undefined;
+    return this.#sessions.close(control.session, control.principal);
   }
 
   /**
@@ -308,16 +308,16 @@ export class ReferenceStore {
     this.#imported = { bytes: 0, entries: 0 };
   }
 
-  #moveSlots(command: MoveSlots, index: number): Code {
+  #moveSlots(control: MoveSlots, index: number): Code {
     const cache = this.#cache;
-    const lost = this.slots.lost(command, cache.records);
+    const lost = this.slots.lost(control, cache.records);
     const { wasFlushed } = this.#genesis.between;
-    const code = this.slots.apply(command, index, cache.records);
+    const code = this.slots.apply(control, index, cache.records);
     if (code !== Code.OK) return code;
-    if (command.step === 'open') {
-      cache.revision = Math.max(cache.revision, command.revision);
+    if (control.step === 'open') {
+      cache.revision = Math.max(cache.revision, control.revision);
     }
-    if (command.step === 'open' || command.step === 'clean') this.#endImport();
+    if (control.step === 'open' || control.step === 'clean') this.#endImport();
     // To clients, keys lost in the migration look like evictions that happen now.
     const { revision } = cache;
     for (const key of lost) {

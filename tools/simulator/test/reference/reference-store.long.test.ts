@@ -4,7 +4,7 @@
 import {
   asLock,
   type BatchEnvelope,
-  type EntryCommand,
+  type ControlOp,
   encodeTransaction,
   FORMAT_VERSION,
   groupOfKey,
@@ -43,7 +43,7 @@ interface Step {
   readonly elapsedMs: number;
   readonly restarts: boolean;
   readonly hint: number;
-  readonly command: 'open' | 'close' | 'change' | 'access' | undefined;
+  readonly control: 'open' | 'close' | 'change' | 'access' | undefined;
   readonly changes: SettingsChanges;
   readonly session: number;
   readonly sequence: number;
@@ -79,7 +79,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
     elapsedMs: fc.nat(30),
     restarts: fc.integer({ min: 0, max: 19 }).map((chance) => chance === 0),
     hint: fc.nat(6),
-    command: fc.constantFrom(...COMMANDS, undefined, undefined, undefined, undefined, undefined),
+    control: fc.constantFrom(...COMMANDS, undefined, undefined, undefined, undefined, undefined),
     changes,
     session: small,
     sequence: fc.integer({ min: 1, max: 8 }),
@@ -99,7 +99,7 @@ function entriesOf(list: readonly Step[]): Uint8Array[] {
   return list.map((step, at) => {
     clusterTimeMs += step.elapsedMs;
     const session = opened[step.session % Math.max(1, opened.length)] ?? 99;
-    if (step.command === 'open') opened.push(at + 1);
+    if (step.control === 'open') opened.push(at + 1);
     const payload = payloadOf(step, at, session);
     return encodeEntry({
       header: {
@@ -109,7 +109,7 @@ function entriesOf(list: readonly Step[]): Uint8Array[] {
         envelopes: payload.envelopes,
         recencyHints: [keyOf(step.hint)].map(keySpanOf),
         digest: undefined,
-        command: commandOf(step, session),
+        control: controlOf(step, session),
       },
       batches: payload.batches,
     });
@@ -117,11 +117,11 @@ function entriesOf(list: readonly Step[]): Uint8Array[] {
 }
 
 function payloadOf(
-  { command, sequence, settled, crc, ops }: Step,
+  { control, sequence, settled, crc, ops }: Step,
   at: number,
   session: number,
 ): { readonly envelopes: BatchEnvelope[]; readonly batches: Uint8Array[] } {
-  if (command !== undefined) return { envelopes: [], batches: [] };
+  if (control !== undefined) return { envelopes: [], batches: [] };
   const encoder = new OpsEncoder();
   for (const [place, op] of ops.entries()) encoder.add(opOf(op, `${at}.${place}`));
   const rest = { session, sequence, crc, principal: 'anonymous', verdicts: [] };
@@ -188,18 +188,18 @@ function transactionOf(key: number, ttlMs: number, revision: number, value: stri
   return opFor.transaction(written, asked);
 }
 
-function commandOf(step: Step, session: number): EntryCommand | undefined {
-  const { command, sequence } = step;
-  if (command === 'change') {
+function controlOf(step: Step, session: number): ControlOp | undefined {
+  const { control, sequence } = step;
+  if (control === 'change') {
     return { kind: 'changeSettings', changes: step.changes, revision: sequence };
   }
-  if (command === 'access') {
+  if (control === 'access') {
     const roles = [{ name: `r${step.hint}`, grants: [] }];
     const policy = { ...openPolicy, roles };
     return { kind: 'setAccess', policy, expectedRevision: sequence };
   }
-  if (command === 'open') return { kind: 'openSession', owner: 'anonymous' };
-  if (command === 'close') return { kind: 'closeSession', session, principal: 'anonymous' };
+  if (control === 'open') return { kind: 'openSession', owner: 'anonymous' };
+  if (control === 'close') return { kind: 'closeSession', session, principal: 'anonymous' };
   return undefined;
 }
 
@@ -247,8 +247,8 @@ describe('the ledger', () => {
   const set = { kind: 9, key: 1, ttlMs: 0, condition: 40 };
   const rest = { session: 0, settled: 0, crc: 0, changes: {} };
   const plain = { elapsedMs: 1, restarts: false, hint: 0, ...rest };
-  const open: Step = { ...plain, command: 'open', sequence: 1, ops: [] };
-  const write: Step = { ...plain, command: undefined, sequence: 1, ops: [set] };
+  const open: Step = { ...plain, control: 'open', sequence: 1, ops: [] };
+  const write: Step = { ...plain, control: undefined, sequence: 1, ops: [set] };
 
   function replay(
     list: readonly Step[],

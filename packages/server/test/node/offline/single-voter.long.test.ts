@@ -3,7 +3,7 @@
  * data, and with indexes, terms and ids that no lost replica can have used. Runs the real WAL and
  * snapshots on an in-memory disk that can crash before any step.
  */
-import { type EntryCommand, FORMAT_VERSION, openPolicy } from '@cashe/codec';
+import { type ControlOp, FORMAT_VERSION, openPolicy } from '@cashe/codec';
 import type { Configuration, Entry } from '@cashe/raft';
 import { beginHistory, checkInvariants, encodeEntry } from '@cashe/store';
 import type { FileWal, OpenedStorage } from '@cashe/wal';
@@ -88,12 +88,12 @@ function entryAt(group: number, index: number): Entry {
   }
   const addresses = { clientAddress: '', raftAddress: '', zone: '' };
   const added = { nodeId: 'n4', nodeUid: 'n4'.repeat(16), ...addresses };
-  const ofCluster: Record<number, EntryCommand> = {
+  const ofCluster: Record<number, ControlOp> = {
     [FOURTH]: { kind: 'addNode', ...added, formatVersionMax: FORMAT_VERSION },
     // The number of shards that each node hosts.
     [FOURTH + 1]: { kind: 'changeSettings', changes: { groupsPerNode: 1 }, revision: 0 },
   };
-  const command: EntryCommand = (group === 0 ? ofCluster[index] : undefined) ?? {
+  const control: ControlOp = (group === 0 ? ofCluster[index] : undefined) ?? {
     kind: 'openSession',
     owner: `owner-${index}`,
   };
@@ -104,7 +104,7 @@ function entryAt(group: number, index: number): Entry {
     envelopes: [],
     recencyHints: [],
     digest: undefined,
-    command,
+    control,
   };
   return { index, term, kind: 'normal', data: encodeEntry({ header, batches: [] }) };
 }

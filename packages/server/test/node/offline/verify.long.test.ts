@@ -58,7 +58,7 @@ function entryAt(index: number, digest: StateDigest | undefined): Entry {
     envelopes: [],
     recencyHints: [],
     digest,
-    command: { kind: 'openSession', owner: `owner-${index}` } as const,
+    control: { kind: 'openSession', owner: `owner-${index}` } as const,
   };
   const data = encodeEntry({ header, batches: [] });
   return { index, term: index <= 20 ? 1 : 2, kind: 'normal', data };

@@ -1,6 +1,6 @@
 /**
- * Codec of the command in a log entry's header: sessions, membership, placement, splits, settings
- * and the access policy. Commands are rare, so they use generated code. The exception is
+ * Codec of the control op in a log entry's header: sessions, membership, placement, splits, settings
+ * and the access policy. Control ops are rare, so they use generated code. The exception is
  * `moveKeys`, which carries all the data of a slot migration and is decoded without copying.
  */
 import {
@@ -9,7 +9,7 @@ import {
   changeableSettings,
   createWriter,
   decodeMovedKeys,
-  type EntryCommand,
+  type ControlOp,
   type SettingsChanges,
   type SettingValue,
   SLOT_COUNT,
@@ -30,8 +30,9 @@ import { STRING_TYPE } from '../engine/records.js';
 import { policyMessage, policyOf } from './access-policy.js';
 import { decodeCanonical, withCodecErrors } from './canonical.js';
 
-type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
-type CommandMessage = NonNullable<EntryHeader['command']>;
+type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
+/** The proto keeps its released name for a control op, `command`. */
+type ControlMessage = NonNullable<EntryHeader['command']>;
 
 const MOVE_KEYS_FIELD = 23;
 const MOVE_KEYS_FRAMING_BYTES = 64;
@@ -50,51 +51,51 @@ const steps = Object.keys(stepNumbers) as readonly SlotStep[];
 
 const emptyHeader = EntryHeader.decode(new Uint8Array(0));
 
-/** Returns the command as one field of `EntryHeader`, including its tag. */
-export function encodeCommand(command: EntryCommand): Uint8Array {
-  if (command.kind === 'moveKeys') return encodeMoveKeys(command);
-  const header = { ...emptyHeader, command: toMessage(command) };
-  return withCodecErrors(command.kind, () => EntryHeader.encode(header).finish());
+/** Returns the control op as one field of `EntryHeader`, including its tag. */
+export function encodeControl(control: ControlOp): Uint8Array {
+  if (control.kind === 'moveKeys') return encodeMoveKeys(control);
+  const header = { ...emptyHeader, command: toMessage(control) };
+  return withCodecErrors(control.kind, () => EntryHeader.encode(header).finish());
 }
 
-/** Reads the header field whose tag was just read. Throws a CodecError if it is not a command. */
-export function readCommand(reader: WireReader, tag: number): EntryCommand {
+/** Reads the header field whose tag was just read. Throws a CodecError if it is not a control op. */
+export function readControl(reader: WireReader, tag: number): ControlOp {
   if (tag === 8 * MOVE_KEYS_FIELD + LENGTH_DELIMITED) return readMoveKeys(reader);
-  if (tag % 8 !== LENGTH_DELIMITED) throw unknownCommand(tag);
+  if (tag % 8 !== LENGTH_DELIMITED) throw unknownControl(tag);
   const field = createWriter();
   field.bytesAlways(tag >>> 3, reader.view());
-  const decode = (bytes: Uint8Array): EntryCommand => {
-    const { command } = EntryHeader.decode(bytes);
-    if (command === undefined) throw unknownCommand(tag);
-    return fromMessage(command);
+  const decode = (bytes: Uint8Array): ControlOp => {
+    const { command: control } = EntryHeader.decode(bytes);
+    if (control === undefined) throw unknownControl(tag);
+    return fromMessage(control);
   };
-  return decodeCanonical(`command ${tag >>> 3}`, field.finish(), decode, encodeCommand);
+  return decodeCanonical(`command ${tag >>> 3}`, field.finish(), decode, encodeControl);
 }
 
-function unknownCommand(tag: number): CodecError {
+function unknownControl(tag: number): CodecError {
   return new CodecError(`EntryHeader: tag ${tag} is unknown`);
 }
 
-function toMessage(command: Exclude<EntryCommand, MoveKeys>): CommandMessage {
-  switch (command.kind) {
+function toMessage(control: Exclude<ControlOp, MoveKeys>): ControlMessage {
+  switch (control.kind) {
     case 'setAccess':
-      return { $case: command.kind, value: { ...command, policy: policyMessage(command.policy) } };
+      return { $case: control.kind, value: { ...control, policy: policyMessage(control.policy) } };
     case 'changeSettings':
       return {
-        $case: command.kind,
-        value: { ...command, changes: changesMessage(command.changes) },
+        $case: control.kind,
+        value: { ...control, changes: changesMessage(control.changes) },
       };
     case 'splitGroup':
-      return { $case: command.kind, value: { ...command, nodeUids: [...command.nodeUids] } };
+      return { $case: control.kind, value: { ...control, nodeUids: [...control.nodeUids] } };
     case 'moveSlots':
-      return { $case: command.kind, value: { ...command, step: stepNumbers[command.step] } };
+      return { $case: control.kind, value: { ...control, step: stepNumbers[control.step] } };
     default:
-      // The other commands have the same fields as their messages.
-      return { $case: command.kind, value: command } as CommandMessage;
+      // The other control ops have the same fields as their messages.
+      return { $case: control.kind, value: control } as ControlMessage;
   }
 }
 
-function fromMessage({ $case: kind, value }: CommandMessage): EntryCommand {
+function fromMessage({ $case: kind, value }: ControlMessage): ControlOp {
   switch (kind) {
     case 'setAccess':
       if (value.policy === undefined)
@@ -117,7 +118,7 @@ function fromMessage({ $case: kind, value }: CommandMessage): EntryCommand {
       return { kind, ...value, step };
     }
     default:
-      return { kind, ...value } as EntryCommand;
+      return { kind, ...value } as ControlOp;
   }
 }
 

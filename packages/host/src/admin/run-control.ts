@@ -1,27 +1,27 @@
-import { Code, type EntryCommand } from '@cashe/codec';
+import { Code, type ControlOp } from '@cashe/codec';
 import { outdatedMember, upgradeFirst } from '../node/version-gate.js';
 import type { AdminResponse } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import type { CommandResult } from '../requests/writes.js';
+import type { ControlResult } from '../requests/writes.js';
 import { rejection } from './rejection.js';
 
 /**
  * Proposes the log entry for an admin call on the meta group's leader. Calls `next` once the entry
  * is applied successfully, and otherwise `done` with the error.
  */
-export function runCommand(
-  replica: Pick<Replica, 'command' | 'store'>,
-  command: EntryCommand,
+export function runControl(
+  replica: Pick<Replica, 'proposeControl' | 'store'>,
+  control: ControlOp,
   deadlineMs: number,
   done: (response: AdminResponse) => void,
-  next: (result: CommandResult) => void,
+  next: (result: ControlResult) => void,
 ): void {
-  const older = outdatedMember(replica.store.nodes(), command);
+  const older = outdatedMember(replica.store.nodes(), control);
   if (older !== undefined) {
     done(rejection(Code.INVALID_ARGUMENT, upgradeFirst(older)));
     return;
   }
-  const queued = replica.command(command, deadlineMs, (result) => {
+  const queued = replica.proposeControl(control, deadlineMs, (result) => {
     const { code, outcome, message } = result;
     if (code === Code.OK) next(result);
     else done({ kind: 'admin', result: 'refused', code, outcome, message });

@@ -1,7 +1,7 @@
 // Golden bytes for the messages that use generated code. They were written by the hand-written
 // encoders of earlier releases, so existing logs and snapshots contain exactly these bytes.
 import { Buffer } from 'node:buffer';
-import { type AccessPolicy, CodecError, createWriter, type EntryCommand } from '@cashe/codec';
+import { type AccessPolicy, CodecError, createWriter, type ControlOp } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { hex } from '../../../codec/test/support/raw.js';
 import { decodeAccessPolicy, encodeAccessPolicy } from '../../src/log/access-policy.js';
@@ -29,7 +29,7 @@ const policy: AccessPolicy = {
   bindings: [{ principal: '*', role: 'r' }],
   tokens: [{ name: 't', sha256: '00' }],
 };
-const golden: [string, EntryCommand][] = [
+const golden: [string, ControlOp][] = [
   ['0a04080f3a00', { kind: 'openSession', owner: '' }],
   ['0a11080f3a0d0a0b636c69656e742fc3a47070', { kind: 'openSession', owner: 'client/äpp' }],
   [
@@ -113,11 +113,11 @@ function bytesOf(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'hex'));
 }
 
-describe('a command', () => {
-  it.each(golden)('keeps the encoding %s', (bytes, command) => {
+describe('a control op', () => {
+  it.each(golden)('keeps the encoding %s', (bytes, control) => {
     const entry = decodeEntry(bytesOf(bytes));
-    expect(entry.header.command).toEqual(command);
-    expect(hex(encodeEntry({ ...entry, header: { ...entry.header, command } }))).toBe(bytes);
+    expect(entry.header.control).toEqual(control);
+    expect(hex(encodeEntry({ ...entry, header: { ...entry.header, control } }))).toBe(bytes);
   });
 });
 
