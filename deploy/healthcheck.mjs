@@ -10,9 +10,11 @@ const timeoutMs = 20_000;
 const outputCharactersMax = 2_000;
 
 const address = process.env['CASHE_HTTP_METRICS'] || ':9464';
-const [, stated = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? [];
+const [, specified = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? [];
 const everyInterface = ['', '0.0.0.0', '[::]'];
-const host = everyInterface.includes(stated) ? '127.0.0.1' : stated.replace(/^\[(.*)\]$/, '$1');
+const host = everyInterface.includes(specified)
+  ? '127.0.0.1'
+  : specified.replace(/^\[(.*)\]$/, '$1');
 /** With HTTP/1.0 the response is not chunked and ends when the connection closes. */
 const request = `GET /readyz?verbose HTTP/1.0\r\nHost: ${host}:${port}\r\n\r\n`;
 
@@ -22,7 +24,7 @@ const opened = (socket, event) =>
     socket.once('error', reject);
   });
 
-function answer(socket) {
+function response(socket) {
   return new Promise((resolve, reject) => {
     let text = '';
     socket.setEncoding('latin1');
@@ -36,17 +38,17 @@ function answer(socket) {
 }
 
 /** Flags and files can enable TLS, so only the response shows whether the port uses it. */
-async function ask() {
+async function query() {
   const socket = await opened(connectPlain({ host, port }), 'connect');
   const { connect: connectTls } = await import('node:tls');
   try {
     // The node's certificate need not be valid for loopback. Skipping verification is safe: the
     // response is not secret, and the connection stays inside the container.
-    return await answer(
+    return await response(
       await opened(connectTls({ socket, rejectUnauthorized: false }), 'secureConnect'),
     );
   } catch {
-    return await answer(await opened(connectPlain({ host, port }), 'connect'));
+    return await response(await opened(connectPlain({ host, port }), 'connect'));
   }
 }
 
@@ -56,7 +58,7 @@ function end(text, exitCode) {
 
 setTimeout(() => end(`no answer at ${host}:${port} within ${timeoutMs} ms\n`, 1), timeoutMs);
 try {
-  const [head = '', ...body] = (await ask()).split('\r\n\r\n');
+  const [head = '', ...body] = (await query()).split('\r\n\r\n');
   end(body.join('\r\n\r\n'), / 200 /.test(head.split('\r\n')[0] ?? '') ? 0 : 1);
 } catch (error) {
   end(`no answer at ${host}:${port}: ${error.message}\n`, 1);

@@ -17,9 +17,9 @@ async function slowReport() {
 }
 
 await cashe.delete(key);
-const asked = Array.from({ length: 100 }, () =>
+const requests = Array.from({ length: 100 }, () =>
   cashe.getOrSet(key, slowReport, { ttlMs: 60_000, staleWhileRevalidateMs: 10_000 }),
 );
-const [report] = await Promise.all(asked);
-console.log(`${asked.length} callers, ${loads} load: ${report}`);
+const [report] = await Promise.all(requests);
+console.log(`${requests.length} callers, ${loads} load: ${report}`);
 await cashe.close();

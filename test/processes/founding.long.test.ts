@@ -68,16 +68,16 @@ describe('a data directory', () => {
   it('of another node is rejected', async () => {
     expect(await nodes.get('joiner')?.stop()).toEqual({ code: 0, signal: null });
     const { dataDir } = hand.place('joiner');
-    const refused = hand.start('stranger', `--data-dir=${dataDir}`);
-    expect(await refused.fails()).toEqual({
+    const rejected = hand.start('stranger', `--data-dir=${dataDir}`);
+    expect(await rejected.fails()).toEqual({
       code: 1,
       line: expect.stringMatching(/belongs to node joiner, not stranger: use --id=joiner/),
     });
   });
 
   it('that contains unrelated files is rejected', async () => {
-    const refused = hand.start('stranger', `--data-dir=${hand.directory}`);
-    expect(await refused.fails()).toEqual({
+    const rejected = hand.start('stranger', `--data-dir=${hand.directory}`);
+    expect(await rejected.fails()).toEqual({
       code: 1,
       line: expect.stringContaining('it is not a Cashe data directory'),
     });

@@ -89,8 +89,8 @@ describe('under load', () => {
   });
 
   it('a removed node starts only with --rejoin, once it was readmitted', async () => {
-    const refused = hand.start('raft3', `--leaderaddr=${hand.place('raft0').client}`);
-    expect(await refused.fails()).toEqual({
+    const rejected = hand.start('raft3', `--leaderaddr=${hand.place('raft0').client}`);
+    expect(await rejected.fails()).toEqual({
       code: 1,
       line: expect.stringMatching(/raft3 was removed from cluster .*--rejoin/),
     });
@@ -142,14 +142,14 @@ describe('a node whose id is taken', () => {
 
   it('is rejected with advice while the other node runs', async () => {
     const { client, raft, dataDir } = hand.place('spare');
-    const refused = hand.run(
+    const rejected = hand.run(
       `--id=${id}`,
       `--listenaddr=${client}`,
       `--raftaddr=${raft}`,
       `--data-dir=${dataDir}`,
       `--leaderaddr=${hand.place(id).client}`,
     );
-    expect(await refused.fails()).toEqual({
+    expect(await rejected.fails()).toEqual({
       code: 1,
       line: expect.stringMatching(/id raft3 belongs to a member.*cashe leave raft3/),
     });
@@ -161,8 +161,8 @@ describe('a node whose id is taken', () => {
       .then((all) => all.find(({ nodeId }) => nodeId !== id)?.nodeId ?? '');
     await node(id).kill();
     rmSync(hand.place(id).dataDir, { recursive: true });
-    const refused = hand.start(id, `--leaderaddr=${hand.place(other).client}`);
-    expect(await refused.fails()).toEqual({
+    const rejected = hand.start(id, `--leaderaddr=${hand.place(other).client}`);
+    expect(await rejected.fails()).toEqual({
       code: 1,
       line: expect.stringMatching(/id raft3 belongs to a member.*cashe leave raft3/),
     });

@@ -84,9 +84,9 @@ describe('initial members connected through proxies', () => {
       // The node must use the proxy route to n1; n1's own address would still respond.
       await network.cut(0, 1);
       await start('n1').logged('waiting');
-      const refused = `initial member n1 at ${hand.place('n1').raft} (connection refused)`;
+      const rejected = `initial member n1 at ${hand.place('n1').raft} (connection refused)`;
       const first = start('n0');
-      await first.logged('waiting', ({ for: what }) => String(what).includes(refused));
+      await first.logged('waiting', ({ for: what }) => String(what).includes(rejected));
       await network.heal();
       // n0 is killed before its messages arrive.
       for (const other of [1, 2]) network.wire(0, other).delay(300);

@@ -127,12 +127,12 @@ describe('when all nodes but one are lost', () => {
 
   it('reports the missing shards, their nodes and the options', async () => {
     expect(missing).not.toEqual([]);
-    const refused = await recover(copy, '--yes');
-    expect(refused.code).toBe(5);
+    const rejected = await recover(copy, '--yes');
+    expect(rejected.code).toBe(5);
     for (const group of missing) {
-      expect(refused.text).toContain(`group ${group} (${hosts(group).join(', ')})`);
+      expect(rejected.text).toContain(`group ${group} (${hosts(group).join(', ')})`);
     }
-    expect(refused.text).toMatch(/--from=DIR.*--lost-groups=empty/s);
+    expect(rejected.text).toMatch(/--from=DIR.*--lost-groups=empty/s);
   });
 
   it('recreates the missing shards empty', async () => {
@@ -183,8 +183,8 @@ it('a shard that moved while the survivor was down is not lost', async () => {
   // n0's old directory knows only n1 and n2. Stop n1, and pick a group that n2 does not have.
   const moved = GROUPS.find((group) => !hosts(group).includes('n2'));
   await killAll('n1');
-  const refused = await recover(early, `--group=${moved}`, '--yes');
-  expect(refused).toMatchObject({ code: 5, text: expect.stringMatching(/running: .*n[34] /) });
+  const rejected = await recover(early, `--group=${moved}`, '--yes');
+  expect(rejected).toMatchObject({ code: 5, text: expect.stringMatching(/running: .*n[34] /) });
   await start('n1').serves();
 });
 

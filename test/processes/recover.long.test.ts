@@ -68,8 +68,8 @@ describe('a cluster of three, with several groups', () => {
       text: expect.stringMatching(/raft0 is in use by process \d+: stop that node first/),
     });
     await kill('raft0');
-    const refused = await recover('--yes');
-    expect(refused).toMatchObject({
+    const rejected = await recover('--yes');
+    expect(rejected).toMatchObject({
       code: 5,
       text: expect.stringMatching(/still running: raft1 \(.*\), raft2 \(.*\).*cashe status/),
     });

@@ -23,7 +23,7 @@ async function insist(signal: () => void, exited: Promise<unknown>): Promise<voi
 }
 
 /** Whether the node's log shows that it was the leader when it received the signal. */
-function ledWhenAsked(log: string): boolean {
+function ledWhenSignalled(log: string): boolean {
   const lines = log.slice(0, log.indexOf('"message":"stopping"')).split('\n');
   const last = lines.findLast((line) => line.includes('"message":"leadership"'));
   return last?.includes('"role":"leader"') === true;
@@ -45,7 +45,7 @@ describe('SIGTERM', () => {
     const health = openClient(HealthClient, leader.clientAddress);
     const seen: Serving[] = [];
     const watch = health.watch({ service: 'cashe.v1.KV' });
-    watch.on('data', (answer: { status: Serving }) => seen.push(answer.status));
+    watch.on('data', (response: { status: Serving }) => seen.push(response.status));
     const ended = new Promise<{ code: number }>((resolve) => watch.on('error', resolve));
     const kv = openClient(KVClient, leader.clientAddress);
     const value = Buffer.from('in flight');
@@ -74,7 +74,7 @@ describe('SIGTERM', () => {
     expect((await ended).code).toBe(status.UNAVAILABLE);
     const log = leader.logTail();
     // On a slow machine it may have lost leadership just before the signal.
-    if (ledWhenAsked(log))
+    if (ledWhenSignalled(log))
       expect(log).toContain('"message":"leadership transferred","complete":true');
     for (const client of [health, kv]) client.close();
     await writer.close();

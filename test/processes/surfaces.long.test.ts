@@ -65,7 +65,7 @@ const nodeFor = (place: string): Promise<NodeProcess> =>
 interface Seen<T> {
   readonly node: NodeProcess;
   readonly leader: NodeProcess;
-  readonly answers: T;
+  readonly responses: T;
 }
 
 /**
@@ -80,17 +80,17 @@ async function whileLeadershipStays<T>(attempt: () => Promise<T | undefined>): P
   throw new Error(`leadership moved during each of ${attemptsMax} attempts`);
 }
 
-/** Returns the result of `ask` from a run during which the leader did not change. */
+/** Returns the result of `query` from a run during which the leader did not change. */
 function underOneLeader<T>(
   place: string,
-  ask: (node: NodeProcess) => Promise<T>,
+  query: (node: NodeProcess) => Promise<T>,
 ): Promise<Seen<T>> {
   return whileLeadershipStays(async () => {
     const leader = await cluster.leader();
     const node = await nodeFor(place);
-    const answers = await ask(node);
+    const responses = await query(node);
     const inPlace = (node === leader) === (place === 'the leader');
-    return inPlace && (await cluster.leader()) === leader ? { node, leader, answers } : undefined;
+    return inPlace && (await cluster.leader()) === leader ? { node, leader, responses } : undefined;
   });
 }
 
@@ -112,8 +112,8 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
     const { clientAddress } = await nodeFor(place);
     for (const [method, request, expected] of keyCalls) {
       const path = `/cashe.v1.KV/${method}`;
-      const answer = await bufCurl(clientAddress, version, path, '-d', JSON.stringify(request));
-      expect(JSON.parse(answer)).toMatchObject(expected);
+      const response = await bufCurl(clientAddress, version, path, '-d', JSON.stringify(request));
+      expect(JSON.parse(response)).toMatchObject(expected);
     }
   });
 
@@ -127,7 +127,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       const path = `/cashe.v1.Cluster/${method}`;
       return JSON.parse(await bufCurl(clientAddress, version, path, '-d', data)) as unknown;
     };
-    const { node, leader, answers } = await underOneLeader(place, async (at) => {
+    const { node, leader, responses } = await underOneLeader(place, async (at) => {
       const { nodeUid, members } = await nodeStatus(at.clientAddress, 60_000);
       const own = members.find((member) => member.nodeUid === nodeUid);
       const { nodeId, clientAddress, raftAddress } = own ?? {};
@@ -141,7 +141,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       ]);
       return { own, state, list, added, removed };
     });
-    const { own, state, list, added, removed } = answers;
+    const { own, state, list, added, removed } = responses;
     expect(state).toMatchObject({ nodeId: node.id, groups: [{ leader: { nodeId: leader.id } }] });
     expect(list).toMatchObject({ members: [{}, {}, {}] });
     expect(added).toMatchObject({ replicaId: String(own?.replicaId) });
@@ -327,8 +327,8 @@ describe('paused nodes', () => {
     leader.pause();
     two.pause();
     await waitUntil('the last node turns NOT_SERVING', 100_000, async () => {
-      const answer = await call(health, health.check, { service: 'cashe.v1.KV' });
-      return answer.status === Serving.NOT_SERVING || undefined;
+      const response = await call(health, health.check, { service: 'cashe.v1.KV' });
+      return response.status === Serving.NOT_SERVING || undefined;
     });
     expect(await call(health, health.check, { service: '' })).toEqual({
       status: Serving.SERVING,

@@ -46,15 +46,16 @@ async function expectDelivery(through: number, names: string[]) {
   await waitUntil('every worker has the token', timeoutMs, async () => {
     const late: string[] = [];
     for (const name of names) {
-      const [[heard, popped], queued] = await call(
+      const [[received, popped], queued] = await call(
         through,
         `MGET ${name}:heard ${name}:popped`,
         `LLEN ${name}:jobs`,
       );
-      if (heard !== token) await call(through, `PUBLISH ${name} ${token}`);
+      if (received !== token) await call(through, `PUBLISH ${name} ${token}`);
       // A job is lost if it is popped for a connection that is being closed.
       if (popped !== token && queued === 0) await call(through, `RPUSH ${name}:jobs ${token}`);
-      if (heard !== token || popped !== token) late.push(`${name} has ${heard} and ${popped}`);
+      if (received !== token || popped !== token)
+        late.push(`${name} has ${received} and ${popped}`);
     }
     if (late.length === 0) return true;
     // Gives the workers time before the next attempt.

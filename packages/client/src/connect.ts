@@ -113,8 +113,8 @@ function firstNode(core: Core, timeoutMs: number, hint: string): Promise<void> {
     const cancelTimer = realTimers.after(timeoutMs, expire, true);
     // Fail immediately if the nodes reject the credentials, since retrying cannot help.
     const unsubscribe = core.onStatus(() => {
-      const refusal = core.refusal();
-      if (refusal !== undefined) fail(refusal.code, refusal.message);
+      const rejection = core.rejection();
+      if (rejection !== undefined) fail(rejection.code, rejection.message);
     });
     const settle = (): void => {
       cancelTimer();

@@ -55,7 +55,7 @@ function event(cashe: Cashe, kind: 'connected' | 'disconnected'): Promise<void> 
 }
 
 /** Resolves once connections to the server's address are refused. */
-async function refused({ address }: SocketServer): Promise<void> {
+async function rejected({ address }: SocketServer): Promise<void> {
   const probe = await client({ endpoints: [address], lazy: true });
   await event(probe, 'disconnected');
 }
@@ -286,7 +286,7 @@ describe('a connection', () => {
   it('waits for a cluster that is starting', async () => {
     server.stop();
     const connected = client({ connectTimeoutMs: 20_000 });
-    await refused(server);
+    await rejected(server);
     await server.start();
     expect(await (await connected).has('k')).toBe(false);
   });

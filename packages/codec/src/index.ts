@@ -251,7 +251,7 @@ export {
   type Step,
   stepError,
 } from './ops/increment.js';
-export { chargeOfTags, keyBytesOf, type Refusal, tagsError, validateKey } from './ops/key.js';
+export { chargeOfTags, keyBytesOf, type OpRejection, tagsError, validateKey } from './ops/key.js';
 export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {
@@ -354,7 +354,7 @@ export {
   type Origin,
 } from './session/forward.js';
 export { hintBytesMax, readHint, writeHints } from './session/read-keys.js';
-export { parseCounter, telling, writeException } from './session/response-bodies.js';
+export { parseCounter, withPayload, writeException } from './session/response-bodies.js';
 export {
   decodeSessionRequest,
   decodeSessionResponse,
@@ -377,29 +377,29 @@ export type {
   BatchEnvelope,
   ClientHello,
   CloseSession,
-  Counted,
   ControlOp,
+  Counted,
   EntryHeader,
   EntryPart,
   EntryPayload,
   GroupLeader,
   Limits,
+  LoggedRejection,
   OpException,
   OpenSession,
   OpPayload,
   Previous,
-  ReadAnswer,
   ReadBatch,
+  ReadResponse,
   ReadResult,
   ServerHello,
-  SessionAnswer,
+  SessionCallResponse,
   SessionRequest,
   SessionResponse,
   SlotStep,
   StateDigest,
-  Verdict,
-  WriteAnswer,
   WriteBatch,
+  WriteResponse,
 } from './types.js';
 export { allocate, ownedBytes } from './wire/memory.js';
 export { isUtf8, utf8Bytes, writeUtf8 } from './wire/utf8.js';

@@ -14,7 +14,7 @@ import type { Count } from './ops/counter.js';
 import type { KeySpan } from './ops/key-span.js';
 
 /** The rejection of one op, decided by the leader before it proposes the batch. */
-export interface Verdict {
+export interface LoggedRejection {
   readonly index: number;
   readonly code: Code;
 }
@@ -26,7 +26,7 @@ export interface BatchEnvelope {
   readonly crc: number;
   readonly principal: string;
   readonly opCount: number;
-  readonly verdicts: readonly Verdict[];
+  readonly rejections: readonly LoggedRejection[];
 }
 
 export interface StateDigest {
@@ -309,7 +309,7 @@ export interface ServerHello {
   /** The run-length encoded slot map; empty if it is still the initial map for `groupCount`. */
   readonly slots: readonly number[];
 }
-export interface WriteAnswer {
+export interface WriteResponse {
   readonly kind: 'write';
   readonly transmission: number;
   readonly code: Code;
@@ -318,7 +318,7 @@ export interface WriteAnswer {
   readonly firstRevision: number;
   readonly exceptions: readonly OpException[];
 }
-export interface ReadAnswer {
+export interface ReadResponse {
   readonly kind: 'read';
   readonly transmission: number;
   readonly code: Code;
@@ -327,7 +327,7 @@ export interface ReadAnswer {
   readonly ageMs: number;
   readonly results: readonly ReadResult[];
 }
-export interface SessionAnswer {
+export interface SessionCallResponse {
   readonly kind: 'session';
   readonly transmission: number;
   readonly code: Code;
@@ -343,4 +343,9 @@ export interface GroupLeader {
   /** Set in a notice of a pause, which names no leader: how long the node may stay silent. */
   readonly pauseMs?: number;
 }
-export type SessionResponse = ServerHello | WriteAnswer | ReadAnswer | SessionAnswer | GroupLeader;
+export type SessionResponse =
+  | ServerHello
+  | WriteResponse
+  | ReadResponse
+  | SessionCallResponse
+  | GroupLeader;

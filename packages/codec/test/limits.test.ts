@@ -87,7 +87,7 @@ describe('the limits table', () => {
             crc: 0xffffffff,
             principal: 'p'.repeat(PRINCIPAL_BYTES_MAX),
             opCount: BATCH_OPS_MAX,
-            verdicts: Array.from({ length: BATCH_OPS_MAX }, (_, index) => ({
+            rejections: Array.from({ length: BATCH_OPS_MAX }, (_, index) => ({
               index,
               code: Code.CLUSTER_MISMATCH,
             })),

@@ -12,7 +12,7 @@ export {
 } from './command.js';
 export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
 export type { Authorizer, Environment, Publication, WatchedKeys } from './evaluate/environment.js';
-export type { Caller, KeyChange } from './evaluate/evaluation.js';
+export type { KeyChange, RequestContext } from './evaluate/evaluation.js';
 export {
   type EvaluatedRequest,
   Evaluator,

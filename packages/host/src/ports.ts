@@ -11,12 +11,12 @@ import type {
   OpenSession,
   Origin,
   Outcome,
-  ReadAnswer,
   ReadBatch,
-  SessionAnswer,
+  ReadResponse,
+  SessionCallResponse,
   Settings,
   SettingsChanges,
-  WriteAnswer,
+  WriteResponse,
 } from '@cashe/codec';
 import type {
   AppendEntriesRequest,
@@ -72,7 +72,7 @@ export interface DigestReport {
   readonly term: number;
   readonly digest: Digest;
 }
-export interface DigestVerdict {
+export interface DigestDecision {
   readonly kind: 'digestVerdict';
   readonly from: ReplicaId;
   readonly to: ReplicaId;
@@ -100,7 +100,7 @@ export type PeerMessage =
   | Message
   | TracedAppend
   | DigestReport
-  | DigestVerdict
+  | DigestDecision
   | GroupNotice
   | ReadIndexMessage
   | PauseMessage;
@@ -299,7 +299,7 @@ export interface Requester {
   readonly signal?: CancelSignal | undefined;
 }
 
-export type ForwardedResponse = WriteAnswer | ReadAnswer | SessionAnswer | AdminResponse;
+export type ForwardedResponse = WriteResponse | ReadResponse | SessionCallResponse | AdminResponse;
 
 /** Admin requests from operators and nodes: membership, leadership, access policy and settings. */
 export type AdminCall =
@@ -394,7 +394,7 @@ export interface MoveProgress {
 
 export type AdminResponse = { readonly kind: 'admin' } & (
   | {
-      readonly result: 'refused';
+      readonly result: 'rejected';
       readonly code: Code;
       readonly outcome: Outcome;
       readonly message: string;

@@ -208,9 +208,9 @@ function loaders(lua: Lua): Record<string, LuaFunction> {
           lua.pushString(L, 'reader function must return a string');
           return failure(L);
         }
-        const piece = lua.stringAt(L, -1);
-        if (piece === '') return compile(L, source, '=(load)');
-        source += piece;
+        const chunk = lua.stringAt(L, -1);
+        if (chunk === '') return compile(L, source, '=(load)');
+        source += chunk;
       }
     },
   };

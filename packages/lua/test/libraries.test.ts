@@ -21,7 +21,7 @@ const { json } = fc.letrec((tie) => ({
   ),
 }));
 const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => String.fromCharCode(...array));
-const piecesOf = (...pieces) => fc.array(fc.constantFrom(...pieces)).map((all) => all.join(''));
+const piecesOf = (...chunks) => fc.array(fc.constantFrom(...chunks)).map((all) => all.join(''));
 
 it.each([
   ['cjson.encode({1, "a/\\0", {}, {k = cjson.null}})', '[1,"a\\/\\u0000",{},{"k":null}]'],

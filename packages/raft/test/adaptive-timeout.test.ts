@@ -41,15 +41,15 @@ describe('a follower', () => {
 
   it('extends stickiness equally, so a follower that times out cannot win', () => {
     const node = followerOf(late(50));
-    const ask = (): unknown => {
+    const query = (): unknown => {
       const request = voteRequest(2, { from: 3, preVote: true });
       return ofKind(node.step(request), 'requestVoteResponse')[0]?.voteGranted;
     };
     // The extension decays while the follower waits.
     node.tick(150);
-    expect(ask()).toBe(false);
+    expect(query()).toBe(false);
     node.tick(16 + patienceMax - 150);
-    expect(ask()).toBe(true);
+    expect(query()).toBe(true);
   });
 
   it("does not adapt to a leader's failure or to an outage", () => {
@@ -73,12 +73,12 @@ describe('a follower', () => {
 });
 
 describe('a leader', () => {
-  const leaderOf = (silences: readonly number[], answering: readonly number[]): Single => {
+  const leaderOf = (silences: readonly number[], responding: readonly number[]): Single => {
     const node = replica();
     node.elect([2, 3]);
     for (const ticks of silences) {
       node.tick(ticks);
-      for (const from of answering) node.step(heartbeatResponse(from, 1));
+      for (const from of responding) node.step(heartbeatResponse(from, 1));
     }
     return node;
   };

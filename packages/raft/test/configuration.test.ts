@@ -61,8 +61,8 @@ describe('changeConfiguration', () => {
 
   it('keeps the last voter', () => {
     const change = { kind: 'removeVoter', replicaId: 1 } as const;
-    const refused = { kind: 'refused', reason: 'lastVoter' };
-    expect(changeConfiguration(configuration([1], { learners: [2] }), change)).toEqual(refused);
+    const rejected = { kind: 'refused', reason: 'lastVoter' };
+    expect(changeConfiguration(configuration([1], { learners: [2] }), change)).toEqual(rejected);
   });
 });
 

@@ -22,14 +22,14 @@ const preVoteFrom = (from: number, term: number, to: number) =>
 
 describe('a pre-vote (thesis 9.6)', () => {
   it('changes neither term nor vote of the sender or the receiver', () => {
-    const asking = replica();
-    asking.tickToPreVote();
-    expect(asking.raft.status()).toMatchObject({ role: 'preCandidate', currentTerm: 0 });
-    const answering = replica();
-    expect(votes(answering.step(preVoteFrom(2, 1, 1)))).toMatchObject([
+    const requester = replica();
+    requester.tickToPreVote();
+    expect(requester.raft.status()).toMatchObject({ role: 'preCandidate', currentTerm: 0 });
+    const responding = replica();
+    expect(votes(responding.step(preVoteFrom(2, 1, 1)))).toMatchObject([
       { voteGranted: true, requestTerm: 1, term: 0 },
     ]);
-    expect(answering.raft.status()).toMatchObject({ currentTerm: 0, votedFor: 0 });
+    expect(responding.raft.status()).toMatchObject({ currentTerm: 0, votedFor: 0 });
   });
 
   it('that fails is repeated after one heartbeat', () => {
@@ -61,14 +61,14 @@ describe('a pre-vote (thesis 9.6)', () => {
 
   it('is denied with a higher term, which the sender adopts', () => {
     const voter = replica(1, [8]);
-    const [answer] = votes(voter.step(preVoteFrom(2, 4, 1)));
-    expect(answer).toMatchObject({ voteGranted: false, term: 8, requestTerm: 4 });
-    const asking = replica(2, [3, 3, 3]);
-    asking.tickToPreVote();
-    if (answer !== undefined) asking.step(answer);
-    expect(asking.raft.status()).toMatchObject({ role: 'follower', currentTerm: 8 });
+    const [response] = votes(voter.step(preVoteFrom(2, 4, 1)));
+    expect(response).toMatchObject({ voteGranted: false, term: 8, requestTerm: 4 });
+    const requester = replica(2, [3, 3, 3]);
+    requester.tickToPreVote();
+    if (response !== undefined) requester.step(response);
+    expect(requester.raft.status()).toMatchObject({ role: 'follower', currentTerm: 8 });
     // The sender retries soon, because its log may be the only one that can win.
-    expect(requests(asking.tick(4))).toMatchObject([{ term: 9 }, { term: 9 }]);
+    expect(requests(requester.tick(4))).toMatchObject([{ term: 9 }, { term: 9 }]);
   });
 
   it('counts from a voter at an older term', () => {
@@ -91,10 +91,10 @@ describe('a vote (thesis 4.2.3)', () => {
     const node = replica();
     node.step(heartbeat(1));
     node.tick(15);
-    const ask = () => votes(node.step(voteRequest(2, { from: 3 })));
-    expect(ask()).toMatchObject([{ voteGranted: false, term: 1, requestTerm: 2 }]);
+    const query = () => votes(node.step(voteRequest(2, { from: 3 })));
+    expect(query()).toMatchObject([{ voteGranted: false, term: 1, requestTerm: 2 }]);
     node.tick(1);
-    expect(ask()).toMatchObject([{ voteGranted: true, term: 2 }]);
+    expect(query()).toMatchObject([{ voteGranted: true, term: 2 }]);
   });
 
   it('is denied by a leader in contact with its quorum, which goes on leading', () => {
@@ -143,14 +143,14 @@ describe('a leader that stepped down', () => {
     expect(requests(node.tick(8)).length).toBeGreaterThan(0);
     const follower = replica(3);
     follower.step(heartbeat(1, { from: 1, to: 3 }));
-    const ask = (from: number, term: number) =>
+    const query = (from: number, term: number) =>
       votes(follower.step(voteRequest(term, { from, to: 3, preVote: true })));
-    expect(ask(2, 2)).toMatchObject([{ voteGranted: false }]);
+    expect(query(2, 2)).toMatchObject([{ voteGranted: false }]);
     // A delayed pre-vote request, sent before the leader won this term, must not be taken to mean
     // that it stepped down.
-    ask(1, 1);
+    query(1, 1);
     expect(follower.raft.status().leaderId).toBe(1);
-    expect(ask(1, 2)).toMatchObject([{ voteGranted: true }]);
+    expect(query(1, 2)).toMatchObject([{ voteGranted: true }]);
     expect(follower.raft.status().leaderId).toBe(0);
   });
 });
@@ -173,8 +173,8 @@ describe('a leader', () => {
 
   it('of an older term is sent the newer term, so the follower can rejoin', () => {
     const node = replica(1, [5]);
-    const [answer] = node.step(heartbeat(3));
-    expect(answer).toMatchObject({ kind: 'appendEntriesResponse', success: false, term: 5 });
+    const [response] = node.step(heartbeat(3));
+    expect(response).toMatchObject({ kind: 'appendEntriesResponse', success: false, term: 5 });
   });
 });
 

@@ -28,19 +28,19 @@ const forget = (group: TimedGroup, id: ReplicaId): void => {
  * Cuts one replica off from `id`, so that it keeps requesting votes. Later isolates `id` and calls
  * `happens` for each remaining replica.
  */
-const askAll = (
+const queryAll = (
   group: TimedGroup,
   id: ReplicaId,
   ticks: number,
-  happens: (asked: ReplicaId) => void,
+  happens: (requested: ReplicaId) => void,
 ): void => {
-  const [asking, ...asked] = othersOf(group, id);
-  if (asking === undefined) return;
+  const [requester, ...queried] = othersOf(group, id);
+  if (requester === undefined) return;
   group.rest(24 + ticks);
-  group.after(2, () => group.cut(id, asking, 20 + 2 * ticks));
+  group.after(2, () => group.cut(id, requester, 20 + 2 * ticks));
   group.after(22 + ticks, () => {
     group.isolate(id, ticks);
-    for (const other of asked) happens(other);
+    for (const other of queried) happens(other);
   });
 };
 
@@ -61,9 +61,9 @@ const troubles: readonly Trouble[] = [
     group.after(0.3, () => group.isolate(leader, ticks));
   },
   // The voters that granted a lease restart, or learn of a newer term.
-  (group, id, ticks) => askAll(group, id, ticks, (other) => group.restart(other, ticks / 100)),
+  (group, id, ticks) => queryAll(group, id, ticks, (other) => group.restart(other, ticks / 100)),
   (group, id, ticks) =>
-    askAll(group, id, ticks, (other) => {
+    queryAll(group, id, ticks, (other) => {
       group.node(other).act((raft) => {
         raft.step({ ...appendSuccess(id, raft.status().currentTerm + 1, 0), to: other });
       });

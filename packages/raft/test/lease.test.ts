@@ -39,8 +39,8 @@ describe('a lease grant', () => {
   };
   const grants = (node: Single, request: Partial<RequestVoteRequest> = {}): boolean => {
     const term = node.raft.status().currentTerm + 1;
-    const answers = node.step(voteRequest(term, { from: 3, ...request }));
-    return ofKind(answers, 'requestVoteResponse').some(({ voteGranted }) => voteGranted);
+    const responses = node.step(voteRequest(term, { from: 3, ...request }));
+    return ofKind(responses, 'requestVoteResponse').some(({ voteGranted }) => voteGranted);
   };
 
   it('is made for a numbered heartbeat, and only while leases are allowed', () => {
@@ -48,8 +48,8 @@ describe('a lease grant', () => {
     const [unnumbered] = ofKind(node.step(heartbeat(1)), 'heartbeatResponse');
     expect(unnumbered).toMatchObject({ promisedMs: 0 });
     node.raft.allowLeases(undefined);
-    const [answer] = ofKind(node.step({ ...heartbeat(1), readRound: 2 }), 'heartbeatResponse');
-    expect(answer).toMatchObject({ promisedMs: 0, readRound: 2 });
+    const [response] = ofKind(node.step({ ...heartbeat(1), readRound: 2 }), 'heartbeatResponse');
+    expect(response).toMatchObject({ promisedMs: 0, readRound: 2 });
   });
 
   it('survives a newer term, in which the vote would be unused', () => {
@@ -125,7 +125,7 @@ describe('a lease (thesis 6.4.1)', () => {
     const [beat] = ofKind(node.tick(4), 'heartbeatRequest');
     return beat?.readRound ?? 0;
   };
-  const answer = (node: Single, from: number, number: number): void => {
+  const response = (node: Single, from: number, number: number): void => {
     node.step(heartbeatResponse(from, 1, number, 1, promisedMs));
   };
   /** Whether a read at `nowMs` is served by lease. */
@@ -143,7 +143,7 @@ describe('a lease (thesis 6.4.1)', () => {
     const number = round(node, 11000);
     node.nowMs = 11050;
     expect(holds(node, 11050)).toBe(false);
-    answer(node, 2, number);
+    response(node, 2, number);
     expect(holds(node, 11050)).toBe(true);
     expect(holds(node, 11000 + promisedMs * 0.79)).toBe(true);
     expect(holds(node, 11000 + promisedMs * 0.81)).toBe(false);
@@ -154,7 +154,7 @@ describe('a lease (thesis 6.4.1)', () => {
     expect(holds(node, 11000)).toBe(false);
     expect(holds(node, 11005)).toBe(false);
     const number = round(node, 11009);
-    answer(node, 3, number);
+    response(node, 3, number);
     expect(holds(node, 11000 + promisedMs * 0.79)).toBe(true);
     expect(holds(node, 11000 + promisedMs * 0.81)).toBe(false);
   });
@@ -165,13 +165,13 @@ describe('a lease (thesis 6.4.1)', () => {
     expect(changeMembers(node, change)).toBe('appended');
     expect(node.raft.status().configuration.votersOutgoing).toEqual([1, 2, 3]);
     const number = round(node, 11000);
-    answer(node, 5, number);
+    response(node, 5, number);
     expect(holds(node, 11010)).toBe(false);
-    answer(node, 2, number);
+    response(node, 2, number);
     expect(holds(node, 11010)).toBe(true);
     const next = round(node, 12000);
-    answer(node, 2, next);
-    answer(node, 3, next);
+    response(node, 2, next);
+    response(node, 3, next);
     expect(holds(node, 12010)).toBe(false);
   });
 
@@ -180,7 +180,7 @@ describe('a lease (thesis 6.4.1)', () => {
     node.raft.allowLeases(0);
     node.elect([2, 3]);
     const number = round(node, 11000);
-    answer(node, 2, number);
+    response(node, 2, number);
     node.raft.step(appendSuccess(2, 1, 1));
     expect(node.raft.status()).toMatchObject({ ownTermCommitted: true, appliedIndex: 0 });
     expect(holds(node, 11010)).toBe(false);
@@ -189,11 +189,11 @@ describe('a lease (thesis 6.4.1)', () => {
 
   it('is abandoned for the rest of the term before TimeoutNow is sent', () => {
     const node = leader();
-    answer(node, 2, round(node, 11000));
+    response(node, 2, round(node, 11000));
     expect(holds(node, 11010)).toBe(true);
     node.raft.transferLeadership(3);
     expect(holds(node, 11010)).toBe(false);
-    for (let beats = 0; beats < 10; beats += 1) answer(node, 2, round(node, 11040 + beats * 40));
+    for (let beats = 0; beats < 10; beats += 1) response(node, 2, round(node, 11040 + beats * 40));
     expect(node.raft.status()).toMatchObject({ role: 'leader', transferTarget: 0 });
     expect(holds(node, 11410)).toBe(false);
   });
@@ -204,9 +204,9 @@ describe('a lease (thesis 6.4.1)', () => {
     node.step(appendSuccess(2, 1, 2));
     node.raft.allowLeases(2);
     const number = round(node, 11000);
-    answer(node, 3, number);
+    response(node, 3, number);
     expect(holds(node, 11010)).toBe(false);
-    answer(node, 2, number);
+    response(node, 2, number);
     expect(holds(node, 11010)).toBe(true);
     node.raft.allowLeases(undefined);
     expect(holds(node, 11010)).toBe(false);

@@ -163,8 +163,8 @@ describe('a learner (thesis 4.2.1)', () => {
 
   it('is not asked for its vote, and would not count', () => {
     const node = replica(withLearners);
-    const asked = ofKind(node.tickToPreVote(), 'requestVoteRequest');
-    expect(asked.map(({ to }) => to)).toEqual([2, 3]);
+    const requested = ofKind(node.tickToPreVote(), 'requestVoteRequest');
+    expect(requested.map(({ to }) => to)).toEqual([2, 3]);
     node.elect([4, 5]);
     expect(node.raft.status().role).not.toBe('leader');
     node.elect([2]);
@@ -173,8 +173,8 @@ describe('a learner (thesis 4.2.1)', () => {
 
   it('grants a vote on request, since it may not know of its promotion yet', () => {
     const node = new Single(raftConfig(4), restored(withLearners));
-    const [answer] = ofKind(node.step(voteRequest(1, { to: 4 })), 'requestVoteResponse');
-    expect(answer).toMatchObject({ to: 2, voteGranted: true });
+    const [response] = ofKind(node.step(voteRequest(1, { to: 4 })), 'requestVoteResponse');
+    expect(response).toMatchObject({ to: 2, voteGranted: true });
   });
 });
 
@@ -315,16 +315,16 @@ describe('GONE', () => {
   it('reaches a removed learner, which probes for it once it has no leader', () => {
     const node = replica(configuration([2, 3], { learners: [1] }));
     node.step(heartbeat(1));
-    const asked = ofKind(node.tick(200), 'requestVoteRequest');
-    expect(new Set(asked.map(({ to }) => to))).toEqual(new Set([2, 3]));
-    const [question] = asked;
-    if (question === undefined) throw new Error('nothing was asked');
-    expect(question).toMatchObject({ preVote: true, term: 0 });
+    const requested = ofKind(node.tick(200), 'requestVoteRequest');
+    expect(new Set(requested.map(({ to }) => to))).toEqual(new Set([2, 3]));
+    const [query] = requested;
+    if (query === undefined) throw new Error('nothing was asked');
+    expect(query).toMatchObject({ preVote: true, term: 0 });
     const removedIt = new Single(
       raftConfig(2),
       restored(configuration([2, 3], { replicaIdMax: 6 })),
     );
-    for (const answer of removedIt.step(question)) node.step(answer);
+    for (const response of removedIt.step(query)) node.step(response);
     expect(node.raft.status()).toMatchObject({ removed: true });
     expect(node.tick(200)).toEqual([]);
   });
@@ -332,21 +332,21 @@ describe('GONE', () => {
   it('is also probed for at learners, which may have replaced all voters', () => {
     const node = replica(configuration([2], { learners: [1, 3] }));
     node.step(heartbeat(1));
-    const asked = ofKind(node.tick(200), 'requestVoteRequest');
-    expect(new Set(asked.map(({ to }) => to))).toEqual(new Set([2, 3]));
+    const requested = ofKind(node.tick(200), 'requestVoteRequest');
+    expect(new Set(requested.map(({ to }) => to))).toEqual(new Set([2, 3]));
     const inItsPlace = configuration([3], { replicaIdMax: 6 });
     const promoted = new Single(raftConfig(3), restored(inItsPlace));
-    const question = asked.find(({ to }) => to === 3);
-    if (question === undefined) throw new Error('the learner was not asked');
-    for (const answer of promoted.step(question)) node.step(answer);
+    const query = requested.find(({ to }) => to === 3);
+    if (query === undefined) throw new Error('the learner was not asked');
+    for (const response of promoted.step(query)) node.step(response);
     expect(node.raft.status()).toMatchObject({ removed: true });
   });
 
   it('is probed for at learners by a voter whose pre-vote is undecided', () => {
     const node = replica(configuration([1, 2], { learners: [3] }));
     node.step(heartbeat(1));
-    const asked = ofKind(node.tick(200), 'requestVoteRequest').filter(({ to }) => to === 3);
-    expect(asked[0]).toMatchObject({ preVote: true, term: 0 });
+    const requested = ofKind(node.tick(200), 'requestVoteRequest').filter(({ to }) => to === 3);
+    expect(requested[0]).toMatchObject({ preVote: true, term: 0 });
     node.step({ kind: 'goneNotice', from: 3, to: 1, term: 4 });
     expect(node.raft.status()).toMatchObject({ removed: true });
   });
@@ -363,13 +363,13 @@ describe('GONE', () => {
   it('is probed for with a pre-vote that cannot be granted', () => {
     const learner = replica(configuration([2, 3], { learners: [1] }));
     learner.step(heartbeat(1));
-    const [question] = ofKind(learner.tick(200), 'requestVoteRequest');
+    const [query] = ofKind(learner.tick(200), 'requestVoteRequest');
     const voter = new Single(raftConfig(2), restored(configuration([2, 3], { learners: [1] })));
     voter.step(heartbeat(1, { from: 3, to: 2 }));
     voter.raft.forgetLeader(3);
-    if (question === undefined) throw new Error('nothing was asked');
-    const answers = ofKind(voter.step({ ...question, to: 2 }), 'requestVoteResponse');
-    expect(answers).toMatchObject([{ voteGranted: false }]);
+    if (query === undefined) throw new Error('nothing was asked');
+    const responses = ofKind(voter.step({ ...query, to: 2 }), 'requestVoteResponse');
+    expect(responses).toMatchObject([{ voteGranted: false }]);
     expect(learner.raft.status()).toMatchObject({ role: 'follower', removed: false });
   });
 

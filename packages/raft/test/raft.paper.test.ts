@@ -413,11 +413,11 @@ describe('RequestVote receivers', () => {
 
   it('2: vote for at most one candidate per term, and again for the same (section 5.2)', () => {
     const node = replica();
-    const ask = (from: number) =>
+    const query = (from: number) =>
       ofKind(node.step(voteRequest(1, { from })), 'requestVoteResponse');
-    expect(ask(2)).toMatchObject([{ voteGranted: true }]);
-    expect(ask(3)).toMatchObject([{ voteGranted: false }]);
-    expect(ask(2)).toMatchObject([{ voteGranted: true }]);
+    expect(query(2)).toMatchObject([{ voteGranted: true }]);
+    expect(query(3)).toMatchObject([{ voteGranted: false }]);
+    expect(query(2)).toMatchObject([{ voteGranted: true }]);
   });
 
   it('remember the vote over a restart (section 5.2)', () => {

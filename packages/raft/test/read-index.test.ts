@@ -21,7 +21,7 @@ const leader = (members = three, overrides = {}): Single => {
 };
 const rounds = (node: Single): number[] =>
   ofKind(node.settle(), 'heartbeatRequest').map(({ readRound }) => readRound);
-const answered = (node: Single) => {
+const responded = (node: Single) => {
   const states = node.readys.flatMap(({ readStates }) => readStates);
   expect(states.filter(({ by }) => by !== 'quorum')).toEqual([]);
   return states.map(({ context, index }) => ({ context, index }));
@@ -33,9 +33,9 @@ describe('a read (section 8, thesis 6.4)', () => {
     const node = leader();
     expect(node.raft.readIndex(7, 0)).toBe('accepted');
     expect(rounds(node)).toEqual([1, 1]);
-    expect(answered(node)).toEqual([]);
+    expect(responded(node)).toEqual([]);
     node.step(heartbeatResponse(2, 1, 1));
-    expect(answered(node)).toEqual([{ context: 7, index: 1 }]);
+    expect(responded(node)).toEqual([{ context: 7, index: 1 }]);
   });
 
   it('shares its round with every other read of the turn', () => {
@@ -43,7 +43,7 @@ describe('a read (section 8, thesis 6.4)', () => {
     for (const context of [1, 2, 3]) node.raft.readIndex(context, 0);
     expect(rounds(node)).toEqual([1, 1]);
     node.step(heartbeatResponse(3, 1, 1));
-    expect(answered(node).map(({ context }) => context)).toEqual([1, 2, 3]);
+    expect(responded(node).map(({ context }) => context)).toEqual([1, 2, 3]);
   });
 
   it('is not confirmed by a response to a round sent before it arrived', () => {
@@ -53,9 +53,9 @@ describe('a read (section 8, thesis 6.4)', () => {
     node.raft.readIndex(2, 0);
     expect(rounds(node)).toEqual([2, 2]);
     node.step(heartbeatResponse(2, 1, 1));
-    expect(answered(node)).toEqual([{ context: 1, index: 1 }]);
+    expect(responded(node)).toEqual([{ context: 1, index: 1 }]);
     node.step(heartbeatResponse(2, 1, 2));
-    expect(answered(node).map(({ context }) => context)).toEqual([1, 2]);
+    expect(responded(node).map(({ context }) => context)).toEqual([1, 2]);
   });
 
   it('whose round was lost is confirmed by the next one, which has a new number', () => {
@@ -65,7 +65,7 @@ describe('a read (section 8, thesis 6.4)', () => {
     const beats = ofKind(node.tick(4), 'heartbeatRequest');
     expect(beats.map(({ readRound }) => readRound)).toEqual([2, 2]);
     node.step(heartbeatResponse(3, 1, 2));
-    expect(answered(node)).toEqual([{ context: 1, index: 1 }]);
+    expect(responded(node)).toEqual([{ context: 1, index: 1 }]);
   });
 
   it('is not confirmed by the same round number from an earlier term', () => {
@@ -78,9 +78,9 @@ describe('a read (section 8, thesis 6.4)', () => {
     node.raft.readIndex(2, 0);
     expect(rounds(node)).toEqual([1, 1]);
     node.step(heartbeatResponse(2, 1, 1));
-    expect(answered(node)).toEqual([]);
+    expect(responded(node)).toEqual([]);
     node.step(heartbeatResponse(2, 3, 1));
-    expect(answered(node)).toEqual([{ context: 2, index: 2 }]);
+    expect(responded(node)).toEqual([{ context: 2, index: 2 }]);
   });
 
   it('is not confirmed by plain heartbeats, learners or rounds that were never sent', () => {
@@ -90,7 +90,7 @@ describe('a read (section 8, thesis 6.4)', () => {
     node.step(heartbeatResponse(2, 1, 0));
     node.step(heartbeatResponse(4, 1, 1));
     node.step(heartbeatResponse(2, 1, 9));
-    expect(answered(node)).toEqual([]);
+    expect(responded(node)).toEqual([]);
   });
 
   it('carries the commit index of its arrival', () => {
@@ -101,7 +101,7 @@ describe('a read (section 8, thesis 6.4)', () => {
     node.raft.readIndex(1, 0);
     rounds(node);
     node.step(heartbeatResponse(2, 1, 1));
-    expect(answered(node)).toEqual([{ context: 1, index: 2 }]);
+    expect(responded(node)).toEqual([{ context: 1, index: 2 }]);
   });
 
   it('needs both majorities of a joint configuration', () => {
@@ -112,9 +112,9 @@ describe('a read (section 8, thesis 6.4)', () => {
     node.raft.readIndex(1, 0);
     expect(new Set(rounds(node))).toEqual(new Set([2]));
     node.step(heartbeatResponse(2, 1, 2));
-    expect(answered(node)).toEqual([]);
+    expect(responded(node)).toEqual([]);
     node.step(heartbeatResponse(5, 1, 2));
-    expect(answered(node)).toEqual([{ context: 1, index: 1 }]);
+    expect(responded(node)).toEqual([{ context: 1, index: 1 }]);
   });
 
   it('of a lone voter is confirmed immediately once its no-op has committed', () => {
@@ -124,11 +124,11 @@ describe('a read (section 8, thesis 6.4)', () => {
     node.raft.persisted(vote.number);
     expect(node.raft.readIndex(1, 0)).toBe('accepted');
     const noop = node.take();
-    expect(answered(node)).toEqual([]);
+    expect(responded(node)).toEqual([]);
     node.raft.persisted(noop.number);
     node.raft.readIndex(2, 0);
     node.settle();
-    expect(answered(node)).toEqual([
+    expect(responded(node)).toEqual([
       { context: 1, index: 1 },
       { context: 2, index: 1 },
     ]);
@@ -144,7 +144,7 @@ describe('before the no-op of the term commits (section 8)', () => {
     node.raft.step(appendSuccess(2, 1, 1));
     expect(rounds(node)).toEqual([1, 1]);
     node.step(heartbeatResponse(2, 1, 1));
-    expect(answered(node)).toEqual([{ context: 1, index: 1 }]);
+    expect(responded(node)).toEqual([{ context: 1, index: 1 }]);
   });
 });
 
@@ -179,7 +179,7 @@ describe('reads are', () => {
     node.raft.readIndex(3, 0);
     node.step(heartbeat(2));
     expect(aborted(node)).toEqual([2, 3]);
-    expect(answered(node)).toEqual([]);
+    expect(responded(node)).toEqual([]);
   });
 
   it('aborted when the leader loses contact with its quorum', () => {

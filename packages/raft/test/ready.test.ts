@@ -292,8 +292,8 @@ describe('limits', () => {
   it('proposals are rejected while the in-memory log cannot shrink', () => {
     const node = leader({ tailBytesMax: 2000 });
     expect(node.raft.propose([new Uint8Array(700)]).kind).toBe('appended');
-    const refused = node.raft.propose([new Uint8Array(700)]);
-    expect(refused).toEqual({ kind: 'busy', reason: 'tailFull' });
+    const rejected = node.raft.propose([new Uint8Array(700)]);
+    expect(rejected).toEqual({ kind: 'busy', reason: 'tailFull' });
     node.settle();
     node.step(appendSuccess(2, 1, 2));
     expect(node.raft.propose([new Uint8Array(700)]).kind).toBe('appended');
@@ -342,8 +342,8 @@ describe('limits', () => {
     // The leader died before sending its commit index. The next leader's no-op commits both
     // entries.
     const noop = { ...appendRequest(1, 1, [entry(2, 2, 'noop')]), from: 3, term: 2 };
-    const [answer] = ofKind(node.step(noop), 'appendEntriesResponse');
-    expect(answer).toMatchObject({ success: true, matchIndex: 2 });
+    const [response] = ofKind(node.step(noop), 'appendEntriesResponse');
+    expect(response).toMatchObject({ success: true, matchIndex: 2 });
   });
 
   it('committed entries are returned at the pace the host applies them', () => {

@@ -132,11 +132,11 @@ describe('a replica with an apply backlog', () => {
   it('votes for others meanwhile', () => {
     const node = behind();
     for (let tick = 0; tick < electionTicksMax; tick += 1) node.raft.tick();
-    const asked = voteRequest(2, { from: 3, preVote: true, lastLogIndex: 2, lastLogTerm: 1 });
-    node.raft.step(asked);
+    const requested = voteRequest(2, { from: 3, preVote: true, lastLogIndex: 2, lastLogTerm: 1 });
+    node.raft.step(requested);
     const { messages, messagesAfterPersist } = node.raft.ready(0);
-    const answers = ofKind([...messages, ...messagesAfterPersist], 'requestVoteResponse');
-    expect(answers).toMatchObject([{ voteGranted: true }]);
+    const responses = ofKind([...messages, ...messagesAfterPersist], 'requestVoteResponse');
+    expect(responses).toMatchObject([{ voteGranted: true }]);
   });
 
   it('ignores TimeoutNow', () => {

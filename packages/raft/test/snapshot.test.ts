@@ -86,8 +86,8 @@ describe('a leader (section 7)', () => {
     }
     return node;
   };
-  const installs = (node: Single, answerTo: Parameters<Single['step']>[0]) =>
-    ofKind(node.step(answerTo), 'installSnapshotRequest');
+  const installs = (node: Single, responseTo: Parameters<Single['step']>[0]) =>
+    ofKind(node.step(responseTo), 'installSnapshotRequest');
   const stateOf3 = (node: Single) =>
     node.raft.status().progress.find(({ replicaId }) => replicaId === 3);
 

@@ -17,18 +17,18 @@ const receivers = (messages: readonly Message[]): string => messages.map(({ to }
 /**
  * Proposes one entry, which the given followers acknowledge. Returns the followers it was sent to.
  */
-function write(node: Single, answering: readonly number[], bytes = 1): string {
+function write(node: Single, responding: readonly number[], bytes = 1): string {
   node.raft.propose([new Uint8Array(bytes)]);
   const sent = receivers(node.settle());
-  for (const from of answering) node.step(appendSuccess(from, 1, node.raft.status().lastIndex));
+  for (const from of responding) node.step(appendSuccess(from, 1, node.raft.status().lastIndex));
   return sent;
 }
 
-function read(node: Single, answering: readonly number[]): string {
+function read(node: Single, responding: readonly number[]): string {
   node.raft.readIndex(7, 0);
-  const asked = ofKind(node.settle(), 'heartbeatRequest');
-  for (const from of answering) node.step(heartbeatResponse(from, 1, asked[0]?.readRound));
-  return receivers(asked);
+  const requested = ofKind(node.settle(), 'heartbeatRequest');
+  for (const from of responding) node.step(heartbeatResponse(from, 1, requested[0]?.readRound));
+  return receivers(requested);
 }
 
 const four = (step: () => string): string[] => Array.from({ length: 4 }, step);
@@ -101,13 +101,13 @@ describe('a follower that the quorum does not need', () => {
     const other = new Single(raftConfig(1, { heartbeatTicks: 4, seed }), state);
     other.step(heartbeat(1, { from: 2 }));
     other.raft.forgetLeader(2);
-    const asked = { from: 3, to: 1, term: 2, lastLogIndex: 0, lastLogTerm: 0 };
+    const requested = { from: 3, to: 1, term: 2, lastLogIndex: 0, lastLogTerm: 0 };
     const campaigns = four(() => {
       other.step({
         kind: 'requestVoteRequest',
         preVote: true,
         leadershipTransfer: false,
-        ...asked,
+        ...requested,
       });
       return receivers(other.tick());
     });

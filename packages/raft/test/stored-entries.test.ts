@@ -33,7 +33,7 @@ class Leader extends Single {
   }
 
   /** Completes the fetch as the host would, with at most `countMax` entries. */
-  answer(fetch: Fetch, countMax: number = entriesCount): void {
+  response(fetch: Fetch, countMax: number = entriesCount): void {
     const { fromIndex, toIndex, number } = fetch;
     const entries = this.disk.slice(fromIndex - 1, Math.min(toIndex, fromIndex - 1 + countMax));
     this.raft.fetched(number, { prevLogTerm: fromIndex === 1 ? 0 : 1, entries });
@@ -49,7 +49,7 @@ const appendsTo3 = (messages: readonly Message[]): AppendEntriesRequest[] =>
   ofKind(messages, 'appendEntriesRequest').filter(({ to }) => to === 3);
 
 /** Follower 3 acknowledges `matchIndex`. Returns the resulting fetch. */
-const asked = (node: Leader, matchIndex: number): Fetch => {
+const requested = (node: Leader, matchIndex: number): Fetch => {
   node.tick(4);
   node.raft.step(heartbeatResponse(3, 1));
   node.raft.step(appendSuccess(3, 1, matchIndex));
@@ -63,10 +63,10 @@ describe('a follower behind the in-memory log', () => {
     const node = new Leader();
     const { firstIndex } = node.raft.status();
     expect(firstIndex).toBeGreaterThan(3);
-    const fetch = asked(node, 1);
+    const fetch = requested(node, 1);
     expect(fetch).toMatchObject({ to: 3, fromIndex: 2, toIndex: firstIndex - 1 });
     expect(fetch.bytesMax).toBe(1 << 20);
-    node.answer(fetch);
+    node.response(fetch);
     const { messages, fetches } = node.take();
     const [stored, tail] = appendsTo3(messages);
     expect(stored).toMatchObject({ prevLogIndex: 1, prevLogTerm: 1 });
@@ -79,7 +79,7 @@ describe('a follower behind the in-memory log', () => {
 
   it('causes only one fetch at a time', () => {
     const node = new Leader();
-    asked(node, 1);
+    requested(node, 1);
     node.raft.reportUnreachable(3);
     expect(node.take().fetches).toEqual([]);
     node.tick(8);
@@ -89,8 +89,8 @@ describe('a follower behind the in-memory log', () => {
 
   it('gets one message per fetch, one fetch after another', () => {
     const node = new Leader();
-    const first = asked(node, 1);
-    node.answer(first, 3);
+    const first = requested(node, 1);
+    node.response(first, 3);
     const { messages, fetches } = node.take();
     expect(appendsTo3(messages).map(({ entries }) => entries.length)).toEqual([3]);
     // The core now knows the preceding term, so the host need not read it.
@@ -100,10 +100,10 @@ describe('a follower behind the in-memory log', () => {
 
   it('waits while its pipeline is full, and resumes on acknowledgements', () => {
     const node = new Leader({ inflightAppendsMax: 2 });
-    let [fetch] = [asked(node, 1)] as Fetch[];
+    let [fetch] = [requested(node, 1)] as Fetch[];
     for (let i = 0; i < 2; i += 1) {
       if (fetch === undefined) throw new Error('nothing was asked for');
-      node.answer(fetch, 2);
+      node.response(fetch, 2);
       [fetch] = node.take().fetches;
     }
     expect(fetch).toBeUndefined();
@@ -113,7 +113,7 @@ describe('a follower behind the in-memory log', () => {
 
   it('gets a snapshot if the entries were compacted', () => {
     const node = new Leader();
-    const fetch = asked(node, 1);
+    const fetch = requested(node, 1);
     node.raft.fetched(fetch.number, undefined);
     const [install] = ofKind(node.take().messages, 'installSnapshotRequest');
     expect(install).toMatchObject({ to: 3 });
@@ -126,13 +126,13 @@ describe('a follower behind the in-memory log', () => {
 
   it('is probed at its hint, even below the in-memory log', () => {
     const node = new Leader();
-    node.answer(asked(node, 1));
+    node.response(requested(node, 1));
     const [, tail] = appendsTo3(node.take().messages);
     node.raft.step(appendRejection(3, 1, tail?.prevLogIndex ?? 0, 4, 1));
     const [fetch] = node.take().fetches;
     if (fetch === undefined) throw new Error('nothing was asked for');
     expect(fetch).toMatchObject({ fromIndex: 5, prevLogTerm: undefined });
-    node.answer(fetch);
+    node.response(fetch);
     expect(appendsTo3(node.take().messages)).toMatchObject([{ prevLogIndex: 4, prevLogTerm: 1 }]);
     expect(node.follower).toMatchObject({ state: 'probe' });
   });
@@ -141,9 +141,9 @@ describe('a follower behind the in-memory log', () => {
 describe('a fetch result', () => {
   it("is not sent if the follower's position has changed", () => {
     const node = new Leader();
-    const fetch = asked(node, 1);
+    const fetch = requested(node, 1);
     node.raft.step(appendSuccess(3, 1, 3));
-    node.answer(fetch);
+    node.response(fetch);
     const { messages, fetches } = node.take();
     expect(appendsTo3(messages)).toEqual([]);
     expect(fetches).toMatchObject([{ fromIndex: 4 }]);
@@ -151,25 +151,25 @@ describe('a fetch result', () => {
 
   it('for an earlier term changes nothing', () => {
     const node = new Leader();
-    const fetch = asked(node, 1);
+    const fetch = requested(node, 1);
     node.step({ ...appendRequest(0, 0, []), term: 9 });
     expect(node.raft.status().role).toBe('follower');
-    node.answer(fetch);
+    node.response(fetch);
     expect(node.settle()).toEqual([]);
   });
 
   it('delivered twice changes nothing', () => {
     const node = new Leader();
-    const fetch = asked(node, 1);
-    node.answer(fetch);
+    const fetch = requested(node, 1);
+    node.response(fetch);
     node.take();
-    node.answer(fetch);
+    node.response(fetch);
     expect(appendsTo3(node.settle())).toEqual([]);
   });
 
   it('with a gap stops the node', () => {
     const node = new Leader();
-    const fetch = asked(node, 1);
+    const fetch = requested(node, 1);
     const entries = [node.disk[1], node.disk[3]] as Entry[];
     expect(() => node.raft.fetched(fetch.number, { prevLogTerm: 1, entries })).toThrow(
       InvariantError,

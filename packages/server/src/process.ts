@@ -2,7 +2,7 @@
 /** Entry points for the CLI commands that run a node or open its data directory. */
 
 export { openRecovery, type Recovery, type RecoveryReport } from './node/offline/recover.js';
-export { RecoveryRefusal } from './node/offline/survivor.js';
+export { RecoveryRejectedError } from './node/offline/survivor.js';
 export {
   type Verification,
   type VerifiedGroup,

@@ -16,7 +16,7 @@ export {
 } from './node/bootstrap/admission.js';
 export { type AdmissionPorts, admit, existingAdmission } from './node/bootstrap/admit.js';
 export { BootstrapResponder, foundersHash } from './node/bootstrap/bootstrap.js';
-export { type MemberClient, MemberRefusal } from './node/bootstrap/join.js';
+export { JoinRejectedError, type MemberClient } from './node/bootstrap/join.js';
 export { type Genesis, newGenesisRecord, readGenesis } from './node/bootstrap/records.js';
 export { keepRecordCurrent } from './node/membership.js';
 export { Storage } from './node/wiring/storage.js';

@@ -12,9 +12,9 @@ it('leaves a core for the event loop, and adds no flag twice', () => {
 
 it('never overrides an option that the operator has set', () => {
   const env = { NODE_OPTIONS: '--max_semi_space_size=32', GLIBC_TUNABLES: '' };
-  const stated = ['--flush-bytecode', '--max-old-space-size=100'];
-  const runtime = runtimeForNode(stated, env, machine);
-  expect(runtime.execArgv.filter((option) => /space|flush/.test(option))).toEqual(stated);
+  const specified = ['--flush-bytecode', '--max-old-space-size=100'];
+  const runtime = runtimeForNode(specified, env, machine);
+  expect(runtime.execArgv.filter((option) => /space|flush/.test(option))).toEqual(specified);
   expect(runtime.env).toEqual(env);
 });
 

@@ -10,7 +10,7 @@ import {
   type OpException,
   opRule,
   type Previous,
-  telling,
+  withPayload,
 } from '@cashe/codec';
 import type { Engine } from './engine/engine.js';
 import { countedBy, executeWrite, revisionOf } from './engine/ops.js';
@@ -48,20 +48,20 @@ export function executeBatch(
   ops: readonly (DecodedOp | undefined)[],
 ): BatchResponse {
   const { engine, sessions, slots } = state;
-  const { verdicts } = envelope;
+  const { rejections } = envelope;
   engine.session = envelope.session;
   let prefetched = 0;
   let exceptions: OpException[] | undefined;
   let firstRevision = 0;
-  let verdictAt = 0;
+  let rejectionAt = 0;
   let canReturnPrevious: boolean | undefined;
   let previousBytes = 0;
   for (let index = 0; index < ops.length; index++) {
     if (index === prefetched) prefetched = engine.prefetch.next(ops, index, true);
     const op = ops[index];
-    if (verdictAt < verdicts.length && verdicts[verdictAt]!.index === index) {
+    if (rejectionAt < rejections.length && rejections[rejectionAt]!.index === index) {
       exceptions ??= [];
-      exceptions.push(exceptionOf(index, verdicts[verdictAt++]!.code, 0));
+      exceptions.push(exceptionOf(index, rejections[rejectionAt++]!.code, 0));
       continue;
     }
     if (op === undefined) throw new StateMachineError('an op that was not rejected is missing');
@@ -94,7 +94,7 @@ export function executeBatch(
     if (code === Code.OK && firstRevision === 0) firstRevision = engine.revision;
     if (code === Code.OK && op.kind !== 'increment' && previous === undefined) continue;
     exceptions ??= [];
-    exceptions.push(withPayload(engine, op, exceptionFor(engine, op, index, code), previous));
+    exceptions.push(withOpPayload(engine, op, exceptionFor(engine, op, index, code), previous));
   }
   return { code: Code.OK, firstRevision, exceptions: exceptions ?? noExceptions };
 }
@@ -151,7 +151,7 @@ function exceptionFor(engine: Engine, op: DecodedOp, index: number, code: Code):
  * Adds the counter or previous value to the op's result, if the op succeeded or only its condition
  * failed.
  */
-function withPayload(
+function withOpPayload(
   engine: Engine,
   op: DecodedOp,
   exception: OpException,
@@ -160,5 +160,5 @@ function withPayload(
   const { code } = exception;
   if (code !== Code.OK && code !== Code.CONDITION_FAILED) return exception;
   const counted = op.kind === 'increment' ? countedBy(engine, op) : undefined;
-  return telling(exception, { counted, previous, result: undefined });
+  return withPayload(exception, { counted, previous, result: undefined });
 }

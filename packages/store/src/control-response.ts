@@ -8,7 +8,9 @@ export interface ControlResponse {
 
 export const controlDone: ControlResponse = Object.freeze({ code: Code.OK, message: '' });
 
-/** Control ops that do not change cluster metadata (nodes, placement, settings or access policy). */
+/**
+ * Control ops that do not change cluster metadata (nodes, placement, settings or access policy).
+ */
 const dataControlKinds: ReadonlySet<ControlOp['kind'] | undefined> = new Set([
   undefined,
   'openSession',

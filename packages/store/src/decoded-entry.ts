@@ -12,8 +12,8 @@ export function decodeForApply(data: Uint8Array): DecodedEntry {
   if (evaluatedAfter !== undefined) return decodeRound(payload);
   const ops = payload.batches.map((batch, at) => {
     // decodeEntry checked that each batch has an envelope.
-    const { opCount, verdicts } = envelopes[at]!;
-    return decodeOpsForApply(batch, opCount, verdicts);
+    const { opCount, rejections } = envelopes[at]!;
+    return decodeOpsForApply(batch, opCount, rejections);
   });
   if (ops.some((batch) => batch.some((op) => op?.kind === 'execute'))) {
     throw new CodecError('commands must be evaluated before they are logged');

@@ -295,7 +295,7 @@ function checkSession(table: SessionTable, session: Session, windowMax: number):
   holds(`session ${id} stays within its window`, batches.length <= windowMax);
   let bytes = SESSION_OVERHEAD_BYTES + session.ownerBytes;
   for (const batch of batches) {
-    equal(`response bytes of session ${id}`, batch.bytes, responseBytes(batch.answer));
+    equal(`response bytes of session ${id}`, batch.bytes, responseBytes(batch.response));
     bytes += batch.bytes;
   }
   return bytes;

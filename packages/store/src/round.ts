@@ -40,7 +40,7 @@ export function applyRound(
     for (const outcome of outcomes) for (const change of outcome.changes) changes.push(change);
     const firstRevision = changes.length > before ? engine.revision + before + 1 : 0;
     const response = { code: Code.OK, firstRevision, exceptions: resultsOf(outcomes) };
-    sessions.remember(envelopes[at]!, response, engine.nowMs);
+    sessions.cacheResponse(envelopes[at]!, response, engine.nowMs);
     return response;
   });
   applyChanges(engine, changes);

@@ -16,11 +16,11 @@ import {
   binaryOf,
   COMMANDS_FORMAT,
   Code,
+  type ControlOp,
   type CountPage,
   DATABASE_COUNT,
   type DecodedOp,
   decodeLibraries,
-  type ControlOp,
   type EntryPayload,
   type KeySpan,
   type KeyView,
@@ -89,7 +89,7 @@ type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
 
 const noResponses: readonly BatchResponse[] = Object.freeze([]);
 const onlyStaged: AppliedEntry = Object.freeze({
-  answers: noResponses,
+  responses: noResponses,
   control: undefined,
   metaChanged: false,
   digest: undefined,
@@ -121,8 +121,8 @@ export class Store implements StateMachine {
   private sealedScan: SealedScan | undefined = undefined;
 
   constructor(genesis: StoreGenesis, allocatePage?: PageAllocator) {
-    const problem = validateSettings(genesis.settings);
-    if (problem !== undefined) throw new StateMachineError(`settings: ${problem}`);
+    const error = validateSettings(genesis.settings);
+    if (error !== undefined) throw new StateMachineError(`settings: ${error}`);
     this.genesis = genesis;
     this.slots = new SlotTable(genesis);
     const share = this.shareOf(genesis.settings);
@@ -165,11 +165,11 @@ export class Store implements StateMachine {
     this.sessions.trim(engine.nowMs);
     useAll(engine, header.recencyHints);
     const { control } = header;
-    const answer = control === undefined ? undefined : this.execute(control, index, payload);
-    const answers = round ?? this.applyBatches(decoded);
+    const response = control === undefined ? undefined : this.execute(control, index, payload);
+    const responses = round ?? this.applyBatches(decoded);
     this.digests.put(index, this.sum());
-    const metaChanged = answer !== undefined && answer.code === Code.OK && isMeta(control);
-    return { answers, control: answer, metaChanged, digest: header.digest };
+    const metaChanged = response !== undefined && response.code === Code.OK && isMeta(control);
+    return { responses, control: response, metaChanged, digest: header.digest };
   }
 
   get isStaging(): boolean {
@@ -463,15 +463,15 @@ export class Store implements StateMachine {
     if (isAutoSplit && !allowsAutoSplit(this.settings(), this.groups().count)) {
       return { code: Code.ABORTED, message: 'automatic splits are held' };
     }
-    const answer = this.nodeTable.apply(control, index, payload.header.formatVersion);
-    if (answer.code === Code.OK) this.hashOfNodes = this.nodeTable.hash();
-    return answer;
+    const response = this.nodeTable.apply(control, index, payload.header.formatVersion);
+    if (response.code === Code.OK) this.hashOfNodes = this.nodeTable.hash();
+    return response;
   }
 
   changeSettings(control: Extract<ControlOp, { kind: 'changeSettings' }>): ControlResponse {
-    const answer = this.settingsTable.apply(control, this.genesis.groupId);
+    const response = this.settingsTable.apply(control, this.genesis.groupId);
     this.share();
-    return answer;
+    return response;
   }
 
   private share(): void {
@@ -503,8 +503,8 @@ export class Store implements StateMachine {
   }
 
   private moveSlots(control: MoveSlots, index: number): ControlResponse {
-    const answer = this.slots.apply(control, index);
-    if (answer.code !== Code.OK) return answer;
+    const response = this.slots.apply(control, index);
+    if (response.code !== Code.OK) return response;
     if (control.step === 'open' || control.step === 'drop') {
       this.engine.changes?.lostCopies.ended(control.step === 'open');
     }
@@ -518,19 +518,19 @@ export class Store implements StateMachine {
     if (control.libraries !== undefined) {
       this.engine.libraries.adopt(decodeLibraries(binaryOf(control.libraries)));
     }
-    // When an import commits, the control op carries the source group's revision. Continue from there,
-    // so that a migrated key's revision never decreases.
+    // When an import commits, the control op carries the source group's revision. Continue from
+    // there, so that a migrated key's revision never decreases.
     this.engine.revision = Math.max(this.engine.revision, control.revision);
     this.share();
-    return answer;
+    return response;
   }
 
   private moveKeys(control: MoveKeys): ControlResponse {
     const { capacity, changes } = this.engine;
     const { bytes, entries } = capacity;
     changes?.lostCopies.importing(control.keys);
-    const answer = moveKeys(this, control);
-    if (this.slots.state.grant === undefined) return answer;
+    const response = moveKeys(this, control);
+    if (this.slots.state.grant === undefined) return response;
     // A copy that expired and was sent again is added twice, so cap the sums at the actual usage.
     const changed = (imported: number, before: number, now: number): number =>
       Math.max(0, Math.min(now, imported + now - before));
@@ -541,7 +541,7 @@ export class Store implements StateMachine {
       },
     }));
     this.share();
-    return answer;
+    return response;
   }
 
   private applyRound(
@@ -556,17 +556,17 @@ export class Store implements StateMachine {
   private applyBatches({ payload, ops }: DecodedEntry): readonly BatchResponse[] {
     const { envelopes } = payload.header;
     if (envelopes.length === 0) return noResponses;
-    const answers: BatchResponse[] = [];
+    const responses: BatchResponse[] = [];
     for (let at = 0; at < envelopes.length; at++) {
       const envelope = envelopes[at]!;
-      let answer = this.sessions.admit(envelope, this.engine.nowMs);
-      if (answer === undefined) {
-        answer = executeBatch(this, envelope, ops[at]!);
-        this.sessions.remember(envelope, answer, this.engine.nowMs);
+      let response = this.sessions.admit(envelope, this.engine.nowMs);
+      if (response === undefined) {
+        response = executeBatch(this, envelope, ops[at]!);
+        this.sessions.cacheResponse(envelope, response, this.engine.nowMs);
       }
-      answers.push(answer);
+      responses.push(response);
     }
-    return answers;
+    return responses;
   }
 }
 

@@ -70,7 +70,7 @@ export interface BatchResponse {
 /** The result of applying one log entry. */
 export interface AppliedEntry {
   /** One response per batch. */
-  readonly answers: readonly BatchResponse[];
+  readonly responses: readonly BatchResponse[];
   /** The result of the entry's control op, if it has one. */
   readonly control: { readonly code: Code; readonly message: string } | undefined;
   /**

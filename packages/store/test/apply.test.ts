@@ -27,17 +27,17 @@ describe('batch responses', () => {
   it('carry the first revision; each change takes the next one', () => {
     const driver = new Driver();
     driver.set('old', 'x');
-    const answer = driver.write([setOp('a', '1'), opFor.delete('old'), setOp('a', '2')]);
-    expect(answer).toEqual({ code: Code.OK, firstRevision: 2, exceptions: [] });
+    const response = driver.write([setOp('a', '1'), opFor.delete('old'), setOp('a', '2')]);
+    expect(response).toEqual({ code: Code.OK, firstRevision: 2, exceptions: [] });
     expect(driver.read('a')).toMatchObject({ revision: 4, version: 2 });
   });
 
   it('list the ops that changed nothing, which take no revision', () => {
     const driver = new Driver();
     const ops = [opFor.delete('none'), setOp('a', '1'), setOp('b', '2'), setOp('c', '3')];
-    const verdicts = [{ index: 2, code: Code.PERMISSION_DENIED }];
-    const answer = driver.write(ops, { verdicts });
-    expect(answer).toEqual({
+    const rejections = [{ index: 2, code: Code.PERMISSION_DENIED }];
+    const response = driver.write(ops, { rejections });
+    expect(response).toEqual({
       code: Code.OK,
       firstRevision: 1,
       exceptions: [
@@ -70,7 +70,7 @@ describe('ops in an existing log', () => {
     const driver = new Driver({ valueBytesMax: limits.valueBytesMax });
     const op = setOp('a', 'x'.repeat(2000));
     expect(decodeOps(batchOf([op]), { kind: 'write', limits })).toMatchObject({
-      verdicts: [{ index: 0, code: Code.TOO_LARGE }],
+      rejections: [{ index: 0, code: Code.TOO_LARGE }],
     });
     expect(driver.write([op])).toMatchObject({ code: Code.OK, exceptions: [] });
     expect(driver.get('a')).toHaveLength(2000);
@@ -216,7 +216,7 @@ describe('digests', () => {
       return [setOp(key, 'v'), opFor.delete(key), setOp(key, 'new'), opFor.touch(key, 1_000)];
     }).flat();
     const { exceptions } = driver.write(ops, {
-      verdicts: [{ index: 5, code: Code.PERMISSION_DENIED }],
+      rejections: [{ index: 5, code: Code.PERMISSION_DENIED }],
     });
     expect(exceptions.map(({ index }) => index)).toEqual([5]);
     checkInvariants(driver.machine);

@@ -10,29 +10,29 @@ import { Driver, defaultSettings, textOf } from './support/driver.js';
 import { holds } from './support/holds.js';
 import { Model, type ModelOp } from './support/model.js';
 import { once, rangeOf } from './support/scanning.js';
-import { isTelling, keys, play, type Step, stepArbitrary } from './support/script.js';
+import { keys, play, returnsPayload, type Step, stepArbitrary } from './support/script.js';
 
 function compare(settings: Partial<Settings>, steps: readonly Step[]): void {
   const driver = new Driver(settings);
   const model = new Model({ ...defaultSettings, ...settings });
   for (const step of steps) {
-    const answer = play(driver, step);
+    const response = play(driver, step);
     model.entry(driver.clusterTimeMs, step.restartLeases, step.hints);
     const before = model.revision;
-    const told = step.ops.map((op, index) => toldOf(model, op, index));
+    const reported = step.ops.map((op, index) => expectedPayloadOf(model, op, index));
     // A successful transaction also has a per-op result.
-    const exceptions = answer.exceptions.filter(({ code, result }) => {
+    const exceptions = response.exceptions.filter(({ code, result }) => {
       return code !== Code.OK || result === undefined;
     });
-    expect(exceptions.map(tellingOf)).toEqual(told.flat());
-    expect(answer.firstRevision).toBe(model.revision > before ? before + 1 : 0);
+    expect(exceptions.map(payloadOf)).toEqual(reported.flat());
+    expect(response.firstRevision).toBe(model.revision > before ? before + 1 : 0);
     compareState(driver, model);
   }
 }
 
 /** Returns the expected result of an op that failed or returns the previous value. */
-function toldOf(model: Model, op: ModelOp, index: number): readonly object[] {
-  const found = isTelling(op) && 'key' in op ? model.find(op.key) : undefined;
+function expectedPayloadOf(model: Model, op: ModelOp, index: number): readonly object[] {
+  const found = returnsPayload(op) && 'key' in op ? model.find(op.key) : undefined;
   const previous = found && { value: found.value, revision: found.revision };
   const code = model.apply(op);
   const isUnmet = code === Code.CONDITION_FAILED;
@@ -48,7 +48,7 @@ function toldOf(model: Model, op: ModelOp, index: number): readonly object[] {
   return previous === undefined && !isUnmet ? [] : [{ index, code, previous }];
 }
 
-function tellingOf({ index, code, counted, previous }: OpException): object {
+function payloadOf({ index, code, counted, previous }: OpException): object {
   if (previous === undefined) return { index, code, counted };
   const { revision, value } = previous;
   return { index, code, previous: { value: Buffer.from(value).toString(), revision } };
@@ -70,8 +70,8 @@ function compareState(driver: Driver, model: Model): void {
     const read = machine.read(DecodedOp.of(opFor.get(key)), 0);
     const { revision: valueRevision, ttlMs, version } = read;
     const lease = machine.read(DecodedOp.of(opFor.ttl(key)), 0);
-    const told = [lease.found, lease.ttlMs];
-    return { found: read.found, value: textOf(read), valueRevision, version, ttlMs, told };
+    const reported = [lease.found, lease.ttlMs];
+    return { found: read.found, value: textOf(read), valueRevision, version, ttlMs, reported };
   });
   expect(shown).toEqual(keys.map((key) => expectedOf(model, key)));
 }
@@ -81,7 +81,7 @@ function expectedOf(model: Model, key: string): object {
   const found = record !== undefined;
   const ttlMs = record && record.ttlMs > 0 ? record.expireAtMs - model.nowMs : undefined;
   const { revision: valueRevision = 0, version = 0, value } = record ?? {};
-  return { found, value, valueRevision, version, ttlMs, told: [found, ttlMs] };
+  return { found, value, valueRevision, version, ttlMs, reported: [found, ttlMs] };
 }
 
 const steps = fc.array(stepArbitrary, { minLength: 1, maxLength: 40 });

@@ -45,32 +45,32 @@ function playSessions(driver: Driver, step: Step): void {
 function run(plan: Plan): void {
   const driver = new Driver(settings);
   const { machine } = driver;
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let sealedAt = 0;
   let scanning = false;
   plan.steps.forEach((step, at) => {
     if (at === plan.sealAt || at === plan.unsealAt) {
       if (scanning) machine.unseal();
-      pieces.length = 0;
+      chunks.length = 0;
       machine.seal();
       scanning = true;
       sealedAt = machine.appliedIndex;
     }
     play(driver, step);
     playSessions(driver, step);
-    if (scanning) scanning = scan(machine, plan.scanBytes, pieces);
+    if (scanning) scanning = scan(machine, plan.scanBytes, chunks);
     checkInvariants(machine);
   });
-  if (scanning) while (scan(machine, plan.scanBytes, pieces));
+  if (scanning) while (scan(machine, plan.scanBytes, chunks));
   const twin = replay(driver);
   compare(machine, twin);
-  if (sealedAt > 0) compare(machine, goOn(driver, restore(pieces, sealedAt)));
+  if (sealedAt > 0) compare(machine, goOn(driver, restore(chunks, sealedAt)));
 }
 
-function scan(machine: StateMachine, bytesMax: number, pieces: Uint8Array[]): boolean {
-  const piece = machine.scanSealed(bytesMax);
-  if (piece !== undefined) pieces.push(piece);
-  return piece !== undefined;
+function scan(machine: StateMachine, bytesMax: number, chunks: Uint8Array[]): boolean {
+  const chunk = machine.scanSealed(bytesMax);
+  if (chunk !== undefined) chunks.push(chunk);
+  return chunk !== undefined;
 }
 
 function replay(driver: Driver): StateMachine {
@@ -108,11 +108,11 @@ describe('replicas', () => {
 
   it('return the same responses', () => {
     const driver = new Driver({ entriesMax: 3 });
-    const answers = ['a', 'b', 'c', 'd', 'a'].map((key) => driver.set(key, key));
+    const responses = ['a', 'b', 'c', 'd', 'a'].map((key) => driver.set(key, key));
     const twin = new Driver({ entriesMax: 3 });
     const again = driver.log.flatMap((data, at) => [
-      ...twin.machine.apply(at + 1, data, undefined).answers,
+      ...twin.machine.apply(at + 1, data, undefined).responses,
     ]);
-    expect(again).toEqual(answers);
+    expect(again).toEqual(responses);
   });
 });

@@ -5,8 +5,8 @@ import {
   COUNT_MAX,
   COUNT_MIN,
   CodecError,
-  changeableSettings,
   type ControlOp,
+  changeableSettings,
   encodeTransaction,
   keySpanOf,
   ofClear,
@@ -42,10 +42,10 @@ const set = fc
 const count = fc.oneof(strange, fc.maxSafeInteger(), fc.bigInt(COUNT_MIN, COUNT_MAX));
 const step = fc
   .record({ by: count, initial: count, min: count, max: count }, { requiredKeys: [] })
-  .filter((stated) => stepError(stated) === undefined);
+  .filter((specified) => stepError(specified) === undefined);
 const increment = fc
   .tuple(key, step, strange)
-  .map(([one, stated, ttlMs]) => opFor.increment(one, stated, ttlMs));
+  .map(([one, specified, ttlMs]) => opFor.increment(one, specified, ttlMs));
 const touch = fc.tuple(key, strange).map(([one, ttlMs]) => opFor.touch(one, ttlMs));
 const remove = key.map((one) => opFor.delete(one));
 const condition = fc.record(
@@ -140,7 +140,7 @@ const entry = fc
     if (isControl)
       return encodeEntry({ header: headerOf({ ...header, control: one }), batches: [] });
     const envelopes = batches.map(({ ops, ...envelope }) => {
-      return { ...envelope, opCount: ops.length, verdicts: [] };
+      return { ...envelope, opCount: ops.length, rejections: [] };
     });
     const bytes = batches.map(({ ops }) => batchOf(ops));
     return encodeEntry({ header: headerOf({ ...header, envelopes }), batches: bytes });

@@ -4,11 +4,11 @@ import {
   type BatchEnvelope,
   COMMANDS_FORMAT,
   Code,
+  type ControlOp,
   type DecodedOp,
   type DerivedLimits,
   decodeOps,
   deriveLimits,
-  type ControlOp,
   type EntryHeader,
   formatVersionOf,
   initialSettings,
@@ -16,16 +16,16 @@ import {
   openPolicy,
   opRule,
   PAYLOAD_BYTES_DEFAULT,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   type ReadResult,
   type ServerHello,
-  type SessionAnswer,
+  type SessionCallResponse,
   type SessionRequest,
   type SessionResponse,
   type Settings,
-  type WriteAnswer,
   type WriteBatch,
+  type WriteResponse,
 } from '@cashe/codec';
 import {
   type AppliedEntry,
@@ -164,34 +164,34 @@ export class TestNode {
   }
 
   /**
-   * Applies an open or close session control op. A session's id is the index of the entry that opened
-   * it.
+   * Applies an open or close session control op. A session's id is the index of the entry that
+   * opened it.
    */
-  #control(control: ControlOp, transmission: number): SessionAnswer {
+  #control(control: ControlOp, transmission: number): SessionCallResponse {
     const { control: response } = this.#apply({ control });
     const { code, message } = response ?? { code: Code.OK, message: '' };
     return { kind: 'session', transmission, code, message, session: this.#store.appliedIndex };
   }
 
-  #write(batch: WriteBatch): WriteAnswer {
+  #write(batch: WriteBatch): WriteResponse {
     const { firstOutstanding, ops, sequence, session, transmission } = batch;
     const response = { kind: 'write', transmission, message: '', firstRevision: 0 } as const;
     const rejected = { ...response, outcome: Outcome.NOT_COMMITTED, exceptions: [] };
     const decoded = decodeOps(ops, { kind: 'write', limits: this.#limits, nodeId: NODE });
-    if (decoded.kind === 'refused') {
+    if (decoded.kind === 'rejected') {
       return { ...rejected, code: decoded.code, message: decoded.message };
     }
-    const { format, verdicts } = decoded;
+    const { format, rejections } = decoded;
     const opCount = decoded.ops.length;
     const numbers = { session, sequence, firstOutstanding, crc: crc32(ops) };
-    const envelope = { ...numbers, principal: PRINCIPAL, opCount, verdicts };
-    const { answers } = decoded.ops.some((op) => op?.kind === 'execute')
-      ? this.#applyRound({ ...envelope, verdicts: [] }, decoded.ops)
+    const envelope = { ...numbers, principal: PRINCIPAL, opCount, rejections };
+    const { responses } = decoded.ops.some((op) => op?.kind === 'execute')
+      ? this.#applyRound({ ...envelope, rejections: [] }, decoded.ops)
       : this.#apply({ formatVersion: format, envelopes: [envelope] }, [ops]);
-    const [result] = answers;
+    const [result] = responses;
     if (result?.code !== Code.OK) return { ...rejected, code: result?.code ?? Code.UNAVAILABLE };
     const exceptions = result.exceptions.map((one) => {
-      const message = verdicts.find(({ index }) => index === one.index)?.message;
+      const message = rejections.find(({ index }) => index === one.index)?.message;
       return { ...one, message: message ?? one.message };
     });
     const { firstRevision } = result;
@@ -206,16 +206,16 @@ export class TestNode {
     return this.#apply({ ...header, envelopes: [envelope] }, [outcomes]);
   }
 
-  #read({ ops, transmission }: ReadBatch): ReadAnswer {
+  #read({ ops, transmission }: ReadBatch): ReadResponse {
     const response = { kind: 'read', transmission, message: '', ageMs: 0 } as const;
     const decoded = decodeOps(ops, { kind: 'read', limits: this.#limits, nodeId: NODE });
-    if (decoded.kind === 'refused') {
+    if (decoded.kind === 'rejected') {
       const { code, message } = decoded;
       return { ...response, code, message, revision: 0, results: [] };
     }
     this.expire();
     const results = decoded.ops.map((op) => this.#result(op));
-    for (const { index, code, message } of decoded.verdicts) {
+    for (const { index, code, message } of decoded.rejections) {
       results[index] = { ...nothing, code, message };
     }
     const { revision } = this.#store.stats();

@@ -32,12 +32,12 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
 
 /** Returns whether a `get` goes to the cluster, which must be stopped. */
 async function readsCluster(near: NearCache<string>, key: string): Promise<boolean> {
-  const answered = near.get(key).then(
+  const responded = near.get(key).then(
     () => false,
     () => true,
   );
   await cluster.advance(1_100);
-  return answered;
+  return responded;
 }
 
 describe('a near cache', () => {

@@ -29,7 +29,7 @@ export async function openDataDirectory(
   const temporary = names.filter((name) => name.endsWith(TEMPORARY_SUFFIX));
   const kept = names.filter((name) => !name.endsWith(TEMPORARY_SUFFIX) && !isIgnored(name));
   if (!kept.includes(NODE_UID_FILE)) {
-    requireBlank(directory, kept);
+    requireEmpty(directory, kept);
     const uid = random(NODE_UID_BYTES);
     await completed((done) => writeRecordFile(directory, NODE_UID_FILE, uid, done));
   }
@@ -79,7 +79,7 @@ function isIgnored(name: string): boolean {
   return name.startsWith('.') || name.startsWith(LOCK_PREFIX) || NOT_OURS_ALLOWED.includes(name);
 }
 
-function requireBlank(directory: Directory, names: readonly string[]): void {
+function requireEmpty(directory: Directory, names: readonly string[]): void {
   const [first] = names;
   if (first === undefined) return;
   const { path } = directory;

@@ -110,15 +110,15 @@ class Workload {
     const other = (group + 1) % GROUPS;
     const otherModel = this.acknowledged[other] ?? EMPTY;
     const both = otherModel.replicaId > 0 && this.#below(2) === 0;
-    const pieces = [this.#grow(group, model)];
-    if (both) pieces.push(this.#grow(other, otherModel));
-    await this.#append(...pieces);
+    const chunks = [this.#grow(group, model)];
+    if (both) chunks.push(this.#grow(other, otherModel));
+    await this.#append(...chunks);
   }
 
   #found(group: number, model: GroupModel): Promise<void> {
     const replicaId = model.tombstonedReplicaId + 1;
-    const founded = { replicaId, hardState: hardState(1), snapshot: marker(0, '') };
-    return this.#append(records(group, founded));
+    const bootstrapped = { replicaId, hardState: hardState(1), snapshot: marker(0, '') };
+    return this.#append(records(group, bootstrapped));
   }
 
   /** Appends entries, sometimes overwriting the last uncommitted entries with a higher term. */

@@ -31,7 +31,7 @@ function settled(): Promise<void> {
   });
 }
 
-async function founded(disk: SteppedDisk, groups = 1): Promise<FileWal> {
+async function bootstrapped(disk: SteppedDisk, groups = 1): Promise<FileWal> {
   const wal = await openTestWal(disk.root);
   for (let group = 0; group < groups; group += 1) {
     await append(wal, records(group, { hardState: hardState(1), snapshot: marker(0, '') }));
@@ -48,16 +48,16 @@ async function grow(wal: FileWal, group: number, from: number, to: number): Prom
 
 describe('append', () => {
   it('rejects a second append while one is in flight', async () => {
-    const wal = await founded(new SteppedDisk());
+    const wal = await bootstrapped(new SteppedDisk());
     wal.append([records(0, { entries: entries(1, 1) })], NOTHING);
     expect(() => wal.append([], NOTHING)).toThrow(AssertionFailure);
   });
 
   it('rejects records that would make the log unreadable', async () => {
-    const wal = await founded(new SteppedDisk());
+    const wal = await bootstrapped(new SteppedDisk());
     await append(wal, records(0, { entries: entries(1, 5) }));
     await append(wal, records(0, { snapshot: marker(3, 'file') }));
-    const refused: readonly Parameters<typeof records>[1][] = [
+    const rejected: readonly Parameters<typeof records>[1][] = [
       { entries: entries(7, 1) },
       { entries: entries(3, 1) },
       { entries: [...entries(6, 1), ...entries(8, 1)] },
@@ -68,7 +68,7 @@ describe('append', () => {
       { replicaId: 0 },
       { entries: entries(6, 1, 1, BLOCK_BYTES_MAX) },
     ];
-    for (const some of refused) {
+    for (const some of rejected) {
       expect(() => wal.append([records(0, some)], NOTHING)).toThrow(AssertionFailure);
     }
     await append(wal, records(0, { entries: entries(6, 1) }));
@@ -76,7 +76,7 @@ describe('append', () => {
 
   it('takes several records of one group in order, later ones replacing earlier ones', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await append(
       wal,
       records(0, { entries: entries(1, 4, 1) }),
@@ -93,7 +93,7 @@ describe('append', () => {
 
   it('writes one block per call: one write, one sync', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk, 3);
+    const wal = await bootstrapped(disk, 3);
     await settled();
     const before = disk.steps;
     await append(
@@ -109,7 +109,7 @@ describe('append', () => {
 describe('segments', () => {
   it('roll over, and a checkpoint carries the state of older segments', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk, 2);
+    const wal = await bootstrapped(disk, 2);
     await append(wal, records(1, { hardState: hardState(7, 3), entries: entries(1, 2) }));
     await append(wal, records(1, { snapshot: marker(2, 'one') }));
     wal.release(1, 2);
@@ -134,7 +134,7 @@ describe('segments', () => {
 
   it('stay while any group needs them, and the status names that group', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk, 2);
+    const wal = await bootstrapped(disk, 2);
     await append(wal, records(1, { entries: entries(1, 1) }));
     await grow(wal, 0, 1, 40);
     await append(wal, records(0, { snapshot: marker(40, 'zero') }));
@@ -151,7 +151,7 @@ describe('segments', () => {
 
   it('are deleted once their last replica has a tombstone', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await grow(wal, 0, 1, 40);
     await settled();
     expect(wal.status().segmentCount).toBe(3);
@@ -165,7 +165,7 @@ describe('segments', () => {
 
   it('are not released beyond the durable snapshot', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await grow(wal, 0, 1, 40);
     wal.release(0, 40);
     await settled();
@@ -175,7 +175,7 @@ describe('segments', () => {
 
   it('whose entries were overwritten are not pinned', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await grow(wal, 0, 1, 14);
     await append(wal, records(0, { entries: entries(3, 1, 2) }));
     await append(wal, records(0, { snapshot: marker(3, 'three') }));
@@ -186,7 +186,7 @@ describe('segments', () => {
 
   it('are deleted when an append overwrites their last pinning entries', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await grow(wal, 0, 1, 14);
     await append(wal, records(0, { snapshot: marker(2, 'two') }));
     wal.release(0, 2);
@@ -253,7 +253,7 @@ describe('a full disk while a segment is prepared', () => {
 
   it('does not keep the log from closing', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await settled();
     disk.fault = (step, path) =>
       step === 'create' && path.includes('.tmp') ? 'ENOSPC' : undefined;
@@ -264,7 +264,7 @@ describe('a full disk while a segment is prepared', () => {
 
   it('differs from other preallocation errors, which are fatal', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await settled();
     disk.fault = (step) => (step === 'rename' ? 'EIO' : undefined);
     await grow(wal, 0, 1, 14);
@@ -277,7 +277,7 @@ describe('a full disk while a segment is prepared', () => {
 
 describe('reading entries', () => {
   it('returns at least one entry, and more up to the byte limit', async () => {
-    const wal = await founded(new SteppedDisk());
+    const wal = await bootstrapped(new SteppedDisk());
     await append(wal, records(0, { entries: entries(1, 10, 1, 1000) }));
     const indexes = async (from: number, bytesMax: number): Promise<number[]> => {
       return (await readOnce(wal, 0, from, bytesMax)).map((entry) => entry.index);
@@ -288,7 +288,7 @@ describe('reading entries', () => {
   });
 
   it('returns nothing outside the log', async () => {
-    const wal = await founded(new SteppedDisk());
+    const wal = await bootstrapped(new SteppedDisk());
     await append(wal, records(0, { snapshot: marker(10, 'ten', true) }));
     await append(wal, records(0, { entries: entries(11, 2) }));
     for (const index of [0, 1, 10, 13]) expect(await readOnce(wal, 0, index)).toEqual([]);
@@ -298,7 +298,7 @@ describe('reading entries', () => {
   });
 
   it('skips blocks of other groups and crosses segments', async () => {
-    const wal = await founded(new SteppedDisk(), 2);
+    const wal = await bootstrapped(new SteppedDisk(), 2);
     for (let index = 1; index <= 30; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
       await append(wal, records(1, { entries: entries(index, 1, 2, 3000) }));
@@ -309,7 +309,7 @@ describe('reading entries', () => {
 
   it('reports corruption that occurred after the write', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await append(wal, records(0, { entries: entries(1, 1) }));
     const [name = ''] = disk.names('wal');
     // Corrupt only the entry's data, which only the CRC can detect.
@@ -320,7 +320,7 @@ describe('reading entries', () => {
 
   it('does not mistake a concurrent append for corruption', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await append(wal, records(0, { entries: entries(1, 2) }));
     const [name = ''] = disk.names('wal');
     const folder = await result<Directory>((done) => disk.root.directory('wal', done));
@@ -333,16 +333,16 @@ describe('reading entries', () => {
       });
     });
     const reading = readOnce(wal, 0, 1);
-    const answer = await held;
+    const response = await held;
     jest.restoreAllMocks();
     await grow(wal, 0, 3, 4);
-    answer();
+    response();
     expect(texts(await reading)).toEqual(texts(entries(1, 2)));
     expect(texts(await readAll(wal, 0, 1))).toEqual(texts(entries(1, 4)));
   });
 
   it('survives the deletion of the segment being read', async () => {
-    const wal = await founded(new SteppedDisk());
+    const wal = await bootstrapped(new SteppedDisk());
     await grow(wal, 0, 1, 20);
     await append(wal, records(0, { snapshot: marker(20, 'twenty') }));
     const reading = readOnce(wal, 0, 1);
@@ -354,7 +354,7 @@ describe('reading entries', () => {
 
   it('closes a deleted segment once, also when a read ends while it is being deleted', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await grow(wal, 0, 1, 20);
     await append(wal, records(0, { snapshot: marker(20, 'twenty') }));
     const [first = ''] = disk.names('wal');
@@ -382,7 +382,7 @@ describe('reading entries', () => {
 describe('the snapshot trigger', () => {
   it('counts record bytes above the snapshot, not padding', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     const one = records(0, { entries: entries(1, 1) });
     const bytes = wal.bytesOf(one);
     expect(bytes).toBeLessThan(100);
@@ -402,7 +402,7 @@ describe('the snapshot trigger', () => {
 describe('replicas', () => {
   it('of a group can be replaced only after a tombstone, by a higher id', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await append(wal, records(0, { entries: entries(1, 3) }));
     await append(wal, records(0, { tombstone: true }));
     expect(wal.groupLog(0)).toMatchObject({ replicaId: 0, tombstonedReplicaId: 1, lastIndex: 0 });

@@ -25,7 +25,7 @@ import {
 } from './support/wal.js';
 
 /** A WAL with one bootstrapped group. */
-async function founded(disk: SteppedDisk): Promise<FileWal> {
+async function bootstrapped(disk: SteppedDisk): Promise<FileWal> {
   const wal = await openTestWal(disk.root);
   await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
   return wal;
@@ -43,7 +43,7 @@ function segment(disk: SteppedDisk, sequence: number): { path: string; bytes: Ui
   return { path: `wal/${name}`, bytes: disk.bytesOf(`wal/${name}`) };
 }
 
-async function refusal(disk: SteppedDisk): Promise<StorageError> {
+async function rejection(disk: SteppedDisk): Promise<StorageError> {
   const opened = reopen(disk).then(
     () => undefined,
     (error: unknown) => error,
@@ -58,7 +58,7 @@ async function expectRejection(
   kind: WalErrorKind,
   place: { readonly file: string; readonly offset: number },
 ): Promise<void> {
-  const error = await refusal(disk);
+  const error = await rejection(disk);
   expect([error.kind, error.offset]).toEqual([kind, place.offset]);
   expect(error.file).toContain(place.file);
   expect(error.message).toContain(place.file);
@@ -76,7 +76,7 @@ async function expectIndexes(
 /** Blocks 3, 4 and 5 at pages 2, 3 and 4 of segment 1 hold entries 1, 2 and 3. */
 async function threeBlocks(): Promise<SteppedDisk> {
   const disk = new SteppedDisk();
-  const wal = await founded(disk);
+  const wal = await bootstrapped(disk);
   for (const index of [1, 2, 3]) await append(wal, records(0, { entries: entries(index, 1) }));
   await closeWal(wal);
   return disk;
@@ -85,7 +85,7 @@ async function threeBlocks(): Promise<SteppedDisk> {
 describe('reopening a log', () => {
   it('finds everything after a clean close', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await append(
       wal,
       records(0, { hardState: hardState(5, 2, 2), entries: entries(1, 3, 5) }),
@@ -106,7 +106,7 @@ describe('reopening a log', () => {
 
   it('does not show a commit index above the last entry', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     await append(wal, records(0, { hardState: hardState(1, 1, 50), entries: entries(1, 2) }));
     expect(wal.groupLog(0)?.hardState.commitIndex).toBe(2);
   });
@@ -142,7 +142,7 @@ describe('a torn tail', () => {
   it('is zeroed and overwritten, whichever page of the block is missing', async () => {
     for (const missing of [0, 1, 2]) {
       const disk = new SteppedDisk();
-      const wal = await founded(disk);
+      const wal = await bootstrapped(disk);
       await append(wal, records(0, { entries: entries(1, 1, 1, 9000) }));
       await closeWal(wal);
       const { path, bytes } = segment(disk, 1);
@@ -190,7 +190,7 @@ describe('damage', () => {
 
   it('of the last block before a later segment is rejected', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     for (let index = 1; index <= 20; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
     }
@@ -210,7 +210,7 @@ describe('damage', () => {
 
   it('by a missing segment is rejected', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     for (let index = 1; index <= 40; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
     }
@@ -221,13 +221,13 @@ describe('damage', () => {
 
   it('by missing old segments that no snapshot covers is rejected', async () => {
     const disk = new SteppedDisk();
-    const wal = await founded(disk);
+    const wal = await bootstrapped(disk);
     for (let index = 1; index <= 40; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
     }
     await closeWal(wal);
     disk.remove(segment(disk, 1).path);
-    const error = await refusal(disk);
+    const error = await rejection(disk);
     expect(error.message).toContain('group 0 lacks entries after 0');
   });
 
@@ -237,7 +237,7 @@ describe('damage', () => {
       [one, 1],
       [other, 2],
     ] as const) {
-      const wal = await founded(disk);
+      const wal = await bootstrapped(disk);
       for (let index = 1; index <= 20; index += 1) {
         const hard = hardState(term);
         await append(wal, records(0, { hardState: hard, entries: entries(index, 1) }));

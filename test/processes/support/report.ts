@@ -1,4 +1,4 @@
 /** Prints a measurement that the test does not assert on. */
-export function report(what: string, figure: string): void {
-  process.stdout.write(`${what}: ${figure}\n`);
+export function report(what: string, metric: string): void {
+  process.stdout.write(`${what}: ${metric}\n`);
 }

@@ -185,8 +185,8 @@ async function serveEtcd(stored: Map<string, Uint8Array>) {
   const status: Reply = () =>
     withHeader().uint32(18).string('3.4.23').uint32(32).uint64(0xffff_ffff_ffff_ffffn);
   const server = new Server();
-  const answers = { 'KV/Put': put, 'KV/Range': range, 'Maintenance/Status': status };
-  for (const [method, response] of Object.entries(answers)) {
+  const responses = { 'KV/Put': put, 'KV/Range': range, 'Maintenance/Status': status };
+  for (const [method, response] of Object.entries(responses)) {
     server.register(
       `/etcdserverpb.${method}`,
       (call: { request: Buffer }, done: (error: null, value: Buffer) => void) =>

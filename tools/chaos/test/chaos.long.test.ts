@@ -9,19 +9,19 @@ import { afterAll, expect, it } from '@jest/globals';
 import { type ChaosResult, ciRun, describeRun, faultKinds, runChaos } from '../src/index.js';
 
 const parentDir = mkdtempSync(join(tmpdir(), 'cashe-chaos-'));
-let figures: ChaosResult | undefined;
+let results: ChaosResult | undefined;
 
 // Keep the files of a failed run for debugging.
 afterAll(() => {
-  if (figures?.verdict.kind !== 'survived') return;
+  if (results?.outcome.kind !== 'survived') return;
   rmSync(parentDir, { recursive: true, force: true });
 });
 
 it('a cluster survives joins, all faults and steady load with a greedy client', async () => {
-  figures = await runChaos({ ...ciRun(randomInt(2 ** 31 - 1)), parentDir, say: () => undefined });
-  process.stdout.write(`${describeRun(figures)}\n`);
-  expect(figures.verdict).toEqual({ kind: 'survived', violations: [], unchecked: [] });
-  const { faults, steady, greedy } = figures.cluster ?? {};
+  results = await runChaos({ ...ciRun(randomInt(2 ** 31 - 1)), parentDir, say: () => undefined });
+  process.stdout.write(`${describeRun(results)}\n`);
+  expect(results.outcome).toEqual({ kind: 'survived', violations: [], unchecked: [] });
+  const { faults, steady, greedy } = results.cluster ?? {};
   const done = new Set(faults?.steps.map(({ name }) => name));
   expect(faultKinds.filter((kind) => !done.has(kind))).toEqual([]);
   expect(faults?.counts.writes.ok).toBeGreaterThan(1_000);

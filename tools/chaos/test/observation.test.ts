@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { History } from '@cashe/simulator';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { Availability } from '../src/check/availability.js';
+import { checkHistory } from '../src/check/check-history.js';
 import { ttlSlackMs, withTtlBounds } from '../src/check/ttl-bounds.js';
-import { judge } from '../src/check/verdict.js';
 import { parseChaosCommand } from '../src/run/options.js';
 import { readHistory, writeHistory } from '../src/run/run-files.js';
 
@@ -34,7 +34,7 @@ function leased(outcome: 'ok' | 'unknown'): History {
 
 describe('the verdict', () => {
   it('reports a stale read along with other violations', () => {
-    const { kind, violations } = judge(staleRead().ops, ['a node ended']);
+    const { kind, violations } = checkHistory(staleRead().ops, ['a node ended']);
     expect(kind).toBe('violation');
     expect(violations).toEqual(expect.arrayContaining(['a node ended']));
     expect(violations.join()).toContain('k is not linearizable');
@@ -42,7 +42,7 @@ describe('the verdict', () => {
 
   it('is "survived" when there is no violation', () => {
     const ops = staleRead().ops.slice(0, 2);
-    expect(judge(ops, [])).toEqual({ kind: 'survived', violations: [], unchecked: [] });
+    expect(checkHistory(ops, [])).toEqual({ kind: 'survived', violations: [], unchecked: [] });
   });
 });
 
@@ -53,7 +53,7 @@ describe('a history file', () => {
   it('gives the same verdict when it is read back', async () => {
     await writeHistory(dir, staleRead().ops);
     const ops = await readHistory(dir);
-    expect(judge(ops, [])).toEqual(judge(staleRead().ops, []));
+    expect(checkHistory(ops, [])).toEqual(checkHistory(staleRead().ops, []));
   });
 });
 

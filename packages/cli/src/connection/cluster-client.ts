@@ -160,9 +160,9 @@ async function waitForConnection(
   } catch (error) {
     if (!(error instanceof CasheError && error.cause instanceof RpcError)) throw error;
     const reason = plainReason(error.cause.message);
-    const problem = tlsHint(reason) ? reason : `no connection within ${timeoutMs} ms: ${reason}`;
+    const violation = tlsHint(reason) ? reason : `no connection within ${timeoutMs} ms: ${reason}`;
     const hint = ignoredVariableHint([endpoint], process.env);
-    const message = `${endpoint}: ${withTlsHint(problem)}${hint}`;
+    const message = `${endpoint}: ${withTlsHint(violation)}${hint}`;
     throw new CommandError(exitCodes.unavailable, message, { cause: error });
   }
 }

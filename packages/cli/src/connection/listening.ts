@@ -16,10 +16,10 @@ export function requireListener(endpoints: readonly string[]): Promise<void> {
       settle();
     };
     const timer = setTimeout(() => end(resolve), PROBE_MS);
-    let refused = 0;
+    let rejected = 0;
     const onError = (error: Error): void => {
       if (errorCode(error) !== 'ECONNREFUSED') end(resolve);
-      else if (++refused === endpoints.length) end(() => reject(allRefusedError(endpoints)));
+      else if (++rejected === endpoints.length) end(() => reject(allRefusedError(endpoints)));
     };
     for (const endpoint of endpoints) {
       const parsed = parseAddress(endpoint, 'dial');

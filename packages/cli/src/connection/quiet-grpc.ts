@@ -6,6 +6,6 @@ import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 
 /** Does nothing if the environment sets a gRPC verbosity. */
 export function quietGrpc(environment: NodeJS.ProcessEnv): void {
-  const asked = environment['GRPC_VERBOSITY'] ?? environment['GRPC_NODE_VERBOSITY'];
-  if (asked === undefined) setLogVerbosity(logVerbosity.NONE);
+  const requested = environment['GRPC_VERBOSITY'] ?? environment['GRPC_NODE_VERBOSITY'];
+  if (requested === undefined) setLogVerbosity(logVerbosity.NONE);
 }

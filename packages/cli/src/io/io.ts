@@ -17,7 +17,7 @@ export interface Io {
   /** Reads all of standard input. Resolves to undefined if it exceeds `bytesMax`. */
   readAll(bytesMax: number): Promise<Uint8Array | undefined>;
   /** Prompts on standard error. Resolves to the line entered, or to '' at the end of input. */
-  ask(question: string): Promise<string>;
+  prompt(question: string): Promise<string>;
 }
 
 /**
@@ -25,10 +25,10 @@ export interface Io {
  * messages. Byte arrays pass unchanged: they are stored values or the CLI's own terminal sequences.
  */
 export function escapingIo(io: Io): Io {
-  const overrides: Pick<Io, 'write' | 'printError' | 'ask'> = {
+  const overrides: Pick<Io, 'write' | 'printError' | 'prompt'> = {
     write: (data) => io.write(typeof data === 'string' ? printable(data, '\n\t') : data),
     printError: (line) => io.printError(printable(redactSecrets(line).replaceAll('\n', ' '))),
-    ask: (question) => io.ask(printable(question, '\n')),
+    prompt: (question) => io.prompt(printable(question, '\n')),
   };
   // Inherits from `io` so that its getters stay live.
   return Object.assign(Object.create(io) as Io, overrides);
@@ -76,7 +76,7 @@ export function processIo(): Io {
       }
       return Buffer.concat(chunks);
     },
-    ask: (question) =>
+    prompt: (question) =>
       new Promise((resolve) => {
         const lines = createInterface({ input: stdin, output: stderr });
         lines.once('close', () => resolve(''));

@@ -60,7 +60,7 @@ async function sdk(
 }
 
 /** The message of the connection error. */
-function refusal(node: RunningNode, tls: ConnectOptions['tls']): Promise<string> {
+function rejection(node: RunningNode, tls: ConnectOptions['tls']): Promise<string> {
   return sdk(node, tls, 1_500).then(
     () => 'connected',
     (error: Error) => error.message,
@@ -127,7 +127,7 @@ describe('the SDK', () => {
   });
 
   it('explains plaintext on a TLS port, and the server logs the client', async () => {
-    expect(await refusal(tlsNode, undefined)).toMatch(
+    expect(await rejection(tlsNode, undefined)).toMatch(
       /the server at 127\.0\.0\.1:\d+ speaks TLS: connect with tls/,
     );
     expect(log.lines).toContainEqual(
@@ -136,7 +136,7 @@ describe('the SDK', () => {
   });
 
   it('explains TLS on a plaintext port, and the server logs the client', async () => {
-    expect(await refusal(plainNode, { ca: ca.cert })).toMatch(
+    expect(await rejection(plainNode, { ca: ca.cert })).toMatch(
       /the server at 127\.0\.0\.1:\d+ does not speak TLS: connect without tls/,
     );
     expect(log.lines).toContainEqual(
@@ -159,7 +159,7 @@ describe('the SDK', () => {
       /does not verify: Hostname\/IP does not match/,
     ],
   ])('with %s does not connect and says why', async (_what, tls, reason) => {
-    expect(await refusal(tlsNode, tls())).toMatch(reason);
+    expect(await rejection(tlsNode, tls())).toMatch(reason);
   });
 
   it.each<[string, () => ConnectOptions['tls'], RegExp]>([

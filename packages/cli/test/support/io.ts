@@ -41,7 +41,7 @@ export function fakeIo(
       const stdin = options.stdin ?? new Uint8Array();
       return stdin.length > bytesMax ? undefined : stdin;
     },
-    ask: async (question) => {
+    prompt: async (question) => {
       questions.push(question);
       return options.line ?? '';
     },

@@ -233,14 +233,14 @@ eachSource('copies the function libraries of %s', async (source) => {
 it('imports nothing from a damaged file', async () => {
   await redis.call('MSET', 'a', 'first value', 'b', 'second value');
   const whole = readFileSync(await sources['an RDB file'](), 'latin1');
-  for (const [content, problem] of [
+  for (const [content, error] of [
     [whole.replace('second', 'sec0nd'), 'is damaged: its checksum does not match'],
     [whole.slice(0, -12), 'is truncated'],
     [gzipSync(whole).toString('latin1').slice(0, -12), 'is damaged gzip data'],
     ['cashe backup 2\n', 'use cashe restore'],
   ]) {
     writeFileSync(dumpFile, content, 'latin1');
-    expect(await importFrom(dumpFile)).toEqual({ code: 5, text: expect.stringContaining(problem) });
+    expect(await importFrom(dumpFile)).toEqual({ code: 5, text: expect.stringContaining(error) });
   }
   expect(await inCashe(['DBSIZE'])).toBe(0);
   expect((await importFrom('missing.rdb')).text).toContain('no such file');

@@ -158,8 +158,8 @@ function previousOf<V>(
  * `cause`, because they may no longer exist in the cache.
  */
 export function undecodablePreviousError(key: string, bytes: Uint8Array, why: string): CasheError {
-  const problem = 'the write completed, but the previous value cannot be decoded';
-  const message = `${problem} (error.cause has its bytes), because ${why}`;
+  const error = 'the write completed, but the previous value cannot be decoded';
+  const message = `${error} (error.cause has its bytes), because ${why}`;
   return new CasheError('INVALID_ARGUMENT', message, { outcome: 'committed', key, cause: bytes });
 }
 

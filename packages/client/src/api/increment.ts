@@ -32,7 +32,7 @@ export function incrementInputOf({
   const step = isBig
     ? { by, initial, min: min ?? COUNT_MIN, max: max ?? COUNT_MAX, renewTtl }
     : { by, initial, min, max, renewTtl };
-  const problem = stepError(step);
-  if (problem !== undefined) throw invalid(problem);
+  const error = stepError(step);
+  if (error !== undefined) throw invalid(error);
   return step;
 }

@@ -61,8 +61,8 @@ export function withWriteOptions(op: Op, given: WriteOptions): Op {
 
 export function checkedTags(tags: readonly string[]): readonly string[] {
   const isList = Array.isArray(tags) && tags.every((tag) => typeof tag === 'string');
-  const problem = isList ? tagsError(tags) : 'tags must be an array of strings';
-  if (problem !== undefined) throw invalid(problem);
+  const error = isList ? tagsError(tags) : 'tags must be an array of strings';
+  if (error !== undefined) throw invalid(error);
   return [...new Set(tags)];
 }
 

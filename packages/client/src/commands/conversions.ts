@@ -76,12 +76,12 @@ export function valueOfReply(reply: Reply, as: ValueFormat, outcome: CasheOutcom
 
 export function fieldOf(name: Reply, outcome: CasheOutcome): string {
   if (typeof name !== 'string') return String(valueOfReply(name, 'string', outcome));
-  const problem = "a field name is not UTF-8 text: read it with hscan and { as: 'bytes' }";
-  return textOf(name, problem, outcome);
+  const error = "a field name is not UTF-8 text: read it with hscan and { as: 'bytes' }";
+  return textOf(name, error, outcome);
 }
 
-function textOf(bytes: Bytes, problem: string, outcome: CasheOutcome): string {
+function textOf(bytes: Bytes, error: string, outcome: CasheOutcome): string {
   const text = textOfBinary(bytes);
-  if (text === undefined) throw new CasheError('INVALID_ARGUMENT', problem, { outcome });
+  if (text === undefined) throw new CasheError('INVALID_ARGUMENT', error, { outcome });
   return text;
 }

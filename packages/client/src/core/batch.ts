@@ -45,7 +45,7 @@ export class NumberedBatch {
   /** Retryable rejections so far. The first few are retried without a pause. */
   rejections = 0;
   /** The latest rejection, for error messages. */
-  refusal = '';
+  rejection = '';
   /** The calls that the group did not execute, because it does not own their slots. */
   redirected: ReadonlySet<OpCall> | undefined = undefined;
   /** Reads that waited for this batch, and got their response while an earlier write had none. */
@@ -85,7 +85,7 @@ export class ReadBatchCalls {
   transmission = 0;
   sentTerm = 0;
   rejections = 0;
-  refusal = '';
+  rejection = '';
 
   constructor(
     calls: readonly OpCall[],

@@ -41,16 +41,16 @@ export class CallLedger {
     revision: number,
     found: boolean,
     isApplied = true,
-    told?: OpPayload,
+    payload?: OpPayload,
   ): void {
     if (!this.#settle(call, 'committed')) return;
-    call.circuit?.answered();
-    call.caller.onWritten(call.index, revision, found, isApplied, told);
+    call.circuit?.responded();
+    call.caller.onWritten(call.index, revision, found, isApplied, payload);
   }
 
   read(call: OpCall, result: ReadResult, ageMs: number): void {
     if (!this.#settle(call, 'committed')) return;
-    call.circuit?.answered();
+    call.circuit?.responded();
     call.caller.onRead(call.index, result, ageMs);
   }
 

@@ -47,14 +47,14 @@ export class CircuitBreaker {
     return { code: 'UNAVAILABLE', message, outcome: 'notCommitted' };
   }
 
-  answered(): void {
+  responded(): void {
     this.#waiting -= 1;
     this.#silentMs = 0;
   }
 
   failed(code: CasheErrorCode): void {
     if (RESPONSES.has(code)) {
-      this.answered();
+      this.responded();
       return;
     }
     this.#waiting -= 1;

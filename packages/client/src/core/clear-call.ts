@@ -27,13 +27,13 @@ interface Named extends ScanPage {
 }
 
 /** Approximate number of keys, over all groups, that a clear lists and deletes at a time. */
-const portionKeys = 4096;
+const chunkKeys = 4096;
 const groupKeysMin = 64;
 
 /** Starts a call that fans out to all groups: a scan, count, clear or tag invalidation. */
-export function askGroups(call: OpCall, ledger: CallLedger, groups: Groups): void {
+export function queryGroups(call: OpCall, ledger: CallLedger, groups: Groups): void {
   const Reading = opRule(call.op.kind).isRemoval ? ClearCall : ScanCall;
-  new (call.isWrite ? InvalidationCall : Reading)(call, ledger, groups).ask();
+  new (call.isWrite ? InvalidationCall : Reading)(call, ledger, groups).send();
 }
 
 /**
@@ -73,10 +73,10 @@ class ClearCall implements Caller {
   }
 
   /** Requests a page of keys from every shard, or from group 0 if no node has connected yet. */
-  ask(): void {
-    const { before, limit: stated, start } = this.#range;
+  send(): void {
+    const { before, limit: specified, start } = this.#range;
     const groups = this.#groups.routes()?.withKeys ?? [0];
-    const limit = stated || Math.max(groupKeysMin, Math.floor(portionKeys / groups.length));
+    const limit = specified || Math.max(groupKeysMin, Math.floor(chunkKeys / groups.length));
     // After the first page, ask the server to list keys of any revision. The client itself skips
     // keys that are newer than the clear, because only it knows which group owned each slot when
     // the clear started.
@@ -96,10 +96,10 @@ class ClearCall implements Caller {
   #remove(): void {
     const pages = [...this.#pages].flatMap(([group, page]) => (page ? [{ group, ...page }] : []));
     const routes = this.#groups.routes();
-    const told = new Map(pages.map(({ group, slots = [] }) => [group, slots]));
-    const owners = this.#groups.ownersIn(told);
+    const ownedSlots = new Map(pages.map(({ group, slots = [] }) => [group, slots]));
+    const owners = this.#groups.ownersIn(ownedSlots);
     if (routes === undefined || owners === undefined) {
-      this.ask();
+      this.send();
       return;
     }
     const { before, slots } = this.#range.before.length > 0 ? this.#range : begun(pages, owners);
@@ -107,7 +107,7 @@ class ClearCall implements Caller {
     // that cursor are deleted now, so covering that range again is harmless.
     const [start] = pages.flatMap(({ cursor }) => cursor ?? []).sort(compareBytes);
     this.#next = start && encodeClearRange({ start, before, slots, limit: this.#range.limit });
-    const had = slots.length === 0 ? routes.founded : unpackSlots(slots);
+    const had = slots.length === 0 ? routes.initialOwners : unpackSlots(slots);
     this.#awaited += 1;
     for (const { key: bytes, revision: ifRevision } of pages.flatMap(({ keys }) => keys)) {
       const key = textOf(bytes);
@@ -131,7 +131,7 @@ class ClearCall implements Caller {
 
   #submit(op: Op, index: number): void {
     this.#awaited += 1;
-    this.#groups.ask(this, op, index);
+    this.#groups.send(this, op, index);
   }
 
   #settleOne(then: () => void): void {
@@ -141,7 +141,7 @@ class ClearCall implements Caller {
 
   #settle(): void {
     const value = encodeClearPage({ removed: this.#removed, next: this.#next });
-    this.#ledger.read(this.#call, { ...answer, value }, 0);
+    this.#ledger.read(this.#call, { ...response, value }, 0);
   }
 }
 
@@ -157,7 +157,7 @@ function begun(
   return { before: Array.from(before, (revision = 0) => revision), slots };
 }
 
-const answer = {
+const response = {
   found: true,
   revision: 0,
   version: 0,

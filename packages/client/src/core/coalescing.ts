@@ -53,7 +53,7 @@ export class Coalescer {
   }
 
   /** Adds a request's estimated server-side queueing time to the moving average. */
-  answered(queuedMs: number): void {
+  responded(queuedMs: number): void {
     const boundedMs = Math.min(queuedMs, STRETCH_MAX * this.#gatherMs);
     this.#queuedMs += NEWEST_WEIGHT * (boundedMs - this.#queuedMs);
   }

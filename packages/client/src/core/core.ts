@@ -13,7 +13,7 @@ import { AnnouncedPauses } from './announced-pauses.js';
 import { Batcher } from './batch.js';
 import { CallLedger, chargeOf } from './call-ledger.js';
 import { CircuitBreakers } from './circuit-breaker.js';
-import { askGroups } from './clear-call.js';
+import { queryGroups } from './clear-call.js';
 import { Coalescer } from './coalescing.js';
 import type { Failure } from './error.js';
 import type { GroupLane } from './group-lane.js';
@@ -60,7 +60,7 @@ export interface Core {
    * The authentication failure, if every reachable node rejects this client's credentials. Calls
    * then fail immediately, until some node accepts them.
    */
-  refusal(): LinkFailure | undefined;
+  rejection(): LinkFailure | undefined;
   /** The most recent connection failure. */
   lastFailure(): LinkFailure | undefined;
   /**
@@ -130,7 +130,7 @@ class ClientCore implements Core {
       onPush: (push: GroupLeader) => this.#onPush(push),
       onRoom: () => this.#wakeBlocked(),
       onPause: () => this.pauses.set(Math.max(...this.#links.all.map((one) => one.pausedUntilMs))),
-      onServed: (queuedMs: number) => this.#gathering.answered(queuedMs),
+      onServed: (queuedMs: number) => this.#gathering.responded(queuedMs),
     };
     this.#links = new NodeLinks(base, this.#leaders, {
       onReady: (node, hello) => this.#onNodeReady(node, hello),
@@ -146,7 +146,7 @@ class ClientCore implements Core {
   submit(caller: Caller, op: Op, index: number): OpCall {
     if (this.#ledger.openOps === 0) this.#sweeper.forgetDeadlines();
     const call = this.#accept(caller, op, index);
-    const failure = this.#refuse(call);
+    const failure = this.#reject(call);
     if (failure !== undefined) {
       this.#ledger.failed(call, failure);
       return call;
@@ -216,8 +216,8 @@ class ClientCore implements Core {
     };
   }
 
-  refusal(): LinkFailure | undefined {
-    return this.#links.refusal();
+  rejection(): LinkFailure | undefined {
+    return this.#links.rejection();
   }
 
   lastFailure(): LinkFailure | undefined {
@@ -250,21 +250,21 @@ class ClientCore implements Core {
 
   #spread(call: OpCall): void {
     this.#lanes.spread(call);
-    askGroups(call, this.#ledger, {
+    queryGroups(call, this.#ledger, {
       routes: () => this.#lanes.routes,
-      ask: (caller, op, group) => this.#lanes.push(this.#accept(caller, op, group)),
-      ownersIn: (told) => this.#lanes.ownersIn(call, told),
+      send: (caller, op, group) => this.#lanes.push(this.#accept(caller, op, group)),
+      ownersIn: (ownedSlots) => this.#lanes.ownersIn(call, ownedSlots),
     });
   }
 
   /** Returns the reason to reject an op at submission, if there is one. */
-  #refuse(call: OpCall): Failure | undefined {
+  #reject(call: OpCall): Failure | undefined {
     const outcome = 'notCommitted' as const;
     if (this.#state !== 'open') return { code: 'CLOSED', message: 'the client is closed', outcome };
-    const refused = this.#links.refusal();
-    if (refused !== undefined) return { ...refused, outcome };
-    const problem = validateOp(call.op);
-    if (problem !== undefined) return problem;
+    const rejected = this.#links.rejection();
+    if (rejected !== undefined) return { ...rejected, outcome };
+    const error = validateOp(call.op);
+    if (error !== undefined) return error;
     const { waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
     if (waitingOps > waitingOpsMax || waitingBytes > waitingBytesMax) {
@@ -391,9 +391,9 @@ class ClientCore implements Core {
 
   /** Fails all waiting calls if no node accepts this client's credentials. */
   #failRejected(): void {
-    const refusal = this.#links.refusal();
-    if (refusal === undefined) return;
-    const { code, message } = refusal;
+    const rejection = this.#links.rejection();
+    if (rejection === undefined) return;
+    const { code, message } = rejection;
     this.#lanes.failAll(code, message);
   }
 
@@ -448,8 +448,8 @@ class ClientCore implements Core {
 
   #maybeFinishClose(): void {
     if (this.#state !== 'closing' || this.#ledger.openOps > 0) return;
-    const canAsk = this.#links.ready.length > 0;
-    if (!canAsk || this.#lanes.all.every((lane) => lane.isClosed)) this.#finishClose();
+    const canSend = this.#links.ready.length > 0;
+    if (!canSend || this.#lanes.all.every((lane) => lane.isClosed)) this.#finishClose();
   }
 
   #finishClose(): void {
@@ -510,9 +510,9 @@ class CapacityWaiters {
 function validateOp({ keepTtl, key, kind, noTtl, ttlMs }: Op): Failure | undefined {
   const outcome = 'notCommitted' as const;
   const isEveryKey = key === '' && opRule(kind).isRange;
-  const refusal = isEveryKey ? undefined : validateKey(key);
-  if (refusal !== undefined) {
-    return { code: errorCodeOf(refusal.code), message: refusal.message, outcome };
+  const rejection = isEveryKey ? undefined : validateKey(key);
+  if (rejection !== undefined) {
+    return { code: errorCodeOf(rejection.code), message: rejection.message, outcome };
   }
   if (!Number.isSafeInteger(ttlMs) || ttlMs < 0 || (keepTtl && (ttlMs > 0 || noTtl))) {
     const message = 'ttlMs must be an integer of at least 1 and cannot be combined with keepTtl';

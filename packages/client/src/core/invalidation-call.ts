@@ -35,11 +35,11 @@ export class InvalidationCall implements Caller {
   }
 
   /** Sends the invalidation to every shard, or to group 0 if no node has connected yet. */
-  ask(): void {
+  send(): void {
     const groups = this.#groups.routes()?.withKeys ?? [0];
     this.#done.clear();
     this.#awaited = groups.length;
-    for (const group of groups) this.#groups.ask(this, this.#call.op, group);
+    for (const group of groups) this.#groups.send(this, this.#call.op, group);
   }
 
   onWritten(
@@ -47,10 +47,10 @@ export class InvalidationCall implements Caller {
     revision: number,
     _found: boolean,
     _isApplied: boolean,
-    told: OpPayload | undefined,
+    payload: OpPayload | undefined,
   ): void {
     this.#isDoneSomewhere = true;
-    this.#done.set(group, (told?.result && decodeScanPage(told.result).slots) ?? []);
+    this.#done.set(group, (payload?.result && decodeScanPage(payload.result).slots) ?? []);
     this.#revision = Math.max(this.#revision, revision);
     this.#settled();
   }
@@ -69,7 +69,7 @@ export class InvalidationCall implements Caller {
     if (this.#awaited > 0 || this.#call.isSettled) return;
     const isWhole = this.#groups.ownersIn(this.#done) !== undefined;
     if (this.#failure === undefined && !isWhole) {
-      this.ask();
+      this.send();
     } else if (this.#failure === undefined) {
       this.#ledger.written(this.#call, this.#revision, true);
     } else {

@@ -66,7 +66,7 @@ export class Lanes {
 
   onHello({ groupCount, slots }: ServerHello): void {
     if (this.#routes !== undefined) {
-      this.#routes.told(slots);
+      this.#routes.update(slots);
       return;
     }
     this.#routes = new SlotRoutes(groupCount, slots, (slot) => this.#moved.rerouted(slot));
@@ -97,9 +97,9 @@ export class Lanes {
   /** Implements `Groups.ownersIn` for a call that was registered with `spread`. */
   ownersIn(
     call: OpCall,
-    told: ReadonlyMap<number, readonly number[]>,
+    ownedSlots: ReadonlyMap<number, readonly number[]>,
   ): readonly number[] | undefined {
-    const owners = this.#routes?.ownersIn(told);
+    const owners = this.#routes?.ownersIn(ownedSlots);
     if (this.#spread.get(call) === true) {
       this.#spread.set(call, false);
       return undefined;

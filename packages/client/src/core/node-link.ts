@@ -207,9 +207,10 @@ export class NodeLink {
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
     const oldest = this.#inFlight.values().next().value;
-    const heardMs = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs, this.pausedUntilMs);
+    const lastActivityMs = Math.max(oldest?.sentMs ?? nowMs, this.#receivedMs, this.pausedUntilMs);
     // Large requests take a while to arrive and to replicate.
-    const since = heardMs + transferMs(Math.max(0, this.#inFlightBytes - BATCH_BYTES_TARGET));
+    const since =
+      lastActivityMs + transferMs(Math.max(0, this.#inFlightBytes - BATCH_BYTES_TARGET));
     const { silenceMs, silenceMaxMs } = this.#context.options;
     this.#isSilent = oldest !== undefined && nowMs - since >= silenceMs;
     if (!this.#isSilent) return;
@@ -268,15 +269,15 @@ export class NodeLink {
       this.#violate('a second hello');
       return;
     }
-    const refusal =
+    const rejection =
       hello.protocolVersion === PROTOCOL_VERSION
         ? this.#context.onHello(this, hello)
         : unsupported(hello.protocolVersion);
     this.nodeUid = hello.nodeUid;
-    if (refusal === 'standBy') {
+    if (rejection === 'standBy') {
       this.stop();
-    } else if (refusal !== undefined) {
-      this.#fail(refusal);
+    } else if (rejection !== undefined) {
+      this.#fail(rejection);
     } else {
       this.#context.ports.scheduler.cancel(this.#state.timer);
       this.#state = { kind: 'ready', link: this.#state.link, hello };
@@ -287,22 +288,25 @@ export class NodeLink {
     }
   }
 
-  #onResponse(answer: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>, atMs: number): void {
-    const transmission = this.#inFlight.get(answer.transmission);
+  #onResponse(
+    response: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>,
+    atMs: number,
+  ): void {
+    const transmission = this.#inFlight.get(response.transmission);
     // The server responds exactly once to each transmission sent on this stream.
     if (transmission === undefined) {
-      this.#violate(`a response to unknown transmission ${answer.transmission}`);
+      this.#violate(`a response to unknown transmission ${response.transmission}`);
       return;
     }
     this.#inFlight.delete(transmission.id);
     this.#inFlightBytes -= transmission.bytes;
-    const isUnable = answer.code === Code.UNAVAILABLE || answer.code === Code.NOT_LEADER;
+    const isUnable = response.code === Code.UNAVAILABLE || response.code === Code.NOT_LEADER;
     if (isUnable) this.#context.onUnable(this, transmission);
     const { batch, sentMs } = transmission;
-    const isServed = batch !== undefined && answer.code === Code.OK;
+    const isServed = batch !== undefined && response.code === Code.OK;
     const queuedMs = isServed ? this.#queueTimes.queuedMs(batch, sentMs, atMs) : undefined;
     if (queuedMs !== undefined) this.#context.onServed(queuedMs);
-    transmission.owner.onResponse(transmission, answer);
+    transmission.owner.onResponse(transmission, response);
     this.#context.onRoom();
     // After a large response, defer later ones to the next event loop iteration. Do this last, so
     // that the work triggered by this response is scheduled first.

@@ -90,15 +90,15 @@ export class NodeLinks {
   }
 
   /** The authentication failure, if every reachable node rejects this client's credentials. */
-  refusal(): LinkFailure | undefined {
+  rejection(): LinkFailure | undefined {
     if (this.#ready.length > 0) return undefined;
-    let refusal: LinkFailure | undefined;
+    let rejection: LinkFailure | undefined;
     for (const node of this.#byAddress.values()) {
       if (node.failure === undefined) return undefined;
-      if (node.isRejected) refusal = node.failure;
+      if (node.isRejected) rejection = node.failure;
       else if (node.failure.code === 'UNAUTHENTICATED') return undefined;
     }
-    return refusal;
+    return rejection;
   }
 
   start(endpoints: readonly string[]): void {

@@ -39,14 +39,14 @@ export interface Caller {
   /**
    * Reports the result of a write. `found` is false, and the revision 0, for a delete of an absent
    * key. If `isApplied` is false, the op's condition failed and the revision is that of the current
-   * value. `told` is the op's result payload, whose bytes are only valid during this call.
+   * value. `payload` is the op's result payload, whose bytes are only valid during this call.
    */
   onWritten(
     index: number,
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: OpPayload | undefined,
+    payload: OpPayload | undefined,
   ): void;
   /**
    * `result.value` is a view of the received message, so copy it to keep it. `ageMs` is how stale

@@ -139,13 +139,13 @@ function requireHarmless(name: string, options: object, table: OptionTable, key?
     return option in table.rules && pattern.test(name);
   });
   const meant = foreign?.[1] ?? misspelledOption(name, names);
-  const problem = `${table.name} has no option ${quoted(name)}`;
+  const error = `${table.name} has no option ${quoted(name)}`;
   // Report a likely typo, unless the caller has also set the option that the name resembles.
   if (meant !== undefined && Reflect.get(options, meant) === undefined) {
     const unit = meant === 'ttlMs' ? ', which is in milliseconds' : '';
-    throw invalid(`${problem}; did you mean ${meant}${unit}?`, key);
+    throw invalid(`${error}; did you mean ${meant}${unit}?`, key);
   }
-  if (table.unsupported?.test(name)) throw invalid(`${problem}; it takes ${names.join(', ')}`, key);
+  if (table.unsupported?.test(name)) throw invalid(`${error}; it takes ${names.join(', ')}`, key);
 }
 
 function notAnObject(value: unknown, { name, example }: OptionTable, key?: string): CasheError {

@@ -1,4 +1,4 @@
-import { Code, Consistency, type ReadAnswer, type ReadBatch } from '@cashe/codec';
+import { Code, Consistency, type ReadBatch, type ReadResponse } from '@cashe/codec';
 import { ResendPause } from './backoff.js';
 import { earliestDeadline, ReadBatchCalls } from './batch.js';
 import { CallQueue } from './call-queue.js';
@@ -127,11 +127,11 @@ export class ReadLane implements TransmissionOwner {
     batch.sentAfterSession = session;
   }
 
-  onResponse(transmission: Transmission, answer: BatchResponse): void {
+  onResponse(transmission: Transmission, response: BatchResponse): void {
     const { batch } = transmission;
     if (!(batch instanceof ReadBatchCalls)) return;
-    if (answer.kind !== 'read') this.onLost(transmission);
-    else if (this.#outstanding.has(batch)) this.#onReadAnswer(transmission, batch, answer);
+    if (response.kind !== 'read') this.onLost(transmission);
+    else if (this.#outstanding.has(batch)) this.#onReadResponse(transmission, batch, response);
     this.#wake();
   }
 
@@ -157,16 +157,16 @@ export class ReadLane implements TransmissionOwner {
     this.#wake();
   }
 
-  #onReadAnswer(transmission: Transmission, batch: ReadBatchCalls, answer: ReadAnswer): void {
-    const next = decideRead(answer.code);
-    if (next === 'settle' && answer.results.length === batch.calls.length) {
+  #onReadResponse(transmission: Transmission, batch: ReadBatchCalls, response: ReadResponse): void {
+    const next = decideRead(response.code);
+    if (next === 'settle' && response.results.length === batch.calls.length) {
       this.#pause.succeeded();
-      this.#settle(batch, answer);
+      this.#settle(batch, response);
       return;
     }
-    batch.refusal = describeResponse(answer.code, answer.message);
+    batch.rejection = describeResponse(response.code, response.message);
     if (next === 'fail') {
-      this.#fail(batch, errorCodeOf(answer.code), batch.refusal);
+      this.#fail(batch, errorCodeOf(response.code), batch.rejection);
       return;
     }
     if (next === 'replaceSession') this.#writes?.evict(batch.sentAfterSession);
@@ -174,14 +174,14 @@ export class ReadLane implements TransmissionOwner {
     batch.needsSend = true;
     batch.rejections += 1;
     if (next !== 'resend' || batch.rejections > immediateResendsMax)
-      this.#pause.begin(batch.refusal);
+      this.#pause.begin(batch.rejection);
   }
 
   /**
    * Delivers a batch's results. The server returns RETRY or BUSY for ops whose results did not fit
    * in the response, and those ops are queued again.
    */
-  #settle(batch: ReadBatchCalls, { results, ageMs }: ReadAnswer): void {
+  #settle(batch: ReadBatchCalls, { results, ageMs }: ReadResponse): void {
     this.#outstanding.delete(batch);
     const { ledger } = this.#context;
     const again: OpCall[] = [];
@@ -229,7 +229,7 @@ export class ReadLane implements TransmissionOwner {
     for (const batch of this.#outstanding) {
       if (nowMs < batch.earliestMs && !hasAborted) continue;
       for (const call of batch.calls) {
-        if (call.caller.deadlineMs <= nowMs) this.#expire(call, batch.refusal);
+        if (call.caller.deadlineMs <= nowMs) this.#expire(call, batch.rejection);
       }
       batch.earliestMs = earliestDeadline(batch.calls);
       if (batch.earliestMs === Infinity) this.#outstanding.delete(batch);
@@ -240,8 +240,8 @@ export class ReadLane implements TransmissionOwner {
    * Fails a call that has timed out. The error includes the call's own last rejection, or else the
    * rejection that held up the group's queue.
    */
-  #expire(call: OpCall, refusal: string): void {
-    const reason = refusal || this.#pause.reason || (this.#writes?.refusal ?? '');
+  #expire(call: OpCall, rejection: string): void {
+    const reason = rejection || this.#pause.reason || (this.#writes?.rejection ?? '');
     const message = `no response before the deadline${reason === '' ? '' : ` (${reason})`}`;
     this.#context.ledger.failed(call, {
       code: 'DEADLINE_EXCEEDED',

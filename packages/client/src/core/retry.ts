@@ -6,7 +6,7 @@ import type { CasheErrorCode } from './error.js';
  * `executed`: the batch is committed and applied. `refused`: this transmission will never execute.
  * `lost`: it may have executed, or may still do so.
  */
-type Fate = 'executed' | 'refused' | 'lost';
+type Fate = 'executed' | 'rejected' | 'lost';
 
 /**
  * What to do with a batch after a response:
@@ -35,17 +35,17 @@ export function decideWrite(code: Code, outcome: Outcome): WriteDecision {
     case Code.OK:
       return { fate: 'executed', next: 'settle' };
     case Code.OUT_OF_ORDER:
-      return { fate: 'refused', next: 'resendFromGap' };
+      return { fate: 'rejected', next: 'resendFromGap' };
     case Code.TOO_MANY:
     case Code.NOT_LEADER:
-      return { fate: 'refused', next: 'resendLater' };
+      return { fate: 'rejected', next: 'resendLater' };
     // The state machine returns these codes without executing the batch. STALE (the sequence number
     // was already acknowledged) can hit a batch that callers still wait for only if another client
     // has used the same session.
     case Code.SESSION_UNKNOWN:
     case Code.SESSION_CONFLICT:
     case Code.STALE:
-      return { fate: 'refused', next: 'replaceSession' };
+      return { fate: 'rejected', next: 'replaceSession' };
     case Code.UNKNOWN_OUTCOME:
       return { fate: 'lost', next: 'resend' };
     case Code.WRONG_GROUP:
@@ -54,7 +54,7 @@ export function decideWrite(code: Code, outcome: Outcome): WriteDecision {
     case Code.RESOURCE_EXHAUSTED:
     case Code.PERMISSION_DENIED:
     case Code.CLUSTER_MISMATCH:
-      return { fate: 'refused', next: 'fail' };
+      return { fate: 'rejected', next: 'fail' };
     case Code.BUSY:
     case Code.DEADLINE_EXCEEDED:
     case Code.ABORTED:
@@ -76,7 +76,7 @@ function unknownCode(_code: never): WriteDecision {
 
 /** Unless the server says NOT_COMMITTED, assume that the batch may have executed. */
 function fateOf(outcome: Outcome): Fate {
-  return outcome === Outcome.NOT_COMMITTED ? 'refused' : 'lost';
+  return outcome === Outcome.NOT_COMMITTED ? 'rejected' : 'lost';
 }
 
 /** Reads have no effect, so they are retried until their deadline unless the error is permanent. */

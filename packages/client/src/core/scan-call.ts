@@ -12,12 +12,12 @@ export interface Groups {
   /**
    * Submits the op to one group. The caller's callbacks receive the group number as their index.
    */
-  ask(caller: Caller, op: Op, group: number): void;
+  send(caller: Caller, op: Op, group: number): void;
   /**
    * Checks the slot maps that the groups returned. Returns the combined map, or undefined if all
    * groups must be asked again, because they have missed a slot or an earlier write of this client.
    */
-  ownersIn(told: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined;
+  ownersIn(ownedSlots: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined;
 }
 
 /**
@@ -51,16 +51,16 @@ export class ScanCall implements Caller {
   }
 
   /** Requests a page from every shard, or from group 0 if no node has connected yet. */
-  ask(): void {
+  send(): void {
     this.#pages.clear();
     const groups = this.#groups.routes()?.withKeys ?? [0];
-    this.#askAll(groups.map((group) => [group, this.#call.op]));
+    this.#queryAll(groups.map((group) => [group, this.#call.op]));
   }
 
-  #askAll(asked: readonly (readonly [group: number, op: Op])[]): void {
-    this.#awaited = asked.length;
-    for (const [group, op] of asked) this.#pages.set(group, { op, value: undefined });
-    for (const [group, op] of asked) this.#groups.ask(this, op, group);
+  #queryAll(requests: readonly (readonly [group: number, op: Op])[]): void {
+    this.#awaited = requests.length;
+    for (const [group, op] of requests) this.#pages.set(group, { op, value: undefined });
+    for (const [group, op] of requests) this.#groups.send(this, op, group);
   }
 
   onRead(group: number, result: ReadResult, ageMs: number): void {
@@ -72,7 +72,7 @@ export class ScanCall implements Caller {
     if (this.#awaited > 0 || this.#call.isSettled) return;
     const maps = new Map([...this.#pages].map(([at, page]) => [at, slotsOf(page)]));
     if (this.#groups.ownersIn(maps) === undefined) {
-      this.ask();
+      this.send();
       return;
     }
     if (maps.size === 1 && maps.get(group)?.length === 0) {
@@ -82,7 +82,7 @@ export class ScanCall implements Caller {
     const merged = mergePages(this.#call.op, this.#pages);
     if (merged.again === undefined) {
       this.#ledger.read(this.#call, { ...result, value: merged.value }, this.#ageMs);
-    } else this.#askAll([...merged.again]);
+    } else this.#queryAll([...merged.again]);
   }
 
   onFailed(_group: number, { code, message, outcome }: CasheError): void {

@@ -42,7 +42,7 @@ export class SlotRoutes {
 
   groupOfSlot(slot: number): number {
     if (this.#map === undefined && this.#groupCount === 1) return 0;
-    this.#map ??= this.founded;
+    this.#map ??= this.initialOwners;
     return this.#map[slot] ?? 0;
   }
 
@@ -59,10 +59,10 @@ export class SlotRoutes {
   }
 
   get map(): SlotMap {
-    return this.#map ?? this.founded;
+    return this.#map ?? this.initialOwners;
   }
 
-  get founded(): SlotMap {
+  get initialOwners(): SlotMap {
     return initialSlots(this.#groupCount);
   }
 
@@ -70,7 +70,7 @@ export class SlotRoutes {
    * Adopts the map from a server handshake if it is newer. Splits only add groups, so the map with
    * the highest group number is the newest.
    */
-  told(packed: readonly number[]): void {
+  update(packed: readonly number[]): void {
     if (packed.length === 0) return;
     const map = unpackSlots(packed);
     if (Math.max(...map) <= Math.max(...this.map)) return;
@@ -78,25 +78,27 @@ export class SlotRoutes {
   }
 
   /**
-   * Checks that the responses to a call on all groups cover every slot exactly once. `told` has the
-   * slot map that each group returned (empty before any split). If they do, returns the combined
-   * map, packed. Otherwise records the new owners of unclaimed slots and returns undefined.
+   * Checks that the responses to a call on all groups cover every slot exactly once. `ownedSlots`
+   * has the slot map that each group returned (empty before any split). If they do, returns the
+   * combined map, packed. Otherwise records the new owners of unclaimed slots and returns
+   * undefined.
    */
-  ownersIn(told: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined {
-    const isAsFounded = [...told.values()].every((slots) => slots.length === 0);
-    if (isAsFounded) return this.withKeys.every((group) => told.has(group)) ? [] : undefined;
-    const maps = [...told].map(([group, slots]): { group: number; map: SlotMap } => {
-      return { group, map: slots.length === 0 ? this.founded : unpackSlots(slots) };
+  ownersIn(ownedSlots: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined {
+    const hasInitialSlots = [...ownedSlots.values()].every((slots) => slots.length === 0);
+    if (hasInitialSlots)
+      return this.withKeys.every((group) => ownedSlots.has(group)) ? [] : undefined;
+    const maps = [...ownedSlots].map(([group, slots]): { group: number; map: SlotMap } => {
+      return { group, map: slots.length === 0 ? this.initialOwners : unpackSlots(slots) };
     });
-    const found = this.founded;
+    const found = this.initialOwners;
     let areWhole = true;
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
       const owners = maps.filter(({ group, map }) => map[slot] === group);
       found[slot] = owners[0]?.group ?? 0;
       if (owners.length === 1) continue;
       areWhole = false;
-      const asked = maps.find(({ group }) => group === this.map[slot]);
-      if (owners.length === 0 && asked !== undefined) this.learn(slot, asked.map[slot]!);
+      const requested = maps.find(({ group }) => group === this.map[slot]);
+      if (owners.length === 0 && requested !== undefined) this.learn(slot, requested.map[slot]!);
     }
     return areWhole ? packSlots(found) : undefined;
   }

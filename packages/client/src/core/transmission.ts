@@ -1,14 +1,14 @@
-import type { ReadAnswer, SessionAnswer, WriteAnswer } from '@cashe/codec';
+import type { ReadResponse, SessionCallResponse, WriteResponse } from '@cashe/codec';
 import type { NumberedBatch, ReadBatchCalls } from './batch.js';
 
-export type BatchResponse = WriteAnswer | ReadAnswer | SessionAnswer;
+export type BatchResponse = WriteResponse | ReadResponse | SessionCallResponse;
 
 /**
  * The sender of a request. It gets exactly one onResponse or onLost call per send, possibly
  * preceded by onSilent.
  */
 export interface TransmissionOwner {
-  onResponse(transmission: Transmission, answer: BatchResponse): void;
+  onResponse(transmission: Transmission, response: BatchResponse): void;
   /** The connection closed before the response arrived. */
   onLost(transmission: Transmission): void;
   /** The connection has stopped responding, and another one is available for a retry. */

@@ -1,4 +1,4 @@
-import type { SessionAnswer, WriteAnswer, WriteBatch } from '@cashe/codec';
+import type { SessionCallResponse, WriteBatch, WriteResponse } from '@cashe/codec';
 import { ResendPause } from './backoff.js';
 import { earliestDeadline, NumberedBatch } from './batch.js';
 import { CallQueue } from './call-queue.js';
@@ -99,7 +99,7 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /** Why the group is currently rejecting writes, or empty. */
-  get refusal(): string {
+  get rejection(): string {
     return this.#pause.reason;
   }
 
@@ -215,13 +215,13 @@ export class WriteLane implements TransmissionOwner {
     );
   }
 
-  onResponse(transmission: Transmission, answer: BatchResponse): void {
+  onResponse(transmission: Transmission, response: BatchResponse): void {
     const { batch } = transmission;
-    if (answer.kind === 'write' && batch instanceof NumberedBatch) {
-      this.#onWriteAnswer(transmission, batch, answer);
-    } else if (answer.kind === 'session' && batch === undefined) {
+    if (response.kind === 'write' && batch instanceof NumberedBatch) {
+      this.#onWriteResponse(transmission, batch, response);
+    } else if (response.kind === 'session' && batch === undefined) {
       if (transmission === this.#closing) this.#closing = undefined;
-      else this.#onOpened(transmission, answer);
+      else this.#onOpened(transmission, response);
     } else {
       // A response of the wrong kind says nothing about the outcome, so treat the request as lost.
       this.onLost(transmission);
@@ -262,29 +262,33 @@ export class WriteLane implements TransmissionOwner {
     this.#wake();
   }
 
-  #onOpened(transmission: Transmission, answer: SessionAnswer): void {
+  #onOpened(transmission: Transmission, response: SessionCallResponse): void {
     const isLatest = transmission === this.#opening;
     if (isLatest) this.#opening = undefined;
-    const decision = decideOpen(answer.code);
+    const decision = decideOpen(response.code);
     if (decision === 'settle') {
       this.#pause.succeeded();
-      if (this.#session === undefined) this.#session = new WriteSession(answer.session);
+      if (this.#session === undefined) this.#session = new WriteSession(response.session);
     } else if (isLatest) {
-      const refusal = describeResponse(answer.code, answer.message);
-      if (decision === 'fail') this.#failAll(errorCodeOf(answer.code), refusal);
-      else this.#pause.begin(refusal);
+      const rejection = describeResponse(response.code, response.message);
+      if (decision === 'fail') this.#failAll(errorCodeOf(response.code), rejection);
+      else this.#pause.begin(rejection);
     }
   }
 
-  #onWriteAnswer(transmission: Transmission, batch: NumberedBatch, answer: WriteAnswer): void {
-    const { fate, next } = decideWrite(answer.code, answer.outcome);
+  #onWriteResponse(
+    transmission: Transmission,
+    batch: NumberedBatch,
+    response: WriteResponse,
+  ): void {
+    const { fate, next } = decideWrite(response.code, response.outcome);
     batch.pending -= 1;
     if (fate === 'lost') batch.lost += 1;
     if (batch.state === 'executed') return;
     if (fate === 'executed') {
       this.#pause.succeeded();
       const redirects: Redirect[] = [];
-      const payloadBytes = settleWritten(this.#context.ledger, batch, answer, redirects);
+      const payloadBytes = settleWritten(this.#context.ledger, batch, response, redirects);
       if (redirects.length > 0) {
         batch.redirected = new Set(redirects.map(({ call }) => call));
         this.#context.moved(redirects, this.#group);
@@ -293,9 +297,9 @@ export class WriteLane implements TransmissionOwner {
       batch.state = 'executed';
       this.#session?.advance();
     } else {
-      batch.refusal = describeResponse(answer.code, answer.message);
+      batch.rejection = describeResponse(response.code, response.message);
       batch.rejections += 1;
-      this.#follow(next, transmission, batch, answer);
+      this.#follow(next, transmission, batch, response);
     }
     this.#settleEvicted();
   }
@@ -304,7 +308,7 @@ export class WriteLane implements TransmissionOwner {
     next: NextStep,
     transmission: Transmission,
     batch: NumberedBatch,
-    answer: WriteAnswer,
+    response: WriteResponse,
   ): void {
     const session = this.#session;
     // Only a response to the latest transmission triggers a resend.
@@ -316,7 +320,7 @@ export class WriteLane implements TransmissionOwner {
       session.isEvicted = true;
     } else if (next === 'fail' && batch.isEveryTransmissionRejected) {
       batch.state = 'dead';
-      settleRejected(this.#context.ledger, batch, answer);
+      settleRejected(this.#context.ledger, batch, response);
       session.advance();
       return;
     } else if (next === 'resendFromGap') {
@@ -327,7 +331,7 @@ export class WriteLane implements TransmissionOwner {
     }
     const isPatient = next === 'resendLater' || next === 'fail';
     if (isLatest && (isPatient || batch.rejections > immediateResendsMax)) {
-      this.#pause.begin(batch.refusal, batch.ops.length);
+      this.#pause.begin(batch.rejection, batch.ops.length);
     }
   }
 
@@ -369,7 +373,7 @@ export class WriteLane implements TransmissionOwner {
         batch.needsSend = true;
         this.#carried.push(batch);
       } else {
-        this.#giveUp(batch, 'UNKNOWN_OUTCOME', `the session is gone (${batch.refusal})`);
+        this.#giveUp(batch, 'UNKNOWN_OUTCOME', `the session is gone (${batch.rejection})`);
       }
     }
     this.#session = undefined;
@@ -378,7 +382,7 @@ export class WriteLane implements TransmissionOwner {
 
   sweep(nowMs: number, hasAborted: boolean): void {
     this.#queue.sweep(nowMs, hasAborted, (call) => {
-      const message = withReason('the deadline passed before the write was sent', this.refusal);
+      const message = withReason('the deadline passed before the write was sent', this.rejection);
       this.#context.ledger.failed(call, {
         code: 'DEADLINE_EXCEEDED',
         message,
@@ -407,7 +411,10 @@ export class WriteLane implements TransmissionOwner {
     const isWaitedFor = batch.calls.some(
       ({ isSettled, caller }) => !isSettled && caller.deadlineMs > nowMs,
     );
-    const message = withReason('no response before the deadline', batch.refusal || this.refusal);
+    const message = withReason(
+      'no response before the deadline',
+      batch.rejection || this.rejection,
+    );
     if (!isWaitedFor) {
       this.#giveUp(batch, 'DEADLINE_EXCEEDED', message);
       return;

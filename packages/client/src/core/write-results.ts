@@ -1,4 +1,4 @@
-import { Code, type WriteAnswer } from '@cashe/codec';
+import { Code, type WriteResponse } from '@cashe/codec';
 import type { NumberedBatch } from './batch.js';
 import type { CallLedger } from './call-ledger.js';
 import type { Redirect } from './lane-context.js';
@@ -10,11 +10,11 @@ const noBytes = new Uint8Array(0);
 export function settleRejected(
   ledger: CallLedger,
   batch: NumberedBatch,
-  answer: WriteAnswer,
+  response: WriteResponse,
 ): void {
-  const reasons = new Map(answer.exceptions.map((exception) => [exception.index, exception]));
+  const reasons = new Map(response.exceptions.map((exception) => [exception.index, exception]));
   for (const [index, call] of batch.calls.entries()) {
-    const { code, message } = reasons.get(index) ?? answer;
+    const { code, message } = reasons.get(index) ?? response;
     const failure = { code: errorCodeOf(code), message: describeResponse(code, message) };
     ledger.failed(call, { ...failure, outcome: 'notCommitted' });
   }
@@ -29,12 +29,12 @@ export function settleRejected(
 export function settleWritten(
   ledger: CallLedger,
   batch: NumberedBatch,
-  answer: WriteAnswer,
+  response: WriteResponse,
   redirects: Redirect[],
 ): number {
   const { calls } = batch;
-  const { exceptions } = answer;
-  let revision = answer.firstRevision;
+  const { exceptions } = response;
+  let revision = response.firstRevision;
   let next = 0;
   let payloadBytes = 0;
   for (let index = 0; index < calls.length; index++) {

@@ -54,8 +54,8 @@ async function parseDocument(bytes: Uint8Array): Promise<unknown> {
     const document = yaml.parseDocument(source, { prettyErrors: false });
     const [error] = document.errors;
     if (error === undefined) return document.toJS();
-    const problem = `is not YAML or JSON: ${yamlError(error.message)}`;
-    throw new TextInputError(problem, lineAt(source, error.pos[0]));
+    const reason = `is not YAML or JSON: ${yamlError(error.message)}`;
+    throw new TextInputError(reason, lineAt(source, error.pos[0]));
   }
 }
 

@@ -29,8 +29,8 @@ interface ConnectionUrl {
  * URL can have a token anywhere.
  */
 export function parseConnectionUrl(url: string, source: string): ConnectionUrl {
-  const malformed = (problem: string): Error =>
-    invalid(`${source} ${problem}; expected cashe://host:port,host:port, or cashes:// for TLS`);
+  const malformed = (error: string): Error =>
+    invalid(`${source} ${error}; expected cashe://host:port,host:port, or cashes:// for TLS`);
   const [, scheme, userInfo, hosts] = /^(cashes?):\/\/(?:(.*)@)?(.*?)\/?$/i.exec(url.trim()) ?? [];
   if (/^(redis|valkey)s?:/i.test(url.trim()))
     throw malformed(`is a Redis URL, ${REDIS_URL_ADVICE}`);

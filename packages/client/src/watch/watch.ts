@@ -59,7 +59,7 @@ const repeated: ReadonlySet<CasheErrorCode> = new Set(['UNAUTHENTICATED', 'RESOU
 
 /** A buffered event, and the watch's position after it. */
 interface Waiting {
-  readonly told: Change | Extract<WatchEvent<never>, { kind: 'gap' }>;
+  readonly event: Change | Extract<WatchEvent<never>, { kind: 'gap' }>;
   readonly position: GroupPosition;
 }
 
@@ -99,7 +99,7 @@ class KeyWatch<V> implements Watching<V> {
   #isOver = false;
   #isPaused = false;
   #silentLooks = 0;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastActivityMs = Number.NEGATIVE_INFINITY;
   #rejections = 0;
   /** Selects the node for the next connection, round robin. */
   #node: number;
@@ -132,7 +132,7 @@ class KeyWatch<V> implements Watching<V> {
   }
 
   get silentMs(): number {
-    return this.#time.nowMs() - this.#heardMs;
+    return this.#time.nowMs() - this.#lastActivityMs;
   }
 
   /** See `OwnWriteSource`. A watch has at most one listener: its near cache. */
@@ -215,14 +215,14 @@ class KeyWatch<V> implements Watching<V> {
 
   #onPart({ changes, gap, positions }: WatchPart): void {
     this.#silentLooks = 0;
-    this.#heardMs = this.#time.nowMs();
+    this.#lastActivityMs = this.#time.nowMs();
     this.#rejections = 0;
     this.#backoff.reset();
     for (const position of positions) {
       const { group } = position;
       this.#received.set(group, position);
       if (gap?.group === group) {
-        this.#waiting.push({ told: { kind: 'gap', reason: gap.reason }, position });
+        this.#waiting.push({ event: { kind: 'gap', reason: gap.reason }, position });
       }
       // If no events of the group await the application, the resume position can advance too.
       const isTaken = !this.#waiting.some((one) => one.position.group === group);
@@ -231,7 +231,7 @@ class KeyWatch<V> implements Watching<V> {
     const [{ group } = { group: 0 }] = positions;
     for (const change of changes) {
       const { ordinal, revision } = change;
-      this.#waiting.push({ told: change, position: { group, revision, ordinal: ordinal + 1 } });
+      this.#waiting.push({ event: change, position: { group, revision, ordinal: ordinal + 1 } });
     }
     this.#settle?.resolve();
     this.#settle = undefined;
@@ -284,10 +284,10 @@ class KeyWatch<V> implements Watching<V> {
     this.#isPaused = isFull;
   }
 
-  #give({ position, told }: Waiting, taker: Taker<V>): void {
+  #give({ position, event }: Waiting, taker: Taker<V>): void {
     this.#taken.set(position.group, position);
     try {
-      taker.resolve({ value: told.kind === 'gap' ? told : this.#eventOf(told), done: false });
+      taker.resolve({ value: event.kind === 'gap' ? event : this.#eventOf(event), done: false });
     } catch (error) {
       // A conversion error ends the watch. Its position is after the event, so a resume skips it.
       taker.reject(error);

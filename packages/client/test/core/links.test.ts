@@ -328,8 +328,8 @@ describe('status events', () => {
     const first = topology(nodes[0]);
     const moved = { ...first, replicas: [{ ...replica, role: 'voter' as const }] };
     const late = { ...topology(nodes[0], nodes[1]), appliedIndex: 4 };
-    for (const picture of [first, first, moved, late, { ...moved, appliedIndex: 6 }]) {
-      link?.topology(picture);
+    for (const topology of [first, first, moved, late, { ...moved, appliedIndex: 6 }]) {
+      link?.topology(topology);
       harness.time.settle();
     }
     const pictures = harness.events.flatMap((event) => {

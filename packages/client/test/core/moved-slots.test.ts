@@ -96,10 +96,10 @@ describe('a slot that migrated to another shard', () => {
     harness.start([node.address]);
     const call = harness.set('a', '1', { waitMs: 100 });
     harness.time.settle();
-    for (let answered = 0; call.summary === 'pending'; ) {
+    for (let responded = 0; call.summary === 'pending'; ) {
       const batches = node.of('write');
-      for (; answered < batches.length; answered += 1) {
-        redirect(batches[answered]!, [0], batches[answered]!.group === 0 ? 1 : 0);
+      for (; responded < batches.length; responded += 1) {
+        redirect(batches[responded]!, [0], batches[responded]!.group === 0 ? 1 : 0);
       }
       harness.time.advance(1);
     }
@@ -196,8 +196,8 @@ describe('a scan during a slot migration', () => {
       const value = encodeScanPage({ keys: [shown], cursor: undefined, slots });
       const result = { found: true, value, revision: 0, version: 0, ttlMs: undefined };
       const results = [{ ...result, code: Code.UNSPECIFIED, message: '' }];
-      const answer = { code: Code.OK, message: '', revision: 1, ageMs: 0, results };
-      link.reply({ kind: 'read', transmission, ...answer });
+      const response = { code: Code.OK, message: '', revision: 1, ageMs: 0, results };
+      link.reply({ kind: 'read', transmission, ...response });
     };
     harness.start([node.address]);
     const scan = harness.submit(opFor.scan('', {}));

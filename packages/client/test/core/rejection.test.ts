@@ -15,12 +15,12 @@ beforeEach(() => {
   nodes = [harness.net.add('n1'), harness.net.add('n2')];
 });
 
-const refusal = { code: 'UNAUTHENTICATED', message: 'the token is not known' } as const;
+const rejection = { code: 'UNAUTHENTICATED', message: 'the token is not known' } as const;
 
 /** Makes the node close its open links, and every new link at its first message. */
 function rejectCredentials(node: FakeNode): void {
-  node.receive = (_request, link) => link.break(refusal);
-  for (const link of node.links) link.break(refusal);
+  node.receive = (_request, link) => link.break(rejection);
+  for (const link of node.links) link.break(rejection);
 }
 
 function accept(node: FakeNode, group: ModelGroup): void {
@@ -37,13 +37,13 @@ describe('credentials that every node rejects', () => {
     const waiting = [harness.set('a', 'v'), harness.get('a')];
     harness.time.settle();
     expect(waiting.map(({ summary }) => summary)).toEqual(['pending', 'pending']);
-    expect(harness.core.refusal()).toBeUndefined();
+    expect(harness.core.rejection()).toBeUndefined();
     harness.time.advance(150);
     const ended = Array(2).fill('UNAUTHENTICATED notCommitted');
     expect(waiting.map(({ summary }) => summary)).toEqual(ended);
     expect(waiting[0]?.error?.message).toContain('the token is not known');
     expect(harness.get('b').summary).toBe('UNAUTHENTICATED notCommitted');
-    expect(harness.core.refusal()).toMatchObject(refusal);
+    expect(harness.core.rejection()).toMatchObject(rejection);
   });
 
   it('fail calls even if other nodes are unreachable', () => {
@@ -78,7 +78,7 @@ describe('credentials that every node rejects', () => {
     lead(nodes[1], 1);
     harness.time.advance(100);
     expect(call.summary).toBe('written 1');
-    expect(harness.core.refusal()).toBeUndefined();
+    expect(harness.core.rejection()).toBeUndefined();
   });
 });
 

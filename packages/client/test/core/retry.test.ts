@@ -17,24 +17,24 @@ const writes: Readonly<Record<CodeName, readonly [string, string]>> = {
   UNSPECIFIED: [byOutcome, 'resendLater'],
   OK: ['executed', 'settle'],
   NOT_FOUND: [byOutcome, 'resendLater'],
-  INVALID_ARGUMENT: ['refused', 'fail'],
-  TOO_LARGE: ['refused', 'fail'],
-  RESOURCE_EXHAUSTED: ['refused', 'fail'],
-  PERMISSION_DENIED: ['refused', 'fail'],
-  NOT_LEADER: ['refused', 'resendLater'],
-  WRONG_GROUP: ['refused', 'fail'],
+  INVALID_ARGUMENT: ['rejected', 'fail'],
+  TOO_LARGE: ['rejected', 'fail'],
+  RESOURCE_EXHAUSTED: ['rejected', 'fail'],
+  PERMISSION_DENIED: ['rejected', 'fail'],
+  NOT_LEADER: ['rejected', 'resendLater'],
+  WRONG_GROUP: ['rejected', 'fail'],
   BUSY: [byOutcome, 'resendLater'],
   RETRY: [byOutcome, 'resendLater'],
-  SESSION_UNKNOWN: ['refused', 'replaceSession'],
-  STALE: ['refused', 'replaceSession'],
-  TOO_MANY: ['refused', 'resendLater'],
-  SESSION_CONFLICT: ['refused', 'replaceSession'],
-  OUT_OF_ORDER: ['refused', 'resendFromGap'],
+  SESSION_UNKNOWN: ['rejected', 'replaceSession'],
+  STALE: ['rejected', 'replaceSession'],
+  TOO_MANY: ['rejected', 'resendLater'],
+  SESSION_CONFLICT: ['rejected', 'replaceSession'],
+  OUT_OF_ORDER: ['rejected', 'resendFromGap'],
   DEADLINE_EXCEEDED: [byOutcome, 'resendLater'],
   ABORTED: [byOutcome, 'resendLater'],
   UNKNOWN_OUTCOME: ['lost', 'resend'],
   UNAVAILABLE: [byOutcome, 'resendLater'],
-  CLUSTER_MISMATCH: ['refused', 'fail'],
+  CLUSTER_MISMATCH: ['rejected', 'fail'],
   CONDITION_FAILED: [byOutcome, 'resendLater'],
 };
 
@@ -70,8 +70,8 @@ describe('the response to a write batch', () => {
   it.each(names)('%s has the expected retry decision', (name) => {
     const [fate, next] = writes[name];
     for (const outcome of outcomes) {
-      const stated = outcome === Outcome.NOT_COMMITTED ? 'refused' : 'lost';
-      const expected = { fate: fate === byOutcome ? stated : fate, next };
+      const specified = outcome === Outcome.NOT_COMMITTED ? 'rejected' : 'lost';
+      const expected = { fate: fate === byOutcome ? specified : fate, next };
       expect(decideWrite(Code[name], outcome)).toEqual(expected);
     }
   });

@@ -53,19 +53,19 @@ describe('a session', () => {
   });
 
   it('is closed by an idle client that has large cached responses', () => {
-    const answered = (bytes: number): void => {
+    const responded = (bytes: number): void => {
       const [write] = node.of('write').slice(-1);
       const previous = { value: new Uint8Array(bytes), revision: 1 };
       const exception = { index: 0, code: Code.OK, message: '', revision: 0, previous };
       respondToWrite(node, write!, Code.OK, { exceptions: [exception] });
     };
     setInTurns('a');
-    answered(100);
+    responded(100);
     setInTurns('b');
-    answered(20_000);
+    responded(20_000);
     setInTurns('c');
     expect(node.of('close')).toEqual([]);
-    answered(20_000);
+    responded(20_000);
     harness.time.settle();
     expect(node.of('close')).toMatchObject([{ session: 7 }]);
     setInTurns('d');
@@ -310,9 +310,9 @@ describe('an evicted session', () => {
     harness.get('a');
     harness.time.settle();
     const [read] = node.of('read');
-    const refused = { kind: 'read', code: Code.SESSION_UNKNOWN, message: '' } as const;
+    const rejected = { kind: 'read', code: Code.SESSION_UNKNOWN, message: '' } as const;
     node.reply({
-      ...refused,
+      ...rejected,
       transmission: read!.transmission,
       revision: 0,
       ageMs: 0,
@@ -367,9 +367,9 @@ describe('a read', () => {
     harness.time.settle();
     const result = { found: true, revision: 1, version: 1, ttlMs: undefined, message: '' };
     const value = Buffer.from('v');
-    const answer = { kind: 'read', code: Code.OK, message: '', revision: 1, ageMs: 0 } as const;
+    const response = { kind: 'read', code: Code.OK, message: '', revision: 1, ageMs: 0 } as const;
     node.reply({
-      ...answer,
+      ...response,
       transmission: node.of('read')[0]!.transmission,
       results: [
         { ...result, value, code: Code.OK },
@@ -379,7 +379,7 @@ describe('a read', () => {
     harness.time.settle();
     expect(calls.map(({ summary }) => summary)).toEqual(['read v', 'pending']);
     node.reply({
-      ...answer,
+      ...response,
       transmission: node.of('read')[1]!.transmission,
       results: [{ ...result, value, code: Code.OK }],
     });

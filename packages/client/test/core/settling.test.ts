@@ -45,20 +45,20 @@ describe('an op', () => {
   });
 
   it('gets a response that arrived during a process pause, however late', () => {
-    const answers: (() => void)[] = [];
+    const responses: (() => void)[] = [];
     const group = new ModelGroup(4);
     node.onRequest = (request, link) => {
       if (request.kind === 'hello') return;
-      const answer = responseFrom(group, request);
-      if (request.kind === 'open') link.reply(answer);
-      else answers.push(() => link.reply(answer));
+      const response = responseFrom(group, request);
+      if (request.kind === 'open') link.reply(response);
+      else responses.push(() => link.reply(response));
     };
     harness.start([node.address]);
-    const answered = harness.set('a', 'v', { waitMs: 1_000 });
+    const responded = harness.set('a', 'v', { waitMs: 1_000 });
     harness.time.standStill(5_000, () => {
-      for (const answer of answers) answer();
+      for (const response of responses) response();
     });
-    expect(answered.summary).toBe('written 1');
+    expect(responded.summary).toBe('written 1');
     const lost = harness.set('a', 'v', { waitMs: 1_000 });
     harness.time.standStill(5_000, () => undefined);
     expect(lost.summary).toBe('UNKNOWN_OUTCOME unknown');

@@ -40,8 +40,8 @@ for (const cashe of clients) {
   const late = cashe.getOrSet(`${key}:slow`, () => new Promise(() => {}), { timeoutMs: 20 });
   await assert.rejects(late, { code: 'DEADLINE_EXCEEDED' });
 }
-const unanswered = { endpoints: [endpoint], clusterId: 'another', connectTimeoutMs: 20 };
-await assert.rejects(connect(unanswered), /no node responded|CLUSTER_MISMATCH/);
+const unresponsive = { endpoints: [endpoint], clusterId: 'another', connectTimeoutMs: 20 };
+await assert.rejects(connect(unresponsive), /no node responded|CLUSTER_MISMATCH/);
 
 uninstall();
 for (const cashe of clients) assert.equal(await cashe.get(key), 'value');

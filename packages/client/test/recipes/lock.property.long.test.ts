@@ -40,13 +40,13 @@ class Contender {
     if (this.#isAcquiring || this.holds) return;
     this.#isAcquiring = true;
     const limits = { deadlineMs: globalTime.nowMs() + 2 * ttlMs, signal: undefined };
-    const asked = acquire(this.caller, 'k', ttlMs, limits, new LockWaitQueues(globalTime));
+    const requested = acquire(this.caller, 'k', ttlMs, limits, new LockWaitQueues(globalTime));
     const end = (lock?: Lock): void => {
       this.#isAcquiring = false;
       this.#lock = lock;
       if (lock !== undefined) this.#tokens.push(lock.token);
     };
-    asked.then(end, () => end());
+    requested.then(end, () => end());
   }
 
   release(): void {

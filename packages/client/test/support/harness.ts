@@ -6,7 +6,7 @@ import {
   type ReadResult,
   type SessionRequest,
   type SessionResponse,
-  type WriteAnswer,
+  type WriteResponse,
 } from '@cashe/codec';
 import {
   type Caller,
@@ -175,7 +175,7 @@ export function respondToWrite(
   link: FakeLink | FakeNode,
   { transmission }: Request<'write'>,
   code: Code = Code.OK,
-  more: Partial<Pick<WriteAnswer, 'outcome' | 'firstRevision' | 'exceptions'>> = {},
+  more: Partial<Pick<WriteResponse, 'outcome' | 'firstRevision' | 'exceptions'>> = {},
 ): void {
   const { outcome = Outcome.NOT_COMMITTED, firstRevision = 1, exceptions = [] } = more;
   link.reply({

@@ -6,14 +6,14 @@ import {
   type OpException,
   type OpsKind,
   Outcome,
-  type ReadAnswer,
+  type ReadResponse,
   type ReadResult,
-  type WriteAnswer,
+  type WriteResponse,
 } from '@cashe/codec';
 import type { Request } from './fake-net.js';
 
 type Write = Pick<Request<'write'>, 'session' | 'sequence' | 'firstOutstanding' | 'ops'>;
-type Body = Omit<WriteAnswer, 'kind' | 'transmission'>;
+type Body = Omit<WriteResponse, 'kind' | 'transmission'>;
 
 interface ModelSession {
   firstOutstanding: number;
@@ -98,7 +98,7 @@ export class ModelGroup {
     session,
     afterSequence,
     ops,
-  }: Request<'read'>): Omit<ReadAnswer, 'kind' | 'transmission'> {
+  }: Request<'read'>): Omit<ReadResponse, 'kind' | 'transmission'> {
     if (afterSequence > 0) {
       const state = this.#sessions.get(session);
       if (state === undefined) return readRejection(Code.SESSION_UNKNOWN);
@@ -138,9 +138,9 @@ export class ModelGroup {
 
 export function decodedOps(bytes: Uint8Array, kind: OpsKind, valueBytesMax = 64 * 1024): Op[] {
   const decoded = decodeOps(bytes, { kind, limits: deriveLimits(valueBytesMax) });
-  if (decoded.kind === 'refused') throw new Error(decoded.message);
+  if (decoded.kind === 'rejected') throw new Error(decoded.message);
   return decoded.ops.map((op) => {
-    if (op === undefined) throw new Error(JSON.stringify(decoded.verdicts));
+    if (op === undefined) throw new Error(JSON.stringify(decoded.rejections));
     return op;
   });
 }
@@ -149,7 +149,7 @@ export function rejection(code: Code, outcome: Outcome = Outcome.NOT_COMMITTED):
   return { code, outcome, message: '', firstRevision: 0, exceptions: [] };
 }
 
-export function readRejection(code: Code): Omit<ReadAnswer, 'kind' | 'transmission'> {
+export function readRejection(code: Code): Omit<ReadResponse, 'kind' | 'transmission'> {
   return { code, message: '', revision: 0, ageMs: 0, results: [] };
 }
 

@@ -58,7 +58,7 @@ export class SocketServer {
       {
         watchTopology: (call: ServerWritableStream<object, WatchTopologyResponse>) => {
           if (this.topology.length === 0) call.emit('error', { code: status.UNIMPLEMENTED });
-          else call.write(this.#picture());
+          else call.write(this.#topology());
         },
       },
     );
@@ -94,7 +94,7 @@ export class SocketServer {
     stream.on('end', () => stream.end());
   }
 
-  #picture(): WatchTopologyResponse {
+  #topology(): WatchTopologyResponse {
     return {
       clusterId: this.hello.clusterId,
       appliedIndex: 1,

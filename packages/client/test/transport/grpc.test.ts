@@ -68,7 +68,7 @@ it('decodes a topology that the generated code encoded', () => {
     { ...place, group: 1, role: MemberRole.UNSPECIFIED },
   ];
   const members = [member, { ...member, nodeId: 'n2', clientAddress: '', cordoned: true }];
-  const picture = {
+  const topology = {
     clusterId: 'c',
     appliedIndex: 9,
     groupCount: 301,
@@ -77,7 +77,7 @@ it('decodes a topology that the generated code encoded', () => {
     replicas,
     slots: [512, 1, 1_024, 300],
   };
-  const bytes = WatchTopologyResponse.encode(picture).finish();
+  const bytes = WatchTopologyResponse.encode(topology).finish();
   expect(decodeTopology(bytes)).toEqual({
     clusterId: 'c',
     appliedIndex: 9,

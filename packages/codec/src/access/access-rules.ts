@@ -80,8 +80,8 @@ function roleError({ roles }: AccessPolicy): string | undefined {
     if (!NAME.test(name)) return `role ${quoted(name)}: ${NAME_RULE}`;
     if (seen.has(name)) return `role ${name} is listed twice`;
     seen.add(name);
-    const problem = grantsError(grants);
-    if (problem !== undefined) return `role ${name}: ${problem}`;
+    const error = grantsError(grants);
+    if (error !== undefined) return `role ${name}: ${error}`;
   }
   return undefined;
 }

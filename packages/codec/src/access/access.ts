@@ -117,9 +117,9 @@ export class AccessChecks {
     const known = this.#permissions.get(principal);
     if (known !== undefined) return known;
     if (this.#permissions.size >= COMPILED_MAX) this.#permissions.clear();
-    const rights = permissionsOf(policy, principal, this.#tlsOn);
-    this.#permissions.set(principal, rights);
-    return rights;
+    const permissions = permissionsOf(policy, principal, this.#tlsOn);
+    this.#permissions.set(principal, permissions);
+    return permissions;
   }
 }
 

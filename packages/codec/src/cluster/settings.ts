@@ -450,8 +450,8 @@ export function validateSettings(settings: Settings): string | undefined {
     const rule: SettingRule = settingRules[name];
     const value = settings[name];
     if (rule.kind !== 'choice') {
-      const problem = rangeError(name, value, rule.min, rule.max);
-      if (problem !== undefined) return problem;
+      const error = rangeError(name, value, rule.min, rule.max);
+      if (error !== undefined) return error;
     } else if (!rule.choices.includes(String(value))) {
       return `${name} is ${String(value)}; it must be ${rule.choices.join(' or ')}`;
     }
@@ -471,8 +471,8 @@ export function requestedSettingsError(changes: SettingsChanges): string | undef
     if (rule.isOwn) return `${rule.key} is derived from replica placement and cannot be set`;
     const { min, max, requestMin = min, requestMax = max } = rule;
     if (rule.none === true && value === 0) continue;
-    const problem = rangeError(name, value, requestMin, requestMax);
-    if (problem !== undefined) return problem;
+    const error = rangeError(name, value, requestMin, requestMax);
+    if (error !== undefined) return error;
   }
   return undefined;
 }

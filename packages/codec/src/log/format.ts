@@ -55,9 +55,9 @@ export function formatOfNodes(nodes: readonly Place[]): number {
 }
 
 /**
- * Returns the oldest format that supports the control op. Entries use the oldest possible format, so
- * that nodes on an older release keep applying the log until a new feature is used. `formatOf` does
- * the same for ops.
+ * Returns the oldest format that supports the control op. Entries use the oldest possible format,
+ * so that nodes on an older release keep applying the log until a new feature is used. `formatOf`
+ * does the same for ops.
  */
 export function formatVersionOf(control: ControlOp | undefined): number {
   if (control?.kind === 'barNode') return 2;

@@ -9,7 +9,7 @@ import {
 import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
 
 /** The reason for a rejection: an error code and a human-readable message. */
-export interface Refusal {
+export interface OpRejection {
   readonly code: Code;
   readonly message: string;
 }
@@ -19,7 +19,7 @@ export function keyBytesOf(key: string): number {
 }
 
 /** A key must be 1 to 16,384 bytes of UTF-8 with no lone surrogate. Returns undefined if valid. */
-export function validateKey(key: string): Refusal | undefined {
+export function validateKey(key: string): OpRejection | undefined {
   const bytes = utf8Bytes(key);
   if (bytes === 0) return { code: Code.INVALID_ARGUMENT, message: 'the key is empty' };
   if (bytes > KEY_BYTES_MAX) {

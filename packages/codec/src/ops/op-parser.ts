@@ -11,7 +11,7 @@ import { INTEGER_MAX, KEY_BYTES_MAX } from '../limits.js';
 import { isUtf8, textAt } from '../wire/utf8.js';
 import { type Cursor, readLength, readVarint } from '../wire/varint.js';
 import { DecodedOp } from './decoded-op.js';
-import { type Refusal, tagsError } from './key.js';
+import { type OpRejection, tagsError } from './key.js';
 import {
   conflictIn,
   formatOf,
@@ -77,11 +77,11 @@ export function kindOfTag(tag: number): OpKind | undefined {
   return layouts[tag]?.kind;
 }
 
-/** Parses the ops of one batch. After an op is rejected, `refusal` holds the reason. */
+/** Parses the ops of one batch. After an op is rejected, `rejection` holds the reason. */
 export class OpParser implements Cursor {
   readonly bytes: Uint8Array;
   pos = 0;
-  refusal: Refusal = { code: Code.UNSPECIFIED, message: '' };
+  rejection: OpRejection = { code: Code.UNSPECIFIED, message: '' };
   /** The oldest log format that supports all ops parsed so far. */
   format = 1;
   /** Whether the batch holds reads. */
@@ -100,7 +100,7 @@ export class OpParser implements Cursor {
     this.#nodeId = nodeId;
   }
 
-  /** Returns the op, or undefined after setting `refusal`. Leaves `pos` unspecified. */
+  /** Returns the op, or undefined after setting `rejection`. Leaves `pos` unspecified. */
   parse(start: number, end: number): DecodedOp | undefined {
     if (start === end) return this.#reject('the op is empty');
     // Field numbers up to 15 are all in use, so a newer op has a tag of two bytes.
@@ -149,8 +149,8 @@ export class OpParser implements Cursor {
     this.#isInside = true;
     const read = readTransaction(this, valueStart, valueEnd);
     this.#isInside = false;
-    const problem = typeof read === 'string' ? read : transactionError(read);
-    return problem === undefined || this.#fail(problem);
+    const error = typeof read === 'string' ? read : transactionError(read);
+    return error === undefined || this.#fail(error);
   }
 
   #readField(op: DecodedOp, tag: number, end: number): boolean {
@@ -222,20 +222,20 @@ export class OpParser implements Cursor {
       if (!isUtf8(this.bytes, start, this.pos)) return this.#fail('a tag is not UTF-8');
       const name = textAt(this.bytes, start, this.pos);
       if (!tags.includes(name)) tags.push(name);
-      const problem = tagsError(tags);
-      if (problem !== undefined) return this.#fail(problem);
+      const error = tagsError(tags);
+      if (error !== undefined) return this.#fail(error);
     }
     op.tags = tags;
     return true;
   }
 
   #reject(message: string): undefined {
-    this.refusal = { code: Code.INVALID_ARGUMENT, message };
+    this.rejection = { code: Code.INVALID_ARGUMENT, message };
     return undefined;
   }
 
   #fail(message: string): false {
-    this.refusal = { code: Code.INVALID_ARGUMENT, message };
+    this.rejection = { code: Code.INVALID_ARGUMENT, message };
     return false;
   }
 
@@ -250,7 +250,7 @@ export class OpParser implements Cursor {
 
   #failTooLarge(what: string, bytes: number, limit: number | string): false {
     const message = `the ${what} has ${bytes} bytes, more than ${limit}`;
-    this.refusal = { code: Code.TOO_LARGE, message };
+    this.rejection = { code: Code.TOO_LARGE, message };
     return false;
   }
 }

@@ -11,16 +11,16 @@ import {
   TAG_BYTES,
 } from '../limits.js';
 import { quoted } from '../text/quoted.js';
-import type { Verdict } from '../types.js';
+import type { LoggedRejection } from '../types.js';
 import { readLength } from '../wire/varint.js';
 import type { DecodedOp } from './decoded-op.js';
-import { keyBytesOf, type Refusal } from './key.js';
+import { keyBytesOf, type OpRejection } from './key.js';
 import { decodeTransaction, kindOfTag, OpParser } from './op-parser.js';
 import { type OpsKind, opRule } from './ops.js';
 import { opWeight } from './transaction.js';
 
 /** The rejection of one op. The message goes to the client and is not written to the log. */
-export interface RejectedOp extends Verdict {
+export interface RejectedOp extends LoggedRejection {
   readonly message: string;
 }
 
@@ -30,7 +30,7 @@ export type DecodedOps =
       /** In batch order; undefined for rejected ops. Values are views into the batch. */
       readonly ops: readonly (DecodedOp | undefined)[];
       /** The rejected ops, in ascending order of index. */
-      readonly verdicts: readonly RejectedOp[];
+      readonly rejections: readonly RejectedOp[];
       /** The oldest log format that supports all of the ops. */
       readonly format: number;
       /**
@@ -38,7 +38,7 @@ export type DecodedOps =
        */
       readonly weight: number;
     }
-  | ({ readonly kind: 'refused' } & Refusal);
+  | ({ readonly kind: 'rejected' } & OpRejection);
 
 export interface DecodeOpsOptions {
   readonly kind: OpsKind;
@@ -62,7 +62,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   const parser = new OpParser(bytes, limits.valueBytesMax, nodeId);
   parser.isReading = kind === 'read';
   const ops: (DecodedOp | undefined)[] = [];
-  const verdicts: RejectedOp[] = [];
+  const rejections: RejectedOp[] = [];
   let weight = 0;
   let format = 1;
   for (let start = 0; start < end; ) {
@@ -78,9 +78,9 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     const rejection = parsed && rejectionOf(parsed, limits);
     const op = rejection === undefined ? parsed : undefined;
     if (op === undefined) {
-      const refusal =
-        length > opBytesMax ? opTooLarge(length, opBytesMax) : (rejection ?? parser.refusal);
-      verdicts.push({ index: ops.length, code: refusal.code, message: refusal.message });
+      const rejected =
+        length > opBytesMax ? opTooLarge(length, opBytesMax) : (rejection ?? parser.rejection);
+      rejections.push({ index: ops.length, code: rejected.code, message: rejected.message });
     }
     if (op !== undefined && length > SHORT_KEY_BYTES_MAX)
       format = Math.max(format, formatOfKeys(op));
@@ -89,31 +89,31 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     start += length;
   }
   if (weight > batchOpsMax) return tooLarge(`the batch counts as more than ${batchOpsMax} ops`);
-  return { kind: 'ops', ops, verdicts, format: Math.max(format, parser.format), weight };
+  return { kind: 'ops', ops, rejections, format: Math.max(format, parser.format), weight };
 }
 
 /**
- * Decodes a batch from a log entry. Ops that the leader rejected (`verdicts`) are skipped and left
- * undefined. The extra rules that `decodeOps` has for new ops do not apply, because an older leader
- * may have accepted the batch. Throws a CodecError if the batch is malformed.
+ * Decodes a batch from a log entry. Ops that the leader rejected (`rejections`) are skipped and
+ * left undefined. The extra rules that `decodeOps` has for new ops do not apply, because an older
+ * leader may have accepted the batch. Throws a CodecError if the batch is malformed.
  */
 export function decodeOpsForApply(
   bytes: Uint8Array,
   opCount: number,
-  verdicts: readonly Verdict[],
+  rejections: readonly LoggedRejection[],
 ): (DecodedOp | undefined)[] {
   const end = bytes.length - TAG_BYTES;
   const parser = new OpParser(bytes, INTEGER_MAX);
   const ops: (DecodedOp | undefined)[] = [];
-  let verdict = 0;
+  let rejection = 0;
   let start = 0;
   while (start < end && ops.length < opCount) {
     parser.pos = start;
     const length = readLength(parser, end);
     if (length < 0) throw new CodecError(`op ${ops.length} is truncated`);
     start = parser.pos;
-    if (verdicts[verdict]?.index === ops.length) {
-      verdict++;
+    if (rejections[rejection]?.index === ops.length) {
+      rejection++;
       ops.push(undefined);
     } else {
       ops.push(parseWrite(parser, start, start + length, ops.length));
@@ -123,7 +123,7 @@ export function decodeOpsForApply(
   if (start !== end || ops.length !== opCount) {
     throw new CodecError(`the batch does not hold ${opCount} ops and a nonce`);
   }
-  if (verdict !== verdicts.length)
+  if (rejection !== rejections.length)
     throw new CodecError('a per-op rejection refers to an op outside the batch');
   return ops;
 }
@@ -131,7 +131,7 @@ export function decodeOpsForApply(
 function rejectionOf(
   op: DecodedOp,
   { allowsParts, opBytesMax }: DerivedLimits,
-): Refusal | undefined {
+): OpRejection | undefined {
   if (op.kind === 'transaction') return routingRejection(op);
   // An argument takes at least two bytes.
   const mostArguments = (op.valueEnd - op.valueStart) / 2;
@@ -151,7 +151,7 @@ function rejectionOf(
  * does not repeat this check, because old logs may hold such transactions and must replay
  * unchanged.
  */
-function routingRejection(op: DecodedOp): Refusal | undefined {
+function routingRejection(op: DecodedOp): OpRejection | undefined {
   const { conditions, ops, elseOps } = decodeTransaction(op);
   const first = conditions[0] ?? ops[0] ?? elseOps[0];
   if (first === undefined || slotOfKey(first.key) === slotOfKey(op.key)) return undefined;
@@ -172,7 +172,7 @@ export function formatOfKeys(op: DecodedOp): number {
 function parseWrite(parser: OpParser, start: number, end: number, index: number): DecodedOp {
   const op = isOtherKind(parser.bytes[start]!, 'write') ? undefined : parser.parse(start, end);
   if (op === undefined)
-    throw new CodecError(`op ${index} is not a valid write: ${parser.refusal.message}`);
+    throw new CodecError(`op ${index} is not a valid write: ${parser.rejection.message}`);
   return op;
 }
 
@@ -185,15 +185,15 @@ function isOtherKind(tag: number, does: OpsKind): boolean {
   return kind !== undefined && kind !== 'execute' && opRule(kind).does !== does;
 }
 
-function opTooLarge(bytes: number, bytesMax: number): Refusal {
+function opTooLarge(bytes: number, bytesMax: number): OpRejection {
   const message = `the op has ${bytes} bytes, more than ${bytesMax} (cache.max_request_bytes)`;
   return { code: Code.TOO_LARGE, message };
 }
 
 function malformed(message: string): DecodedOps {
-  return { kind: 'refused', code: Code.INVALID_ARGUMENT, message };
+  return { kind: 'rejected', code: Code.INVALID_ARGUMENT, message };
 }
 
 function tooLarge(message: string): DecodedOps {
-  return { kind: 'refused', code: Code.TOO_LARGE, message };
+  return { kind: 'rejected', code: Code.TOO_LARGE, message };
 }

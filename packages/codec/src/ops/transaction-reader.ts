@@ -4,13 +4,13 @@ import { CodecError } from '../errors.js';
 import { TRANSACTION_CONDITIONS_MAX, TRANSACTION_OPS_MAX } from '../limits.js';
 import { seenOnce, WireReader } from '../wire/wire-reader.js';
 import type { DecodedOp } from './decoded-op.js';
-import type { Refusal } from './key.js';
+import type { OpRejection } from './key.js';
 import { type KeyCondition, type Transaction, tooMany } from './transaction.js';
 
 /** The part of `OpParser` that is needed to parse nested ops. */
 interface StepParser {
   readonly bytes: Uint8Array;
-  readonly refusal: Refusal;
+  readonly rejection: OpRejection;
   parse(start: number, end: number): DecodedOp | undefined;
 }
 
@@ -34,7 +34,7 @@ export function readTransaction(
         const from = reader.start();
         const op = parser.parse(from, reader.pos);
         if (op === undefined)
-          return `${stepName(list === elseOps, list.length)}: ${parser.refusal.message}`;
+          return `${stepName(list === elseOps, list.length)}: ${parser.rejection.message}`;
         list.push(op);
       } else return `field ${tag >>> 3} of a transaction is unknown`;
     }

@@ -74,12 +74,12 @@ const GETTING_WEIGHT: number =
 export function transactionError(transaction: Transaction): string | undefined {
   const { conditions, ops, elseOps } = transaction;
   if (conditions.length > TRANSACTION_CONDITIONS_MAX) return tooMany('conditions');
-  const conditionError = conditions.map(errorOf).find((problem) => problem !== undefined);
+  const conditionError = conditions.map(errorOf).find((error) => error !== undefined);
   if (conditionError !== undefined) return conditionError;
   for (const list of [ops, elseOps]) {
     if (list.length > TRANSACTION_OPS_MAX) return tooMany('ops');
-    const problem = list.map(stepErrorOf).find((found) => found !== undefined);
-    if (problem !== undefined) return problem;
+    const error = list.map(stepErrorOf).find((found) => found !== undefined);
+    if (error !== undefined) return error;
     const written = list.filter(({ kind }) => isWrite(kind)).map(({ key }) => key);
     const twice = written.find((key, at) => written.indexOf(key) < at);
     if (twice !== undefined)
@@ -103,9 +103,9 @@ export function tooMany(what: 'conditions' | 'ops'): string {
 
 function errorOf(condition: KeyCondition): string | undefined {
   const { key, exists, revision, value, version } = condition;
-  const refusal = validateKey(key);
-  if (refusal !== undefined) return `a condition: ${refusal.message}`;
-  if ([exists, revision, value, version].every((stated) => stated === undefined)) {
+  const rejection = validateKey(key);
+  if (rejection !== undefined) return `a condition: ${rejection.message}`;
+  if ([exists, revision, value, version].every((specified) => specified === undefined)) {
     return `the condition of ${quoted(key)} must set exists, revision, version or value`;
   }
   const isNumber = [revision ?? 0, version ?? 0].every((at) => Number.isSafeInteger(at) && at >= 0);

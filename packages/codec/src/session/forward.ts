@@ -8,11 +8,11 @@ import { CodecError } from '../errors.js';
 import type {
   CloseSession,
   OpenSession,
-  ReadAnswer,
   ReadBatch,
-  SessionAnswer,
-  WriteAnswer,
+  ReadResponse,
+  SessionCallResponse,
   WriteBatch,
+  WriteResponse,
 } from '../types.js';
 import { decodeOneof, encodeOneof } from '../wire/oneof.js';
 import { utf8Bytes } from '../wire/utf8.js';
@@ -31,14 +31,14 @@ import {
   writeWriteBatch,
 } from './request-bodies.js';
 import {
-  readAnswerBytesMax,
-  readReadAnswer,
-  readSessionAnswer,
-  readWriteAnswer,
-  writeReadAnswer,
+  readReadResponse,
+  readResponseBytesMax,
+  readSessionCallResponse,
+  readWriteResponse,
+  writeReadResponse,
   writeResponseBytesMax,
-  writeSessionAnswer,
-  writeWriteAnswer,
+  writeSessionCallResponse,
+  writeWriteResponse,
 } from './response-bodies.js';
 
 /** The client behind a request, as reported by the node that the client connected to. */
@@ -89,9 +89,9 @@ export type ForwardRequest =
 /** `admin` holds an encoded ForwardedAdminAnswer. */
 export type ForwardResponse =
   | { readonly kind: 'hello'; readonly hello: Uint8Array }
-  | WriteAnswer
-  | ReadAnswer
-  | SessionAnswer
+  | WriteResponse
+  | ReadResponse
+  | SessionCallResponse
   | { readonly kind: 'admin'; readonly admin: Uint8Array };
 
 export function encodeForwardRequest(message: ForwardRequest): Uint8Array {
@@ -124,11 +124,11 @@ export function encodeForwardResponse(message: ForwardResponse): Uint8Array {
     case 'hello':
       return encodeOpaque(1, message.hello);
     case 'write':
-      return encodeOneof(2, writeResponseBytesMax(message), message, writeWriteAnswer);
+      return encodeOneof(2, writeResponseBytesMax(message), message, writeWriteResponse);
     case 'read':
-      return encodeOneof(3, readAnswerBytesMax(message), message, writeReadAnswer);
+      return encodeOneof(3, readResponseBytesMax(message), message, writeReadResponse);
     case 'session':
-      return encodeOneof(4, REQUEST_BASE_BYTES_MAX, message, writeSessionAnswer);
+      return encodeOneof(4, REQUEST_BASE_BYTES_MAX, message, writeSessionCallResponse);
     case 'admin':
       return encodeOpaque(5, message.admin);
   }
@@ -226,11 +226,11 @@ function readResponseBody(reader: WireReader, tag: number): ForwardResponse | un
     case 0x0a:
       return { kind: 'hello', hello: reader.view() };
     case 0x12:
-      return readWriteAnswer(reader);
+      return readWriteResponse(reader);
     case 0x1a:
-      return readReadAnswer(reader);
+      return readReadResponse(reader);
     case 0x22:
-      return readSessionAnswer(reader);
+      return readSessionCallResponse(reader);
     case 0x2a:
       return { kind: 'admin', admin: reader.view() };
     default:

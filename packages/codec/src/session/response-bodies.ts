@@ -6,10 +6,10 @@ import { type Count, countOfText } from '../ops/counter.js';
 import type {
   OpException,
   OpPayload,
-  ReadAnswer,
+  ReadResponse,
   ReadResult,
-  SessionAnswer,
-  WriteAnswer,
+  SessionCallResponse,
+  WriteResponse,
 } from '../types.js';
 import { readCode, readOutcome } from '../wire/enums.js';
 import { utf8Bytes } from '../wire/utf8.js';
@@ -21,7 +21,7 @@ import type { WireWriter } from '../wire/wire-writer.js';
 const RESPONSE_BASE_BYTES_MAX = 64;
 const EXCEPTION_BASE_BYTES_MAX = 80;
 
-export function writeResponseBytesMax(response: WriteAnswer): number {
+export function writeResponseBytesMax(response: WriteResponse): number {
   let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(response.message);
   for (const { message, previous, result } of response.exceptions) {
     const payloadBytes = (previous?.value.length ?? 0) + (result?.length ?? 0);
@@ -30,7 +30,7 @@ export function writeResponseBytesMax(response: WriteAnswer): number {
   return bytes;
 }
 
-export function writeWriteAnswer(writer: WireWriter, response: WriteAnswer): void {
+export function writeWriteResponse(writer: WireWriter, response: WriteResponse): void {
   writer.uint(1, response.transmission);
   writer.uint(2, response.code);
   writer.uint(3, response.outcome);
@@ -59,7 +59,7 @@ export function writeException(writer: WireWriter, field: number, exception: OpE
   writer.end();
 }
 
-export function readWriteAnswer(reader: WireReader): WriteAnswer {
+export function readWriteResponse(reader: WireReader): WriteResponse {
   const exceptions: OpException[] = [];
   let transmission = 0;
   let code: Code = Code.UNSPECIFIED;
@@ -107,7 +107,7 @@ function readException(reader: WireReader, count: number): OpException {
   reader.leave(outer);
   const counted = countText === '' ? undefined : { count: parseCounter(countText), ttlMs };
   const previous = value && { value, revision: valueRevision };
-  return telling({ index, code, message, revision }, { counted, previous, result });
+  return withPayload({ index, code, message, revision }, { counted, previous, result });
 }
 
 /** Parses the counter in a per-op result, from a response or a snapshot. */
@@ -118,7 +118,7 @@ export function parseCounter(text: string): Count {
 }
 
 /** Attaches the defined payload fields to a per-op result. Most results have none. */
-export function telling(
+export function withPayload(
   exception: OpException,
   {
     counted,
@@ -150,13 +150,13 @@ function resultBytes(result: ReadResult): number {
 
 const RESULT_FRAMING_BYTES_MAX = 6;
 
-export function readAnswerBytesMax(response: ReadAnswer): number {
+export function readResponseBytesMax(response: ReadResponse): number {
   let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(response.message);
   for (const result of response.results) bytes += RESULT_FRAMING_BYTES_MAX + resultBytes(result);
   return bytes;
 }
 
-export function writeReadAnswer(writer: WireWriter, response: ReadAnswer): void {
+export function writeReadResponse(writer: WireWriter, response: ReadResponse): void {
   writer.uint(1, response.transmission);
   writer.uint(2, response.code);
   writer.string(3, response.message);
@@ -177,7 +177,7 @@ function writeResult(writer: WireWriter, result: ReadResult): void {
   writer.end();
 }
 
-export function readReadAnswer(reader: WireReader): ReadAnswer {
+export function readReadResponse(reader: WireReader): ReadResponse {
   const results: ReadResult[] = [];
   let transmission = 0;
   let code: Code = Code.UNSPECIFIED;
@@ -223,14 +223,14 @@ function readResult(reader: WireReader, count: number): ReadResult {
   return { found, value, revision, version, ttlMs, code, message };
 }
 
-export function writeSessionAnswer(writer: WireWriter, response: SessionAnswer): void {
+export function writeSessionCallResponse(writer: WireWriter, response: SessionCallResponse): void {
   writer.uint(1, response.transmission);
   writer.uint(2, response.code);
   writer.string(3, response.message);
   writer.uint(4, response.session);
 }
 
-export function readSessionAnswer(reader: WireReader): SessionAnswer {
+export function readSessionCallResponse(reader: WireReader): SessionCallResponse {
   let transmission = 0;
   let code: Code = Code.UNSPECIFIED;
   let message = '';

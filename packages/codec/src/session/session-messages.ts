@@ -27,14 +27,14 @@ import {
   writeWriteBatch,
 } from './request-bodies.js';
 import {
-  readAnswerBytesMax,
-  readReadAnswer,
-  readSessionAnswer,
-  readWriteAnswer,
-  writeReadAnswer,
+  readReadResponse,
+  readResponseBytesMax,
+  readSessionCallResponse,
+  readWriteResponse,
+  writeReadResponse,
   writeResponseBytesMax,
-  writeSessionAnswer,
-  writeWriteAnswer,
+  writeSessionCallResponse,
+  writeWriteResponse,
 } from './response-bodies.js';
 
 /** Initial buffer size for small messages; the writer grows if necessary. */
@@ -60,11 +60,11 @@ export function encodeSessionResponse(message: SessionResponse): Uint8Array {
     case 'hello':
       return encodeOneof(1, SMALL_BYTES_HINT, message, writeServerHello);
     case 'write':
-      return encodeOneof(2, writeResponseBytesMax(message), message, writeWriteAnswer);
+      return encodeOneof(2, writeResponseBytesMax(message), message, writeWriteResponse);
     case 'read':
-      return encodeOneof(3, readAnswerBytesMax(message), message, writeReadAnswer);
+      return encodeOneof(3, readResponseBytesMax(message), message, writeReadResponse);
     case 'session':
-      return encodeOneof(4, SMALL_BYTES_HINT, message, writeSessionAnswer);
+      return encodeOneof(4, SMALL_BYTES_HINT, message, writeSessionCallResponse);
     case 'leader':
       return encodeOneof(5, SMALL_BYTES_HINT, message, writeGroupLeader);
   }
@@ -102,11 +102,11 @@ function readResponseBody(reader: WireReader, tag: number): SessionResponse | un
     case 0x0a:
       return readServerHello(reader);
     case 0x12:
-      return readWriteAnswer(reader);
+      return readWriteResponse(reader);
     case 0x1a:
-      return readReadAnswer(reader);
+      return readReadResponse(reader);
     case 0x22:
-      return readSessionAnswer(reader);
+      return readSessionCallResponse(reader);
     case 0x2a:
       return readGroupLeader(reader);
     default:

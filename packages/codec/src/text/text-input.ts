@@ -46,8 +46,8 @@ export function decodeText(bytes: Uint8Array): string {
   const text = decodeUnicode(bytes).replace(/^\ufeff+/, '');
   const nul = text.indexOf('\0');
   if (nul < 0) return text;
-  const problem = `has a NUL character: it is binary data or mixes encodings; ${advice}`;
-  throw new TextInputError(problem, lineAt(text, nul));
+  const error = `has a NUL character: it is binary data or mixes encodings; ${advice}`;
+  throw new TextInputError(error, lineAt(text, nul));
 }
 
 /** Like decodeText, but accepts any 8-bit encoding in the comments around the PEM blocks. */
@@ -89,8 +89,8 @@ function decodeUnicode(bytes: Uint8Array): string {
     return decodeUtf16(bytes, second === 0);
   }
   if (isUtf8(bytes, 0, bytes.length)) return textAt(bytes, 0, bytes.length);
-  const problem = `is not UTF-8 or UTF-16 (probably Latin-1 or Windows-1252); ${advice}`;
-  throw new TextInputError(problem, firstInvalidLine(bytes));
+  const error = `is not UTF-8 or UTF-16 (probably Latin-1 or Windows-1252); ${advice}`;
+  throw new TextInputError(error, firstInvalidLine(bytes));
 }
 
 function decodeUtf16(bytes: Uint8Array, isLittleEndian: boolean): string {

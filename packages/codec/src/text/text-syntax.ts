@@ -163,9 +163,9 @@ class JsonChecker {
     this.#fail(`expected ${what}`);
   }
 
-  #fail(problem: string, at: number = this.#at): never {
+  #fail(error: string, at: number = this.#at): never {
     const before = this.#text.slice(0, at);
     const column = at - Math.max(before.lastIndexOf('\n'), before.lastIndexOf('\r'));
-    throw new TextInputError(`is not JSON: ${problem} (column ${column})`, lineAt(this.#text, at));
+    throw new TextInputError(`is not JSON: ${error} (column ${column})`, lineAt(this.#text, at));
   }
 }

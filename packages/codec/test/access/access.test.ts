@@ -16,7 +16,7 @@ import { policies, principals } from '../support/access.js';
 import { holds } from '../support/holds.js';
 
 const targets = fc.string({ unit: fc.constantFrom('a', 'b', 'é', '𝄞'), maxLength: 4 });
-const rights = fc.constantFrom<AccessPermission>('read', 'write', 'admin', 'node');
+const permissions = fc.constantFrom<AccessPermission>('read', 'write', 'admin', 'node');
 
 /** A direct implementation of the rules documented on AccessPolicy. */
 function expected(
@@ -33,13 +33,13 @@ function expected(
   if (right === 'node' && (kind === 'node' || !tlsOn)) return true;
   if (open) return right === 'read' || right === 'write' || !tlsOn;
   if (kind === 'token' && !tokens.some((token) => token.name === name)) return false;
-  const [verb, asked] = right === 'node' ? ['admin', ''] : [right, target];
+  const [verb, requested] = right === 'node' ? ['admin', ''] : [right, target];
   return bindings.some(({ principal: pattern, role }) => {
     const matches = pattern.endsWith('*')
       ? principal.indexOf(pattern.slice(0, pattern.length - 1)) === 0
       : principal === pattern;
     const grants = roles.find(({ name: of }) => of === role)?.grants ?? [];
-    return matches && grants.some((grant) => covers(grant, verb, asked));
+    return matches && grants.some((grant) => covers(grant, verb, requested));
   });
 }
 
@@ -61,7 +61,7 @@ describe('permissions', () => {
       fc.property(
         policies,
         principals,
-        rights,
+        permissions,
         targets,
         fc.boolean(),
         (policy, principal, right, target, tlsOn) => {

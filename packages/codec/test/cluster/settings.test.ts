@@ -63,8 +63,8 @@ describe('the settings table', () => {
   });
 
   it('gives an entry the oldest format that supports the change', () => {
-    const formatOf = (stated: SettingsChanges): number =>
-      formatVersionOf({ kind: 'changeSettings', changes: stated, revision: 0 });
+    const formatOf = (specified: SettingsChanges): number =>
+      formatVersionOf({ kind: 'changeSettings', changes: specified, revision: 0 });
     expect([formatOf({}), formatOf({ entriesMax: 1 }), formatOf(changes)]).toEqual([1, 1, 1]);
     expect(formatOf({ entriesMax: 1, defaultTtlMs: 0 })).toBe(3);
     expect(formatOf({ reads: 'lease' })).toBe(6);

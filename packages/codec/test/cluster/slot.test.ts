@@ -71,11 +71,11 @@ describe('the test vectors', () => {
     expect(documented.length).toBeGreaterThanOrEqual(5);
   });
 
-  it.each(vectors)('hold for %s', (key = '', ...told) => {
+  it.each(vectors)('hold for %s', (key = '', ...reported) => {
     const tag = hashTag(key);
     const hash = murmur3(Buffer.from(tag), 0).toString(16).padStart(8, '0');
     const numbers = [slotOfKey(key), groupOfKey(key, 3), groupOfKey(key, 7)];
-    expect([tag, hash, ...numbers.map(String)]).toEqual(told);
+    expect([tag, hash, ...numbers.map(String)]).toEqual(reported);
   });
 });
 

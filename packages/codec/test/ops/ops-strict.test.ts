@@ -32,8 +32,8 @@ const set = (...fields: readonly (readonly number[])[]): number[] => bytesField(
 
 function decode(bytes: Uint8Array, kind: OpsKind): string {
   const decoded = decodeOps(bytes, { kind, limits });
-  if (decoded.kind === 'refused') return `${codeName(decoded.code)}: ${decoded.message}`;
-  return decoded.verdicts
+  if (decoded.kind === 'rejected') return `${codeName(decoded.code)}: ${decoded.message}`;
+  return decoded.rejections
     .map(({ index, code, message }) => `${index} ${codeName(code)}: ${message}`)
     .join();
 }
@@ -173,7 +173,7 @@ describe('a single op is rejected', () => {
   it('a key of 16,385 bytes', () => {
     const bytes = writeBatchOf(set(textField(1, 'k'.repeat(16_385))));
     expect(decodeOps(bytes, { kind: 'write', limits: deriveLimits(65_536) })).toMatchObject({
-      verdicts: [{ message: 'the key has 16385 bytes, more than 16384' }],
+      rejections: [{ message: 'the key has 16385 bytes, more than 16384' }],
     });
   });
 
@@ -183,7 +183,7 @@ describe('a single op is rejected', () => {
     const decoded = decodeOps(bytes, { kind: 'write', limits });
     if (decoded.kind !== 'ops') throw new Error('the batch was refused');
     expect(decoded.ops.map((one) => one?.kind)).toEqual(['set', undefined, 'delete']);
-    const applied = decodeOpsForApply(bytes, 3, decoded.verdicts);
+    const applied = decodeOpsForApply(bytes, 3, decoded.rejections);
     expect(applied).toEqual(decoded.ops);
   });
 
@@ -222,7 +222,7 @@ describe('the log format that a batch needs', () => {
     const bytes = writeBatchOf(bytesField(16, key));
     const decoded = decodeOps(bytes, { kind: 'write', limits, nodeId: 'n2' });
     expect(decoded).toMatchObject({
-      verdicts: [{ message: 'node n2 does not know this op: it may run an older release' }],
+      rejections: [{ message: 'node n2 does not know this op: it may run an older release' }],
     });
   });
 });
@@ -298,7 +298,7 @@ describe('the whole batch is rejected', () => {
     ],
   ])('for %s', (_, bytes, kind, expected) => {
     expect(decode(bytes, kind)).toContain(expected);
-    expect(decodeOps(bytes, { kind, limits }).kind).toBe('refused');
+    expect(decodeOps(bytes, { kind, limits }).kind).toBe('rejected');
   });
 
   it('but not at 1,024 ops', () => {
@@ -309,7 +309,7 @@ describe('the whole batch is rejected', () => {
 
 describe('decodeOpsForApply throws', () => {
   const batch = writeBatchOf(goodSet, goodDelete);
-  const verdict = (index: number): { index: number; code: Code } => ({
+  const rejection = (index: number): { index: number; code: Code } => ({
     index,
     code: Code.INVALID_ARGUMENT,
   });
@@ -321,14 +321,14 @@ describe('decodeOpsForApply throws', () => {
     ['verdicts out of order', batch, 2, [1, 0]],
     ['an op beyond the end', bytesOf(varint(40), goodSet, [...tag]), 1, []],
     ['a read', writeBatchOf(bytesField(3, key)), 1, []],
-  ])('on %s', (_, bytes, opCount, verdicts) => {
-    expect(() => decodeOpsForApply(bytes, opCount, verdicts.map(verdict))).toThrow(CodecError);
+  ])('on %s', (_, bytes, opCount, rejections) => {
+    expect(() => decodeOpsForApply(bytes, opCount, rejections.map(rejection))).toThrow(CodecError);
   });
 
   it('but skips a rejected op whatever it holds, even a read', () => {
     const ops = decodeOpsForApply(writeBatchOf([255, 255], bytesField(3, key), goodDelete), 3, [
-      verdict(0),
-      verdict(1),
+      rejection(0),
+      rejection(1),
     ]);
     expect(ops.map((op) => op?.kind)).toEqual([undefined, undefined, 'delete']);
   });

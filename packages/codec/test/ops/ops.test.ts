@@ -44,8 +44,8 @@ function plain(ops: readonly (DecodedOp | undefined)[]): (Op | undefined)[] {
 
 function decoded(bytes: Uint8Array, kind: 'write' | 'read'): (Op | undefined)[] {
   const ops = decodeOps(bytes, { kind, limits });
-  if (ops.kind === 'refused') throw new Error(ops.message);
-  expect(ops.verdicts).toEqual([]);
+  if (ops.kind === 'rejected') throw new Error(ops.message);
+  expect(ops.rejections).toEqual([]);
   return plain(ops.ops);
 }
 
@@ -74,9 +74,9 @@ describe('encoded ops', () => {
 
   it.each(opKinds)('keep each field of a %s, even if it is the only one set', (kind) => {
     const bare = { ...opWith(kind, 'k', {}), returnPrevious: false };
-    const stated = { value: Uint8Array.of(1), tags: ['t'] };
+    const specified = { value: Uint8Array.of(1), tags: ['t'] };
     const sizes = opRule(kind).takes.map((field) => {
-      const op = { ...bare, [field]: field === 'value' || field === 'tags' ? stated[field] : 1 };
+      const op = { ...bare, [field]: field === 'value' || field === 'tags' ? specified[field] : 1 };
       return encode([op], undefined).length;
     });
     expect(Math.min(...sizes)).toBeGreaterThan(encode([bare], undefined).length);
@@ -112,8 +112,8 @@ describe('encoded ops', () => {
 
 /** A flag that is explicitly false is equivalent to an absent one. */
 function meant({ kind }: GeneratedOp): unknown {
-  const stated = Object.entries(kind?.value ?? {}).filter(([, value]) => value !== false);
-  return [kind?.$case, Object.fromEntries(stated)];
+  const specified = Object.entries(kind?.value ?? {}).filter(([, value]) => value !== false);
+  return [kind?.$case, Object.fromEntries(specified)];
 }
 
 describe('a corrupt batch that still decodes', () => {
@@ -124,18 +124,18 @@ describe('a corrupt batch that still decodes', () => {
       fc.property(writes, damage, (good, change) => {
         const bytes = change(encode(good, tag));
         const found = decodeOps(bytes, { kind: 'write', limits });
-        if (found.kind === 'refused') return;
+        if (found.kind === 'rejected') return;
         const frames = framesOf(bytes, bytes.length - tag.length);
         expect(frames).toHaveLength(found.ops.length);
         found.ops.forEach((op, index) => {
-          const isRejected = found.verdicts.some((verdict) => verdict.index === index);
+          const isRejected = found.rejections.some((rejection) => rejection.index === index);
           expect(op === undefined).toBe(isRejected);
           // Generated code cannot represent 64-bit counters.
           if (op === undefined || found.format >= WIDE_COUNTS_FORMAT) return;
           expect(meant(GeneratedOp.decode(frames[index]!))).toEqual(meant(generatedOp(op)));
         });
-        const { ops, verdicts } = found;
-        expect(plain(decodeOpsForApply(bytes, ops.length, verdicts))).toEqual(plain(ops));
+        const { ops, rejections } = found;
+        expect(plain(decodeOpsForApply(bytes, ops.length, rejections))).toEqual(plain(ops));
       }),
       { numRuns: 3000 },
     );

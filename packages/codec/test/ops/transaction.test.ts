@@ -22,16 +22,16 @@ const value = new Uint8Array(1);
 const set = (key: string): Op => opFor.set(key, value);
 const many = (count: number): Op[] => Array.from({ length: count }, (_, at) => set(`{t}${at}`));
 
-function asked(fields: Partial<Transaction>): Transaction {
+function requested(fields: Partial<Transaction>): Transaction {
   return { conditions: [], ops: [], elseOps: [], ...fields };
 }
 
-function refusal(transaction: Transaction): string | undefined {
+function rejection(transaction: Transaction): string | undefined {
   const encoder = new OpsEncoder();
   encoder.add(opFor.transaction('{t}', encodeTransaction(transaction)));
   const limits = deriveLimits(2 ** 20);
   const decoded = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
-  return decoded.kind === 'refused' ? decoded.message : decoded.verdicts[0]?.message;
+  return decoded.kind === 'rejected' ? decoded.message : decoded.rejections[0]?.message;
 }
 
 describe('the routing key of a transaction', () => {
@@ -40,7 +40,7 @@ describe('the routing key of a transaction', () => {
     ['an else op', { elseOps: [set('{u}a')] }],
     ['a condition', { conditions: [{ key: '{u}a', exists: true }] }],
   ])('is rejected when %s has a key of another slot', (_, fields) => {
-    expect(refusal(asked(fields))).toBe(
+    expect(rejection(requested(fields))).toBe(
       `the transaction's routing key "{t}" is not in the slot of its key "{u}a": ` +
         'route a transaction by its first key',
     );
@@ -48,7 +48,7 @@ describe('the routing key of a transaction', () => {
 
   it('is not checked in a committed entry, so that old logs replay unchanged', () => {
     const encoder = new OpsEncoder();
-    encoder.add(opFor.transaction('{t}', encodeTransaction(asked({ ops: [set('{u}a')] }))));
+    encoder.add(opFor.transaction('{t}', encodeTransaction(requested({ ops: [set('{u}a')] }))));
     const [op] = decodeOpsForApply(encoder.finish(new Uint8Array(8)), 1, []);
     expect(op).toMatchObject({ kind: 'transaction', key: '{t}' });
   });
@@ -76,32 +76,32 @@ describe('a transaction', () => {
       'at most 128 conditions',
     ],
   ])('of %s is rejected by both client and node', (_name, fields, expected) => {
-    expect(transactionError(asked(fields))).toContain(expected);
-    expect(refusal(asked(fields))).toContain(expected);
+    expect(transactionError(requested(fields))).toContain(expected);
+    expect(rejection(requested(fields))).toContain(expected);
   });
 
   it('may reach its limits, and weighs as much as its contents', () => {
     const conditions = many(128).map(({ key }) => ({ key, exists: false }));
-    const largest = asked({ conditions, ops: many(128), elseOps: many(128) });
-    expect(refusal(largest)).toBeUndefined();
+    const largest = requested({ conditions, ops: many(128), elseOps: many(128) });
+    expect(rejection(largest)).toBeUndefined();
     expect(opWeight(opFor.transaction('{t}0', encodeTransaction(largest)))).toBe(384);
-    const reading = opFor.transaction('a', encodeTransaction(asked({ ops: [opFor.get('a')] })));
+    const reading = opFor.transaction('a', encodeTransaction(requested({ ops: [opFor.get('a')] })));
     expect(opWeight(reading)).toBe(128);
     const encoder = new OpsEncoder();
     for (let at = 0; at <= BATCH_OPS_MAX / 128; at++) encoder.add(reading);
     const limits = deriveLimits(2 ** 20);
     const bytes = encoder.finish(new Uint8Array(8));
-    expect(decodeOps(bytes, { kind: 'write', limits })).toMatchObject({ kind: 'refused' });
+    expect(decodeOps(bytes, { kind: 'write', limits })).toMatchObject({ kind: 'rejected' });
   });
 
   it('has a result encoded like the public message', () => {
     const step = { found: true, value, revision: 7, version: 2, ttlMs: 0, count: undefined };
     const counted = { ...step, value: new Uint8Array(0), count: -(2 ** 53 - 1), ttlMs: undefined };
-    const answer = { succeeded: true, revision: 2 ** 52, results: [step, counted] };
-    const bytes = encodeTransactionResult(answer);
-    expect(decodeTransactionResult(bytes)).toEqual(answer);
-    expect(TransactionResponse.decode(bytes)).toEqual(answer);
-    const large = { ...answer, results: [{ ...counted, count: -(2n ** 63n) }] };
+    const response = { succeeded: true, revision: 2 ** 52, results: [step, counted] };
+    const bytes = encodeTransactionResult(response);
+    expect(decodeTransactionResult(bytes)).toEqual(response);
+    expect(TransactionResponse.decode(bytes)).toEqual(response);
+    const large = { ...response, results: [{ ...counted, count: -(2n ** 63n) }] };
     expect(decodeTransactionResult(encodeTransactionResult(large))).toEqual(large);
   });
 });

@@ -116,8 +116,8 @@ describe('a watch query', () => {
       keep: fc.boolean(),
     });
     holds(
-      fc.property(query, (asked) => {
-        expect(decodeChangesQuery(opFor.changes('p', asked).value)).toEqual(asked);
+      fc.property(query, (requested) => {
+        expect(decodeChangesQuery(opFor.changes('p', requested).value)).toEqual(requested);
       }),
       { numRuns: 100 },
     );

@@ -22,7 +22,7 @@ import {
   openSession,
   readBatch,
   readResponse,
-  sessionAnswer,
+  sessionCallResponse,
   text,
   uint64,
   writeBatch,
@@ -62,7 +62,7 @@ const response: fc.Arbitrary<ForwardResponse> = fc.oneof(
   hello,
   writeResponse,
   readResponse,
-  sessionAnswer,
+  sessionCallResponse,
   fc.record({ kind: kind('admin'), admin: adminResponse }),
 );
 

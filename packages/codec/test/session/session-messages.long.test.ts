@@ -7,7 +7,7 @@ import {
   encodeSessionRequest,
   encodeSessionResponse,
   Outcome,
-  type ReadAnswer,
+  type ReadResponse,
   type SessionRequest,
   type SessionResponse,
 } from '@cashe/codec';
@@ -76,9 +76,9 @@ describe('Session messages', () => {
       message: '',
     }));
     const base = { kind: 'read', transmission: 1, code: Code.OK, message: '' } as const;
-    const answer: ReadAnswer = { ...base, revision: 9, ageMs: 0, results };
-    const expected = generatedResponse(answer);
-    expect(Buffer.compare(encodeSessionResponse(answer), expected)).toBe(0);
+    const response: ReadResponse = { ...base, revision: 9, ageMs: 0, results };
+    const expected = generatedResponse(response);
+    expect(Buffer.compare(encodeSessionResponse(response), expected)).toBe(0);
     const copy = encodeSessionResponse(decodeSessionResponse(expected));
     expect(Buffer.compare(copy, expected)).toBe(0);
   });
@@ -113,8 +113,8 @@ describe('messages from a newer peer', () => {
   });
 
   it('have an unknown code read as ABORTED, never as OK', () => {
-    const answer = bytesField(2, [...numberField(2, 99), ...numberField(3, 9)]);
-    expect(decodeSessionResponse(bytesOf(answer))).toMatchObject({
+    const response = bytesField(2, [...numberField(2, 99), ...numberField(3, 9)]);
+    expect(decodeSessionResponse(bytesOf(response))).toMatchObject({
       code: Code.ABORTED,
       outcome: Outcome.UNKNOWN,
     });

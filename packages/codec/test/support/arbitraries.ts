@@ -5,15 +5,16 @@ import {
   COUNT_MIN,
   Code,
   Consistency,
+  type ControlOp,
   type Count,
   changeableSettings,
   countFrom,
-  type ControlOp,
   type EntryPayload,
   encodeClearRange,
   encodeTransaction,
   FORMAT_VERSION,
   keySpanOf,
+  type LoggedRejection,
   MovedKeysWriter,
   type Op,
   Outcome,
@@ -21,19 +22,18 @@ import {
   opFor,
   opRule,
   provided,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   returningPrevious,
-  type SessionAnswer,
+  type SessionCallResponse,
   type SessionRequest,
   type SessionResponse,
   type SettingRule,
   type SettingsChanges,
   settingRules,
   tagged,
-  type Verdict,
-  type WriteAnswer,
   type WriteBatch,
+  type WriteResponse,
 } from '@cashe/codec';
 import * as fc from 'fast-check';
 import { policies } from './access.js';
@@ -92,8 +92,8 @@ const step: fc.Arbitrary<Op> = fc.oneof(
 const steps = fc.uniqueArray(step, { selector: ({ key: name }) => name });
 const transaction = fc
   .tuple(fc.array(keyCondition, { minLength: 1, maxLength: 3 }), steps, steps)
-  .map(([stated, ops, elseOps]) => {
-    const conditions = stated.map((one) => ({ key: '{t}read', ...one }));
+  .map(([specified, ops, elseOps]) => {
+    const conditions = specified.map((one) => ({ key: '{t}read', ...one }));
     return opFor.transaction('{t}read', encodeTransaction({ conditions, ops, elseOps }));
   });
 
@@ -132,9 +132,9 @@ const plainWriteOp: fc.Arbitrary<Op> = fc.oneof(
 );
 export const writeOp: fc.Arbitrary<Op> = fc
   .tuple(plainWriteOp, fc.boolean())
-  .map(([op, isTelling]) => {
+  .map(([op, returnsPayload]) => {
     const { takes } = opRule(op.kind);
-    return isTelling && takes.includes('returnPrevious') ? returningPrevious(op) : op;
+    return returnsPayload && takes.includes('returnPrevious') ? returningPrevious(op) : op;
   });
 const scanRange = {
   start: text,
@@ -230,7 +230,7 @@ export const sessionRequest: fc.Arbitrary<SessionRequest> = fc.oneof(
   closeSession,
 );
 
-export const writeResponse: fc.Arbitrary<WriteAnswer> = fc.record({
+export const writeResponse: fc.Arbitrary<WriteResponse> = fc.record({
   kind: kind('write'),
   transmission: uint64,
   code,
@@ -252,7 +252,7 @@ export const writeResponse: fc.Arbitrary<WriteAnswer> = fc.record({
     { maxLength: 5 },
   ),
 });
-export const readResponse: fc.Arbitrary<ReadAnswer> = fc.record({
+export const readResponse: fc.Arbitrary<ReadResponse> = fc.record({
   kind: kind('read'),
   transmission: uint64,
   code,
@@ -272,7 +272,7 @@ export const readResponse: fc.Arbitrary<ReadAnswer> = fc.record({
     { maxLength: 5 },
   ),
 });
-export const sessionAnswer: fc.Arbitrary<SessionAnswer> = fc.record({
+export const sessionCallResponse: fc.Arbitrary<SessionCallResponse> = fc.record({
   kind: kind('session'),
   transmission: uint64,
   code,
@@ -310,11 +310,11 @@ export const sessionResponse: fc.Arbitrary<SessionResponse> = fc.oneof(
   serverHello,
   writeResponse,
   readResponse,
-  sessionAnswer,
+  sessionCallResponse,
   groupLeader,
 );
 
-const verdicts = (opCount: number): fc.Arbitrary<Verdict[]> =>
+const rejections = (opCount: number): fc.Arbitrary<LoggedRejection[]> =>
   fc
     .uniqueArray(fc.nat(Math.max(0, opCount - 1)), { maxLength: Math.min(opCount, 6) })
     .map((indexes) => indexes.sort((a, b) => a - b))
@@ -329,7 +329,7 @@ const envelope: fc.Arbitrary<BatchEnvelope> = fc.nat(1024).chain((opCount) =>
     crc: uint32,
     principal: text,
     opCount: fc.constant(opCount),
-    verdicts: verdicts(opCount),
+    rejections: rejections(opCount),
   }),
 );
 const addresses = { nodeUid: text, clientAddress: text, raftAddress: text };

@@ -33,8 +33,8 @@ export function generatedExceptions(exceptions: readonly OpException[]): Generat
     const decoded = result && TransactionResponse.decode(result);
     const value = previous && { previous: Buffer.from(previous.value) };
     const previousRevision = previous?.revision ?? 0;
-    const told = { ...value, previousRevision, result: decoded };
-    return { ...one, count, ttlMs: counted?.ttlMs, ...told };
+    const reported = { ...value, previousRevision, result: decoded };
+    return { ...one, count, ttlMs: counted?.ttlMs, ...reported };
   });
 }
 

@@ -90,9 +90,9 @@ describe('validateKey', () => {
     ['a low surrogate alone', '\udc00a', 'INVALID_ARGUMENT', 'the key has a lone surrogate'],
     ['surrogates the wrong way', '\udc00\ud800', 'INVALID_ARGUMENT', 'lone surrogate'],
   ] as const)('rejects %s', (_, key, name, message) => {
-    const refusal = validateKey(key);
-    expect(refusal?.code).toBe({ INVALID_ARGUMENT: 3, TOO_LARGE: 4 }[name]);
-    expect(refusal?.message).toContain(message);
+    const rejection = validateKey(key);
+    expect(rejection?.code).toBe({ INVALID_ARGUMENT: 3, TOO_LARGE: 4 }[name]);
+    expect(rejection?.message).toContain(message);
   });
 
   it.each(['k', 'k'.repeat(16_384), 'é'.repeat(8192), '𝒳'.repeat(4096), '\u0000', '{}'])(

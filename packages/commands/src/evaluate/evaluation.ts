@@ -41,7 +41,7 @@ import { type KeyspaceUser, type OpenCollection, OverlayKeyspace } from './keysp
 import type { Overlay } from './overlay.js';
 import { shortLimit, type WorkLimit } from './work-limit.js';
 
-export interface Caller {
+export interface RequestContext {
   /** Undefined if the caller may do everything. */
   readonly authorizer: Authorizer | undefined;
   /** The request came as a `query` op, which is not logged, so commands that write are rejected. */
@@ -83,7 +83,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** The oldest log format that supports the writes so far. */
   format: number = COMMANDS_FORMAT;
   readonly #databases: (Keyspace | undefined)[] = [];
-  #caller: Caller = { authorizer: undefined, isReadOnly: true };
+  #caller: RequestContext = { authorizer: undefined, isReadOnly: true };
   #limit: WorkLimit = shortLimit;
   #unit: CommandUnit | undefined;
   /** `stepsUsed` when the current unit began, and the value at which it is checked next. */
@@ -135,7 +135,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.#checkStep > this.#firstStep + STEPS_PER_CHECK;
   }
 
-  begin(caller: Caller, database: number, protocol: Protocol, limit: WorkLimit): void {
+  begin(caller: RequestContext, database: number, protocol: Protocol, limit: WorkLimit): void {
     this.#limit = limit;
     this.#caller = caller;
     this.protocol = protocol;

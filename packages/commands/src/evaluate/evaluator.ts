@@ -17,11 +17,11 @@ import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
 import type { Environment, Publication } from './environment.js';
 import {
-  type Caller,
   Evaluation,
   ForeignSlot,
   type KeyChange,
   OutputTooLarge,
+  type RequestContext,
 } from './evaluation.js';
 import { MemoryRoom } from './memory-room.js';
 import { Overlay, type Savepoint } from './overlay.js';
@@ -116,7 +116,11 @@ export class Evaluator {
    * Evaluates as many of the request's commands and transactions as the budget allows, each of them
    * atomically.
    */
-  evaluate(request: CommandRequest, caller: Caller, budget: RequestBudget): EvaluatedRequest {
+  evaluate(
+    request: CommandRequest,
+    caller: RequestContext,
+    budget: RequestBudget,
+  ): EvaluatedRequest {
     const overlay = this.#overlay;
     const { protocol, units } = request;
     const replies: Bytes[] = [];
@@ -239,7 +243,11 @@ export class Evaluator {
     }
   }
 
-  #isAdmitted(admits: NonNullable<Caller['admits']>, unit: CommandUnit, since: Savepoint): boolean {
+  #isAdmitted(
+    admits: NonNullable<RequestContext['admits']>,
+    unit: CommandUnit,
+    since: Savepoint,
+  ): boolean {
     const overlay = this.#overlay;
     const changes: KeyChange[] = [];
     overlay.forEachChange(since, (key) => changes.push({ key, value: overlay.lookup(key, false) }));

@@ -66,7 +66,7 @@ interface CheckedOps {
   /** The batch's ops in order, with undefined in place of each rejected op. */
   readonly ops: readonly (DecodedOp | undefined)[];
   /** The errors of the rejected ops, in ascending order of op index. */
-  readonly verdicts: readonly RejectedOp[];
+  readonly rejections: readonly RejectedOp[];
 }
 
 export interface AccessRejection {
@@ -94,7 +94,7 @@ export class AccessGuard {
   /** Returns the batch with each forbidden op rejected, or the same batch if all are permitted. */
   checkOps(origin: Origin, permission: 'read' | 'write', batch: CheckedOps): CheckedOps {
     const { principal } = origin;
-    const permissions = this.#dataRightsOf(principal);
+    const permissions = this.#dataPermissionsOf(principal);
     if (permissions === undefined && !this.#audit.withDataOps) return batch;
     const checked =
       permissions === undefined ? batch : withDenials(batch, principal, permission, permissions);
@@ -119,7 +119,7 @@ export class AccessGuard {
    */
   authorizer(origin: Origin): Authorizer | undefined {
     const audit = this.#audit;
-    const permissions = this.#dataRightsOf(origin.principal);
+    const permissions = this.#dataPermissionsOf(origin.principal);
     if (permissions === undefined && !audit.withDataOps) return undefined;
     return {
       allows: (permission, key) => permissions?.allows(permission, grantedText(key)) ?? true,
@@ -144,7 +144,7 @@ export class AccessGuard {
 
   /** Counts the ops that the principal may not write under the current policy, without auditing. */
   countDenied({ principal }: Origin, ops: CheckedOps['ops']): number {
-    const permissions = this.#dataRightsOf(principal);
+    const permissions = this.#dataPermissionsOf(principal);
     if (permissions === undefined) return 0;
     let count = 0;
     for (const op of ops)
@@ -157,7 +157,7 @@ export class AccessGuard {
    */
   checkOpen(origin: Origin): string | undefined {
     const { principal } = origin;
-    const permissions = this.#dataRightsOf(principal);
+    const permissions = this.#dataPermissionsOf(principal);
     if (permissions === undefined || permissions.allowsSome('write')) return undefined;
     this.#audit.record({ origin, action: 'session', target: '', ops: 0, outcome: 'denied' });
     return denial(principal, 'write on some prefix');
@@ -165,7 +165,7 @@ export class AccessGuard {
 
   /** Whether the caller may read or write at least one key. */
   mayUseKeys({ principal }: Origin): boolean {
-    const permissions = this.#dataRightsOf(principal);
+    const permissions = this.#dataPermissionsOf(principal);
     return (
       permissions === undefined || permissions.allowsSome('read') || permissions.allowsSome('write')
     );
@@ -234,7 +234,7 @@ export class AccessGuard {
   /**
    * The principal's permissions, or undefined if the policy lets everyone read and write every key.
    */
-  #dataRightsOf(principal: string): Permissions | undefined {
+  #dataPermissionsOf(principal: string): Permissions | undefined {
     const policy = this.policy();
     if (policy !== this.#seen) {
       this.#seen = policy;
@@ -306,17 +306,17 @@ function withDenials(
   permission: 'read' | 'write',
   permissions: Permissions,
 ): CheckedOps {
-  const verdicts: RejectedOp[] = [];
+  const rejections: RejectedOp[] = [];
   const ops = batch.ops.map((op, index) => {
     const missing = op && missingFor(op, permission, permissions);
     if (missing === undefined) return op;
     const message = denial(principal, missing);
-    verdicts.push({ index, code: Code.PERMISSION_DENIED, message });
+    rejections.push({ index, code: Code.PERMISSION_DENIED, message });
     return undefined;
   });
-  if (verdicts.length === 0) return batch;
-  verdicts.push(...batch.verdicts);
-  return { ops, verdicts: verdicts.sort((a, b) => a.index - b.index) };
+  if (rejections.length === 0) return batch;
+  rejections.push(...batch.rejections);
+  return { ops, rejections: rejections.sort((a, b) => a.index - b.index) };
 }
 
 /** Describes the permission that an op lacks, or returns undefined if the op is permitted. */

@@ -18,7 +18,7 @@ const THRESHOLD_FACTOR = 8;
 /** The principal of a client with neither a certificate nor a token. */
 export const ANONYMOUS = 'anonymous';
 
-interface Caller {
+interface PrincipalUsage {
   amount: number;
   readonly connections: Map<string, number>;
 }
@@ -26,7 +26,7 @@ interface Caller {
 export class Quotas {
   readonly #limit: SharedLimit;
   readonly #max: () => number;
-  readonly #callers = new Map<string, Caller>();
+  readonly #callers = new Map<string, PrincipalUsage>();
   #total = 0;
 
   /** `max` is called on every check, because the limit may change at run time. */
@@ -36,7 +36,7 @@ export class Quotas {
   }
 
   /** The error message for a client that is over quota. */
-  get refusal(): string {
+  get rejection(): string {
     return `at most ${this.#max()} ${sharedLimits[this.#limit]}, and your quota is used up`;
   }
 
@@ -96,7 +96,7 @@ export class Quotas {
     if (caller.connections.size === 0) this.#callers.delete(name);
   }
 
-  #charge(name: string, known: Caller | undefined, address: string, amount: number): void {
+  #charge(name: string, known: PrincipalUsage | undefined, address: string, amount: number): void {
     const caller = known ?? { amount: 0, connections: new Map<string, number>() };
     if (known === undefined) this.#callers.set(name, caller);
     caller.connections.set(address, (caller.connections.get(address) ?? 0) + amount);

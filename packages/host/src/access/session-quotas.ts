@@ -10,9 +10,9 @@
  */
 import {
   Code,
+  type ControlOp,
   type DecodedOp,
   decodeTransaction,
-  type ControlOp,
   type Op,
   type Origin,
   opRule,
@@ -147,8 +147,8 @@ export class SessionQuotas implements SessionWatcher {
     // only once, however many batches acknowledge the same responses.
     const settled = this.#store.settledBytes(session, firstOutstanding);
     if (held === undefined || held.settling + bytes > settled) {
-      const refusal = this.#rejection(this.#bytes);
-      return returnsPrevious ? { ...refusal, code: Code.BUSY } : refusal;
+      const rejection = this.#rejection(this.#bytes);
+      return returnsPrevious ? { ...rejection, code: Code.BUSY } : rejection;
     }
     held.settling += bytes;
     return () => {
@@ -187,7 +187,8 @@ export class SessionQuotas implements SessionWatcher {
         this.#evict(control, () => this.#evicted.delete(id));
       }
     }
-    if (this.#evicted.size === 0) return { code: Code.RESOURCE_EXHAUSTED, message: quotas.refusal };
+    if (this.#evicted.size === 0)
+      return { code: Code.RESOURCE_EXHAUSTED, message: quotas.rejection };
     return {
       code: Code.BUSY,
       message: 'the session table is full and idle sessions are being evicted: retry',

@@ -16,7 +16,7 @@ export const RETRYABLE: ReadonlySet<Code> = new Set([
   Code.RETRY,
 ]);
 
-type AdminRejection = Extract<AdminResponse, { result: 'refused' }>;
+type AdminRejection = Extract<AdminResponse, { result: 'rejected' }>;
 type Done = (response: AdminResponse) => void;
 
 interface RetryPorts {
@@ -25,7 +25,7 @@ interface RetryPorts {
   /** Whether an error with this code is final, so that retrying would not help. */
   isLasting(code: Code): boolean;
   /** Makes one attempt. */
-  ask(remainingMs: number, done: Done): void;
+  send(remainingMs: number, done: Done): void;
 }
 
 interface Waiting {
@@ -39,7 +39,7 @@ interface Waiting {
  * attempt, the call ends at the deadline or when the caller cancels.
  */
 export function retryAdminCall(
-  { clock, scheduler, isLasting, ask }: RetryPorts,
+  { clock, scheduler, isLasting, send: query }: RetryPorts,
   call: AdminCall,
   { remainingMs, signal }: Waiting,
   done: Done,
@@ -60,9 +60,9 @@ export function retryAdminCall(
   );
   const attempt = (): void => {
     if (isOver) return;
-    ask(deadlineMs - clock.nowMs(), (response) => {
+    query(deadlineMs - clock.nowMs(), (response) => {
       if (isOver) return;
-      const isFinal = response.result !== 'refused' || isLasting(response.code);
+      const isFinal = response.result !== 'rejected' || isLasting(response.code);
       const isLate = deadlineMs - clock.nowMs() <= RETRY_MS;
       if (isFinal || isLate || !isRepeatable(call, response)) {
         end(response);
@@ -111,7 +111,7 @@ function isRepeatable(call: AdminCall, response: AdminRejection): boolean {
  * retried removal is reported as success.
  */
 function afterUnknown(call: AdminCall, response: AdminResponse): AdminResponse {
-  if (response.result !== 'refused') return response;
+  if (response.result !== 'rejected') return response;
   // The revision conflict may have been caused by our own earlier attempt, so the outcome is
   // unknown.
   if (call.kind === 'setAccess' && response.code === Code.ABORTED) {

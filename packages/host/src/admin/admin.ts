@@ -30,17 +30,17 @@ import type {
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
-import { runControl } from './run-control.js';
 import { untilCancelled } from './admin-retry.js';
-import { type Caller, DesiredState, type SettingsRule } from './desired-state.js';
+import { type AdminContext, DesiredState, type SettingsRule } from './desired-state.js';
 import type { Room } from './memory-budget.js';
 import { rejection, unknown } from './rejection.js';
+import { runControl } from './run-control.js';
 
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
 type Done = (response: AdminResponse) => void;
 
 interface Wait {
-  readonly caller: Caller;
+  readonly caller: AdminContext;
   readonly done: Done;
   /** Returns the response, or undefined while the change is still in progress. */
   readonly check: () => AdminResponse | undefined;
@@ -132,7 +132,7 @@ export class Admin {
    * Executes an admin call. Responds NOT_LEADER unless this node leads the meta group or, for a
    * leader transfer, the group being transferred.
    */
-  execute(call: AdminCall, caller: Caller, respond: Done): void {
+  execute(call: AdminCall, caller: AdminContext, respond: Done): void {
     const { deadlineMs } = caller;
     const done = untilCancelled(caller.signal, respond);
     if (call.kind === 'transferLeadership') {
@@ -233,8 +233,8 @@ export class Admin {
   }
 
   /**
-   * Deletes the record of a node that has been removed from every group. Only one such control op is
-   * in flight at a time, because a duplicate could delete the record of a node that has since
+   * Deletes the record of a node that has been removed from every group. Only one such control op
+   * is in flight at a time, because a duplicate could delete the record of a node that has since
    * rejoined.
    */
   #dropNode(): void {
@@ -245,20 +245,24 @@ export class Admin {
     if (node === undefined) return;
     const { nodeId, nodeUid } = node;
     const deadlineMs = this.#parts.clock.nowMs() + this.#parts.membershipMs;
-    this.#dropping = this.#meta.proposeControl({ kind: 'removeNode', nodeUid }, deadlineMs, (result) => {
-      this.#dropping = false;
-      if (result.code === Code.OK) this.#parts.log.info('member removed', { nodeId, nodeUid });
-    });
+    this.#dropping = this.#meta.proposeControl(
+      { kind: 'removeNode', nodeUid },
+      deadlineMs,
+      (result) => {
+        this.#dropping = false;
+        if (result.code === Code.OK) this.#parts.log.info('member removed', { nodeId, nodeUid });
+      },
+    );
   }
 
   #wait(wait: Wait): void {
     const response = wait.check();
     if (response !== undefined) wait.done(response);
     else if (this.#waitQuotas.take(wait.caller.origin, 1)) this.#waits.push(wait);
-    else wait.done(unknown(Code.RESOURCE_EXHAUSTED, this.#waitQuotas.refusal));
+    else wait.done(unknown(Code.RESOURCE_EXHAUSTED, this.#waitQuotas.rejection));
   }
 
-  #listMembers({ deadlineMs, origin }: Caller, done: Done): void {
+  #listMembers({ deadlineMs, origin }: AdminContext, done: Done): void {
     const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) {
         done(rejection(code, message));
@@ -280,7 +284,7 @@ export class Admin {
 
   // ---- removal ----
 
-  #removeMember(call: RemoveMember, caller: Caller, done: Done): void {
+  #removeMember(call: RemoveMember, caller: AdminContext, done: Done): void {
     const { nodeId } = call;
     const { deadlineMs } = caller;
     const node = this.#node((record) => record.nodeId === nodeId);
@@ -314,7 +318,7 @@ export class Admin {
 
   // ---- leadership ----
 
-  #transfer(group: number, nodeId: string, caller: Caller, done: Done): void {
+  #transfer(group: number, nodeId: string, caller: AdminContext, done: Done): void {
     const replica = [...this.#parts.replicas()].find((candidate) => candidate.group === group);
     if (replica === undefined || !replica.leads) {
       done(rejection(Code.NOT_LEADER, `this node does not lead group ${group}`));

@@ -8,9 +8,9 @@ import {
   type AccessPolicy,
   type AccessToken,
   Code,
+  type ControlOp,
   changedSettings,
   changesWithin,
-  type ControlOp,
   FORMAT_VERSION,
   type Origin,
   permissionsOf,
@@ -30,9 +30,9 @@ import type {
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
-import { runControl } from './run-control.js';
 import { memoryBudgetError, type Room, takenBytes } from './memory-budget.js';
 import { rejection } from './rejection.js';
+import { runControl } from './run-control.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
@@ -66,10 +66,10 @@ interface DesiredStateParts {
 /**
  * Extra validation of requested settings, stricter than the log format. Returns an error message.
  */
-export type SettingsRule = (stated: SettingsChanges) => string | undefined;
+export type SettingsRule = (specified: SettingsChanges) => string | undefined;
 
 /** The caller of an admin call, with its deadline and cancellation signal. */
-export interface Caller {
+export interface AdminContext {
   readonly origin: Origin;
   readonly deadlineMs: number;
   readonly signal?: CancelSignal | undefined;
@@ -79,7 +79,7 @@ export interface Caller {
  * Polls `check` until it returns a response. `missing` describes the remaining work on a timeout.
  */
 type WaitForGroups = (wait: {
-  readonly caller: Caller;
+  readonly caller: AdminContext;
   readonly done: Done;
   readonly check: () => AdminResponse | undefined;
   readonly missing: () => string;
@@ -109,7 +109,7 @@ export class DesiredState {
    * Executes the call on the meta group's leader after a ReadIndex check, so that it sees the
    * latest state.
    */
-  execute(call: DesiredStateCall, caller: Caller, done: Done): void {
+  execute(call: DesiredStateCall, caller: AdminContext, done: Done): void {
     const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) done(rejection(code, message));
       else if (caller.signal?.aborted !== true) this.#executeNow(call, caller, done);
@@ -160,7 +160,7 @@ export class DesiredState {
    * Responds once all shards have applied the change. On a timeout, the error names the lagging
    * shards.
    */
-  #whenPropagated(caller: Caller, done: Done, response: () => AdminResponse): void {
+  #whenPropagated(caller: AdminContext, done: Done, response: () => AdminResponse): void {
     // Recomputed on each check, to include shards created by a split in the meantime.
     const groups = (): number[] => {
       return Array.from({ length: this.#parts.groupCount - 1 }, (_, i) => i + 1);
@@ -189,12 +189,14 @@ export class DesiredState {
     const revision = store.settingsRevision();
     if (revision === this.#checkedRevision) return;
     this.#checkedRevision = revision;
-    const problem = memoryBudgetError(store.settings(), [this.#parts.ownMemoryBudget]);
-    if (problem !== undefined)
-      this.#parts.log.warn('cache limit exceeds the memory budget of this node', { problem });
+    const error = memoryBudgetError(store.settings(), [this.#parts.ownMemoryBudget]);
+    if (error !== undefined)
+      this.#parts.log.warn('cache limit exceeds the memory budget of this node', {
+        problem: error,
+      });
   }
 
-  #executeNow(call: DesiredStateCall, caller: Caller, done: Done): void {
+  #executeNow(call: DesiredStateCall, caller: AdminContext, done: Done): void {
     if (call.kind === 'getAccess') done(this.#accessResponse());
     else if (call.kind === 'getSettings') done(this.#settingsResponse());
     else if (call.kind === 'setAccess') this.#setAccess(call, caller, done);
@@ -215,7 +217,11 @@ export class DesiredState {
     return { kind: 'admin', result: 'settings', settings, revision };
   }
 
-  #setAccess({ policy: given, expectedRevision }: SetAccess, caller: Caller, done: Done): void {
+  #setAccess(
+    { policy: given, expectedRevision }: SetAccess,
+    caller: AdminContext,
+    done: Done,
+  ): void {
     const { store } = this.#meta;
     const revision = store.accessRevision();
     const policy = withKnownHashes(given, store.access().tokens);
@@ -223,9 +229,9 @@ export class DesiredState {
       done(rejection(Code.INVALID_ARGUMENT, policy));
       return;
     }
-    const problem = validateAccessPolicy(policy) ?? this.#lockOut(policy, caller.origin.principal);
-    if (problem !== undefined) {
-      done(rejection(Code.INVALID_ARGUMENT, problem));
+    const error = validateAccessPolicy(policy) ?? this.#lockOut(policy, caller.origin.principal);
+    if (error !== undefined) {
+      done(rejection(Code.INVALID_ARGUMENT, error));
       return;
     }
     if (expectedRevision !== revision) {
@@ -251,18 +257,18 @@ export class DesiredState {
     return `${loss}: bind it to a role with admin on "", or use an admin certificate`;
   }
 
-  #changeSettings(changes: SettingsChanges, caller: Caller, done: Done): void {
+  #changeSettings(changes: SettingsChanges, caller: AdminContext, done: Done): void {
     const { store } = this.#meta;
     const before = store.settings();
     const settings = changedSettings(before, changes);
     const isEmpty = Object.values(changes).every((value) => value === undefined);
-    const problem = isEmpty
+    const error = isEmpty
       ? 'no settings were provided to change'
       : (validateSettings(settings) ??
         this.#parts.settingsError?.(changes) ??
         this.#memoryBudgetError(before, settings));
-    if (problem !== undefined) {
-      done(rejection(Code.INVALID_ARGUMENT, problem));
+    if (error !== undefined) {
+      done(rejection(Code.INVALID_ARGUMENT, error));
       return;
     }
     this.#control({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
@@ -279,7 +285,12 @@ export class DesiredState {
     return memoryBudgetError(settings, [ownMemoryBudget, ...otherMemoryBudgets()]);
   }
 
-  #control(control: ControlOp, caller: Caller, done: Done, response: () => AdminResponse): void {
+  #control(
+    control: ControlOp,
+    caller: AdminContext,
+    done: Done,
+    response: () => AdminResponse,
+  ): void {
     runControl(this.#meta, control, caller.deadlineMs, done, () => {
       this.#whenPropagated(caller, done, response);
     });

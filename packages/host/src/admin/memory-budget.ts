@@ -37,10 +37,10 @@ export function memoryBudgetError(
   const taken = takenBytes(settings);
   const small = memoryBudgets.find(({ roomBytes }) => roomBytes > 0 && roomBytes < taken);
   if (small === undefined) return undefined;
-  const asks =
+  const advice =
     taken === settings.bytesMax
       ? `cache.max_bytes is ${taken}`
       : `cache.max_bytes is ${settings.bytesMax}, but small entries can use ${taken} bytes ` +
         `unless cache.entry_bytes is ${initialSettings.entryBytes}`;
-  return `${asks}; the memory budget of node ${small.nodeId} is only ${small.roomBytes}`;
+  return `${advice}; the memory budget of node ${small.nodeId} is only ${small.roomBytes}`;
 }

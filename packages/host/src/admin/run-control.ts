@@ -24,7 +24,7 @@ export function runControl(
   const queued = replica.proposeControl(control, deadlineMs, (result) => {
     const { code, outcome, message } = result;
     if (code === Code.OK) next(result);
-    else done({ kind: 'admin', result: 'refused', code, outcome, message });
+    else done({ kind: 'admin', result: 'rejected', code, outcome, message });
   });
   if (!queued) done(rejection(Code.BUSY, 'too many commands are waiting'));
 }

@@ -9,7 +9,7 @@ import {
   type Origin,
   type ReadResult,
 } from '@cashe/codec';
-import type { Caller, Evaluator } from '@cashe/commands';
+import type { Evaluator, RequestContext } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongRun } from './long-runs.js';
@@ -42,7 +42,7 @@ export class Queries {
   needsLongRun = false;
   readonly #commands: ReplicaCommands;
   readonly #evaluator: Evaluator;
-  readonly #caller: Caller;
+  readonly #caller: RequestContext;
   readonly #budget: BatchBudget;
   /** The long run that these commands may use. */
   readonly #longRun: LongRun | undefined;

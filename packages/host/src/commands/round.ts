@@ -11,7 +11,7 @@ import {
   type EntryPayload,
   STALLING_BYTES_MIN,
 } from '@cashe/codec';
-import type { Caller, Evaluator } from '@cashe/commands';
+import type { Evaluator, RequestContext } from '@cashe/commands';
 import {
   decodeRound,
   encodeEntry,
@@ -114,7 +114,7 @@ export class Round {
       crc,
       principal: origin.principal,
       opCount: ops.length,
-      verdicts: [],
+      rejections: [],
     };
     this.#bytes += envelopeBytesMax(origin.principal, 0);
     // A batch that the session table will not execute, such as a duplicate, is logged without being
@@ -172,7 +172,7 @@ export class Round {
   }
 
   #evaluate(write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
-    const { ops, origin, verdicts } = write;
+    const { ops, origin, rejections } = write;
     const { access, commands, limits, store } = this.#leader;
     const admits = this.#reservations?.admits.bind(this.#reservations, origin);
     const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
@@ -193,7 +193,7 @@ export class Round {
       this.#unlogged.length = 0;
       return [];
     }
-    for (const { index, code } of verdicts) outcomes[index] = rejected(code, 0);
+    for (const { index, code } of rejections) outcomes[index] = rejected(code, 0);
     const cachedBytes = replyBytes - budget.replyBytesLeft + (ops.length + 1) * CACHED_OP_BYTES;
     this.#admission.executed(envelope, cachedBytes);
     return outcomes;
@@ -203,7 +203,7 @@ export class Round {
     write: QueuedWrite,
     op: DecodedOp,
     index: number,
-    caller: Caller,
+    caller: RequestContext,
     budget: BatchBudget,
   ): Outcome {
     const owner = this.#leader.commands.otherOwnerOf(op);

@@ -11,8 +11,8 @@ import {
   type DecodedOp,
   decodeCommandWait,
   type Origin,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   type StoredValue,
   storedKeyOf,
   type ValueType,
@@ -26,7 +26,7 @@ interface Poll {
   readonly origin: Origin;
   readonly ops: readonly (DecodedOp | undefined)[];
   readonly deadlineMs: number;
-  readonly done: (response: ReadAnswer) => void;
+  readonly done: (response: ReadResponse) => void;
 }
 
 interface WaiterPorts {
@@ -147,7 +147,7 @@ export class Waiters {
     }
     const waiter = known ?? this.#add(name, read.origin, wait);
     if (waiter === undefined) {
-      reject(read, Code.RESOURCE_EXHAUSTED, this.#quotas.refusal);
+      reject(read, Code.RESOURCE_EXHAUSTED, this.#quotas.rejection);
       return;
     }
     const waitMs = Math.min(wait.waitMs, WAIT_MS_MAX);
@@ -339,7 +339,7 @@ function waitOf({ ops }: Poll): CommandWait | string {
   }
 }
 
-function responseTo({ transmission }: ReadBatch, code: Code, message: string): ReadAnswer {
+function responseTo({ transmission }: ReadBatch, code: Code, message: string): ReadResponse {
   return { kind: 'read', transmission, code, message, revision: 0, ageMs: 0, results: [] };
 }
 

@@ -4,10 +4,10 @@
  */
 import { Code, type ControlOp, FORMAT_VERSION } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
-import { runControl } from '../admin/run-control.js';
-import type { Caller } from '../admin/desired-state.js';
+import type { AdminContext } from '../admin/desired-state.js';
 import { memoryBudgetError } from '../admin/memory-budget.js';
 import { rejection } from '../admin/rejection.js';
+import { runControl } from '../admin/run-control.js';
 import { knowZones, outdatedMember } from '../node/version-gate.js';
 import type { AdminCall, AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -24,7 +24,7 @@ interface AdmissionParts {
 }
 
 /** Calls `done` as soon as `check` returns a response, while this node leads. */
-type Wait = (caller: Caller, done: Done, check: () => AdminResponse | undefined) => void;
+type Wait = (caller: AdminContext, done: Done, check: () => AdminResponse | undefined) => void;
 
 export class Admission {
   readonly #parts: AdmissionParts;
@@ -38,10 +38,10 @@ export class Admission {
     this.#wait = wait;
   }
 
-  addMember(call: AddMember, caller: Caller, done: Done): void {
-    const refused = this.#reject(call);
-    if (refused !== undefined) {
-      done(refused);
+  addMember(call: AddMember, caller: AdminContext, done: Done): void {
+    const rejected = this.#reject(call);
+    if (rejected !== undefined) {
+      done(rejected);
       return;
     }
     const existing = this.#node((node) => node.nodeUid === call.nodeUid);
@@ -79,7 +79,12 @@ export class Admission {
    * Runs before a node is removed. Bans its id or, with `replace`, leaves the id free for a
    * replacement node. A node that removes itself cannot lift an admin's ban.
    */
-  updateBan({ nodeId, replace }: RemoveMember, caller: Caller, done: Done, next: () => void): void {
+  updateBan(
+    { nodeId, replace }: RemoveMember,
+    caller: AdminContext,
+    done: Done,
+    next: () => void,
+  ): void {
     const isOwnCall = caller.origin.principal === `node/${nodeId}`;
     if (replace && isOwnCall) next();
     else this.#setBanned(nodeId, !replace, caller.deadlineMs, done, next);
@@ -167,12 +172,12 @@ export class Admission {
   }
 
   #memoryBudgetError(call: AddMember): string | undefined {
-    const problem = memoryBudgetError(this.#meta.store.settings(), [call]);
-    return problem && `${problem}: give it more memory, or lower the cluster's limit first`;
+    const error = memoryBudgetError(this.#meta.store.settings(), [call]);
+    return error && `${error}: give it more memory, or lower the cluster's limit first`;
   }
 
   /** Responds once a configuration that includes the new replica is committed. */
-  #awaitMembership(replicaId: number, caller: Caller, done: Done): void {
+  #awaitMembership(replicaId: number, caller: AdminContext, done: Done): void {
     this.#wait(caller, done, () => {
       const { configurationCommitted } = this.#meta.raft.status();
       const { voters, learners } = configurationCommitted;

@@ -20,8 +20,8 @@ export function waitingJoiners(meta: Replica): readonly ReplicaId[] {
   const { config, raft } = meta;
   const { patienceTicks, progress } = raft.status();
   const waiting = progress.filter(({ learner, matchIndex, silentTicks, state }) => {
-    const answers = silentTicks < config.electionTicksMax + patienceTicks;
-    return learner && matchIndex === 0 && state === 'snapshot' && answers;
+    const isResponsive = silentTicks < config.electionTicksMax + patienceTicks;
+    return learner && matchIndex === 0 && state === 'snapshot' && isResponsive;
   });
   return waiting.map(({ replicaId }) => replicaId);
 }

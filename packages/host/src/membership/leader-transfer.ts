@@ -26,15 +26,15 @@ export function startLeaderTransfer(
     case 'self':
       return () => outcomeOf(replica, nodes, target);
     case 'silent':
-      return () => refused(Code.ABORTED, notTried(target, 'is not responding: check that node'));
+      return () => rejected(Code.ABORTED, notTried(target, 'is not responding: check that node'));
     case 'behind':
-      return () => refused(Code.ABORTED, notTried(target, 'is still catching up: wait'));
+      return () => rejected(Code.ABORTED, notTried(target, 'is still catching up: wait'));
     case 'notVoter':
-      return () => refused(Code.INVALID_ARGUMENT, `${target.nodeId} is a learner, not a voter`);
+      return () => rejected(Code.INVALID_ARGUMENT, `${target.nodeId} is a learner, not a voter`);
     case 'notLeader':
-      return () => refused(Code.NOT_LEADER, 'this node no longer leads');
+      return () => rejected(Code.NOT_LEADER, 'this node no longer leads');
     case 'pending':
-      return () => refused(Code.BUSY, 'a leader transfer is already in progress');
+      return () => rejected(Code.BUSY, 'a leader transfer is already in progress');
   }
 }
 
@@ -54,7 +54,7 @@ function outcomeOf(
   const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId ?? `replica ${leaderId}`;
   const tried = `the leader transfer to ${target.nodeId} timed out`;
   const now = role === 'leader' ? `${leader} is still the leader` : `${leader} leads now`;
-  return refused(Code.ABORTED, `${tried}; ${now}: check ${target.nodeId}, or name another voter`);
+  return rejected(Code.ABORTED, `${tried}; ${now}: check ${target.nodeId}, or name another voter`);
 }
 
 function namedTarget(
@@ -66,15 +66,15 @@ function namedTarget(
   if (node === undefined) {
     const { group } = replica;
     const there = `${nodeId} has no replica of group ${group}: run cashe groups to list them`;
-    return refused(Code.INVALID_ARGUMENT, group > 0 ? there : `no member has the id ${nodeId}`);
+    return rejected(Code.INVALID_ARGUMENT, group > 0 ? there : `no member has the id ${nodeId}`);
   }
   if (node.replicaId === replica.replicaId) return node;
   if (node.leaving) {
-    return refused(Code.INVALID_ARGUMENT, `${nodeId} is leaving: name another voter`);
+    return rejected(Code.INVALID_ARGUMENT, `${nodeId} is leaving: name another voter`);
   }
   if (!node.cordoned) return node;
   const remedy = `name another voter, or run cashe uncordon ${nodeId}`;
-  return refused(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${remedy}`);
+  return rejected(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${remedy}`);
 }
 
 /** Picks a voter that is responsive, could serve immediately, and is not cordoned. */
@@ -90,18 +90,18 @@ function bestTarget(
   if (node !== undefined) return node;
   if (able[0] !== undefined) {
     const remedy = `run cashe uncordon ${able[0].nodeId} to let it lead`;
-    return refused(Code.ABORTED, `all other available voters are cordoned: ${remedy}`);
+    return rejected(Code.ABORTED, `all other available voters are cordoned: ${remedy}`);
   }
   const { voters } = replica.raft.status().configuration;
-  if (voters.length === 1) return refused(Code.INVALID_ARGUMENT, 'there is no other voter');
+  if (voters.length === 1) return rejected(Code.INVALID_ARGUMENT, 'there is no other voter');
   const message = 'transfer not attempted: no other voter is responsive and caught up';
-  return refused(Code.ABORTED, message);
+  return rejected(Code.ABORTED, message);
 }
 
 function notTried({ nodeId }: NodeRecord, why: string): string {
   return `transfer not attempted, because ${nodeId} ${why}, or name another voter`;
 }
 
-function refused(code: Code, message: string): AdminResponse {
-  return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
+function rejected(code: Code, message: string): AdminResponse {
+  return { kind: 'admin', result: 'rejected', code, outcome: Outcome.NOT_COMMITTED, message };
 }

@@ -1,14 +1,15 @@
 /**
- * The format version gate for rolling upgrades. An op or control op that some member could not apply
- * is rejected, naming that member, until all are upgraded. See docs/internals.md#format-versions.
+ * The format version gate for rolling upgrades. An op or control op that some member could not
+ * apply is rejected, naming that member, until all are upgraded. See
+ * docs/internals.md#format-versions.
  */
 import {
   AUTO_SPLIT_FORMAT,
   Code,
+  type ControlOp,
   type DecodedOp,
   type DecodedOps,
   decodeTransaction,
-  type ControlOp,
   formatOf,
   formatOfKeys,
   formatOfNodes,
@@ -69,15 +70,15 @@ export function upgradeFirst({ nodeId }: NodeRecord): string {
 /** Returns the batch with those ops rejected that some member's release is too old to apply. */
 export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
   if (olderThan(nodes, batch.format) === undefined) return batch;
-  const verdicts = [...batch.verdicts];
+  const rejections = [...batch.rejections];
   const ops = batch.ops.map((op, index) => {
     const older = op && olderThan(nodes, neededBy(op));
     if (older === undefined) return op;
-    verdicts.push({ index, code: Code.INVALID_ARGUMENT, message: upgradeFirst(older) });
+    rejections.push({ index, code: Code.INVALID_ARGUMENT, message: upgradeFirst(older) });
     return undefined;
   });
   const format = Math.max(1, ...ops.map((op) => (op === undefined ? 1 : neededBy(op))));
-  return { ...batch, ops, verdicts: verdicts.toSorted((a, b) => a.index - b.index), format };
+  return { ...batch, ops, rejections: rejections.toSorted((a, b) => a.index - b.index), format };
 }
 
 /** The format version that an op needs, including the ops nested in a transaction. */

@@ -16,7 +16,7 @@ export interface ReplicaMove {
 type Decision =
   | { readonly kind: 'done' }
   | { readonly kind: 'step'; readonly step: PlacementStep }
-  | { readonly kind: 'refused'; readonly code: Code; readonly message: string };
+  | { readonly kind: 'rejected'; readonly code: Code; readonly message: string };
 
 export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMove): Decision {
   if (group < 1 || group >= input.groupCount) {
@@ -30,7 +30,7 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   const [source, target] = [from, to].map((id) => input.hosts.find((one) => one.nodeId === id));
   if (source === undefined || target === undefined) {
     const nobody = source === undefined ? from : to;
-    return { kind: 'refused', code: Code.NOT_FOUND, message: `no member has the id ${nobody}` };
+    return { kind: 'rejected', code: Code.NOT_FOUND, message: `no member has the id ${nobody}` };
   }
   const replicas = input.replicas.filter((replica) => replica.group === group);
   const there = replicas.find((replica) => replica.nodeUid === target.nodeUid);
@@ -79,9 +79,9 @@ function hasCapacity(input: PlacementInput, group: number, nodeUid: string): boo
 }
 
 function invalid(message: string): Decision {
-  return { kind: 'refused', code: Code.INVALID_ARGUMENT, message };
+  return { kind: 'rejected', code: Code.INVALID_ARGUMENT, message };
 }
 
 function busy(message: string): Decision {
-  return { kind: 'refused', code: Code.BUSY, message };
+  return { kind: 'rejected', code: Code.BUSY, message };
 }

@@ -111,11 +111,11 @@ export class Placement {
     if (this.#isBusy) return () => rejection(Code.BUSY, 'another replica is being placed: retry');
     const decided = decideMove(this.#input(), move);
     if (decided.kind === 'done') return () => MOVING;
-    if (decided.kind === 'refused') return () => rejection(decided.code, decided.message);
+    if (decided.kind === 'rejected') return () => rejection(decided.code, decided.message);
     let response: AdminResponse | undefined;
     this.#take(decided.step, ({ code, outcome, message }) => {
-      const refused = { kind: 'admin', result: 'refused', code, outcome, message } as const;
-      response = code === Code.OK ? MOVING : refused;
+      const rejected = { kind: 'admin', result: 'rejected', code, outcome, message } as const;
+      response = code === Code.OK ? MOVING : rejected;
     });
     if (!this.#isBusy) response ??= rejection(Code.BUSY, 'the proposal queue is full: retry');
     return () => response;

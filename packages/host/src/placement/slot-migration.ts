@@ -8,13 +8,7 @@
  * are copied, and the target opens the slots. They are unavailable only between those two steps.
  * See docs/internals.md#shards-and-slots.
  */
-import {
-  bytesOfBinary,
-  Code,
-  type ControlOp,
-  encodeLibraries,
-  type SlotStep,
-} from '@cashe/codec';
+import { bytesOfBinary, Code, type ControlOp, encodeLibraries, type SlotStep } from '@cashe/codec';
 import type { KeyWalk, SlotPart, StateMachine } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';

@@ -4,8 +4,8 @@
  */
 import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap, SplitHold } from '@cashe/codec';
 import type { GroupsState, NodeRecord, Split } from '@cashe/store';
-import { runControl } from '../admin/run-control.js';
 import { rejection } from '../admin/rejection.js';
+import { runControl } from '../admin/run-control.js';
 import { JoinWait, waitingJoiners } from '../membership/joining-nodes.js';
 import { outdatedMember } from '../node/version-gate.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
@@ -127,7 +127,7 @@ export class Splits {
     if (group === undefined) return;
     this.#sinceMs = nowMs;
     this.start({ group, into: 0, isAutomatic: true }, nowMs + RECORD_MS, (response) => {
-      if (response.result === 'refused') {
+      if (response.result === 'rejected') {
         log.info('automatic split rejected', { group, reason: response.message });
       } else if (known === this.#hosts) {
         // The set of nodes is unchanged, so the next split may start without another `splitAfterMs`
@@ -159,10 +159,14 @@ export class Splits {
   #end(split: Split): void {
     if (this.#isEnding || !this.#progress(split).isOver) return;
     const { group } = split;
-    this.#isEnding = this.#meta.proposeControl({ kind: 'endSplit', group }, Infinity, ({ code }) => {
-      this.#isEnding = false;
-      if (code === Code.OK) this.#parts.log.info('a group was split', { group });
-    });
+    this.#isEnding = this.#meta.proposeControl(
+      { kind: 'endSplit', group },
+      Infinity,
+      ({ code }) => {
+        this.#isEnding = false;
+        if (code === Code.OK) this.#parts.log.info('a group was split', { group });
+      },
+    );
   }
 
   /** Responds once the split is recorded. It then proceeds in the background. */
@@ -174,9 +178,9 @@ export class Splits {
       return;
     }
     const groups = store.groups();
-    const problem = errorWith(groups, group);
-    if (problem !== undefined) {
-      done(rejection(Code.INVALID_ARGUMENT, problem));
+    const error = errorWith(groups, group);
+    if (error !== undefined) {
+      done(rejection(Code.INVALID_ARGUMENT, error));
       return;
     }
     const nodeUids = this.#hostsFor(group).map(({ nodeUid }) => nodeUid);

@@ -10,7 +10,7 @@ export class Freshness {
   #freshAtMs = 0;
 
   /** Records the commit index in a message from the current leader. */
-  heard(commitIndex: LogIndex, nowMs: number): void {
+  onCommitIndex(commitIndex: LogIndex, nowMs: number): void {
     // Ignore a delayed append whose commit index is older than that of heartbeats that overtook it.
     if (commitIndex < this.#leaderCommit) return;
     this.#leaderCommit = commitIndex;

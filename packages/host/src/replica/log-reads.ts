@@ -41,9 +41,9 @@ export class StoredReads {
   /** Passes the reads completed since the last call to the Raft core. */
   deliver(): void {
     if (this.#results.length === 0) return;
-    const answers = this.#results;
+    const responses = this.#results;
     this.#results = [];
-    for (const { number, stored } of answers) this.#replica.raft.fetched(number, stored);
+    for (const { number, stored } of responses) this.#replica.raft.fetched(number, stored);
   }
 
   #next(): void {

@@ -5,7 +5,7 @@
  */
 import type { StateDigest } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
-import type { Digest, DigestReport, DigestVerdict } from '../ports.js';
+import type { Digest, DigestDecision, DigestReport } from '../ports.js';
 import { DigestVotes } from './digest-votes.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
@@ -58,8 +58,8 @@ export class ReplicaDigests {
   }
 
   /** Handles the result of a digest comparison, which is accepted only from the current leader. */
-  onVerdict({ from, digest, agreed }: DigestVerdict): void {
-    if (from === this.#replica.leaderId) this.#enforceVerdict(digest, agreed);
+  onDecision({ from, digest, agreed }: DigestDecision): void {
+    if (from === this.#replica.leaderId) this.#enforceDecision(digest, agreed);
   }
 
   #count(from: number, digest: Digest): void {
@@ -68,22 +68,29 @@ export class ReplicaDigests {
     if (decision.kind === 'open') return;
     if (decision.kind === 'split') {
       this.#announce({ index: decision.index, high: 0, low: 0 }, false);
-      this.#enforceVerdict({ index: decision.index, high: 0, low: 0 }, false);
+      this.#enforceDecision({ index: decision.index, high: 0, low: 0 }, false);
     } else if (decision.differing.length > 0) {
       this.#announce(decision.digest, true);
-      this.#enforceVerdict(decision.digest, true);
+      this.#enforceDecision(decision.digest, true);
     }
   }
 
   #announce(digest: Digest, agreed: boolean): void {
     const { raft, replicaId, term, group } = this.#replica;
     for (const { replicaId: to } of raft.status().progress) {
-      const verdict = { kind: 'digestVerdict', from: replicaId, to, term, digest, agreed } as const;
-      this.#context.send(group, verdict);
+      const decision = {
+        kind: 'digestVerdict',
+        from: replicaId,
+        to,
+        term,
+        digest,
+        agreed,
+      } as const;
+      this.#context.send(group, decision);
     }
   }
 
-  #enforceVerdict(digest: Digest, agreed: boolean): void {
+  #enforceDecision(digest: Digest, agreed: boolean): void {
     const own = this.#replica.store.digestAt(digest.index);
     if (own === undefined) return;
     if (agreed && own.high === digest.high && own.low === digest.low) return;

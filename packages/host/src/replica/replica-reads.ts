@@ -20,7 +20,7 @@ import type { ReadIndexRequest, ReadIndexResponse } from './read-index-messages.
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 /** Queued reads with this many ops do not wait for earlier ones. */
-const PACED_OPS_MAX = 64;
+const THROTTLED_OPS_MAX = 64;
 /** The client identity under which the node's own read barriers count against quotas. */
 const THIS_NODE: Origin = { principal: '', address: '' };
 
@@ -46,7 +46,7 @@ export class ReplicaReads {
   readonly #queue: ReadQueue;
   readonly #evaluator: SharedEvaluator;
   readonly #client: ReadIndexClient;
-  readonly #pacing = new Pacing(PACED_OPS_MAX);
+  readonly #pacing = new Pacing(THROTTLED_OPS_MAX);
   #lastContext = 0;
   /** The latest term whose leader has said that it handles ReadIndex requests. */
   #servedTerm = 0;

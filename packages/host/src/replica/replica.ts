@@ -6,9 +6,9 @@
 import {
   COMMANDS_FORMAT,
   Code,
+  type ControlOp,
   type DecodedOp,
   type DerivedLimits,
-  type ControlOp,
   type Origin,
 } from '@cashe/codec';
 import type {
@@ -63,7 +63,7 @@ import { ReplicaDigests } from './replica-digests.js';
 import { ReplicaReads } from './replica-reads.js';
 
 /** Queued writes of this size do not wait for earlier ones. */
-const PACED_WRITE_BYTES_MAX = 32 * 1024;
+const THROTTLED_WRITE_BYTES_MAX = 32 * 1024;
 
 export class Replica implements ReplicaView {
   readonly group: number;
@@ -96,7 +96,7 @@ export class Replica implements ReplicaView {
   #inbox: PeerMessage[] = [];
   readonly #committed: CommittedEntries;
   readonly #catchUp = new CatchUp();
-  readonly #writePacing = new Pacing(PACED_WRITE_BYTES_MAX);
+  readonly #writePacing = new Pacing(THROTTLED_WRITE_BYTES_MAX);
   #held: BuiltEntry[] = [];
   #role: Role = 'follower';
   #leaderId: ReplicaId = 0;
@@ -281,7 +281,7 @@ export class Replica implements ReplicaView {
         this.#digests.onReport(message);
         break;
       case 'digestVerdict':
-        this.#digests.onVerdict(message);
+        this.#digests.onDecision(message);
         break;
       case 'readIndexRequest':
         this.reads.onRequest(message);
@@ -310,7 +310,7 @@ export class Replica implements ReplicaView {
   /** Records the cluster time and commit index from a message of the current leader. */
   #observeLeader(from: ClockedMessage, commitIndex: LogIndex, nowMs: number): void {
     this.clusterClock.observe(from.clusterTime, from.term, nowMs);
-    if (commitIndex !== 0) this.#freshness.heard(commitIndex, nowMs);
+    if (commitIndex !== 0) this.#freshness.onCommitIndex(commitIndex, nowMs);
   }
 
   /**
@@ -412,7 +412,7 @@ export class Replica implements ReplicaView {
   // ---- leader ----
 
   #rejectWrites(code: Code, message: string): void {
-    this.#writes.refuse(this.#held, code, message);
+    this.#writes.reject(this.#held, code, message);
     this.#held = [];
     this.#writes.rejectQueued(code, message);
   }
@@ -461,7 +461,7 @@ export class Replica implements ReplicaView {
       return result.firstIndex;
     }
     if (result.kind === 'notLeader') {
-      this.#writes.refuse(built, Code.NOT_LEADER, 'this node is not the leader');
+      this.#writes.reject(built, Code.NOT_LEADER, 'this node is not the leader');
     } else {
       // Hold the entries until the in-memory log can shrink or the leader transfer ends (at most
       // one election timeout). The queue behind them is bounded.

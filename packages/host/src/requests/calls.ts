@@ -13,13 +13,13 @@ import type {
   Op,
   OpenSession,
   Origin,
-  ReadAnswer,
   ReadBatch,
+  ReadResponse,
   ReadResult,
-  SessionAnswer,
+  SessionCallResponse,
   Settings,
-  WriteAnswer,
   WriteBatch,
+  WriteResponse,
 } from '@cashe/codec';
 import type { RaftStatus } from '@cashe/raft';
 import type { DatabaseCounts, StoreStats } from '@cashe/store';
@@ -152,15 +152,15 @@ export interface Calls {
    */
   holdSplits(holds: number): void;
   /** Executes locally if this node leads the group, and otherwise forwards to the leader once. */
-  write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void;
-  read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void;
+  write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void;
+  read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void;
   /**
    * Waits for a read barrier on the local replica, and evaluates the read against it. With a lease,
    * `done` is called before this method returns.
    */
   readLocal(read: LocalRead): void;
-  open(open: OpenSession, origin: Origin, done: (response: SessionAnswer) => void): void;
-  close(close: CloseSession, origin: Origin, done: (response: SessionAnswer) => void): void;
+  open(open: OpenSession, origin: Origin, done: (response: SessionCallResponse) => void): void;
+  close(close: CloseSession, origin: Origin, done: (response: SessionCallResponse) => void): void;
   /** Aborting `signal` ends the wait, but a change that has already started continues. */
   admin(
     call: AdminCall,

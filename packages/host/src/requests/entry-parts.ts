@@ -34,7 +34,9 @@ export function inParts(
   });
 }
 
-/** Only entries with keys are cut. Replicas inspect the other control ops before they apply them. */
+/**
+ * Only entries with keys are cut. Replicas inspect the other control ops before they apply them.
+ */
 function isDivisible({ decoded: { payload } }: BuiltEntry): boolean {
   const { control } = payload.header;
   return payload.part === undefined && (control === undefined || control.kind === 'moveKeys');

@@ -25,8 +25,8 @@ export function notServed(call: ForwardedCall, code: Code, message: string): For
   const transmission = transmissionOf(call);
   switch (call.kind) {
     case 'write': {
-      const refused = { code, outcome: Outcome.NOT_COMMITTED, message };
-      return { kind: 'write', transmission, ...refused, firstRevision: 0, exceptions: [] };
+      const rejected = { code, outcome: Outcome.NOT_COMMITTED, message };
+      return { kind: 'write', transmission, ...rejected, firstRevision: 0, exceptions: [] };
     }
     case 'read': {
       const nothing = { revision: 0, ageMs: 0, results: [] };
@@ -37,7 +37,7 @@ export function notServed(call: ForwardedCall, code: Code, message: string): For
       return { kind: 'session', transmission, code, message, session: 0 };
     case 'admin': {
       const outcome = Outcome.NOT_COMMITTED;
-      return { kind: 'admin', result: 'refused', code, outcome, message };
+      return { kind: 'admin', result: 'rejected', code, outcome, message };
     }
   }
 }

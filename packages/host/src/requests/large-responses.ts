@@ -1,12 +1,17 @@
 /** Delivering a very large response copies it several times, so it happens in a pause. */
-import { type ReadAnswer, STALLING_BYTES_MIN, transferMs, type WriteAnswer } from '@cashe/codec';
+import {
+  type ReadResponse,
+  STALLING_BYTES_MIN,
+  transferMs,
+  type WriteResponse,
+} from '@cashe/codec';
 import type { PauseRequest } from '../loop/pauses.js';
 
 interface Pauser {
   pause(request: PauseRequest, work: () => void): void;
 }
 
-export function pausingIfLarge<Response extends ReadAnswer | WriteAnswer>(
+export function pausingIfLarge<Response extends ReadResponse | WriteResponse>(
   node: Pauser,
   done: (response: Response) => void,
 ): (response: Response) => void {
@@ -17,7 +22,7 @@ export function pausingIfLarge<Response extends ReadAnswer | WriteAnswer>(
   };
 }
 
-function bytesOf(response: ReadAnswer | WriteAnswer): number {
+function bytesOf(response: ReadResponse | WriteResponse): number {
   // A read response has a large value only as its first.
   if (response.kind === 'read') return response.results.find(hasValue)?.value.length ?? 0;
   let bytes = 0;
@@ -27,6 +32,6 @@ function bytesOf(response: ReadAnswer | WriteAnswer): number {
   return bytes;
 }
 
-function hasValue({ value }: ReadAnswer['results'][number]): boolean {
+function hasValue({ value }: ReadResponse['results'][number]): boolean {
   return value.length > 0;
 }

@@ -9,7 +9,7 @@ import {
   type Op,
   type Origin,
   opRule,
-  type ReadAnswer,
+  type ReadResponse,
   type ReadResult,
   slotOfBinary,
   slotOfKey,
@@ -45,8 +45,8 @@ export function submitLocalRead(replicas: ReadonlyMap<number, Replica>, read: Lo
   const ops = read.ops.map(DecodedOp.of);
   if (!replica.leads && !mayFollowerServe(replica, ops)) return false;
   const batch = traceparent === undefined ? BARRIER : { ...BARRIER, traceparent };
-  const done = replica.observed(ops, (response: ReadAnswer) => read.done(finalResults(response)));
-  replica.read({ batch, origin, ops, verdicts: [], deadlineMs, done });
+  const done = replica.observed(ops, (response: ReadResponse) => read.done(finalResults(response)));
+  replica.read({ batch, origin, ops, rejections: [], deadlineMs, done });
   return true;
 }
 
@@ -70,7 +70,7 @@ function groupOfOps(ops: readonly Op[], slots: ArrayLike<number>): number | unde
 }
 
 /** The response's results, or undefined if any op must be sent again. */
-function finalResults({ code, results }: ReadAnswer): readonly ReadResult[] | undefined {
+function finalResults({ code, results }: ReadResponse): readonly ReadResult[] | undefined {
   const isFinal = (result: ReadResult): boolean =>
     result.code !== Code.RETRY && result.code !== Code.BUSY && result.code !== Code.WRONG_GROUP;
   return code === Code.OK && results.every(isFinal) ? results : undefined;

@@ -13,12 +13,12 @@ import {
   type OpenSession,
   type Origin,
   Outcome,
-  type ReadAnswer,
   type ReadBatch,
-  type SessionAnswer,
+  type ReadResponse,
+  type SessionCallResponse,
   SplitHold,
-  type WriteAnswer,
   type WriteBatch,
+  type WriteResponse,
 } from '@cashe/codec';
 import type { AccessGuard, AccessRejection } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';
@@ -189,7 +189,7 @@ export class NodeCalls implements Calls {
     return this.servingListeners.add(listener);
   }
 
-  write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void {
+  write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
     this.#write(batch, origin, 0, pausingIfLarge(this, done));
   }
 
@@ -197,10 +197,10 @@ export class NodeCalls implements Calls {
     batch: WriteBatch,
     origin: Origin,
     hop: number,
-    done: (response: WriteAnswer) => void,
+    done: (response: WriteResponse) => void,
   ): void {
     const target = this.#route(batch.group, origin, hop);
-    if (target.kind === 'refused') {
+    if (target.kind === 'rejected') {
       done(rejectedWrite({ batch }, target.code, target.message));
     } else if (target.kind === 'local') {
       submitWrite(target.replica, this.#submitContext(target.replica), batch, origin, done);
@@ -214,12 +214,16 @@ export class NodeCalls implements Calls {
     }
   }
 
-  read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void {
+  read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void {
     if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 0, done);
   }
 
   /** Returns false if this node has no follower that can serve the read. */
-  #readAsFollower(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): boolean {
+  #readAsFollower(
+    batch: ReadBatch,
+    origin: Origin,
+    done: (response: ReadResponse) => void,
+  ): boolean {
     const replica = this.#cluster?.replicas.get(batch.group);
     if (!replica?.reads.servesAsFollower || batch.consistency === Consistency.STALE) return false;
     const { clock } = this.#ports;
@@ -237,11 +241,16 @@ export class NodeCalls implements Calls {
     read.done(undefined);
   }
 
-  #read(batch: ReadBatch, origin: Origin, hop: number, done: (response: ReadAnswer) => void): void {
+  #read(
+    batch: ReadBatch,
+    origin: Origin,
+    hop: number,
+    done: (response: ReadResponse) => void,
+  ): void {
     const stale = batch.consistency === Consistency.STALE;
     const here = stale ? this.#here(batch.group, origin, hop) : undefined;
     const target = here ?? this.#route(batch.group, origin, hop);
-    if (target.kind === 'refused') {
+    if (target.kind === 'rejected') {
       done(rejectedRead(batch, target.code, target.message));
     } else if (target.kind === 'local') {
       submitRead(target.replica, this.#submitContext(target.replica), batch, origin, done);
@@ -265,7 +274,7 @@ export class NodeCalls implements Calls {
     return { kind: 'local', replica };
   }
 
-  open(open: OpenSession, origin: Origin, done: (response: SessionAnswer) => void): void {
+  open(open: OpenSession, origin: Origin, done: (response: SessionCallResponse) => void): void {
     this.#open(open, origin, 0, done);
   }
 
@@ -273,7 +282,7 @@ export class NodeCalls implements Calls {
     open: OpenSession,
     origin: Origin,
     hop: number,
-    done: (response: SessionAnswer) => void,
+    done: (response: SessionCallResponse) => void,
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + open.remainingMs;
     const call = { kind: 'open', open, origin } as const;
@@ -282,7 +291,7 @@ export class NodeCalls implements Calls {
     );
   }
 
-  close(close: CloseSession, origin: Origin, done: (response: SessionAnswer) => void): void {
+  close(close: CloseSession, origin: Origin, done: (response: SessionCallResponse) => void): void {
     this.#close(close, origin, 0, done);
   }
 
@@ -290,7 +299,7 @@ export class NodeCalls implements Calls {
     close: CloseSession,
     origin: Origin,
     hop: number,
-    done: (response: SessionAnswer) => void,
+    done: (response: SessionCallResponse) => void,
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + CLOSE_MS;
     const { principal } = origin;
@@ -306,14 +315,14 @@ export class NodeCalls implements Calls {
     request: OpenSession | CloseSession,
     hop: number,
     call: ForwardedCall,
-    done: (response: SessionAnswer) => void,
+    done: (response: SessionCallResponse) => void,
     submit: (replica: Replica, result: (result: ControlResult) => void) => void,
   ): void {
     const { transmission } = request;
     const respond = (code: Code, message: string, session: number): void =>
       done({ kind: 'session', transmission, code, message, session });
     const target = this.#route(request.group, call.origin, hop);
-    if (target.kind === 'refused') {
+    if (target.kind === 'rejected') {
       respond(target.code, target.message, 0);
     } else if (target.kind === 'local') {
       submit(target.replica, ({ code, message, index }) =>
@@ -339,7 +348,7 @@ export class NodeCalls implements Calls {
       clock,
       scheduler,
       isLasting: (code: Code) => this.#isStopped || !this.#isRetryable(code),
-      ask: (leftMs: number, onResponse: (response: AdminResponse) => void) =>
+      send: (leftMs: number, onResponse: (response: AdminResponse) => void) =>
         this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, onResponse),
     };
     retryAdminCall(ports, call, { remainingMs, signal }, done);
@@ -353,12 +362,13 @@ export class NodeCalls implements Calls {
   ): () => void {
     const target = this.#route(group, origin, 0);
     const denied = this.#cluster?.guard.checkNodeAdmin(origin, 'backup');
-    const refused = target.kind === 'refused' ? target : denied;
-    if (refused !== undefined) done({ ...refused, kind: 'refused' });
+    const rejected = target.kind === 'rejected' ? target : denied;
+    if (rejected !== undefined) done({ ...rejected, kind: 'rejected' });
     else if (target.kind === 'local') {
       const { clock } = this.#ports;
       return openBackup(target.replica, clock, clock.nowMs() + remainingMs, done);
-    } else done({ kind: 'refused', code: Code.NOT_LEADER, message: this.#notLeaderMessage(group) });
+    } else
+      done({ kind: 'rejected', code: Code.NOT_LEADER, message: this.#notLeaderMessage(group) });
     return () => undefined;
   }
 
@@ -376,7 +386,7 @@ export class NodeCalls implements Calls {
     const older = outdatedLeader(call, this.#cluster?.replicas.get(0));
     if (older !== undefined) {
       done(adminRejection(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
-    } else if (target.kind === 'refused') {
+    } else if (target.kind === 'rejected') {
       done(adminRejection(target.code, Outcome.NOT_COMMITTED, target.message));
     } else if (target.kind === 'local') {
       this.#executeAdmin(call, requester, done);
@@ -447,15 +457,15 @@ export class NodeCalls implements Calls {
       done(adminRejection(Code.NOT_LEADER, Outcome.NOT_COMMITTED, NOT_SETTLED));
       return;
     }
-    const refusal = leads ? guard.checkAdmin(origin, call) : undefined;
-    if (refusal !== undefined) {
-      done(adminRejection(refusal.code, Outcome.NOT_COMMITTED, refusal.message));
+    const rejection = leads ? guard.checkAdmin(origin, call) : undefined;
+    if (rejection !== undefined) {
+      done(adminRejection(rejection.code, Outcome.NOT_COMMITTED, rejection.message));
       return;
     }
     const deadlineMs = this.#ports.clock.nowMs() + remainingMs;
     const changes = leads ? changesOf(call, replica.store) : undefined;
     cluster.admin.execute(call, { origin, deadlineMs, signal }, (response) => {
-      const outcome = response.result === 'refused' ? 'failed' : 'done';
+      const outcome = response.result === 'rejected' ? 'failed' : 'done';
       if (leads) guard.adminEnded(origin, call, outcome, changes);
       done(response);
     });
@@ -485,17 +495,17 @@ export class NodeCalls implements Calls {
    */
   #route(group: number, origin: Origin, hop: number, unknown: Code = Code.NOT_LEADER): Target {
     const cluster = this.#cluster;
-    if (cluster === undefined) return refused(Code.UNAVAILABLE, NO_CLUSTER);
+    if (cluster === undefined) return noTarget(Code.UNAVAILABLE, NO_CLUSTER);
     if (group >= cluster.groupCount) {
       const known = `only 0 to ${cluster.groupCount - 1}`;
-      return refused(unknown, `${cluster.nodeId} knows no group ${group}, ${known}`);
+      return noTarget(unknown, `${cluster.nodeId} knows no group ${group}, ${known}`);
     }
     const replica = cluster.replicas.get(group);
     if (replica?.leads === true) return { kind: 'local', replica };
     const leader = cluster.leaderOf(group);
     const { leaderless, transport } = cluster;
-    if (leader === undefined) return refused(Code.NOT_LEADER, leaderless.message(group, origin));
-    if (hop > 0) return refused(Code.NOT_LEADER, 'this node does not lead the group');
+    if (leader === undefined) return noTarget(Code.NOT_LEADER, leaderless.message(group, origin));
+    if (hop > 0) return noTarget(Code.NOT_LEADER, 'this node does not lead the group');
     return {
       kind: 'remote',
       forward: (call, done) =>
@@ -507,7 +517,7 @@ export class NodeCalls implements Calls {
 }
 
 type Target =
-  | { readonly kind: 'refused'; readonly code: Code; readonly message: string }
+  | { readonly kind: 'rejected'; readonly code: Code; readonly message: string }
   | { readonly kind: 'local'; readonly replica: Replica }
   | {
       readonly kind: 'remote';
@@ -525,12 +535,12 @@ function groupOfCall(call: AdminCall): number {
   return call.kind === 'transferLeadership' ? call.group : 0;
 }
 
-function refused(code: Code, message: string): Target {
-  return { kind: 'refused', code, message };
+function noTarget(code: Code, message: string): Target {
+  return { kind: 'rejected', code, message };
 }
 
 function adminRejection(code: Code, outcome: Outcome, message: string): AdminResponse {
-  return { kind: 'admin', result: 'refused', code, outcome, message };
+  return { kind: 'admin', result: 'rejected', code, outcome, message };
 }
 
 /** What NodeCalls needs to serve requests once the node belongs to a cluster. */

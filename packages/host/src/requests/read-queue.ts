@@ -94,7 +94,7 @@ export class ReadQueue {
 
   /** The error message for a read that `push` rejected. */
   get quotaMessage(): string {
-    return this.#quotas.refusal;
+    return this.#quotas.rejection;
   }
 
   get hasQueued(): boolean {

@@ -6,8 +6,8 @@ import {
   type DecodedOp,
   type Origin,
   opRule,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   type ReadResult,
   type RejectedOp,
 } from '@cashe/codec';
@@ -26,9 +26,9 @@ export interface QueuedRead {
    * ops.
    */
   readonly ops: readonly (DecodedOp | undefined)[];
-  readonly verdicts: readonly RejectedOp[];
+  readonly rejections: readonly RejectedOp[];
   readonly deadlineMs: number;
-  readonly done: (response: ReadAnswer) => void;
+  readonly done: (response: ReadResponse) => void;
 }
 
 export class BatchRead implements PendingRead {
@@ -134,8 +134,8 @@ export function serveRead(
   view: Pick<ReadView, 'access' | 'clusterTimeMs' | 'hints' | 'looked' | 'store'>,
   bytesMax: number,
   queries?: Queries,
-): ReadAnswer {
-  const { ops, verdicts } = view.access.checkOps(read.origin, 'read', read);
+): ReadResponse {
+  const { ops, rejections } = view.access.checkOps(read.origin, 'read', read);
   const results: ReadResult[] = [];
   let bytes = 0;
   let prefetched = 0;
@@ -168,7 +168,7 @@ export function serveRead(
     bytes += result.value.length;
     results.push(result);
   }
-  for (const { index, code, message } of verdicts) results[index] = opRejection(code, message);
+  for (const { index, code, message } of rejections) results[index] = opRejection(code, message);
   return {
     kind: 'read',
     transmission: read.batch.transmission,
@@ -184,7 +184,7 @@ function opRejection(code: Code, message: string): ReadResult {
   return { found: false, value: EMPTY, revision: 0, version: 0, ttlMs: undefined, code, message };
 }
 
-export function rejectedRead(batch: ReadBatch, code: Code, message: string): ReadAnswer {
+export function rejectedRead(batch: ReadBatch, code: Code, message: string): ReadResponse {
   return {
     kind: 'read',
     transmission: batch.transmission,

@@ -6,20 +6,20 @@ import {
   COMMANDS_FORMAT,
   Code,
   Consistency,
+  type ControlOp,
   type DecodedOp,
   type DecodedOps,
   decodeOps,
-  type ControlOp,
   groupOfSlot,
   isCommandWait,
   type OpsKind,
   type Origin,
   opRule,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   slotOfKeyAt,
-  type WriteAnswer,
   type WriteBatch,
+  type WriteResponse,
 } from '@cashe/codec';
 import type { GroupQuotas } from '../access/group-quotas.js';
 import { responseBytesMax } from '../access/session-quotas.js';
@@ -48,14 +48,14 @@ export function submitWrite(
   context: SubmitContext,
   batch: WriteBatch,
   origin: Origin,
-  done: (response: WriteAnswer) => void,
+  done: (response: WriteResponse) => void,
 ): void {
   const decoded = decodeInGroup('write', replica, batch, context);
-  if (decoded.kind === 'refused') {
+  if (decoded.kind === 'rejected') {
     done(rejectedWrite({ batch }, decoded.code, decoded.message));
     return;
   }
-  const { ops, verdicts, format, weight } = decoded;
+  const { ops, rejections, format, weight } = decoded;
   const isEvaluated = format >= COMMANDS_FORMAT && ops.some((op) => op?.kind === 'execute');
   if (isEvaluated && ops.some((op) => op !== undefined && op.kind !== 'execute')) {
     const message = 'commands cannot share a write batch with other ops';
@@ -69,16 +69,16 @@ export function submitWrite(
   const { quotas } = context;
   const released = quotas.takeWrite(origin, batch.ops.length);
   if (released === undefined) {
-    done(rejectedWrite({ batch }, Code.BUSY, quotas.writeBytes.refusal));
+    done(rejectedWrite({ batch }, Code.BUSY, quotas.writeBytes.rejection));
     return;
   }
   const crc = context.crc32(batch.ops);
   const deadlineMs = context.nowMs + batch.remainingMs;
-  const decodedOps = { ops, verdicts, format, weight, isEvaluated };
+  const decodedOps = { ops, rejections, format, weight, isEvaluated };
   const served = replica.observed(ops, done);
   const write = { batch, origin, ...decodedOps, crc, deadlineMs, done: served, released };
   const deniedCount = replica.access.countDenied(origin, ops);
-  const rejectedCount = verdicts.length + deniedCount;
+  const rejectedCount = rejections.length + deniedCount;
   const isForbidden = deniedCount > 0 && rejectedCount === ops.length;
   // Reject a fully forbidden batch without a log entry. The exception is a session that a node
   // shares among many clients (empty address): the batch's sequence number must reach the log, or
@@ -100,15 +100,15 @@ function queueWrite(
   const { batch, origin, ops, done } = write;
   const bytes = responseBytesMax(ops, rejectedCount, replica.store);
   const returnsPrevious = ops.some((op) => op?.returnPrevious);
-  const remembered = sessions.write(batch, origin, { bytes, returnsPrevious });
-  if (typeof remembered !== 'function') {
+  const cached = sessions.write(batch, origin, { bytes, returnsPrevious });
+  if (typeof cached !== 'function') {
     write.released();
-    done(rejectedWrite({ batch }, remembered.code, remembered.message));
+    done(rejectedWrite({ batch }, cached.code, cached.message));
     return;
   }
   const released = (): void => {
     write.released();
-    remembered();
+    cached();
   };
   if (replica.write({ ...write, released })) return;
   released();
@@ -123,7 +123,7 @@ function queueWrite(
  */
 function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWrite): void {
   const { batch, origin, deadlineMs } = write;
-  const respond = (response: WriteAnswer): void => {
+  const respond = (response: WriteResponse): void => {
     write.released();
     write.done(response);
   };
@@ -139,7 +139,7 @@ function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWri
       return;
     }
     const judged = replica.access.permit(write);
-    const rejectedCount = judged.verdicts.length;
+    const rejectedCount = judged.rejections.length;
     if (rejectedCount === judged.ops.length) respond(rejectionOf(judged));
     else queueWrite(replica, quotas, judged, rejectedCount);
   };
@@ -148,10 +148,13 @@ function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWri
 }
 
 /** Each op gets its own error, and the first denial becomes the batch's message. */
-function rejectionOf({ batch, verdicts }: QueuedWrite): WriteAnswer {
-  const denial = verdicts.find(({ code }) => code === Code.PERMISSION_DENIED);
-  const refusal = rejectedWrite({ batch }, Code.PERMISSION_DENIED, denial?.message ?? '');
-  return { ...refusal, exceptions: verdicts.map((verdict) => ({ ...verdict, revision: 0 })) };
+function rejectionOf({ batch, rejections }: QueuedWrite): WriteResponse {
+  const denial = rejections.find(({ code }) => code === Code.PERMISSION_DENIED);
+  const rejection = rejectedWrite({ batch }, Code.PERMISSION_DENIED, denial?.message ?? '');
+  return {
+    ...rejection,
+    exceptions: rejections.map((rejection) => ({ ...rejection, revision: 0 })),
+  };
 }
 
 export function submitRead(
@@ -159,16 +162,16 @@ export function submitRead(
   context: SubmitContext,
   batch: ReadBatch,
   origin: Origin,
-  done: (response: ReadAnswer) => void,
+  done: (response: ReadResponse) => void,
 ): void {
   const decoded = decodeInGroup('read', replica, batch, context);
-  if (decoded.kind === 'refused') {
+  if (decoded.kind === 'rejected') {
     done(rejectedRead(batch, decoded.code, decoded.message));
     return;
   }
   const deadlineMs = context.nowMs + batch.remainingMs;
-  const { ops, verdicts } = decoded;
-  const read = { batch, origin, ops, verdicts, deadlineMs, done };
+  const { ops, rejections } = decoded;
+  const read = { batch, origin, ops, rejections, deadlineMs, done };
   if (ops.some((op) => op?.kind === 'changes')) {
     replica.changes.read(read);
     return;
@@ -196,15 +199,15 @@ export function submitFollowerRead(
   context: SubmitContext,
   batch: ReadBatch,
   origin: Origin,
-  done: (response: ReadAnswer) => void,
+  done: (response: ReadResponse) => void,
 ): boolean {
   // The leader applies the session's earlier writes sooner.
   if (batch.afterSequence > 0) return false;
   const decoded = decodeInGroup('read', replica, batch, context);
-  if (decoded.kind === 'refused' || !mayFollowerServe(replica, decoded.ops)) return false;
-  const { ops, verdicts } = decoded;
+  if (decoded.kind === 'rejected' || !mayFollowerServe(replica, decoded.ops)) return false;
+  const { ops, rejections } = decoded;
   const deadlineMs = context.nowMs + batch.remainingMs;
-  replica.read({ batch, origin, ops, verdicts, deadlineMs, done: replica.observed(ops, done) });
+  replica.read({ batch, origin, ops, rejections, deadlineMs, done: replica.observed(ops, done) });
   return true;
 }
 
@@ -222,9 +225,9 @@ export function submitOpen(
     return;
   }
   const { sessions } = quotas;
-  const refusal = sessions.open(origin);
-  if (refusal !== undefined) {
-    done(rejectedControl(refusal.code, refusal.message));
+  const rejection = sessions.open(origin);
+  if (rejection !== undefined) {
+    done(rejectedControl(rejection.code, rejection.message));
     return;
   }
   const control = { kind: 'openSession', owner: origin.principal } as const;
@@ -246,7 +249,7 @@ export function submitSessionControl(
   done: (result: ControlResult) => void,
 ): void {
   if (!sessionCalls.take(origin, 1)) {
-    done(rejectedControl(Code.BUSY, sessionCalls.refusal));
+    done(rejectedControl(Code.BUSY, sessionCalls.rejection));
     return;
   }
   const ended = (result: ControlResult): void => {
@@ -264,7 +267,7 @@ function serveStale(
   replica: Replica,
   context: SubmitContext,
   read: Parameters<typeof serveRead>[0],
-): ReadAnswer {
+): ReadResponse {
   const ageMs = replica.ageMs();
   if (ageMs === undefined) {
     const message = 'this replica has not caught up with a leader yet, so its staleness is unknown';
@@ -299,7 +302,7 @@ function decodeInGroup(
 ): DecodedOps {
   const decoded = decodeOps(bytes, { kind, limits, nodeId });
   const isBootstrapped = groupCount > 1 && !store.slots.isPartial;
-  if (decoded.kind === 'refused' || !isBootstrapped) return decoded;
+  if (decoded.kind === 'rejected' || !isBootstrapped) return decoded;
   const groupOf = (op: DecodedOp): number =>
     groupOfSlot(slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd), groupCount);
   const wrong = decoded.ops.find((op: DecodedOp | undefined) => {
@@ -311,5 +314,5 @@ function decodeInGroup(
   if (wrong === undefined) return decoded;
   const owner = groupOf(wrong);
   const message = `a key belongs to group ${owner} of ${groupCount}, not to ${group}`;
-  return { kind: 'refused', code: Code.WRONG_GROUP, message };
+  return { kind: 'rejected', code: Code.WRONG_GROUP, message };
 }

@@ -4,19 +4,19 @@
  */
 import {
   Code,
+  type ControlOp,
   type DecodedOp,
   type DerivedLimits,
-  type ControlOp,
   type EntryPayload,
   formatVersionOf,
   type KeySpan,
+  type LoggedRejection,
   type OpException,
   type Origin,
   Outcome,
   type StateDigest,
-  type Verdict,
-  type WriteAnswer,
   type WriteBatch,
+  type WriteResponse,
 } from '@cashe/codec';
 import type { LogIndex, Term } from '@cashe/raft';
 import {
@@ -47,7 +47,7 @@ export interface QueuedWrite {
   readonly batch: WriteBatch;
   readonly origin: Origin;
   readonly ops: readonly (DecodedOp | undefined)[];
-  readonly verdicts: readonly (Verdict & { readonly message: string })[];
+  readonly rejections: readonly (LoggedRejection & { readonly message: string })[];
   /** The lowest log format version that supports all the ops. */
   readonly format: number;
   /** The batch's cost in ops, counted against `entryOpsMax`. */
@@ -60,7 +60,7 @@ export interface QueuedWrite {
   readonly crc: number;
   readonly deadlineMs: number;
   /** Responds to the caller, at the deadline at the latest. */
-  readonly done: (response: WriteAnswer) => void;
+  readonly done: (response: WriteResponse) => void;
   /**
    * Releases the write's quota once it holds no resources, which may be long after its deadline.
    */
@@ -238,7 +238,7 @@ export class Writes {
     control.done({ code: TOO_LATE, outcome: Outcome.UNKNOWN, message: UNAPPLIED, index: 0 });
   }
 
-  #completeWrite(write: QueuedWrite, response: WriteAnswer): void {
+  #completeWrite(write: QueuedWrite, response: WriteResponse): void {
     write.released();
     if (!this.#timedOut.delete(write)) write.done(response);
   }
@@ -352,7 +352,7 @@ export class Writes {
   }
 
   /** Rejects the requests in entries that certainly will not commit. */
-  refuse(built: readonly BuiltEntry[], code: Code, message: string): void {
+  reject(built: readonly BuiltEntry[], code: Code, message: string): void {
     for (const entry of built) {
       for (const write of entry.writes) {
         this.#completeWrite(write, rejectedWrite(write, code, message));
@@ -390,16 +390,16 @@ export class Writes {
     this.#waiters.delete(index);
     this.proposedCount -= waiter.writes.length;
     if (waiter.term !== term || result === undefined) {
-      this.refuse([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
+      this.reject([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
     }
     // The state machine rejects every batch of a round that it ignores.
-    if (result.answers.some(isExecuted)) {
+    if (result.responses.some(isExecuted)) {
       waiter.onAccepted?.();
       if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
     }
     for (const [i, write] of waiter.writes.entries()) {
-      const response = this.#unlogged.restore(write.batch, result.answers[i] as BatchResponse);
+      const response = this.#unlogged.restore(write.batch, result.responses[i] as BatchResponse);
       this.#completeWrite(write, responseOf(write, response));
     }
     this.#completeControl(waiter.control, controlResult(result, index));
@@ -450,7 +450,7 @@ const ENVELOPE_BYTES = 192;
 const REJECTED_OP_BYTES = 16;
 
 function sizeOf(write: QueuedWrite): number {
-  return write.batch.ops.length + ENVELOPE_BYTES + write.verdicts.length * REJECTED_OP_BYTES;
+  return write.batch.ops.length + ENVELOPE_BYTES + write.rejections.length * REJECTED_OP_BYTES;
 }
 
 function buildEntry(
@@ -487,7 +487,7 @@ function envelopeOf(write: QueuedWrite): EntryPayload['header']['envelopes'][num
     crc: write.crc,
     principal: write.origin.principal,
     opCount: write.ops.length,
-    verdicts: write.verdicts,
+    rejections: write.rejections,
   };
 }
 
@@ -503,7 +503,7 @@ function writeResponse(
   code: Code,
   outcome: Outcome,
   message: string,
-): WriteAnswer {
+): WriteResponse {
   return {
     kind: 'write',
     transmission: write.batch.transmission,
@@ -520,7 +520,7 @@ export function rejectedWrite(
   write: { readonly batch: WriteBatch },
   code: Code,
   message: string,
-): WriteAnswer {
+): WriteResponse {
   return writeResponse(write, code, Outcome.NOT_COMMITTED, message);
 }
 
@@ -536,9 +536,9 @@ function controlResult(result: AppliedEntry, index: LogIndex): ControlResult {
 
 /** Converts the state machine's result for a batch into the client response. */
 export function responseOf(
-  write: Pick<QueuedWrite, 'batch' | 'verdicts'>,
+  write: Pick<QueuedWrite, 'batch' | 'rejections'>,
   response: BatchResponse,
-): WriteAnswer {
+): WriteResponse {
   if (response.code !== Code.OK) {
     return rejectedWrite(write, response.code, REJECTIONS[response.code] ?? '');
   }
@@ -550,7 +550,7 @@ export function responseOf(
     message: '',
     firstRevision: response.firstRevision,
     exceptions:
-      write.verdicts.length === 0 ? response.exceptions : explained(response.exceptions, write),
+      write.rejections.length === 0 ? response.exceptions : explained(response.exceptions, write),
   };
 }
 
@@ -560,13 +560,13 @@ export function responseOf(
  */
 function explained(
   exceptions: readonly OpException[],
-  write: Pick<QueuedWrite, 'verdicts'>,
+  write: Pick<QueuedWrite, 'rejections'>,
 ): OpException[] {
-  const verdicts = new Map(write.verdicts.map((verdict) => [verdict.index, verdict]));
+  const rejections = new Map(write.rejections.map((rejection) => [rejection.index, rejection]));
   return exceptions.map((exception) => {
-    const verdict = verdicts.get(exception.index);
-    return verdict?.code === exception.code
-      ? { ...exception, message: verdict.message }
+    const rejection = rejections.get(exception.index);
+    return rejection?.code === exception.code
+      ? { ...exception, message: rejection.message }
       : exception;
   });
 }

@@ -31,7 +31,7 @@ export interface Backup {
 }
 
 export type BackupResult =
-  | { readonly kind: 'refused'; readonly code: Code; readonly message: string }
+  | { readonly kind: 'rejected'; readonly code: Code; readonly message: string }
   | { readonly kind: 'backup'; readonly backup: Backup };
 
 /**
@@ -47,22 +47,22 @@ export function openBackup(
   const { group, snapshots } = replica;
   let giveUp = (): void => undefined;
   let isLeft = false;
-  const refuse = (code: Code, message: string): void => done({ kind: 'refused', code, message });
+  const reject = (code: Code, message: string): void => done({ kind: 'rejected', code, message });
   const isQueued = replica.barrier(deadlineMs, (code, message) => {
     if (isLeft) return;
     if (code !== Code.OK) {
-      refuse(code, message);
+      reject(code, message);
       return;
     }
     const timeMs = Math.floor(clock.wallMs());
     const saved = new SavedEntries(replica.clusterClock.hiddenUntil(clock.nowMs()));
     giveUp = snapshots.whenCovers(replica.store.appliedIndex, (error, reader) => {
-      if (reader === undefined) refuse(Code.UNAVAILABLE, `no snapshot: ${error?.message}`);
+      if (reader === undefined) reject(Code.UNAVAILABLE, `no snapshot: ${error?.message}`);
       else if (isLeft) close(reader);
       else begin(reader, saved, { group, timeMs }, done);
     });
   });
-  if (!isQueued) refuse(Code.BUSY, replica.readQuotaMessage);
+  if (!isQueued) reject(Code.BUSY, replica.readQuotaMessage);
   return () => {
     isLeft = true;
     giveUp();
@@ -95,7 +95,7 @@ function begin(
     if (state === undefined || error !== undefined) {
       close(reader);
       const message = `the snapshot cannot be read: ${error?.message ?? 'it has no header'}`;
-      done({ kind: 'refused', code: Code.UNAVAILABLE, message });
+      done({ kind: 'rejected', code: Code.UNAVAILABLE, message });
       return;
     }
     first = entries;

@@ -2,7 +2,7 @@
  * Reports one replica's batches and entries to metrics, and the progress of sampled batches to
  * traces.
  */
-import { Code, type ReadAnswer } from '@cashe/codec';
+import { Code, type ReadResponse } from '@cashe/codec';
 import type { Entry, LogIndex } from '@cashe/raft';
 import type { PeerMessage } from '../ports.js';
 import type { ReplicaContext } from '../replica/replica-context.js';
@@ -47,13 +47,13 @@ export class ReplicaReporter {
     if (trace === undefined) return queue.push(write);
     const done: QueuedWrite['done'] = (response) => {
       this.#followed.delete(done);
-      trace.answered(response.code);
+      trace.responded(response.code);
       write.done(response);
     };
     const queued = queue.push({ ...write, done });
     const start = { trace, index: 0, isSynced: false, isCommitted: false };
     if (queued) this.#followed.set(done, start);
-    else trace.answered(Code.BUSY);
+    else trace.responded(Code.BUSY);
     return queued;
   }
 
@@ -63,8 +63,8 @@ export class ReplicaReporter {
     if (traceparent === undefined) return read;
     const trace = this.#tracer?.read(this.#group, traceparent, read.ops.length);
     if (trace === undefined) return read;
-    const done = (response: ReadAnswer): void => {
-      trace.answered(response.code);
+    const done = (response: ReadResponse): void => {
+      trace.responded(response.code);
       read.done(response);
     };
     return { ...read, done };

@@ -15,7 +15,7 @@ export interface WriteTrace {
   acknowledged(replicaId: ReplicaId): void;
   committed(): void;
   /** Always called, once, at the end. */
-  answered(code: Code): void;
+  responded(code: Code): void;
 }
 
 export interface HostTracer {
@@ -25,5 +25,5 @@ export interface HostTracer {
     group: number,
     traceparent: string,
     opCount: number,
-  ): { answered(code: Code): void } | undefined;
+  ): { responded(code: Code): void } | undefined;
 }

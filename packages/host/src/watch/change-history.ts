@@ -67,8 +67,8 @@ export class ChangeHistory implements ChangeObserver {
     return this.#feeds.size === 0;
   }
 
-  get refusal(): string {
-    return this.#quotas.refusal;
+  get rejection(): string {
+    return this.#quotas.rejection;
   }
 
   get bytes(): number {

@@ -101,7 +101,7 @@ export class ChangeReads {
     const queries = read.ops.map(queryOf);
     const [query] = queries;
     if (queries.length > 1 || query?.keep === true) this.#register(read, queries);
-    else if (query === undefined) this.#respond(read, [read.ops[0] ? notAQuery : refused]);
+    else if (query === undefined) this.#respond(read, [read.ops[0] ? notAQuery : rejected]);
     else this.#handleQuery(read, query);
   }
 
@@ -113,7 +113,7 @@ export class ChangeReads {
     }
     const feed = this.#feedOf(read, read.ops[0]!, query);
     if (feed === undefined || !this.#history.admit(read.origin)) {
-      read.done(rejectedRead(read.batch, Code.RESOURCE_EXHAUSTED, this.#history.refusal));
+      read.done(rejectedRead(read.batch, Code.RESOURCE_EXHAUSTED, this.#history.rejection));
       return;
     }
     this.#follow();
@@ -230,10 +230,10 @@ export class ChangeReads {
     const results = queries.map((query, at) => {
       const op = ops[at];
       if (query?.keep !== true) return notAQuery;
-      if (op === undefined) return refused;
+      if (op === undefined) return rejected;
       const feed = this.#feedOf(read, op, query);
       if (feed !== undefined) feed.keptAtMs = nowMs;
-      return feed === undefined ? refused : done;
+      return feed === undefined ? rejected : done;
     });
     this.#follow();
     this.#respond(read, results);
@@ -323,8 +323,8 @@ export class ChangeReads {
 
   /** Checks the query against the current access policy. */
   #denialOf(read: QueuedRead): ReadResult | undefined {
-    const [denied] = this.#replica.access.checkOps(read.origin, 'read', read).verdicts;
-    return denied && { ...refused, code: denied.code, message: denied.message };
+    const [denied] = this.#replica.access.checkOps(read.origin, 'read', read).rejections;
+    return denied && { ...rejected, code: denied.code, message: denied.message };
   }
 
   #leave(feed: ChangeFeed, waiting: Waiting): void {
@@ -367,8 +367,9 @@ export class ChangeReads {
     read.done(rejectedRead(read.batch, code, message));
   }
 
-  #respond({ batch, done: onResponse, verdicts }: QueuedRead, results: ReadResult[]): void {
-    for (const { code, index, message } of verdicts) results[index] = { ...refused, code, message };
+  #respond({ batch, done: onResponse, rejections }: QueuedRead, results: ReadResult[]): void {
+    for (const { code, index, message } of rejections)
+      results[index] = { ...rejected, code, message };
     const { transmission } = batch;
     const { revision } = this.#replica.store.stats();
     const common = { code: Code.OK, message: '', revision, ageMs: 0 };
@@ -395,14 +396,14 @@ const done: ReadResult = Object.freeze({
   code: Code.UNSPECIFIED,
   message: '',
 });
-const refused: ReadResult = Object.freeze({
+const rejected: ReadResult = Object.freeze({
   ...done,
   found: false,
   code: Code.RESOURCE_EXHAUSTED,
   message: 'the memory quota for watch history is exhausted',
 });
 const notAQuery: ReadResult = Object.freeze({
-  ...refused,
+  ...rejected,
   code: Code.INVALID_ARGUMENT,
   message: 'a changes op must have a valid query and be the only op in its batch',
 });

@@ -11,7 +11,7 @@ import {
   decodeWatchPart,
   encodeWatchPart,
   type GapReason,
-  type ReadAnswer,
+  type ReadResponse,
   type WatchPart,
 } from '@cashe/codec';
 import type { Clock, Scheduler } from '../ports.js';
@@ -23,7 +23,7 @@ export interface GroupWatchPorts {
   /** Whether the group was created by a split that has not ended. */
   isReceiving(): boolean;
   /** Sends a query about the watched range to the group. */
-  ask(query: ChangesQuery, consistency: Consistency, done: (response: ReadAnswer) => void): void;
+  send(query: ChangesQuery, consistency: Consistency, done: (response: ReadResponse) => void): void;
 }
 
 interface GroupWatchEvents {
@@ -35,7 +35,7 @@ interface GroupWatchEvents {
    * Called for a response with changes or a gap. Call `next(true)` to continue after it, or
    * `next(false)` to read it again.
    */
-  heard(part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void): void;
+  onChanges(part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void): void;
   /** The watch has failed and will not be retried. */
   failed(code: Code, message: string): void;
 }
@@ -153,7 +153,7 @@ export class GroupWatch {
     sinceMs = this.#ports.clock.nowMs(),
   ): void {
     if (this.#isOver) return;
-    this.#ports.ask(query, Consistency.LINEARIZABLE, (response) => {
+    this.#ports.send(query, Consistency.LINEARIZABLE, (response) => {
       if (this.#isOver) return;
       const [result] = response.results;
       if (response.code === Code.OK && result?.found === true) {
@@ -171,7 +171,7 @@ export class GroupWatch {
 
   #poll(query: ChangesQuery, consistency: Consistency): void {
     const isLocal = consistency === Consistency.STALE;
-    this.#ports.ask(query, consistency, (response) => {
+    this.#ports.send(query, consistency, (response) => {
       if (this.#isOver) return;
       const [result] = response.results;
       const succeeded = response.code === Code.OK && result?.found === true;
@@ -218,7 +218,7 @@ export class GroupWatch {
     const reason = gap && (this.#isLive ? gap.reason : 'compacted');
     const isOther = gap !== undefined && reason !== undefined && reason !== gap.reason;
     const encoded = isOther ? encodeWatchPart({ ...part, gap: { ...gap, reason } }) : bytes;
-    this.#events.heard(encoded, reason, (isTaken) => {
+    this.#events.onChanges(encoded, reason, (isTaken) => {
       if (isTaken) this.#advance(position);
       this.#isLive ||= isTaken;
       if (isTaken) this.go();

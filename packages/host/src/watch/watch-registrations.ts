@@ -11,8 +11,8 @@ import {
   decodeWatchPart,
   OpsEncoder,
   opFor,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
 } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import type { Transport } from '../ports.js';
@@ -125,7 +125,7 @@ export class WatchRegistrations {
       return;
     }
     this.#registeredAtMs.set(feed, nowMs);
-    const onResponse = (response: ReadAnswer | undefined): void => {
+    const onResponse = (response: ReadResponse | undefined): void => {
       if (missing === 0) return;
       awaited -= 1;
       missing = awaited === 0 ? 0 : missing - Number(response !== undefined);
@@ -138,7 +138,7 @@ export class WatchRegistrations {
     members: Iterable<ReplicaId>,
     principal: string,
     ops: Uint8Array,
-    onResponse: (response: ReadAnswer | undefined) => void,
+    onResponse: (response: ReadResponse | undefined) => void,
   ): void {
     const { group, replicaId: self } = this.#replica;
     const consistency = Consistency.STALE;
@@ -154,7 +154,7 @@ export class WatchRegistrations {
 }
 
 function partBeyond(
-  response: ReadAnswer | undefined,
+  response: ReadResponse | undefined,
   after: ChangePosition,
 ): Uint8Array | undefined {
   const result = response?.results[0];

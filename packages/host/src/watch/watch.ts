@@ -20,8 +20,8 @@ import {
   OpsEncoder,
   type Origin,
   opFor,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   type WatchQuery,
 } from '@cashe/codec';
 import type { Quotas } from '../access/quotas.js';
@@ -47,8 +47,8 @@ interface WatchPorts {
   /** Calls the listener when the groups may have changed; returns how to unsubscribe. */
   onTopology(listener: () => void): () => void;
   /** The quota on output that watchers have not accepted yet. */
-  readonly untaken: Quotas;
-  read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void;
+  readonly unsent: Quotas;
+  read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void;
   /** Called when a gap is reported to the watcher. */
   onGap?(reason: GapReason): void;
 }
@@ -228,16 +228,20 @@ export class Watch {
         }
       },
       quiet: (position: ChangePosition) => this.#queuePosition(group, position),
-      heard: (part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void) => {
+      onChanges: (
+        part: Uint8Array,
+        gap: GapReason | undefined,
+        next: (isTaken: boolean) => void,
+      ) => {
         this.#onChanges(group, part, gap, next);
       },
       failed: (code: Code, message: string) => this.#end(code, message),
     };
-    const ask: GroupWatchPorts['ask'] = (query, consistency, done) => {
+    const send: GroupWatchPorts['send'] = (query, consistency, done) => {
       this.#ports.read(this.#batch(group, query, consistency), this.#origin, done);
     };
     const isReceiving = (): boolean => this.#ports.lineageOf(group).isReceiving;
-    const watch = new GroupWatch({ clock, scheduler, ask, isReceiving }, events, position);
+    const watch = new GroupWatch({ clock, scheduler, send, isReceiving }, events, position);
     this.#groups.set(group, watch);
   }
 
@@ -307,13 +311,13 @@ export class Watch {
   }
 
   #send(part: Uint8Array, next: (isTaken: boolean) => void): void {
-    const { untaken } = this.#ports;
-    if (!untaken.take(this.#origin, part.length)) {
+    const { unsent } = this.#ports;
+    if (!unsent.take(this.#origin, part.length)) {
       next(false);
       return;
     }
     this.#sink.send(part, () => {
-      untaken.give(this.#origin, part.length);
+      unsent.give(this.#origin, part.length);
       next(true);
     });
   }

@@ -34,34 +34,34 @@ function guardOf(
 const tooLarge = { index: 1, code: Code.TOO_LARGE, message: 'the value is too large' };
 const batch = {
   ops: [write('b'), undefined, write('c')],
-  verdicts: [tooLarge],
+  rejections: [tooLarge],
 };
 
 describe('a batch', () => {
   it('passes unchanged if the policy is open or no op is denied', () => {
     expect(guardOf(openPolicy).guard.checkOps(originOf('anonymous'), 'write', batch)).toBe(batch);
-    const mine = { ops: [write('a'), write('aa')], verdicts: [] };
+    const mine = { ops: [write('a'), write('aa')], rejections: [] };
     expect(guardOf(policy).guard.checkOps(originOf('client/app'), 'write', mine)).toBe(mine);
   });
 
   it("lists rejections in op order, and keeps the decoder's own errors", () => {
-    const { ops, verdicts } = guardOf(policy).guard.checkOps(
+    const { ops, rejections } = guardOf(policy).guard.checkOps(
       originOf('client/app'),
       'write',
       batch,
     );
     expect(ops).toEqual([undefined, undefined, undefined]);
-    expect(verdicts.map(({ index, code }) => [index, code])).toEqual([
+    expect(rejections.map(({ index, code }) => [index, code])).toEqual([
       [0, Code.PERMISSION_DENIED],
       [1, Code.TOO_LARGE],
       [2, Code.PERMISSION_DENIED],
     ]);
-    expect(verdicts[1]).toBe(tooLarge);
+    expect(rejections[1]).toBe(tooLarge);
   });
 
   it('is audited once, with the counts of denied and permitted ops', () => {
     const { guard, events } = guardOf(policy, true);
-    const mixed = { ops: ['a1', 'b', 'a2', 'c', 'd'].map(write), verdicts: [] };
+    const mixed = { ops: ['a1', 'b', 'a2', 'c', 'd'].map(write), rejections: [] };
     guard.checkOps(originOf('client/app'), 'write', mixed);
     const common = { origin: originOf('client/app'), action: 'write' };
     expect(events).toEqual([
@@ -83,12 +83,12 @@ describe('a transaction', () => {
   it('needs read permission for conditions and gets, write for the rest', () => {
     const readsB = { verb: 'read', prefix: 'b{t}' } as const;
     const mayRead = { name: 'a', grants: [{ verb: 'write', prefix: 'a' } as const, readsB] };
-    const missing = (asked: Partial<Transaction>): string | undefined => {
-      const bytes = encodeTransaction({ conditions: [], ops: [], elseOps: [], ...asked });
+    const missing = (requested: Partial<Transaction>): string | undefined => {
+      const bytes = encodeTransaction({ conditions: [], ops: [], elseOps: [], ...requested });
       const op = DecodedOp.of(opFor.transaction('a{t}', bytes));
       const { guard } = guardOf({ ...policy, roles: [mayRead] });
-      const ops = { ops: [op], verdicts: [] };
-      return guard.checkOps(originOf('client/app'), 'write', ops).verdicts[0]?.message;
+      const ops = { ops: [op], rejections: [] };
+      return guard.checkOps(originOf('client/app'), 'write', ops).rejections[0]?.message;
     };
     const conditions = [{ key: 'b{t}', exists: true }];
     const ops = [opFor.get('b{t}'), opFor.delete('a{t}')];
@@ -104,11 +104,11 @@ describe('the permissions checked', () => {
     let current: AccessPolicy = openPolicy;
     const audit = { withDataOps: false, record: () => undefined };
     const guard = new AccessGuard(() => current, { tlsOn: true, audit });
-    const one = { ops: [write('b')], verdicts: [] };
-    expect(guard.checkOps(originOf('client/app'), 'write', one).verdicts).toEqual([]);
+    const one = { ops: [write('b')], rejections: [] };
+    expect(guard.checkOps(originOf('client/app'), 'write', one).rejections).toEqual([]);
     current = policy;
-    expect(guard.checkOps(originOf('client/app'), 'write', one).verdicts.length).toBe(1);
+    expect(guard.checkOps(originOf('client/app'), 'write', one).rejections.length).toBe(1);
     current = openPolicy;
-    expect(guard.checkOps(originOf('client/app'), 'write', one).verdicts).toEqual([]);
+    expect(guard.checkOps(originOf('client/app'), 'write', one).rejections).toEqual([]);
   });
 });

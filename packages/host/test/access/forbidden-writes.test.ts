@@ -1,6 +1,6 @@
 // A batch whose ops are all forbidden is rejected without a log entry. Exactly-once execution must
 // still hold, however the policy changes between two transmissions.
-import { type AccessPolicy, Code, Outcome, openPolicy, type WriteAnswer } from '@cashe/codec';
+import { type AccessPolicy, Code, Outcome, openPolicy, type WriteResponse } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';
@@ -33,10 +33,10 @@ async function start(access: AccessPolicy = policyOf('a')) {
 async function setAccess(client: HostClient, node: SimNode, policy: AccessPolicy): Promise<void> {
   const expectedRevision = node.replica.store.accessRevision();
   const call = { kind: 'setAccess', policy, expectedRevision } as const;
-  const answer = await client.wait<AdminResponse>((done) =>
+  const response = await client.wait<AdminResponse>((done) =>
     node.calls?.admin(call, originOf('admin/a'), 5_000, done),
   );
-  expect(answer.result).toBe('accessSet');
+  expect(response.result).toBe('accessSet');
 }
 
 const lastIndex = (node: SimNode): number => node.replica.raft.status().lastIndex;
@@ -47,9 +47,9 @@ describe('a batch whose ops are all forbidden', () => {
     const { leader, client } = await start();
     const before = lastIndex(leader);
     for (let count = 0; count < 10; count += 1) {
-      const answer = await client.write(leader, [set('b', '1'), set('c', '1')]);
-      expect(answer).toMatchObject(denied);
-      expect(answer.exceptions.map(({ code, message }) => [code, message.slice(0, 33)])).toEqual([
+      const response = await client.write(leader, [set('b', '1'), set('c', '1')]);
+      expect(response).toMatchObject(denied);
+      expect(response.exceptions.map(({ code, message }) => [code, message.slice(0, 33)])).toEqual([
         [Code.PERMISSION_DENIED, 'client/app needs write on key "b"'],
         [Code.PERMISSION_DENIED, 'client/app needs write on key "c"'],
       ]);
@@ -69,8 +69,11 @@ describe('a batch whose ops are all forbidden', () => {
     const shared = new HostClient(sim, { principal: app.principal, address: '' });
     await shared.open(leader);
     const before = lastIndex(leader);
-    const answer = await shared.write(leader, [set('b', '1')]);
-    expect(answer).toMatchObject({ code: Code.OK, exceptions: [{ code: Code.PERMISSION_DENIED }] });
+    const response = await shared.write(leader, [set('b', '1')]);
+    expect(response).toMatchObject({
+      code: Code.OK,
+      exceptions: [{ code: Code.PERMISSION_DENIED }],
+    });
     expect(lastIndex(leader)).toBe(before + 1);
   });
 
@@ -104,8 +107,8 @@ describe('a policy that changes between two transmissions of a batch', () => {
     expect(await client.write(leader, [set('b', '1')], { sequence: 1 })).toMatchObject(denied);
     await setAccess(client, leader, openPolicy);
     for (let count = 0; count < 2; count += 1) {
-      const answer = await client.write(leader, [set('b', '1')], { sequence: 1 });
-      expect(answer).toMatchObject({ code: Code.OK, exceptions: [] });
+      const response = await client.write(leader, [set('b', '1')], { sequence: 1 });
+      expect(response).toMatchObject({ code: Code.OK, exceptions: [] });
     }
     expect(leader.replica.store.stats().entries).toBe(1);
   });
@@ -113,12 +116,12 @@ describe('a policy that changes between two transmissions of a batch', () => {
   it('is never enforced by a deposed leader that is unaware of it', async () => {
     const { sim, leader, client } = await start();
     sim.isolate(leader, true);
-    const answers: WriteAnswer[] = [];
-    client.send(leader, [set('b', '1')], (answer) => answers.push(answer), { sequence: 1 });
+    const responses: WriteResponse[] = [];
+    client.send(leader, [set('b', '1')], (response) => responses.push(response), { sequence: 1 });
     const next = await sim.waitForLeader(leader);
     await setAccess(client, next, openPolicy);
     expect((await client.write(next, [set('b', '1')], { sequence: 1 })).code).toBe(Code.OK);
-    await sim.time.until(() => answers.length === 1, 10_000, 'the old leader’s answer');
-    expect(answers[0]?.code).not.toBe(Code.PERMISSION_DENIED);
+    await sim.time.until(() => responses.length === 1, 10_000, 'the old leader’s answer');
+    expect(responses[0]?.code).not.toBe(Code.PERMISSION_DENIED);
   });
 });

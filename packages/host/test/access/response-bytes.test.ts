@@ -28,7 +28,7 @@ const header = {
 };
 
 /** The bytes that a session grows by after running the op on a key with a non-numeric value. */
-function rememberedBytes(store: StateMachine, op: Op): number {
+function cachedBytes(store: StateMachine, op: Op): number {
   const command = { kind: 'openSession', owner: 'o' } as const;
   const open = { header: { ...header, envelopes: [], digest: undefined, command }, batches: [] };
   store.apply(1, encodeEntry(open), undefined);
@@ -36,10 +36,10 @@ function rememberedBytes(store: StateMachine, op: Op): number {
     const encoder = new OpsEncoder();
     encoder.add(one);
     const numbers = { session: 1, sequence: at + 1, firstOutstanding: 1, crc: at };
-    const envelope = { ...numbers, principal: 'o', opCount: 1, verdicts: [] };
+    const envelope = { ...numbers, principal: 'o', opCount: 1, rejections: [] };
     const batches = [encoder.finish(new Uint8Array(8))];
-    const stated = { ...header, envelopes: [envelope], digest: undefined, command: undefined };
-    store.apply(at + 2, encodeEntry({ header: stated, batches }), undefined);
+    const specified = { ...header, envelopes: [envelope], digest: undefined, command: undefined };
+    store.apply(at + 2, encodeEntry({ header: specified, batches }), undefined);
     return store.stats().sessionBytes;
   });
   return (sizes[1] ?? 0) - (sizes[0] ?? 0);
@@ -56,7 +56,7 @@ it.each<[string, Op]>([
 ])('%s costs no more than was charged', (_name, op) => {
   const genesis = { groupId: 0, groupCount: 1, hashSeed: 1, nodes: [], access: openPolicy };
   const store = createStore({ ...genesis, settings: initialSettings });
-  const bytes = rememberedBytes(store, op);
+  const bytes = cachedBytes(store, op);
   expect(bytes).toBeGreaterThan(48);
   expect(responseBytesMax([DecodedOp.of(op)], 0, store)).toBeGreaterThanOrEqual(bytes);
 });

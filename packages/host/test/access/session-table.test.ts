@@ -1,7 +1,7 @@
 // No client can exceed its quota of a group's session table, whatever it sends and whichever node
 // leads. Cached responses cost the most, and clients control when they are freed. On one or three
 // simulated nodes, a greedy client fills its quota and then a well-behaved client must succeed.
-import { Code, type Origin, opFor, type WriteAnswer } from '@cashe/codec';
+import { Code, type Origin, opFor, type WriteResponse } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -36,13 +36,13 @@ describe('a greedy client cannot fill the session table', () => {
     const here = await place(undefined, { sessionBytesMax });
     const { leader, greedy } = here;
     const next = await fillResponses(greedy, leader);
-    const answers: WriteAnswer[] = [];
+    const responses: WriteResponse[] = [];
     for (let sequence = next; sequence < next + PIPELINED; sequence += 1) {
       const over = { sequence, firstOutstanding: next };
-      greedy.send(leader, misses, (answer) => answers.push(answer), over);
+      greedy.send(leader, misses, (response) => responses.push(response), over);
     }
-    await here.sim.time.until(() => answers.length === PIPELINED, 20_000, 'all answers');
-    expect(answers.some(({ code }) => code === Code.OK)).toBe(true);
+    await here.sim.time.until(() => responses.length === PIPELINED, 20_000, 'all answers');
+    expect(responses.some(({ code }) => code === Code.OK)).toBe(true);
     await succeeds(here);
   });
 
@@ -66,12 +66,12 @@ describe('a greedy client cannot fill the session table', () => {
     const { leader, greedy } = here;
     await succeeds(here);
     const sets = misses.map(({ key }) => opFor.set(key, new Uint8Array(0), 0, false));
-    const answers: WriteAnswer[] = [];
+    const responses: WriteResponse[] = [];
     for (let sequence = 1; sequence <= PIPELINED; sequence += 1) {
       const over = { sequence, firstOutstanding: 1 };
-      greedy.send(leader, sets, (answer) => answers.push(answer), over);
+      greedy.send(leader, sets, (response) => responses.push(response), over);
     }
-    await here.sim.time.until(() => answers.length === PIPELINED, 20_000, 'all answers');
+    await here.sim.time.until(() => responses.length === PIPELINED, 20_000, 'all answers');
     await succeeds(here);
   });
 

@@ -15,10 +15,10 @@ function attemptsAfter(call, outcome) {
       },
     },
     isLasting: () => false,
-    ask: (_remainingMs, done) => {
+    send: (_remainingMs, done) => {
       attempts += 1;
       if (attempts > 1) return;
-      done({ kind: 'admin', result: 'refused', code: Code.NOT_LEADER, outcome, message: '' });
+      done({ kind: 'admin', result: 'rejected', code: Code.NOT_LEADER, outcome, message: '' });
     },
   };
   retryAdminCall(ports, call, { remainingMs: 5_000, signal: undefined }, () => undefined);

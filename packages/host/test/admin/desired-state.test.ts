@@ -67,17 +67,17 @@ class Double implements StateReplica {
         control,
       };
       const index = this.store.appliedIndex + 1;
-      const { control: answer } = this.store.apply(
+      const { control: response } = this.store.apply(
         index,
         encodeEntry({ header, batches: [] }),
         undefined,
       );
-      done({ code: answer?.code ?? Code.OK, outcome: 1, message: '', index });
+      done({ code: response?.code ?? Code.OK, outcome: 1, message: '', index });
     }
   }
 }
 
-function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): DesiredState {
+function desiredState(meta: Double, roomBytes = 0, others: readonly Double[] = []): DesiredState {
   const clock = { nowMs: () => 0, wallMs: () => 0 };
   const rooms = { ownMemoryBudget: { nodeId: 'own', roomBytes }, otherMemoryBudgets: () => [] };
   const reported = (group: number): ReportedRevisions | undefined => {
@@ -90,22 +90,24 @@ function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): 
   const terms = { tlsOn: false, membershipMs: 100, groupCount };
   const parts = { clock, log: fakeLogger(), ...terms, ...rooms, reported };
   return new DesiredState(parts, meta, ({ check, done, missing }) => {
-    done(check() ?? { kind: 'admin', result: 'refused', code: 0, outcome: 0, message: missing() });
+    done(check() ?? { kind: 'admin', result: 'rejected', code: 0, outcome: 0, message: missing() });
   });
 }
 
 describe("settings that exceed a node's memory", () => {
   it('are rejected, unless the previous settings exceeded it by more', () => {
     const meta = new Double(0);
-    const answers: AdminResponse[] = [];
+    const responses: AdminResponse[] = [];
     const { bytesMax } = initialSettings;
     for (const changes of [{ bytesMax: 2 * bytesMax }, { bytesMax: bytesMax / 2 }]) {
       const caller = { origin: originOf('client/a'), deadlineMs: 9 };
       const call = { kind: 'changeSettings', changes } as const;
-      intended(meta, bytesMax / 4).execute(call, caller, (answer) => answers.push(answer));
+      desiredState(meta, bytesMax / 4).execute(call, caller, (response) =>
+        responses.push(response),
+      );
     }
     const message = `cache.max_bytes is ${2 * bytesMax}; the memory budget of node own is only`;
-    expect(answers).toMatchObject([{ message: expect.stringContaining(message) }]);
+    expect(responses).toMatchObject([{ message: expect.stringContaining(message) }]);
     expect(meta.queued).toHaveLength(1);
   });
 });
@@ -127,22 +129,26 @@ describe("settings that a member's release does not support", () => {
 
   it("are rejected with that member's name, and nothing is logged", () => {
     const meta = new Double(0, [older]);
-    const answers: AdminResponse[] = [];
+    const responses: AdminResponse[] = [];
     const caller = { origin: originOf('client/a'), deadlineMs: 9 };
-    intended(meta).execute(call, caller, (answer) => answers.push(answer));
+    desiredState(meta).execute(call, caller, (response) => responses.push(response));
     const message = 'node old runs a release that does not know this: upgrade it first';
-    expect(answers).toMatchObject([{ result: 'refused', code: Code.INVALID_ARGUMENT, message }]);
+    expect(responses).toMatchObject([{ result: 'rejected', code: Code.INVALID_ARGUMENT, message }]);
     expect(meta.queued).toEqual([]);
     const known = { ...call, changes: { entriesMax: 7 } };
-    intended(meta).execute(known, caller, (answer) => answers.push(answer));
+    desiredState(meta).execute(known, caller, (response) => responses.push(response));
     expect(meta.queued).toHaveLength(1);
   });
 
   it('are omitted from the updates sent to shards', () => {
     const [meta, other] = [new Double(0, [older]), new Double(1)];
-    meta.proposeControl({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
+    meta.proposeControl(
+      { kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 },
+      0,
+      () => 0,
+    );
     meta.apply();
-    intended(meta).step(other);
+    desiredState(meta).step(other);
     expect(other.queued.map(({ control }) => formatVersionOf(control))).toEqual([1]);
     other.apply();
     expect(other.store.settings()).toEqual(meta.store.settings());
@@ -159,10 +165,14 @@ describe("settings that a member's release does not support", () => {
 describe("a shard's settings", () => {
   it("follow the meta group's, with one entry per change", () => {
     const [meta, other] = [new Double(0), new Double(1)];
-    const state = intended(meta);
+    const state = desiredState(meta);
     state.step(other);
     expect(other.queued).toEqual([]);
-    meta.proposeControl({ kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 }, 0, () => 0);
+    meta.proposeControl(
+      { kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 },
+      0,
+      () => 0,
+    );
     meta.apply();
     state.step(other);
     state.step(other);
@@ -176,8 +186,12 @@ describe("a shard's settings", () => {
 
   it('are updated only by its leader, which retries if the queue is full', () => {
     const [meta, other] = [new Double(0), new Double(1)];
-    const state = intended(meta);
-    meta.proposeControl({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
+    const state = desiredState(meta);
+    meta.proposeControl(
+      { kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 },
+      0,
+      () => 0,
+    );
     meta.apply();
     other.leads = false;
     state.step(other);
@@ -201,8 +215,12 @@ describe("a shard's access policy", () => {
 
   it('is updated before its settings, and a stale update is ignored', () => {
     const [meta, other] = [new Double(0), new Double(1)];
-    const state = intended(meta);
-    meta.proposeControl({ kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 }, 0, () => 0);
+    const state = desiredState(meta);
+    meta.proposeControl(
+      { kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 },
+      0,
+      () => 0,
+    );
     meta.proposeControl({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
     meta.proposeControl({ kind: 'setAccess', policy: openPolicy, expectedRevision: 2 }, 0, () => 0);
     meta.apply();
@@ -218,24 +236,24 @@ describe("a shard's access policy", () => {
 
   it('is awaited by the caller, and a timeout names the lagging shards', () => {
     const [meta, other] = [new Double(0), new Double(1)];
-    const answers: AdminResponse[] = [];
+    const responses: AdminResponse[] = [];
     const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
     const changes = { entriesMax: 7 };
     const call = { kind: 'changeSettings', changes } as const;
-    const done = (answer: AdminResponse): void => void answers.push(answer);
-    intended(meta, 0, [other]).execute(call, caller, done);
+    const done = (response: AdminResponse): void => void responses.push(response);
+    desiredState(meta, 0, [other]).execute(call, caller, done);
     meta.apply();
-    expect(answers).toMatchObject([{ message: 'committed, but not yet applied by groups 1' }]);
+    expect(responses).toMatchObject([{ message: 'committed, but not yet applied by groups 1' }]);
   });
 
   it('is also awaited by a retry of a change that the meta group has', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     meta.proposeControl({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
     meta.apply();
-    const answers: AdminResponse[] = [];
+    const responses: AdminResponse[] = [];
     const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
     const call = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
-    intended(meta, 0, [other]).execute(call, caller, (answer) => answers.push(answer));
-    expect(answers).toMatchObject([{ message: 'committed, but not yet applied by groups 1' }]);
+    desiredState(meta, 0, [other]).execute(call, caller, (response) => responses.push(response));
+    expect(responses).toMatchObject([{ message: 'committed, but not yet applied by groups 1' }]);
   });
 });

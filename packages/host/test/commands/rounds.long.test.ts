@@ -253,8 +253,8 @@ describe('permissions', () => {
       denied,
     ]);
     expect(await read('GET w/a', 'GET r/a', 'KEYS *')).toEqual([denied, null, []]);
-    const stranger = new HostClient(sim, { principal: 'client/bob', address: 'b:1' });
-    expect((await stranger.read(leader, [query('GET r/a'), query('DBSIZE')])).results).toEqual(
+    const outsider = new HostClient(sim, { principal: 'client/bob', address: 'b:1' });
+    expect((await outsider.read(leader, [query('GET r/a'), query('DBSIZE')])).results).toEqual(
       Array(2).fill(expect.objectContaining({ code: Code.PERMISSION_DENIED })),
     );
   });

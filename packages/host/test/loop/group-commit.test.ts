@@ -46,7 +46,7 @@ function setup(bytesPerRecord = 10, blockBytesMax = 100): Setup {
   return { commit, appends, durable, failures, add };
 }
 
-const tell = (_group: number, step: () => void): void => step();
+const notify = (_group: number, step: () => void): void => step();
 
 function recordsOf(group: number): GroupRecords {
   const nothing = { hardState: undefined, entries: [], snapshot: undefined, tombstone: false };
@@ -64,7 +64,7 @@ describe('group commit', () => {
     expect(appends.map((append) => append.groups)).toEqual([[0, 1]]);
     appends[0]?.done(undefined);
     expect(durable).toEqual(['wake']);
-    commit.deliver(tell);
+    commit.deliver(notify);
     expect(durable).toEqual(['wake', '0:1', '1:4']);
     commit.flush();
     expect(appends.map((append) => append.groups)).toEqual([[0, 1], [0]]);
@@ -88,7 +88,7 @@ describe('group commit', () => {
       expect(durable).not.toContain('0:7');
       commit.flush();
       appends.at(-1)?.done(undefined);
-      commit.deliver(tell);
+      commit.deliver(notify);
     }
     expect(appends.length).toBeGreaterThan(2);
     expect(durable.at(-1)).toBe('0:7');
@@ -99,7 +99,7 @@ describe('group commit', () => {
     add(0, 1);
     commit.flush();
     appends[0]?.done(new Error('EIO') as WalError);
-    commit.deliver(tell);
+    commit.deliver(notify);
     add(0, 2);
     commit.flush();
     expect(failures).toHaveLength(1);
@@ -149,7 +149,7 @@ describe('group commit', () => {
       });
       commit.flush();
       await written;
-      commit.deliver(tell);
+      commit.deliver(notify);
       const booted = await openTestWal(disk.crash(() => true).root);
       const { commitIndex = 0, currentTerm = 0 } = booted.groupLog(0)?.hardState ?? {};
       const terms = (await readAll(booted, 0, 1)).map(({ term }) => term);

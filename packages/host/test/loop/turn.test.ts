@@ -175,13 +175,13 @@ describe('a host that is stopped in the middle of a turn', () => {
     const startedMs = sim.time.nowMs;
     expect(await client.text(leader, 'a')).toBeUndefined();
     expect(sim.time.nowMs).toBe(startedMs);
-    const answers: Code[] = [];
+    const responses: Code[] = [];
     const stopped = stopInTurn(leader, () => {
-      leader.replica.reads.barrier(Number.POSITIVE_INFINITY, (code) => answers.push(code));
+      leader.replica.reads.barrier(Number.POSITIVE_INFINITY, (code) => responses.push(code));
     });
     await sim.time.run(50);
     expect(stopped.atMs).toBeDefined();
-    expect(answers).toEqual([]);
+    expect(responses).toEqual([]);
   });
 });
 

@@ -50,7 +50,7 @@ describe('the node chosen for automatic removal', () => {
     Array.from({ length: count }, (_, at) => {
       return { nodeUid: `n${at + 1}`, replicaId: at + 1, leaving: at + 1 === leaving };
     });
-  const asked = (silences: readonly number[], leaving = 0): string | undefined =>
+  const requested = (silences: readonly number[], leaving = 0): string | undefined =>
     nodeToRemove({
       nodes: nodes(silences.length, leaving),
       silentMs: new Map(silences.map((ms, at) => [at + 1, ms])),
@@ -65,11 +65,11 @@ describe('the node chosen for automatic removal', () => {
     ['nobody when too few are left for all replicas', [0, 0, silent], undefined],
     ['nobody if others have just gone silent too', [0, 0, 6_000, 6_000, silent], undefined],
   ])('is %s', (_name, silences, expected) => {
-    expect(asked(silences)).toBe(expected);
+    expect(requested(silences)).toBe(expected);
   });
 
   it('is only one at a time', () => {
-    expect(asked([0, 0, 0, 0, silent, silent])).toBe('n5');
-    expect(asked([0, 0, 0, 0, silent, silent], 5)).toBeUndefined();
+    expect(requested([0, 0, 0, 0, silent, silent])).toBe('n5');
+    expect(requested([0, 0, 0, 0, silent, silent], 5)).toBeUndefined();
   });
 });

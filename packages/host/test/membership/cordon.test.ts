@@ -13,12 +13,12 @@ async function ready(options: HostClusterOptions = {}) {
   const leader = await sim.waitForLeader();
   await sim.converge();
   const client = new HostClient(sim);
-  const ask = (call: AdminCall, through = leader): Promise<AdminResponse> =>
+  const query = (call: AdminCall, through = leader): Promise<AdminResponse> =>
     client.wait((done) => through.calls?.admin(call, anonymous, 5_000, done));
   const cordon = ({ nodeId }: Pick<SimNode, 'nodeId'>): Promise<AdminResponse> =>
-    ask({ kind: 'cordonMember', nodeId });
+    query({ kind: 'cordonMember', nodeId });
   const others = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode, SimNode];
-  return { sim, leader, others, ask, cordon };
+  return { sim, leader, others, send: query, cordon };
 }
 
 function votersOf(node: SimNode): readonly number[] {
@@ -27,17 +27,17 @@ function votersOf(node: SimNode): readonly number[] {
 
 describe('a cordoned node', () => {
   it('transfers leadership, and does not get it back while others can lead', async () => {
-    const { sim, leader, others, ask, cordon } = await ready();
+    const { sim, leader, others, send: query, cordon } = await ready();
     expect(await cordon(leader)).toMatchObject({ result: 'cordonSet' });
     await sim.time.until(() => others.some((node) => node.leads), 3_000, 'another leader');
     const now = await sim.waitForLeader();
     const third = others.find((node) => node !== now) as SimNode;
-    expect(await ask({ kind: 'transferLeadership', group: 0, nodeId: '' }, now)).toMatchObject({
+    expect(await query({ kind: 'transferLeadership', group: 0, nodeId: '' }, now)).toMatchObject({
       result: 'transferred',
       nodeId: third.nodeId,
     });
     const { nodeId } = leader;
-    expect(await ask({ kind: 'transferLeadership', group: 0, nodeId }, third)).toMatchObject({
+    expect(await query({ kind: 'transferLeadership', group: 0, nodeId }, third)).toMatchObject({
       code: Code.INVALID_ARGUMENT,
       message: expect.stringContaining(`cashe uncordon ${nodeId}`),
     });
@@ -46,12 +46,12 @@ describe('a cordoned node', () => {
   });
 
   it('keeps leading if it is alone, and leads when the others cannot', async () => {
-    const { sim, leader, others, cordon, ask } = await ready();
+    const { sim, leader, others, cordon, send: query } = await ready();
     const [first, second] = others;
     await cordon(first);
     await cordon(second);
-    const refused = await ask({ kind: 'transferLeadership', group: 0, nodeId: '' });
-    expect(refused).toMatchObject({
+    const rejected = await query({ kind: 'transferLeadership', group: 0, nodeId: '' });
+    expect(rejected).toMatchObject({
       code: Code.ABORTED,
       message: expect.stringMatching(/voters are cordoned: run cashe uncordon \S+ to let it lead/),
     });
@@ -74,7 +74,7 @@ describe('a cordoned node', () => {
   });
 
   it('swaps its vote with a spare, leader or not, and can then leave', async () => {
-    const { sim, leader, others, ask, cordon } = await ready({ joiners: 1 });
+    const { sim, leader, others, send: query, cordon } = await ready({ joiners: 1 });
     const spare = sim.nodes.at(-1) as SimNode;
     await cordon(leader);
     expect(votersOf(others[0])).toEqual([1, 2, 3]);
@@ -91,12 +91,12 @@ describe('a cordoned node', () => {
     expect([...counts]).toEqual([3]);
     expect(votersOf(others[0])).not.toContain(leader.replicaId);
     const call = { kind: 'removeMember', nodeId: leader.nodeId, replace: false } as const;
-    expect(await ask(call, others[0])).toMatchObject({ result: 'removed' });
+    expect(await query(call, others[0])).toMatchObject({ result: 'removed' });
     expect(votersOf(others[0])).toHaveLength(3);
   });
 
   it('stays cordoned until uncordoned; an unknown id gives NOT_FOUND', async () => {
-    const { sim, leader, others, ask, cordon } = await ready();
+    const { sim, leader, others, send: query, cordon } = await ready();
     const [first] = others;
     const shown = (): unknown => {
       const members = leader.calls?.topology().members ?? [];
@@ -109,9 +109,9 @@ describe('a cordoned node', () => {
     expect(leader.replica.raft.status().lastIndex).toBe(lastIndex);
     expect(shown()).toBe(true);
     const { nodeId } = first;
-    expect(await ask({ kind: 'uncordonMember', nodeId })).toMatchObject({ result: 'cordonSet' });
+    expect(await query({ kind: 'uncordonMember', nodeId })).toMatchObject({ result: 'cordonSet' });
     expect(shown()).toBe(false);
-    expect(await ask({ kind: 'transferLeadership', group: 0, nodeId })).toMatchObject({
+    expect(await query({ kind: 'transferLeadership', group: 0, nodeId })).toMatchObject({
       result: 'transferred',
     });
     const nobody = { code: Code.NOT_FOUND, message: 'no member has the id nobody' };

@@ -22,12 +22,12 @@ describe('a node that leaves a sharded cluster', () => {
     for (const { raft } of replicas) raft.step = () => undefined;
     const leaderless = (): boolean => replicas.every(({ leaderId }) => leaderId === 0);
     await sim.time.until(leaderless, 5_000, 'group 1 to lose its leader');
-    const answers = leave(leader, leaving);
+    const responses = leave(leader, leaving);
     await sim.time.run(2_000);
-    expect([leaving.removed, answers]).toEqual([false, []]);
+    expect([leaving.removed, responses]).toEqual([false, []]);
     for (const [at, { raft }] of replicas.entries()) raft.step = steps[at] as typeof raft.step;
-    await sim.time.until(() => answers.length > 0, 10_000, 'its removal');
-    expect(answers).toMatchObject([{ result: 'removed' }]);
+    await sim.time.until(() => responses.length > 0, 10_000, 'its removal');
+    expect(responses).toMatchObject([{ result: 'removed' }]);
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, '1')])).code).toBe(Code.OK);
   });
 
@@ -40,9 +40,9 @@ describe('a node that leaves a sharded cluster', () => {
     };
     const hasFailed = (): boolean => leader.cluster?.host.failures.size === 1;
     await sim.time.until(hasFailed, 1_000, 'the failure');
-    const answers = leave(leader, leaving, 2_000);
+    const responses = leave(leader, leaving, 2_000);
     await sim.time.run(3_000);
-    expect(answers).toMatchObject([{ message: expect.stringContaining('group 1') }]);
+    expect(responses).toMatchObject([{ message: expect.stringContaining('group 1') }]);
     leader.crash();
     await leader.start();
     const hasLeft = (): boolean => {
@@ -58,20 +58,20 @@ describe('a node that leaves a sharded cluster', () => {
     const leader = await leaderOf(sim, 0);
     const [joiner] = sim.nodes.slice(3) as [SimNode];
     await sim.join(joiner);
-    const ask = async (call: AdminCall): Promise<void> => {
+    const query = async (call: AdminCall): Promise<void> => {
       const done: unknown[] = [];
-      leader.calls?.admin(call, originOf('admin/a'), 5_000, (answer) => done.push(answer));
+      leader.calls?.admin(call, originOf('admin/a'), 5_000, (response) => done.push(response));
       await sim.time.until(() => done.length > 0, 6_000, call.kind);
       expect(done).toMatchObject([{ result: 'cordonSet' }]);
     };
     const { nodeId } = joiner;
-    await ask({ kind: 'cordonMember', nodeId });
+    await query({ kind: 'cordonMember', nodeId });
     const leaving = sim.nodes.find((node) => node !== leader && groupsAt(node).length === 2);
-    const answers = leave(leader, leaving as SimNode, 5_000);
-    await sim.time.until(() => answers.length > 0, 10_000, 'the deadline');
+    const responses = leave(leader, leaving as SimNode, 5_000);
+    await sim.time.until(() => responses.length > 0, 10_000, 'the deadline');
     const message = expect.stringContaining(`${nodeId} is cordoned (cashe uncordon ${nodeId})`);
-    expect(answers).toMatchObject([{ code: Code.DEADLINE_EXCEEDED, message }]);
-    await ask({ kind: 'uncordonMember', nodeId });
+    expect(responses).toMatchObject([{ code: Code.DEADLINE_EXCEEDED, message }]);
+    await query({ kind: 'uncordonMember', nodeId });
     const again = leave(leader, leaving as SimNode);
     await sim.time.until(() => again.length > 0, 60_000, 'its removal');
     expect(again).toMatchObject([{ result: 'removed' }]);
@@ -85,19 +85,19 @@ describe('a node that joins a sharded cluster', () => {
     const isBalanced = (): boolean => leader.cluster?.condition().placementWaits === 0;
     await sim.time.until(isBalanced, 5_000, 'balance');
     const joiner = sim.nodes[3] as SimNode;
-    let told: readonly string[] | undefined;
-    const ask = (): void => {
-      leader.calls?.admin({ kind: 'listMembers' }, originOf('admin/a'), 5_000, (answer) => {
-        if (answer.result !== 'members') return;
-        const isKnown = answer.members.some(({ nodeId }) => nodeId === joiner.nodeId);
-        if (isKnown) told = answer.waitsFor;
-        else sim.time.at(sim.time.nowMs + 1, ask);
+    let reported: readonly string[] | undefined;
+    const query = (): void => {
+      leader.calls?.admin({ kind: 'listMembers' }, originOf('admin/a'), 5_000, (response) => {
+        if (response.result !== 'members') return;
+        const isKnown = response.members.some(({ nodeId }) => nodeId === joiner.nodeId);
+        if (isKnown) reported = response.waitsFor;
+        else sim.time.at(sim.time.nowMs + 1, query);
       });
     };
-    ask();
+    query();
     await sim.join(joiner);
-    await sim.time.until(() => told !== undefined, 1_000, 'an answer that knows it');
-    expect(told).toEqual([`${joiner.nodeId} is still catching up or is not responding`]);
+    await sim.time.until(() => reported !== undefined, 1_000, 'an answer that knows it');
+    expect(reported).toEqual([`${joiner.nodeId} is still catching up or is not responding`]);
   });
 });
 
@@ -108,9 +108,9 @@ describe('a node that leaves an unsharded cluster', () => {
     const [leaving, away] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
     away.crash();
     await sim.time.run(1_000);
-    const answers = leave(leader, leaving, 2_000);
-    await sim.time.until(() => answers.length > 0, 5_000, 'the deadline');
+    const responses = leave(leader, leaving, 2_000);
+    await sim.time.until(() => responses.length > 0, 5_000, 'the deadline');
     const reason = `majority without it: no response from ${away.nodeId}`;
-    expect(answers).toMatchObject([{ message: expect.stringContaining(reason) }]);
+    expect(responses).toMatchObject([{ message: expect.stringContaining(reason) }]);
   });
 });

@@ -21,11 +21,11 @@ async function about(founders: number, joiners = 0) {
   return { sim, leader, lost: others[0] as SimNode, other: others[1] as SimNode };
 }
 
-function askToLeave(through: SimNode, node: SimNode, replace = false): unknown[] {
-  const answers: unknown[] = [];
+function requestLeave(through: SimNode, node: SimNode, replace = false): unknown[] {
+  const responses: unknown[] = [];
   const call = { kind: 'removeMember', nodeId: node.nodeId, replace } as const;
-  through.calls?.admin(call, anonymous, WAIT_MS, (answer) => answers.push(answer));
-  return answers;
+  through.calls?.admin(call, anonymous, WAIT_MS, (response) => responses.push(response));
+  return responses;
 }
 
 /** Checks that a write is acknowledged, as it must be while a quorum survives. */
@@ -46,10 +46,10 @@ describe('a member removed just after another has failed', () => {
     const { sim, leader, lost, other } = await about(3);
     lost[how]();
     await sim.time.run(ms);
-    const answers = askToLeave(leader, other, replace);
+    const responses = requestLeave(leader, other, replace);
     await sim.time.run(2_000);
     await serves(sim);
-    expect([leader.leads, other.removed, answers]).toEqual([true, false, []]);
+    expect([leader.leads, other.removed, responses]).toEqual([true, false, []]);
     if (how === 'crash') await lost.start();
     else lost.resume();
     await sim.time.until(() => other.removed, 2_000, 'its removal');
@@ -59,8 +59,8 @@ describe('a member removed just after another has failed', () => {
   it('also stays if it was the leader, and if the others leave too', async () => {
     const { sim, leader, lost, other } = await about(3);
     lost.crash();
-    askToLeave(leader, leader);
-    askToLeave(leader, other);
+    requestLeave(leader, leader);
+    requestLeave(leader, other);
     await sim.time.run(2_000);
     await serves(sim);
     expect([leader.removed, other.removed]).toEqual([false, false]);
@@ -69,7 +69,7 @@ describe('a member removed just after another has failed', () => {
   it('stays if its only possible replacement has failed', async () => {
     const { sim, leader, lost } = await about(1, 1);
     lost.crash();
-    askToLeave(leader, leader);
+    requestLeave(leader, leader);
     await sim.time.run(2_000);
     await serves(sim);
     await lost.start();
@@ -80,7 +80,7 @@ describe('a member removed just after another has failed', () => {
   it('leaves immediately if the failed member is not needed', async () => {
     const { sim, leader, lost, other } = await about(5);
     lost.crash();
-    askToLeave(leader, other);
+    requestLeave(leader, other);
     await sim.time.until(() => other.removed, 500, 'its removal');
     await serves(sim);
   });

@@ -1,6 +1,6 @@
 // Membership on simulated nodes: admission, promotion, and when a leader may make changes.
 
-import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
+import { Code, Outcome, type WriteResponse } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
@@ -71,11 +71,11 @@ describe('a leader that is still applying entries of earlier terms', () => {
     await sim.join(guest);
     await sim.converge();
     late.holdApplying(true);
-    const answers: AdminResponse[] = [];
+    const responses: AdminResponse[] = [];
     const leave = { kind: 'removeMember', nodeId: guest.nodeId, replace: true } as const;
-    leader.calls?.admin(leave, anonymous, 5_000, (answer) => answers.push(answer));
-    await sim.time.until(() => answers.length > 0, 5_000, 'the removal');
-    expect(answers).toMatchObject([{ result: 'removed' }]);
+    leader.calls?.admin(leave, anonymous, 5_000, (response) => responses.push(response));
+    await sim.time.until(() => responses.length > 0, 5_000, 'the removal');
+    expect(responses).toMatchObject([{ result: 'removed' }]);
     guest.crash();
     guest.disk = new SteppedDisk();
     await sim.join(guest);
@@ -159,8 +159,8 @@ describe('a leader transfer requested by an operator', () => {
 
   it('succeeds, and writes wait for it or are safe to retry', async () => {
     const { sim, client, leader, other, transfer } = await ready();
-    const answer = await transfer(other.nodeId);
-    expect(answer).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
+    const response = await transfer(other.nodeId);
+    expect(response).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
     expect(await sim.waitForLeader()).toBe(other);
     expect(await client.write(leader, [set('a', '1')])).toMatchObject({ code: Code.OK });
   });
@@ -169,8 +169,8 @@ describe('a leader transfer requested by an operator', () => {
     const { sim, other, transfer } = await ready();
     await sim.converge();
     for (const node of sim.nodes) node.syncMs = 400;
-    const answer = await transfer(other.nodeId);
-    expect(answer).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
+    const response = await transfer(other.nodeId);
+    expect(response).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
     expect(other.leads).toBe(true);
   });
 
@@ -188,14 +188,14 @@ describe('a leader transfer requested by an operator', () => {
     const { term } = leader.replica;
     down.pause();
     const startedMs = sim.time.nowMs;
-    const writes: WriteAnswer[] = [];
+    const writes: WriteResponse[] = [];
     sim.time.at(startedMs + 50, () =>
       client.send(leader, [set('a', '1')], (one) => writes.push(one)),
     );
-    const answer = await transfer(down.nodeId);
-    expect(answer).toMatchObject({ result: 'refused', code: Code.ABORTED });
-    expect(answer).toMatchObject({ outcome: Outcome.NOT_COMMITTED });
-    expect(answer).toMatchObject({
+    const response = await transfer(down.nodeId);
+    expect(response).toMatchObject({ result: 'rejected', code: Code.ABORTED });
+    expect(response).toMatchObject({ outcome: Outcome.NOT_COMMITTED });
+    expect(response).toMatchObject({
       message: expect.stringContaining(`${leader.nodeId} is still the leader`),
     });
     const timeoutMs = sim.config.electionTicksMax * sim.config.tickMs;
@@ -221,9 +221,9 @@ describe('a leader transfer requested by an operator', () => {
     down.crash();
     await sim.time.run(500);
     const startedMs = sim.time.nowMs;
-    const answer = await transfer(down.nodeId);
-    expect(answer).toMatchObject({ code: Code.ABORTED });
-    expect(answer).toMatchObject({ message: expect.stringContaining('is not responding') });
+    const response = await transfer(down.nodeId);
+    expect(response).toMatchObject({ code: Code.ABORTED });
+    expect(response).toMatchObject({ message: expect.stringContaining('is not responding') });
     expect(sim.time.nowMs - startedMs).toBeLessThan(20);
     expect(leader.leads).toBe(true);
     expect(await transfer('')).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
@@ -240,9 +240,9 @@ describe('a leader transfer without an eligible target', () => {
     const [down, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
     const client = new HostClient(sim);
     await client.open(leader);
-    const ask = (call: AdminCall, ms = 5_000): Promise<AdminResponse> =>
+    const query = (call: AdminCall, ms = 5_000): Promise<AdminResponse> =>
       client.wait((done) => leader.calls?.admin(call, anonymous, ms, done));
-    const transfer = (nodeId: string) => ask({ kind: 'transferLeadership', group: 0, nodeId });
+    const transfer = (nodeId: string) => query({ kind: 'transferLeadership', group: 0, nodeId });
     down.crash();
     other.holdApplying(true);
     await client.write(leader, [set('a', 'v'.repeat(5_000))]);
@@ -252,7 +252,7 @@ describe('a leader transfer without an eligible target', () => {
     spare.crash();
     other.holdApplying(false);
     await sim.time.run(500);
-    await ask({ kind: 'removeMember', nodeId: other.nodeId, replace: false }, 200);
+    await query({ kind: 'removeMember', nodeId: other.nodeId, replace: false }, 200);
     const leaving = { message: expect.stringContaining(`${other.nodeId} is leaving`) };
     expect(await transfer(other.nodeId)).toMatchObject(leaving);
     expect(await transfer('')).toMatchObject(nobody);

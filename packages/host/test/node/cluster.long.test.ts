@@ -1,6 +1,6 @@
 // Tests the host's guarantees that involve several replicas, on simulated nodes with virtual time.
 
-import { Code, Consistency, FORMAT_VERSION, Outcome, type WriteAnswer } from '@cashe/codec';
+import { Code, Consistency, FORMAT_VERSION, Outcome, type WriteResponse } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';
@@ -36,7 +36,7 @@ describe('request routing', () => {
   it('rejects a request that would need a second hop as not committed', async () => {
     const { sim, client, leader, others } = await ready();
     const [follower, third] = others as [SimNode, SimNode];
-    const answer = await client.wait<WriteAnswer>((done) => {
+    const response = await client.wait<WriteResponse>((done) => {
       const hop = { kind: 'write', origin: anonymous } as const;
       client.send({ ...third, calls: undefined } as SimNode, [set('a', '1')], () => undefined);
       const batch = {
@@ -49,27 +49,27 @@ describe('request routing', () => {
         remainingMs: 1000,
         ops: new Uint8Array(9),
       } as const;
-      follower.calls?.forwarded({ ...hop, batch }, third, (one) => done(one as WriteAnswer));
+      follower.calls?.forwarded({ ...hop, batch }, third, (one) => done(one as WriteResponse));
     });
-    expect(answer).toMatchObject({ code: Code.NOT_LEADER, outcome: Outcome.NOT_COMMITTED });
+    expect(response).toMatchObject({ code: Code.NOT_LEADER, outcome: Outcome.NOT_COMMITTED });
     expect(sim.leader()).toBe(leader);
   });
 
   it('retries a known but unreachable leader until the deadline', async () => {
     const { sim, client, others } = await ready();
     const [follower] = others as [SimNode];
-    const ask = (remainingMs: number): Promise<AdminResponse> =>
+    const query = (remainingMs: number): Promise<AdminResponse> =>
       client.wait((done) =>
         follower.calls?.admin({ kind: 'getSettings' }, anonymous, remainingMs, done),
       );
     follower.reachesOthers = false;
     const startedMs = sim.time.nowMs;
-    expect(await ask(500)).toMatchObject({ result: 'refused', code: Code.UNAVAILABLE });
+    expect(await query(500)).toMatchObject({ result: 'rejected', code: Code.UNAVAILABLE });
     expect(sim.time.nowMs - startedMs).toBeGreaterThan(300);
     sim.time.at(sim.time.nowMs + 300, () => {
       follower.reachesOthers = true;
     });
-    expect(await ask(500)).toMatchObject({ result: 'settings' });
+    expect(await query(500)).toMatchObject({ result: 'settings' });
   });
 
   it('serves STALE reads on a follower, with their age', async () => {
@@ -128,8 +128,8 @@ describe('linearizable reads', () => {
     const { sim, client, leader } = await ready();
     await client.write(leader, [set('a', '1')]);
     sim.isolate(leader, true);
-    const answer = await client.read(leader, ['a']);
-    expect(answer.code).toBe(Code.NOT_LEADER);
+    const response = await client.read(leader, ['a']);
+    expect(response.code).toBe(Code.NOT_LEADER);
   });
 
   it("wait for the session's earlier writes, or get RETRY", async () => {
@@ -209,8 +209,8 @@ describe('slow disks', () => {
     const { term } = leader.replica;
     for (const node of others) node.syncMs = 2_000;
     const started = sim.time.nowMs;
-    const box: WriteAnswer[] = [];
-    client.send(leader, [set('a', '2')], (answer) => box.push(answer));
+    const box: WriteResponse[] = [];
+    client.send(leader, [set('a', '2')], (response) => box.push(response));
     await sim.time.run(1_500);
     expect(box).toEqual([]);
     expect(await client.text(leader, 'a')).toBe('1');
@@ -223,15 +223,15 @@ describe('slow disks', () => {
   it('on the leader transfer leadership to a follower with a healthy disk', async () => {
     const { sim, client, leader } = await ready();
     leader.syncMs = 60_000;
-    const answers: WriteAnswer[] = [];
+    const responses: WriteResponse[] = [];
     for (let i = 0; i < 12; i += 1) {
-      client.send(leader, [set('a', `${i}`)], (answer) => answers.push(answer));
+      client.send(leader, [set('a', `${i}`)], (response) => responses.push(response));
       await sim.time.run(100);
     }
     const next = await sim.waitForLeader(leader);
     expect(next).not.toBe(leader);
-    await sim.time.until(() => answers.length === 12, 1_000, 'every answer');
-    expect(answers.map((answer) => answer.code)).not.toContain(Code.UNSPECIFIED);
+    await sim.time.until(() => responses.length === 12, 1_000, 'every answer');
+    expect(responses.map((response) => response.code)).not.toContain(Code.UNSPECIFIED);
     const over = { sequence: 12, firstOutstanding: 12 };
     const last = await client.write(next, [set('a', '11')], over);
     expect(last).toMatchObject({ code: Code.OK });
@@ -266,9 +266,9 @@ describe('a paused process', () => {
     const next = await sim.waitForLeader(leader);
     await client.write(next, [set('a', '2')]);
     leader.resume();
-    const answer = await client.read(leader, ['a']);
-    const text = Buffer.from(answer.results[0]?.value ?? []).toString();
-    expect(answer.code === Code.NOT_LEADER || text === '2').toBe(true);
+    const response = await client.read(leader, ['a']);
+    const text = Buffer.from(response.results[0]?.value ?? []).toString();
+    expect(response.code === Code.NOT_LEADER || text === '2').toBe(true);
   });
 
   it('with a stalled disk is not ready unless it leads', async () => {
@@ -290,8 +290,8 @@ describe('snapshots', () => {
     away.crash();
     const value = 'v'.repeat(200);
     for (let i = 0; i < 300; i += 1) {
-      const answer = await client.write(leader, [set(`k${i % 50}`, `${value}${i}`)]);
-      expect(answer.code).toBe(Code.OK);
+      const response = await client.write(leader, [set(`k${i % 50}`, `${value}${i}`)]);
+      expect(response.code).toBe(Code.OK);
     }
     expect(leader.replica.snapshotIndex).toBeGreaterThan(0);
     await away.start();
@@ -340,11 +340,11 @@ describe('admission', () => {
     } as const;
     const client = new HostClient(sim);
     const startedMs = sim.time.nowMs;
-    const answer = await client.wait<AdminResponse>((done) =>
+    const response = await client.wait<AdminResponse>((done) =>
       leader.calls?.admin(call, anonymous, 5_000, done),
     );
-    expect(answer).toMatchObject({ result: 'added' });
-    expect(answer.result === 'added' ? answer.replicaId : 0).toBeGreaterThan(5);
+    expect(response).toMatchObject({ result: 'added' });
+    expect(response.result === 'added' ? response.replicaId : 0).toBeGreaterThan(5);
     // A replica id is the index of the entry that admits it. The leader must pad the log past the
     // used ids in one step, instead of retrying at each index.
     expect(sim.time.nowMs - startedMs).toBeLessThan(300);

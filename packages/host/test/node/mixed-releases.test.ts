@@ -7,7 +7,7 @@ import {
   FORMAT_VERSION,
   type Op,
   opFor,
-  type WriteAnswer,
+  type WriteResponse,
 } from '@cashe/codec';
 import { decodeEntry } from '@cashe/store';
 import { expect, it } from '@jest/globals';
@@ -33,10 +33,10 @@ async function announce(
   const addresses = { clientAddress: `${nodeId}:3000`, raftAddress: `${nodeId}:4000` };
   const node = { nodeId, nodeUid, ...addresses, formatVersionMax, zone };
   const call = { kind: 'addMember', ...node, clusterId: '', rejoin: false, roomBytes: 0 } as const;
-  const answer = await client.wait<AdminResponse>((done) =>
+  const response = await client.wait<AdminResponse>((done) =>
     leader.calls?.admin(call, byNode(nodeId), 5_000, done),
   );
-  expect(answer.result).toBe('added');
+  expect(response.result).toBe('added');
 }
 
 /** Tracks the highest format version among the entries that the replica receives from now on. */
@@ -61,7 +61,7 @@ it('under load, rejects only the new op until every member supports it', async (
   const clients = Array.from({ length: 8 }, () => new HostClient(sim));
   for (const client of clients) await client.open(leader);
   const [first] = clients as [HostClient];
-  const load = (): Promise<WriteAnswer[]> =>
+  const load = (): Promise<WriteResponse[]> =>
     Promise.all(
       clients.map((client, at) =>
         client.write(leader, [set(`a${at}`, 'x'), later, set(`b${at}`, 'x')]),
@@ -72,8 +72,8 @@ it('under load, rejects only the new op until every member supports it', async (
   const newest = newestReceived(older);
   const message = `node ${older.nodeId} runs a release that does not know this: upgrade it first`;
   for (let round = 0; round < 20; round += 1) {
-    for (const answer of await load()) {
-      expect(answer).toMatchObject({
+    for (const response of await load()) {
+      expect(response).toMatchObject({
         code: Code.OK,
         exceptions: [{ index: 1, code: Code.INVALID_ARGUMENT, message }],
       });
@@ -82,8 +82,8 @@ it('under load, rejects only the new op until every member supports it', async (
   expect(newest()).toBe(1);
 
   await announce(first, leader, older, FORMAT_VERSION);
-  for (const answer of await load()) {
-    expect(answer).toMatchObject({ code: Code.OK, exceptions: [] });
+  for (const response of await load()) {
+    expect(response).toMatchObject({ code: Code.OK, exceptions: [] });
   }
   await sim.converge();
   expect(newest()).toBe(4);
@@ -182,11 +182,11 @@ it('does not forward a cordon call to a leader too old to parse it', async () =>
   await announce(client, leader, leader, 9);
   await sim.converge();
   const call = { kind: 'uncordonMember', nodeId: other.nodeId } as const;
-  const answer = await client.wait<AdminResponse>((done) =>
+  const response = await client.wait<AdminResponse>((done) =>
     other.calls?.admin(call, anonymous, 5_000, done),
   );
   const message = `node ${leader.nodeId} runs a release that does not know this: upgrade it first`;
-  expect(answer).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
+  expect(response).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
 });
 
 it('creates no consumer group while a member would take its state for entries', async () => {

@@ -8,15 +8,15 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-const stranger = 77;
+const outsider = 77;
 const clusterTime = 10 ** 12;
-const configuration = { voters: [stranger], votersOutgoing: [], learners: [], replicaIdMax: 77 };
+const configuration = { voters: [outsider], votersOutgoing: [], learners: [], replicaIdMax: 77 };
 const snapshot: SnapshotMeta = { lastIncludedIndex: 1000, lastIncludedTerm: 2, configuration };
 
 type Claim = (node: SimNode) => PeerMessage;
 
 function headOf(node: SimNode): { from: number; to: number; term: number } {
-  return { from: stranger, to: node.replicaId, term: node.replica.term + 5 };
+  return { from: outsider, to: node.replicaId, term: node.replica.term + 5 };
 }
 
 const claims: readonly (readonly [string, Claim])[] = [
@@ -50,8 +50,8 @@ const claims: readonly (readonly [string, Claim])[] = [
     'to have heard of a later term',
     (node) => {
       const log = { prevLogIndex: 0, hintIndex: 0, hintTerm: 0, appliedIndex: 0 };
-      const answer = { success: false, matchIndex: 0, ...log };
-      return { ...headOf(node), kind: 'appendEntriesResponse', ...answer };
+      const response = { success: false, matchIndex: 0, ...log };
+      return { ...headOf(node), kind: 'appendEntriesResponse', ...response };
     },
   ],
   [
@@ -67,7 +67,7 @@ const claims: readonly (readonly [string, Claim])[] = [
 /** Builds a false shard status report, which claims that an unknown replica leads the shard. */
 function noticeOf(group: number, from: number): GroupNotice {
   const revisions = { accessRevision: 10 ** 6, settingsRevision: 10 ** 6 };
-  const members = { leaderId: stranger, configuration, caughtUp: [stranger] };
+  const members = { leaderId: outsider, configuration, caughtUp: [outsider] };
   const slots = { slots: 1024, isMovingSlots: false, budgetSlots: 0 };
   const about = { group, ...members, ...revisions, isWithinLimits: true, ...slots };
   return { kind: 'groupNotice', from, to: 1, term: 10 ** 6, about };
@@ -104,7 +104,7 @@ describe('an unknown peer of a healthy group', () => {
     const placement = store.placement();
     for (const [at, { cluster, replicaId }] of sim.nodes.entries()) {
       const member = sim.nodes[(at + 1) % 3]?.replicaId ?? 0;
-      cluster?.host.receive(0, noticeOf(1, stranger));
+      cluster?.host.receive(0, noticeOf(1, outsider));
       cluster?.host.receive(0, noticeOf(1, replicaId));
       // A known sender, but in the wrong group: reports are valid only when sent in the meta group.
       cluster?.host.receive(9, noticeOf(1, member));

@@ -35,12 +35,12 @@ function members(...formats: readonly number[]): NodeRecord[] {
 }
 
 it('rejects only the op that some member could not apply', () => {
-  const refused = { index: 0, code: Code.TOO_LARGE, message: 'as before' };
-  const batch = { ops: [undefined, known, later], verdicts: [refused], format: 4, weight: 3 };
+  const rejected = { index: 0, code: Code.TOO_LARGE, message: 'as before' };
+  const batch = { ops: [undefined, known, later], rejections: [rejected], format: 4, weight: 3 };
   const message = 'node n1 runs a release that does not know this: upgrade it first';
   expect(knownToAll(batch, members(4, 3, 4))).toEqual({
     ops: [undefined, known, undefined],
-    verdicts: [refused, { index: 2, code: Code.INVALID_ARGUMENT, message }],
+    rejections: [rejected, { index: 2, code: Code.INVALID_ARGUMENT, message }],
     format: 1,
     weight: 3,
   });
@@ -56,8 +56,8 @@ it('rejects long keys, also inside a transaction, until all members have format 
   encoder.add(opFor.transaction('{a}', encodeTransaction({ conditions, ops: [], elseOps: [] })));
   const limits = deriveLimits(4096);
   const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
-  expect(knownToAll(batch, members(17, 17))).toMatchObject({ verdicts: [], format: 17 });
-  expect(knownToAll(batch, members(17, 16)).verdicts.map(({ index }) => index)).toEqual([1, 2]);
+  expect(knownToAll(batch, members(17, 17))).toMatchObject({ rejections: [], format: 17 });
+  expect(knownToAll(batch, members(17, 16)).rejections.map(({ index }) => index)).toEqual([1, 2]);
 });
 
 it('gives an entry the lowest format version that supports its ops', () => {
@@ -69,7 +69,7 @@ it('gives an entry the lowest format version that supports its ops', () => {
       batch: { kind: 'write', ...batch },
       origin: anonymous,
       ops: [known],
-      verdicts: [],
+      rejections: [],
       format,
       weight: 1,
       crc: 0,

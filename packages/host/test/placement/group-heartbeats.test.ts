@@ -13,21 +13,21 @@ function notice(term: number, voters: readonly number[]): GroupNotice {
 
 describe('shard reports', () => {
   it('announce each new leader and membership change exactly once', () => {
-    const told: string[] = [];
+    const reported: string[] = [];
     const notices = new GroupHeartbeats({
       nowMs: () => 0,
       self: 2,
       others: () => [],
       send: () => undefined,
-      onLeader: (group) => told.push(`leader of ${group}`),
-      onConfiguration: () => told.push('members'),
+      onLeader: (group) => reported.push(`leader of ${group}`),
+      onConfiguration: () => reported.push('members'),
     });
     notices.receive(notice(1, [1, 2]));
     notices.receive(notice(1, [1, 2]));
     notices.receive(notice(1, [1, 3]));
     notices.receive(notice(2, [1, 3]));
     notices.receive(notice(1, [1, 2]));
-    expect(told).toEqual(['leader of 1', 'members', 'leader of 1']);
+    expect(reported).toEqual(['leader of 1', 'members', 'leader of 1']);
     expect(notices.of(1)?.configuration.voters).toEqual([1, 3]);
   });
 });

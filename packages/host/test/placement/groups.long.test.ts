@@ -45,8 +45,8 @@ describe('a replica that fails', () => {
       takeReady();
       return broken();
     };
-    const answer = await one.write(leader, [set(IN_1, '1')]);
-    expect(answer.code).toBe(Code.UNKNOWN_OUTCOME);
+    const response = await one.write(leader, [set(IN_1, '1')]);
+    expect(response.code).toBe(Code.UNKNOWN_OUTCOME);
     const next = await leaderOf(sim, 1, leader);
     expect(await one.text(next, IN_1)).toBeUndefined();
     leader.crash();
@@ -88,12 +88,12 @@ describe('a replica that fails', () => {
     const leader = await leaderOf(sim, 1);
     const replica = replicaOf(leader, 1);
     leader.syncMs = 200;
-    const answers: BackupResult[] = [];
-    leader.calls?.backup(1, originOf('admin/a'), 5_000, (answer) => answers.push(answer));
+    const responses: BackupResult[] = [];
+    leader.calls?.backup(1, originOf('admin/a'), 5_000, (response) => responses.push(response));
     await sim.time.until(() => replica.snapshots.isBusy, 1_000, 'the snapshot');
     replica.applyAndServe = broken;
-    await sim.time.until(() => answers.length > 0, 2_000, 'an answer');
-    expect(answers).toMatchObject([{ kind: 'refused', code: Code.UNAVAILABLE }]);
+    await sim.time.until(() => responses.length > 0, 2_000, 'an answer');
+    expect(responses).toMatchObject([{ kind: 'rejected', code: Code.UNAVAILABLE }]);
   });
 
   it("stops the whole node if it is the meta group's replica", async () => {
@@ -127,10 +127,10 @@ describe('a node with several groups', () => {
     const policy = granting('client/b');
     const call = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
     const { calls } = await leaderOf(sim, 0);
-    const answer = await client.wait<AdminResponse>((done) =>
+    const response = await client.wait<AdminResponse>((done) =>
       calls?.admin(call, admin, 5_000, done),
     );
-    expect(answer).toMatchObject({ result: 'accessSet', revision: 2 });
+    expect(response).toMatchObject({ result: 'accessSet', revision: 2 });
     for (const node of sim.nodes) {
       node.crash();
       await node.start();

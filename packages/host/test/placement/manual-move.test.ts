@@ -39,10 +39,10 @@ describe('a manual replica move', () => {
     for (const move of moves(world)) {
       const decided = decideMove(world.input, move);
       const isLower = loads.get(move.to)! < loads.get(move.from)!;
-      expect([move, decided.kind]).toEqual([move, isLower ? 'step' : 'refused']);
+      expect([move, decided.kind]).toEqual([move, isLower ? 'step' : 'rejected']);
       seen.add(decided.kind);
     }
-    expect(seen).toEqual(new Set(['step', 'refused']));
+    expect(seen).toEqual(new Set(['step', 'rejected']));
   });
 
   it.each<[string, Partial<ReplicaMove>, string]>([
@@ -60,7 +60,7 @@ describe('a manual replica move', () => {
     const names: Record<string, string> = { TO: third?.nodeId ?? '', OTHER: other };
     const named = Object.entries(change).map(([key, value]) => [key, names[value] ?? value]);
     const decided = decideMove(world.input, { ...move, ...Object.fromEntries(named) });
-    expect(decided).toMatchObject({ kind: 'refused', message: expect.stringContaining(reason) });
+    expect(decided).toMatchObject({ kind: 'rejected', message: expect.stringContaining(reason) });
   });
 
   it('never overfills a node, even from a node exempt from rebalancing', () => {
@@ -72,7 +72,7 @@ describe('a manual replica move', () => {
     for (const host of world.hosts)
       host.cordoned = host.nodeId === move.from || !isFull(host.nodeId);
     expect(decideMove(world.input, move)).toMatchObject({
-      kind: 'refused',
+      kind: 'rejected',
       message: expect.stringContaining(`${move.to} would exceed its capacity`),
     });
   });
@@ -90,7 +90,7 @@ describe('a manual replica move', () => {
     const [move] = moves(world) as [ReplicaMove];
     world.join();
     const decided = decideMove(world.input, move);
-    expect(decided).toMatchObject({ kind: 'refused', code: Code.BUSY });
+    expect(decided).toMatchObject({ kind: 'rejected', code: Code.BUSY });
   });
 
   it('waits until the leader knows the placement', () => {
@@ -98,7 +98,7 @@ describe('a manual replica move', () => {
     const parts = { groupCount: 3 } as Parts[0];
     const placement = new Placement(parts, { isSettled: false } as Parts[1]);
     const check = placement.startMove({ group: 1, from: 'a', to: 'b' });
-    expect(check()).toMatchObject({ result: 'refused', code: Code.BUSY });
+    expect(check()).toMatchObject({ result: 'rejected', code: Code.BUSY });
   });
 
   it('completes and persists, and a retry changes nothing', async () => {
@@ -115,21 +115,23 @@ describe('a manual replica move', () => {
     const to = sim.nodes.find((node) => groupsOf(node).length === 1) as SimNode;
     const group = groupsOf(from).find((one) => !groupsOf(to).includes(one)) as number;
     const call = { kind: 'moveReplica', group, from: from.nodeId, to: to.nodeId } as const;
-    const ask = async (asked: AdminCall): Promise<readonly AdminResponse[]> => {
-      const answers: AdminResponse[] = [];
-      sim.nodes[0]?.calls?.admin(asked, originOf('admin/a'), 5_000, (one) => answers.push(one));
-      await sim.time.until(() => answers.length > 0, 6_000, 'an answer');
-      return answers;
+    const query = async (requested: AdminCall): Promise<readonly AdminResponse[]> => {
+      const responses: AdminResponse[] = [];
+      sim.nodes[0]?.calls?.admin(requested, originOf('admin/a'), 5_000, (one) =>
+        responses.push(one),
+      );
+      await sim.time.until(() => responses.length > 0, 6_000, 'an answer');
+      return responses;
     };
     for (const _ of ['once', 'again']) {
-      expect(await ask(call)).toEqual([{ kind: 'admin', result: 'replicaMoving' }]);
+      expect(await query(call)).toEqual([{ kind: 'admin', result: 'replicaMoving' }]);
       await sim.time.until(() => groupsOf(from).length === 1 && isSettled(), 30_000, 'the move');
       await sim.time.run(3_000);
       expect([groupsOf(from).includes(group), groupsOf(to).includes(group)]).toEqual([false, true]);
     }
     const { nodeId } = from;
     const message = `${nodeId} has no replica of group ${group}: run cashe groups to list them`;
-    const [refused] = await ask({ kind: 'transferLeadership', group, nodeId });
-    expect(refused).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
+    const [rejected] = await query({ kind: 'transferLeadership', group, nodeId });
+    expect(rejected).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
   });
 });

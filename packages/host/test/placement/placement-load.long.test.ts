@@ -93,9 +93,9 @@ describe('a full cluster with eviction off', () => {
 
     const leader = await leaderOf(sim, 0);
     const leaving = four.find((node) => node !== leader) as SimNode;
-    const answers = leave(leader, leaving, 5_000);
-    await until(sim, () => answers.length > 0, 'an answer');
-    expect(answers).toMatchObject([{ message: expect.stringContaining('must first shrink') }]);
+    const responses = leave(leader, leaving, 5_000);
+    await until(sim, () => responses.length > 0, 'an answer');
+    expect(responses).toMatchObject([{ message: expect.stringContaining('must first shrink') }]);
     // Three nodes cannot hold the data of four, so add a replacement.
     await sim.join(fifth);
     await until(sim, () => leaving.removed, 'its removal');

@@ -59,8 +59,8 @@ describe('a node whose new replica has no data yet', () => {
     // Shard leaders report once a second.
     await sim.time.run(2_000);
     const [client, key] = group === 1 ? [one, IN_1] : [two, IN_2];
-    const answer = await client.read(joiner, [key], { consistency: Consistency.STALE });
-    expect(answer).toMatchObject({ code: Code.OK, results: [{ found: true }] });
+    const response = await client.read(joiner, [key], { consistency: Consistency.STALE });
+    expect(response).toMatchObject({ code: Code.OK, results: [{ found: true }] });
   });
 });
 
@@ -83,9 +83,9 @@ describe('a node that leaves a sharded cluster', () => {
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')])).code).toBe(Code.OK);
     const leader = await leaderOf(sim, 0);
     const leaving = sim.nodes.find((node) => node !== leader && groupsAt(node).length > 0);
-    const answers = leave(leader, leaving as SimNode);
-    await sim.time.until(() => answers.length > 0, 60_000, 'its removal');
-    expect(answers).toMatchObject([{ result: 'removed' }]);
+    const responses = leave(leader, leaving as SimNode);
+    await sim.time.until(() => responses.length > 0, 60_000, 'its removal');
+    expect(responses).toMatchObject([{ result: 'removed' }]);
     const staying = sim.nodes.filter((node) => node !== leaving);
     expect(staying.map(groupsAt)).toEqual([GROUPS, GROUPS, GROUPS]);
     expect(await textThrough(sim, leader, one, IN_1)).toBe('x');

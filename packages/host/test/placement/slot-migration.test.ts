@@ -26,8 +26,8 @@ const idle = {
 class World {
   nowMs = 0;
   readonly keys: Uint8Array[] = [];
-  readonly told: unknown[] = [];
-  readonly mover: SlotMigration;
+  readonly reported: unknown[] = [];
+  readonly migration: SlotMigration;
   readonly #sent: Map<number, Sent[]> = new Map();
   readonly #states: Map<number, SlotState> = new Map();
 
@@ -36,9 +36,9 @@ class World {
     const replicas = [0, 1, 2].map((group) => this.#replica(group));
     const ignore = (): void => undefined;
     const log = { error: ignore, warn: ignore, debug: ignore };
-    this.mover = new SlotMigration({
+    this.migration = new SlotMigration({
       clock: { nowMs: () => this.nowMs, wallMs: () => 0 },
-      log: { ...log, info: (_message, fields) => this.told.push(fields) },
+      log: { ...log, info: (_message, fields) => this.reported.push(fields) },
       replicaOf: (group) => replicas[group],
     });
   }
@@ -91,7 +91,15 @@ class World {
       return true;
     };
     const clusterClock = { stamp: (nowMs: number) => nowMs };
-    const replica = { group, term: 1, isSettled: true, leads: true, store, proposeControl, clusterClock };
+    const replica = {
+      group,
+      term: 1,
+      isSettled: true,
+      leads: true,
+      store,
+      proposeControl,
+      clusterClock,
+    };
     return replica as unknown as Moving;
   }
 }
@@ -110,11 +118,11 @@ function steps(sent: readonly Sent[]): string[] {
 describe('migrating slots', () => {
   it('open in the turn of the last chunk, and are unavailable until then', () => {
     const world = new World();
-    world.mover.step();
+    world.migration.step();
     const [take] = world.sent(2);
     world.applied(take, 5);
     world.keys.push(new Uint8Array(1));
-    world.mover.step();
+    world.migration.step();
     expect(steps(world.sent(2))).toEqual(['moveKeys']);
     const [give] = world.sent(1);
     expect(steps(give ? [give] : [])).toEqual(['give']);
@@ -123,11 +131,11 @@ describe('migrating slots', () => {
     world.nowMs = 30;
     world.become(1, { giving: { attempt: 5, group: 2, first: 0, end: SLOTS } });
     world.applied(give);
-    world.mover.step();
+    world.migration.step();
     const last = world.sent(2);
     expect(steps(last)).toEqual(['moveKeys', 'open']);
     world.nowMs = 50;
     for (const one of last) world.applied(one);
-    expect(world.told).toEqual([{ from: 1, to: 2, first: 0, end: SLOTS, outOfServiceMs: 20 }]);
+    expect(world.reported).toEqual([{ from: 1, to: 2, first: 0, end: SLOTS, outOfServiceMs: 20 }]);
   });
 });

@@ -7,7 +7,9 @@ import { planPlacement } from '../../src/placement/placement-plan.js';
 import { finalBudget, SplitBudget, setBudget } from '../../src/placement/split-budget.js';
 import type { Replica } from '../../src/replica/replica.js';
 
-/** A leader that applies each control op at once, and reports the results when `settle` is called. */
+/**
+ * A leader that applies each control op at once, and reports the results when `settle` is called.
+ */
 function leaderOf(driver: Driver): Replica & { settle(): void } {
   const pending: ((result: { code: Code }) => void)[] = [];
   return {

@@ -97,8 +97,8 @@ async function crashEach(run: Counting): Promise<void> {
 }
 
 async function begin(sim: HostCluster, group: number, groups: readonly number[]): Promise<void> {
-  const answer = await split(sim, await leaderOf(sim, 0), group, 2);
-  expect(answer).toMatchObject({ result: 'splitting', groups });
+  const response = await split(sim, await leaderOf(sim, 0), group, 2);
+  expect(response).toMatchObject({ result: 'splitting', groups });
 }
 
 async function expectExact({ sim, clients }: Counting): Promise<void> {

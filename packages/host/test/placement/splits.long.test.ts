@@ -47,22 +47,22 @@ describe('an unsharded cluster that is split', () => {
     const sim = await HostCluster.start();
     const leader = await sim.waitForLeader();
     const calls = sim.nodes.find((node) => node !== leader)!.calls!;
-    const told = new Set<string>();
+    const reported = new Set<string>();
     calls.onTopology(() => {
       const { groupCount, slots } = calls.topology();
-      told.add(`${groupCount} groups: ${slots}`);
+      reported.add(`${groupCount} groups: ${slots}`);
     });
     expect(calls.topology().slots).toEqual([1_024, 0]);
     await split(sim, leader, 0, 2);
     await untilSplit(sim, 3);
     await sim.time.run(100);
-    expect([...told].slice(-2)).toEqual(['3 groups: 1024,0', '3 groups: 512,1,1024,2']);
+    expect([...reported].slice(-2)).toEqual(['3 groups: 1024,0', '3 groups: 512,1,1024,2']);
   });
 
   it('moves all keys to new shards, leaving only metadata in group 0', async () => {
     const sim = await filled();
-    const answer = await split(sim, sim.nodes[1]!, 0, 3);
-    expect(answer).toMatchObject({ result: 'splitting', groups: [1, 2, 3] });
+    const response = await split(sim, sim.nodes[1]!, 0, 3);
+    expect(response).toMatchObject({ result: 'splitting', groups: [1, 2, 3] });
     const { progress, splitting } = await listed(sim, sim.nodes[1]!);
     expect([splitting, progress?.slotsToMove]).toEqual([0, 1_024]);
     expect(progress?.slotsMoved).toBeLessThan(1_024);

@@ -1,7 +1,7 @@
 // A follower with a full WAL rejects entries while a snapshot can free space. If the WAL is full of
 // uncommitted entries, no snapshot can, and rejecting appends would block the commit that is
 // needed. The simulator found this deadlock with four of five followers full.
-import { Code, type WriteAnswer } from '@cashe/codec';
+import { Code, type WriteResponse } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -29,8 +29,8 @@ async function withFullFollowers(
 describe('a follower with a full WAL', () => {
   it('accepts entries if no snapshot can free space', async () => {
     const { leader, client } = await withFullFollowers(({ replica }) => replica.store.appliedIndex);
-    const answer: WriteAnswer = await client.write(leader, [set('k', 'v')]);
-    expect(answer.code).toBe(Code.OK);
+    const response: WriteResponse = await client.write(leader, [set('k', 'v')]);
+    expect(response.code).toBe(Code.OK);
   });
 
   it('rejects entries while a snapshot can free space', async () => {

@@ -60,11 +60,11 @@ const troubles: readonly Trouble[] = [
   // A node cut off from the leader keeps requesting votes, while another voter restarts and so
   // forgets that it granted a lease.
   (sim, node, random) => {
-    const [asking, asked] = others(sim, node);
-    if (asking === undefined || asked === undefined) return;
-    sim.cut(node, asking, true);
+    const [requester, requested] = others(sim, node);
+    if (requester === undefined || requested === undefined) return;
+    sim.cut(node, requester, true);
     later(sim, LONGEST_MS * (1 + random()), () => {
-      restart(sim, asked, 5 * random());
+      restart(sim, requested, 5 * random());
       isolate(sim, node, LONGEST_MS * random());
     });
   },
@@ -74,7 +74,7 @@ class Run {
   readonly #sim: HostCluster;
   readonly #random: () => number;
   stale: string | undefined;
-  answers = 0;
+  responses = 0;
 
   constructor(sim: HostCluster, seed: number) {
     this.#sim = sim;
@@ -136,7 +136,7 @@ class Run {
         const { replica } = node;
         replica.barrier(this.#sim.time.nowMs + 1_000, (code) => {
           if (code !== Code.OK) return;
-          this.answers += 1;
+          this.responses += 1;
           const { appliedIndex } = replica.store;
           if (appliedIndex >= known) return;
           this.stale ??= `${node.nodeId} reads at ${appliedIndex}, ${known} was applied before`;
@@ -157,7 +157,7 @@ describe('lease reads under faults', () => {
       await run.go();
       expect({ seed, stale: run.stale }).toEqual({ seed, stale: undefined });
       expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
-      expect(run.answers).toBeGreaterThan(50);
+      expect(run.responses).toBeGreaterThan(50);
     }
   });
 });

@@ -23,62 +23,62 @@ describe('a leader lease', () => {
     leader.replica.proposeControl(control, sim.time.nowMs + 5_000, () => undefined);
   };
   /** Whether a read is served faster than a round trip to a follower. */
-  const answersAlone = async (): Promise<boolean> => {
-    let isAnswered = false;
+  const respondsAlone = async (): Promise<boolean> => {
+    let hasResponse = false;
     leader.replica.barrier(sim.time.nowMs + 5_000, (code) => {
-      isAnswered = code === Code.OK;
+      hasResponse = code === Code.OK;
     });
     await sim.time.run(1);
-    return isAnswered;
+    return hasResponse;
   };
 
   beforeEach(() => begin('lease'));
 
   it("serves reads locally, only while the followers' grants last", async () => {
-    expect(await answersAlone()).toBe(true);
+    expect(await respondsAlone()).toBe(true);
     sim.isolate(leader, true);
-    expect(await answersAlone()).toBe(true);
+    expect(await respondsAlone()).toBe(true);
     await sim.time.run(120);
-    expect(await answersAlone()).toBe(false);
+    expect(await respondsAlone()).toBe(false);
     await sim.time.until(() => sim.leader() !== leader, 1_000, 'another leader');
   });
 
   it('ends when the wall clock shows that the machine was suspended', async () => {
     sim.isolate(leader, true);
     leader.wallOffsetMs += 130;
-    expect(await answersAlone()).toBe(false);
+    expect(await respondsAlone()).toBe(false);
   });
 
   it('is not extended by a wall clock that goes back', async () => {
     sim.isolate(leader, true);
     leader.wallOffsetMs -= 60_000;
-    expect(await answersAlone()).toBe(true);
+    expect(await respondsAlone()).toBe(true);
     await sim.time.run(120);
-    expect(await answersAlone()).toBe(false);
+    expect(await respondsAlone()).toBe(false);
   });
 
   it('is renewed by the next heartbeat after the wall clock has jumped', async () => {
     leader.wallOffsetMs += 3_600_000;
     await sim.time.run(50);
-    expect(await answersAlone()).toBe(true);
+    expect(await respondsAlone()).toBe(true);
   });
 
   it('is enabled and disabled by the setting, as are lease grants', async () => {
     change('quorum');
     await sim.time.run(500);
-    expect(await answersAlone()).toBe(false);
+    expect(await respondsAlone()).toBe(false);
     expect(follower.replica.raft.status().promisedTicks).toBe(0);
     change('lease');
     await sim.time.run(500);
-    expect(await answersAlone()).toBe(true);
+    expect(await respondsAlone()).toBe(true);
     expect(follower.replica.raft.status().promisedTicks).toBeGreaterThan(0);
   });
 
   it('ends as soon as the leader proposes disabling leases', async () => {
     sim.isolate(leader, true);
-    expect(await answersAlone()).toBe(true);
+    expect(await respondsAlone()).toBe(true);
     change('quorum');
-    expect(await answersAlone()).toBe(false);
+    expect(await respondsAlone()).toBe(false);
   });
 
   it('is honoured by a voter that restarts before applying the setting', async () => {

@@ -16,7 +16,7 @@ interface Read {
 
 class Bench {
   readonly reads: Read[] = [];
-  readonly answers: [number, StoredEntries | undefined][] = [];
+  readonly responses: [number, StoredEntries | undefined][] = [];
   readonly failures: Error[] = [];
   readonly storedReads: StoredReads;
   snapshotIndex = 0;
@@ -24,7 +24,7 @@ class Bench {
   constructor() {
     const raft = {
       fetched: (number: number, stored: StoredEntries | undefined) =>
-        this.answers.push([number, stored]),
+        this.responses.push([number, stored]),
     };
     const wal: Partial<Wal> = {
       readEntries: (_group, fromIndex, bytesMax, done) =>
@@ -61,7 +61,7 @@ describe('a fetch', () => {
     bench.finds(entries(5, 1, 3));
     expect(bench.reads).toMatchObject([{ fromIndex: 6, bytesMax: 100 }]);
     bench.finds(entries(6, 20, 4));
-    expect(bench.answers).toEqual([[1, { prevLogTerm: 3, entries: entries(6, 4, 4) }]]);
+    expect(bench.responses).toEqual([[1, { prevLogTerm: 3, entries: entries(6, 4, 4) }]]);
   });
 
   it('does not read a term that the core or the snapshot marker provides', () => {
@@ -71,7 +71,7 @@ describe('a fetch', () => {
     bench.finds(entries(6, 1, 4));
     expect(bench.reads).toMatchObject([{ fromIndex: 8, bytesMax: 100 }]);
     bench.finds(entries(8, 1, 8));
-    expect(bench.answers.map(([, stored]) => stored?.prevLogTerm)).toEqual([1, 7]);
+    expect(bench.responses.map(([, stored]) => stored?.prevLogTerm)).toEqual([1, 7]);
   });
 
   it('returns nothing if the entries or the preceding term were compacted', () => {
@@ -79,7 +79,7 @@ describe('a fetch', () => {
     bench.storedReads.start([fetch(1), fetch(2, { prevLogTerm: 1 })]);
     bench.finds([]);
     bench.finds([]);
-    expect(bench.answers).toEqual([
+    expect(bench.responses).toEqual([
       [1, undefined],
       [2, undefined],
     ]);
@@ -100,6 +100,6 @@ describe('a fetch', () => {
     const error = new StorageError('corrupt', 'damaged', { file: 'f' });
     bench.reads[0]?.done(error, []);
     expect(bench.failures).toEqual([error]);
-    expect(bench.answers).toEqual([]);
+    expect(bench.responses).toEqual([]);
   });
 });

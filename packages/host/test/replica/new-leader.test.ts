@@ -33,7 +33,7 @@ describe('a new leader that is still applying entries of earlier terms', () => {
     for (const value of ['second', 'third']) await client.write(old, [set('k', value)]);
   });
 
-  async function handOver(): Promise<void> {
+  async function transferLeaderships(): Promise<void> {
     await sim.time.run(100);
     old.replica.raft.transferLeadership(late.replicaId);
     expect(await sim.waitForLeader(old)).toBe(late);
@@ -41,13 +41,13 @@ describe('a new leader that is still applying entries of earlier terms', () => {
 
   it('leaves no settled leader: the previous one decides nothing more', async () => {
     expect(old.replica.isSettled).toBe(true);
-    await handOver();
+    await transferLeaderships();
     expect([old.replica.isSettled, late.replica.isSettled]).toEqual([false, false]);
     late.holdApplying(false);
   });
 
   it('serves no read until it has applied them', async () => {
-    await handOver();
+    await transferLeaderships();
     const read = client.text(late, 'k');
     await sim.time.run(100);
     late.holdApplying(false);
@@ -60,7 +60,7 @@ describe('a new leader that is still applying entries of earlier terms', () => {
       old.calls?.admin(call, originOf('admin/a'), 5_000, done),
     );
     expect(await change).toMatchObject({ result: 'accessSet' });
-    await handOver();
+    await transferLeaderships();
     const write = client.write(late, [set('k', 'denied')]);
     await sim.time.run(100);
     late.holdApplying(false);

@@ -1,6 +1,6 @@
 // Regression tests for host guarantees that were once broken.
 
-import { Code, Consistency, FORMAT_VERSION, type WriteAnswer } from '@cashe/codec';
+import { Code, Consistency, FORMAT_VERSION, type WriteResponse } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { FileWal, openSnapshotStore } from '@cashe/wal';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
@@ -48,10 +48,10 @@ describe('the replica id', () => {
       zone: '',
     };
     const client = new HostClient(sim);
-    const answer = await client.wait<AdminResponse>((done) =>
+    const response = await client.wait<AdminResponse>((done) =>
       leader.calls?.admin(call, anonymous, 5_000, done),
     );
-    expect(answer).toMatchObject({ result: 'added' });
+    expect(response).toMatchObject({ result: 'added' });
     const ids = leader.replica.store.nodes().map((node) => node.replicaId);
     expect(new Set(ids).size).toBe(4);
   });
@@ -60,15 +60,20 @@ describe('the replica id', () => {
 describe('a WAL write', () => {
   it('is never larger than a block, however much one turn proposes', async () => {
     const { sim, client, leader } = await ready({ config: { entryOpsMax: 1 } });
-    const answers: WriteAnswer[] = [];
+    const responses: WriteResponse[] = [];
     for (let i = 0; i < 10; i += 1) {
-      client.send(leader, [set(`k${i}`, 'v'.repeat(10_000))], (answer) => answers.push(answer), {
-        firstOutstanding: 1,
-      });
+      client.send(
+        leader,
+        [set(`k${i}`, 'v'.repeat(10_000))],
+        (response) => responses.push(response),
+        {
+          firstOutstanding: 1,
+        },
+      );
     }
     await sim.time.run(500);
     expect(failures(sim)).toEqual([]);
-    expect(answers.map((answer) => answer.code)).toEqual(Array(10).fill(Code.OK));
+    expect(responses.map((response) => response.code)).toEqual(Array(10).fill(Code.OK));
   });
 });
 
@@ -83,14 +88,14 @@ describe('a node that must stop', () => {
       tombstone: false,
     };
     const append = (): void => {
-      throw new Error('refused');
+      throw new Error('rejected');
     };
     const wal = { append, bytesOf: () => 1, blockBytesMax: 10 } as Partial<Wal> as Wal;
     const ignore = (): void => undefined;
     const parts = { wal, nowMs: () => 0, onDurable: ignore, onFailed: ignore };
     const commit = new GroupCommit(parts);
     commit.add({ group: 0, durable: ignore }, records, 1);
-    expect(() => commit.flush()).toThrow('refused');
+    expect(() => commit.flush()).toThrow('rejected');
     let idle = false;
     commit.whenIdle(() => {
       idle = true;
@@ -176,8 +181,8 @@ const VALUE = 'v'.repeat(200);
 
 async function writeMany(client: HostClient, node: SimNode, count: number): Promise<void> {
   for (let i = 0; i < count; i += 1) {
-    const answer = await client.write(node, [set(`k${i % 50}`, `${VALUE}${i}`)]);
-    expect(answer.code).toBe(Code.OK);
+    const response = await client.write(node, [set(`k${i % 50}`, `${VALUE}${i}`)]);
+    expect(response.code).toBe(Code.OK);
   }
 }
 

@@ -20,7 +20,7 @@ class Scene {
   /** The number of snapshot transfers to the node that was down. */
   snapshots = 0;
   #written = 0;
-  #refused = 0;
+  #rejected = 0;
 
   private constructor(sim: HostCluster, leader: SimNode, client: HostClient) {
     this.sim = sim;
@@ -44,7 +44,7 @@ class Scene {
       this.#written += 1;
       const op = set(`k${this.#written % keysCount}`, `${value}${this.#written}`);
       this.client.send(this.leader, [op], ({ code }) => {
-        if (code !== Code.OK) this.#refused += 1;
+        if (code !== Code.OK) this.#rejected += 1;
       });
       await this.sim.time.run(1);
     }
@@ -80,7 +80,7 @@ class Scene {
     expect(this.sim.nodes.map(({ failure }) => failure)).toEqual(
       this.sim.nodes.map(() => undefined),
     );
-    expect(this.#refused).toBe(0);
+    expect(this.#rejected).toBe(0);
   }
 }
 

@@ -24,35 +24,35 @@ async function ready(): Promise<Ready> {
   return { sim, leader, followers: [first, second] };
 }
 
-function ask(
+function query(
   through: SimNode,
   call: AdminCall,
   ms = WAIT_MS,
   signal?: AbortSignal,
 ): AdminResponse[] {
-  const answers: AdminResponse[] = [];
-  through.calls?.admin(call, anonymous, ms, (answer) => answers.push(answer), signal);
-  return answers;
+  const responses: AdminResponse[] = [];
+  through.calls?.admin(call, anonymous, ms, (response) => responses.push(response), signal);
+  return responses;
 }
 
 describe('a cancelled request', () => {
-  it.each(['the leader', 'another node'])('releases its quota at %s', async (asked) => {
+  it.each(['the leader', 'another node'])('releases its quota at %s', async (requested) => {
     const { sim, leader, followers } = await ready();
     const [down, staying] = followers;
     down.crash();
     await sim.time.run(500);
     // With one node down, the other cannot be removed, so this call waits until it is cancelled.
     const leave = { kind: 'removeMember', nodeId: staying.nodeId, replace: false } as const;
-    const through = asked === 'the leader' ? leader : staying;
+    const through = requested === 'the leader' ? leader : staying;
     const callers = Array.from({ length: 300 }, () => new AbortController());
-    const waits = callers.map(({ signal }) => ask(through, leave, WAIT_MS, signal));
+    const waits = callers.map(({ signal }) => query(through, leave, WAIT_MS, signal));
     await sim.time.run(1_000);
     expect(waits[0]).toEqual([]);
     expect(waits.at(-1)).toMatchObject([{ code: Code.RESOURCE_EXHAUSTED }]);
     for (const caller of callers) caller.abort();
-    expect(waits[0]).toMatchObject([{ result: 'refused', outcome: Outcome.UNKNOWN }]);
+    expect(waits[0]).toMatchObject([{ result: 'rejected', outcome: Outcome.UNKNOWN }]);
     await sim.time.run(50);
-    const next = ask(through, leave, 500);
+    const next = query(through, leave, 500);
     await sim.time.until(() => next.length > 0, 1_000, 'the end of the next wait');
     expect(next).toMatchObject([{ code: Code.DEADLINE_EXCEEDED }]);
     await down.start();
@@ -66,33 +66,33 @@ describe('a cancelled request', () => {
     const { sim, leader, followers } = await ready();
     for (const node of followers) sim.isolate(node, true);
     const caller = new AbortController();
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     const { signal } = caller;
     const forwarded = { kind: 'admin', call, origin: anonymous, remainingMs: WAIT_MS } as const;
     const from = { nodeId: followers[0].nodeId, nodeUid: followers[0].nodeUid };
-    leader.calls?.forwarded({ ...forwarded, signal }, from, (answer) => answers.push(answer));
+    leader.calls?.forwarded({ ...forwarded, signal }, from, (response) => responses.push(response));
     await sim.time.run(20);
-    expect(answers).toEqual([]);
+    expect(responses).toEqual([]);
     caller.abort();
-    expect(answers).toMatchObject([{ result: 'refused', outcome: Outcome.UNKNOWN }]);
+    expect(responses).toMatchObject([{ result: 'rejected', outcome: Outcome.UNKNOWN }]);
   });
 
   it('changes no setting if its read barrier had not completed', async () => {
     const { sim, leader, followers } = await ready();
     for (const node of followers) sim.isolate(node, true);
     const caller = new AbortController();
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     const call = { kind: 'changeSettings', changes: { entriesMax: 7 } } as const;
     const { signal } = caller;
     const forwarded = { kind: 'admin', call, origin: anonymous, remainingMs: WAIT_MS } as const;
     const from = { nodeId: followers[0].nodeId, nodeUid: followers[0].nodeUid };
-    leader.calls?.forwarded({ ...forwarded, signal }, from, (answer) => answers.push(answer));
+    leader.calls?.forwarded({ ...forwarded, signal }, from, (response) => responses.push(response));
     await sim.time.run(20);
     caller.abort();
-    expect(answers).toMatchObject([{ result: 'refused', outcome: Outcome.UNKNOWN }]);
+    expect(responses).toMatchObject([{ result: 'rejected', outcome: Outcome.UNKNOWN }]);
     for (const node of followers) sim.isolate(node, false);
     await sim.time.run(1_000);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
     expect(leader.replica.store.settings().entriesMax).not.toBe(7);
   });
 
@@ -103,15 +103,15 @@ describe('a cancelled request', () => {
     await sim.time.until(() => first.replica.leaderId === 0, 5_000, 'no leader');
     const caller = new AbortController();
     const transfer = { kind: 'transferLeadership', group: 0, nodeId: second.nodeId } as const;
-    const answers = ask(first, transfer, WAIT_MS, caller.signal);
+    const responses = query(first, transfer, WAIT_MS, caller.signal);
     await sim.time.run(500);
     sim.isolate(first, false);
     // A retry would now reach the leader.
     await sim.time.until(() => first.replica.leaderId !== 0, 1_000, 'the leader');
     caller.abort();
-    expect(answers).toMatchObject([{ result: 'refused' }]);
-    const gone = ask(first, transfer, WAIT_MS, caller.signal);
-    expect(gone).toMatchObject([{ result: 'refused' }]);
+    expect(responses).toMatchObject([{ result: 'rejected' }]);
+    const gone = query(first, transfer, WAIT_MS, caller.signal);
+    expect(gone).toMatchObject([{ result: 'rejected' }]);
     await sim.time.run(2_000);
     expect(sim.leader()).toBe(leader);
   });
@@ -120,16 +120,16 @@ describe('a cancelled request', () => {
 describe('a leader transfer without a named target', () => {
   it('happens once if the response is lost, with an unknown outcome', async () => {
     const { sim, leader, followers } = await ready();
-    const [first, asked] = followers;
+    const [first, requested] = followers;
     const { term } = leader.replica;
-    const answers = ask(asked, { kind: 'transferLeadership', group: 0, nodeId: '' });
+    const responses = query(requested, { kind: 'transferLeadership', group: 0, nodeId: '' });
     await sim.time.until(() => leader.replica.raft.status().transferTarget !== 0, 100, 'the call');
-    sim.isolate(asked, true);
+    sim.isolate(requested, true);
     await sim.time.until(() => first.leads, 1_000, 'the new leader');
     await sim.time.run(10);
-    sim.isolate(asked, false);
-    await sim.time.until(() => answers.length > 0, 10_000, 'the answer');
-    expect(answers).toMatchObject([{ code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN }]);
+    sim.isolate(requested, false);
+    await sim.time.until(() => responses.length > 0, 10_000, 'the answer');
+    expect(responses).toMatchObject([{ code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN }]);
     await sim.time.run(1_000);
     expect(sim.leader()).toBe(first);
     expect(first.replica.term).toBe(term + 1);

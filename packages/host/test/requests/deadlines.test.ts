@@ -91,18 +91,18 @@ describe('a call ends at its deadline', () => {
     const follower = sim.nodes.find((node) => node !== leader) as SimNode;
     leader.pause();
     const startedMs = sim.time.nowMs;
-    const answer = await client.wait<AdminResponse>((done) =>
+    const response = await client.wait<AdminResponse>((done) =>
       follower.calls?.admin({ kind: 'getSettings' }, anonymous, 500, done),
     );
-    expect(answer).toMatchObject({ code: Code.DEADLINE_EXCEEDED, outcome: Outcome.UNKNOWN });
+    expect(response).toMatchObject({ code: Code.DEADLINE_EXCEEDED, outcome: Outcome.UNKNOWN });
     expect(sim.time.nowMs - startedMs).toBeLessThanOrEqual(500 + 2 * MARGIN_MS);
   });
 
   it('with an unknown outcome if it was proposed and may still commit', async () => {
     const { sim, leader, client } = await start();
     const stuck = jest.spyOn(leader.replica, 'applyAndServe').mockReturnValue(false);
-    const answer = await client.write(leader, [set('k', 'late')]);
-    expect(answer).toMatchObject({ code: Code.DEADLINE_EXCEEDED, outcome: Outcome.UNKNOWN });
+    const response = await client.write(leader, [set('k', 'late')]);
+    expect(response).toMatchObject({ code: Code.DEADLINE_EXCEEDED, outcome: Outcome.UNKNOWN });
     stuck.mockRestore();
     await sim.converge();
     expect(await client.text(leader, 'k')).toBe('late');

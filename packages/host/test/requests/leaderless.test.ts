@@ -14,7 +14,7 @@ const WAY_OUT =
   'bring them back, or see `cashe recover` if a majority is permanently lost; if their addresses ' +
   'have changed, restart the nodes with --leaderaddr set to the new client address of one ' +
   'member, or with --peer-route=ID=HOST:PORT for each; no data is lost';
-const TOLD =
+const EXPECTED_TEXT =
   'no leader is known for group 0: its voters are n0, n1, n2, ' +
   `and n0 cannot reach n1, n2; ${WAY_OUT}`;
 
@@ -30,9 +30,9 @@ describe('a group without a majority', () => {
   it('is named in read and write errors, with its missing voters', async () => {
     const sim = await withFirstLeft();
     const client = new HostClient(sim);
-    const refusal = { code: Code.NOT_LEADER, message: TOLD };
-    expect(await client.read(sim.nodes[0]!, ['a'])).toMatchObject(refusal);
-    expect(await client.write(sim.nodes[0]!, [set('a', '1')])).toMatchObject(refusal);
+    const rejection = { code: Code.NOT_LEADER, message: EXPECTED_TEXT };
+    expect(await client.read(sim.nodes[0]!, ['a'])).toMatchObject(rejection);
+    expect(await client.write(sim.nodes[0]!, [set('a', '1')])).toMatchObject(rejection);
   });
 
   it('is named by a node without a replica that knows the last leader', async () => {
@@ -59,7 +59,7 @@ describe('a group without a majority', () => {
     const hidden = await new HostClient(sim).read(sim.nodes[0]!, ['a']);
     expect(hidden.message).toBe('no leader is known for group 0');
     const shown = await new HostClient(sim, originOf('client/a')).read(sim.nodes[0]!, ['a']);
-    expect(shown.message).toBe(TOLD);
+    expect(shown.message).toBe(EXPECTED_TEXT);
   });
 });
 
@@ -80,40 +80,42 @@ describe('the error messages', () => {
       rolledBack: () => state.rolledBack,
       mayView: () => true,
     });
-    return { state, told: () => leaderless.message(1, anonymous) };
+    return { state, reported: () => leaderless.message(1, anonymous) };
   }
 
   it('do not suggest recovery while a majority of voters is reachable', () => {
-    expect(world(['voter', 'voter', 'voter', 'learner'], ['n2', 'n3']).told()).toBe(
+    expect(world(['voter', 'voter', 'voter', 'learner'], ['n2', 'n3']).reported()).toBe(
       'no leader is known for group 1: its voters are n0, n1, n2, and n0 cannot reach n2; ' +
         'that leaves a majority, which should elect one soon',
     );
   });
 
   it('advise only the lossless repair on a node whose address has changed', () => {
-    const { state, told } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
+    const { state, reported } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
     state.hasMoved = true;
-    expect(told()).toMatch(/--leaderaddr.*--peer-route/);
-    expect(told()).not.toContain('recover');
+    expect(reported()).toMatch(/--leaderaddr.*--peer-route/);
+    expect(reported()).not.toContain('recover');
   });
 
   it('do not count a rolled-back voter towards the majority', () => {
-    const { state, told } = world(['voter', 'voter', 'voter'], ['n2']);
+    const { state, reported } = world(['voter', 'voter', 'voter'], ['n2']);
     state.rolledBack = [1];
-    expect(told()).toContain('cannot reach n2; rolled back and not counted: n1; bring them back');
+    expect(reported()).toContain(
+      'cannot reach n2; rolled back and not counted: n1; bring them back',
+    );
   });
 
   it('name the replicas if the voters are unknown', () => {
-    expect(world(['none', 'none'], ['n1']).told()).toContain(
+    expect(world(['none', 'none'], ['n1']).reported()).toContain(
       `its replicas are n0, n1, and n0 cannot reach n1; ${WAY_OUT}`,
     );
   });
 
   it('are cached briefly and shared by many calls', () => {
-    const { state, told } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
-    for (let call = 0; call < 1_000; call += 1) told();
+    const { state, reported } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
+    for (let call = 0; call < 1_000; call += 1) reported();
     expect(state.looks).toBe(1);
     Object.assign(state, { nowMs: 100, away: [] });
-    expect(told()).toContain('n0 reaches them all');
+    expect(reported()).toContain('n0 reaches them all');
   });
 });

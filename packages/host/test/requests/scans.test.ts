@@ -32,11 +32,11 @@ describe('a scan', () => {
       await client.write(leader, ops);
     }
     const order = jest.spyOn(leader.replica.store, 'order');
-    const answers: string[] = [];
-    client.sendRead(leader, [scan], () => answers.push('scan'));
-    client.sendRead(leader, ['0-1000'], () => answers.push('get'));
+    const responses: string[] = [];
+    client.sendRead(leader, [scan], () => responses.push('scan'));
+    client.sendRead(leader, ['0-1000'], () => responses.push('get'));
     const { results } = await client.read(leader, [scan]);
-    expect(answers).toEqual(['get', 'scan']);
+    expect(responses).toEqual(['get', 'scan']);
     expect(order.mock.calls.length).toBeGreaterThan(4);
     expect(keysIn(results[0])[0]).toBe('0-1000');
   });

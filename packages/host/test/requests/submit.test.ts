@@ -10,8 +10,8 @@ import {
   Outcome,
   openPolicy,
   opFor,
-  type ReadAnswer,
-  type WriteAnswer,
+  type ReadResponse,
+  type WriteResponse,
 } from '@cashe/codec';
 import { createStore } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -59,43 +59,47 @@ function setup(): { replica: Replica; queued: string[] } {
 function write(
   keys: readonly string[],
   group: number,
-): { answers: WriteAnswer[]; queued: string[] } {
+): { responses: WriteResponse[]; queued: string[] } {
   const { replica, queued } = setup();
   const encoder = new OpsEncoder();
   for (const key of keys) encoder.add(set(key, 'v'));
   const numbers = { session: 1, sequence: 1, firstOutstanding: 1, remainingMs: 100 };
   const ops = encoder.finish(new Uint8Array(8));
-  const answers: WriteAnswer[] = [];
+  const responses: WriteResponse[] = [];
   const batch = { kind: 'write', transmission: 5, group, ...numbers, ops } as const;
-  submitWrite(replica, contextOf(replica), batch, anonymous, (answer) => answers.push(answer));
-  return { answers, queued };
+  submitWrite(replica, contextOf(replica), batch, anonymous, (response) =>
+    responses.push(response),
+  );
+  return { responses, queued };
 }
 
 describe('a batch whose keys belong to another group', () => {
   it('is rejected as a whole before proposing, naming the right group', () => {
-    const { answers, queued } = write([keyOf(1), keyOf(2)], 1);
+    const { responses, queued } = write([keyOf(1), keyOf(2)], 1);
     expect(queued).toEqual([]);
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       { transmission: 5, code: Code.WRONG_GROUP, outcome: Outcome.NOT_COMMITTED },
     ]);
-    expect(answers[0]?.message).toBe('a key belongs to group 2 of 3, not to 1');
+    expect(responses[0]?.message).toBe('a key belongs to group 2 of 3, not to 1');
   });
 
   it('is accepted once it is sent to the right group', () => {
-    expect(write([keyOf(1), keyOf(1)], 1)).toEqual({ answers: [], queued: ['write'] });
+    expect(write([keyOf(1), keyOf(1)], 1)).toEqual({ responses: [], queued: ['write'] });
   });
 
   it('is rejected for reads too', () => {
     const { replica, queued } = setup();
     const encoder = new OpsEncoder();
     encoder.add(opFor.get(keyOf(2)));
-    const answers: ReadAnswer[] = [];
+    const responses: ReadResponse[] = [];
     const wait = { session: 0, afterSequence: 0, remainingMs: 100 };
     const consistency = Consistency.LINEARIZABLE;
     const ops = encoder.finish(undefined);
     const batch = { kind: 'read', transmission: 6, group: 1, ...wait, consistency, ops } as const;
-    submitRead(replica, contextOf(replica), batch, anonymous, (answer) => answers.push(answer));
+    submitRead(replica, contextOf(replica), batch, anonymous, (response) =>
+      responses.push(response),
+    );
     expect(queued).toEqual([]);
-    expect(answers).toMatchObject([{ transmission: 6, code: Code.WRONG_GROUP }]);
+    expect(responses).toMatchObject([{ transmission: 6, code: Code.WRONG_GROUP }]);
   });
 });

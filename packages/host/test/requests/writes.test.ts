@@ -1,6 +1,6 @@
 // Packing write batches into log entries, and the outcomes reported to their callers.
 
-import { Code, DecodedOp, deriveLimits, Outcome, type WriteAnswer } from '@cashe/codec';
+import { Code, DecodedOp, deriveLimits, Outcome, type WriteResponse } from '@cashe/codec';
 import { type AppliedEntry, type BatchResponse, decodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
@@ -19,15 +19,15 @@ const OK: BatchResponse = { code: Code.OK, firstRevision: 11, exceptions: [] };
 
 function setup(config: Parameters<typeof hostConfig>[0] = {}): {
   writes: Writes;
-  answers: WriteAnswer[];
+  responses: WriteResponse[];
   push(sequence: number, opCount?: number, bytes?: number, deadlineMs?: number): boolean;
   take(): BuiltEntry[];
 } {
   const writes = new Writes(hostConfig(config));
-  const answers: WriteAnswer[] = [];
+  const responses: WriteResponse[] = [];
   return {
     writes,
-    answers,
+    responses,
     push: (sequence, opCount = 1, bytes = 20, deadlineMs = 1000) =>
       writes.push({
         batch: {
@@ -42,12 +42,12 @@ function setup(config: Parameters<typeof hostConfig>[0] = {}): {
         },
         origin: anonymous,
         ops: Array.from({ length: opCount }, () => DecodedOp.of(set('k', 'v'))),
-        verdicts: [],
+        rejections: [],
         format: 1,
         weight: opCount,
         crc: 9,
         deadlineMs,
-        done: (answer) => answers.push(answer),
+        done: (response) => responses.push(response),
         released: () => undefined,
       }),
     take: () =>
@@ -59,8 +59,8 @@ function setup(config: Parameters<typeof hostConfig>[0] = {}): {
   };
 }
 
-function applied(answers: readonly BatchResponse[]): AppliedEntry {
-  return { answers, control: undefined, metaChanged: false, digest: undefined };
+function applied(responses: readonly BatchResponse[]): AppliedEntry {
+  return { responses, control: undefined, metaChanged: false, digest: undefined };
 }
 
 describe('proposing', () => {
@@ -95,12 +95,12 @@ describe('proposing', () => {
   });
 
   it('fails a batch that is past its deadline instead of proposing it', () => {
-    const { writes, answers, push, take } = setup();
+    const { writes, responses, push, take } = setup();
     push(1, 1, 20, 50);
     push(2);
     writes.expire(60, []);
     expect(take().flatMap((entry) => entry.writes.length)).toEqual([1]);
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       { transmission: 1, code: Code.DEADLINE_EXCEEDED, outcome: Outcome.NOT_COMMITTED },
     ]);
   });
@@ -115,21 +115,21 @@ describe('proposing', () => {
 
 describe('outcomes', () => {
   it('are reported once at the deadline, even if the entry is still pending', () => {
-    const { writes, answers, push, take } = setup();
+    const { writes, responses, push, take } = setup();
     const codes: Code[] = [];
     push(1, 1, 20, 50);
     push(2);
     writes.pushControl({ kind: 'openSession', owner: '' }, 50, ({ code }) => codes.push(code));
     const built = take();
     writes.expire(49, built);
-    expect(answers).toEqual([]);
+    expect(responses).toEqual([]);
     writes.expire(50, built);
     writes.expire(60, built);
     writes.appended(built, 3, 7);
     writes.expire(70, []);
     writes.applied(7, 3, applied([]));
     writes.applied(8, 3, applied([OK, OK]));
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       { transmission: 1, code: Code.DEADLINE_EXCEEDED, outcome: Outcome.UNKNOWN },
       { transmission: 2, code: Code.OK, outcome: Outcome.COMMITTED },
     ]);
@@ -137,30 +137,30 @@ describe('outcomes', () => {
   });
 
   it('are committed when the entry itself is applied', () => {
-    const { writes, answers, push, take } = setup();
+    const { writes, responses, push, take } = setup();
     push(1);
     writes.appended(take(), 3, 7);
     writes.applied(7, 3, applied([OK]));
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       { code: Code.OK, outcome: Outcome.COMMITTED, firstRevision: 11 },
     ]);
   });
 
   it('are not committed when another term committed that position', () => {
-    const { writes, answers, push, take } = setup();
+    const { writes, responses, push, take } = setup();
     push(1);
     writes.appended(take(), 3, 7);
     writes.applied(7, 4, applied([OK]));
-    expect(answers).toMatchObject([{ code: Code.NOT_LEADER, outcome: Outcome.NOT_COMMITTED }]);
+    expect(responses).toMatchObject([{ code: Code.NOT_LEADER, outcome: Outcome.NOT_COMMITTED }]);
   });
 
   it('are unknown when leadership is lost, and only once', () => {
-    const { writes, answers, push, take } = setup();
+    const { writes, responses, push, take } = setup();
     push(1);
     writes.appended(take(), 3, 7);
     writes.abandon();
     writes.applied(7, 3, applied([OK]));
-    expect(answers).toMatchObject([{ code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN }]);
+    expect(responses).toMatchObject([{ code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN }]);
   });
 
   it.each([
@@ -170,11 +170,11 @@ describe('outcomes', () => {
     Code.SESSION_CONFLICT,
     Code.OUT_OF_ORDER,
   ])('are not committed when the session table rejects (code %i)', (code) => {
-    const { writes, answers, push, take } = setup();
+    const { writes, responses, push, take } = setup();
     push(1);
     writes.appended(take(), 3, 7);
     writes.applied(7, 3, applied([{ code, firstRevision: 0, exceptions: [] }]));
-    expect(answers).toMatchObject([{ code, outcome: Outcome.NOT_COMMITTED }]);
+    expect(responses).toMatchObject([{ code, outcome: Outcome.NOT_COMMITTED }]);
   });
 
   it('reuse the decoded entry only at the index and term it was proposed in', () => {

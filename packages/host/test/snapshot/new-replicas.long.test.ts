@@ -179,26 +179,26 @@ describe('a joined node that has no meta group state yet', () => {
     await sim.join(joiner);
     await sim.time.run(500);
     const calls = joiner.calls!;
-    const asked = (): unknown[] => [
+    const requested = (): unknown[] => [
       calls.serving(),
       calls.access(),
       joiner.cluster?.condition().isNew,
       calls.checkView(anonymous, 'status'),
       calls.checkNodeAdmin(anonymous, 'configureNode'),
     ];
-    const refused = { code: Code.UNAVAILABLE };
-    expect(asked()).toMatchObject([false, undefined, true, refused, refused]);
+    const rejected = { code: Code.UNAVAILABLE };
+    expect(requested()).toMatchObject([false, undefined, true, rejected, rejected]);
     await sim.time.until(() => calls.serving(), 60_000, 'its service');
-    expect(asked()).toEqual([true, granting('anonymous'), false, undefined, undefined]);
+    expect(requested()).toEqual([true, granting('anonymous'), false, undefined, undefined]);
   });
 
   it('does not wait for a split if access was restricted after bootstrap', async () => {
     const { joiner, leader, sim } = await filled({ splitAfterMs: 30_000 });
     const call = { kind: 'setAccess', policy: granting('admin/a'), expectedRevision: 1 } as const;
-    const answer = await new HostClient(sim).wait((done) => {
+    const response = await new HostClient(sim).wait((done) => {
       leader.calls?.admin(call, originOf('admin/a'), 5_000, done);
     });
-    expect(answer).toMatchObject({ result: 'accessSet' });
+    expect(response).toMatchObject({ result: 'accessSet' });
     await sim.join(joiner);
     await sim.time.run(2_000);
     expect(joiner.calls?.access()).toEqual(call.policy);

@@ -10,8 +10,8 @@ const config = { snapshotTriggerBytes: 60_000, tailBytesMax: 8_000, followerLogB
 
 async function writeMany(client: HostClient, node: SimNode): Promise<void> {
   for (let i = 0; i < 400; i += 1) {
-    const answer = await client.write(node, [set(`k${i}`, 'v'.repeat(200))]);
-    expect(answer.code).toBe(Code.OK);
+    const response = await client.write(node, [set(`k${i}`, 'v'.repeat(200))]);
+    expect(response.code).toBe(Code.OK);
   }
 }
 
@@ -47,26 +47,26 @@ describe('a failed snapshot transfer', () => {
     await away.start();
     const { replica } = away;
     const receive = replica.receiveSnapshot.bind(replica);
-    const told: unknown[] = [];
-    const tell = (): void => void told.push(away.cluster?.groups()[0]?.arriving);
+    const reported: unknown[] = [];
+    const notify = (): void => void reported.push(away.cluster?.groups()[0]?.arriving);
     const sizes: number[] = [];
     replica.receiveSnapshot = (message, sizeBytes) => {
       const sink = sizes.push(sizeBytes) === 1 ? undefined : receive(message, sizeBytes);
       const write = sink?.write.bind(sink);
-      tell();
+      notify();
       if (sink === undefined || write === undefined) return undefined;
       sink.write = (chunk, done) => {
         write(chunk, done);
-        tell();
+        notify();
       };
       return sink;
     };
     await sim.converge();
-    tell();
+    notify();
     expect(sizes).toHaveLength(2);
     const sizeBytes = sizes[1];
-    expect(told.slice(0, 2)).toEqual([undefined, { receivedBytes: 0, sizeBytes }]);
-    expect(told.slice(-2)).toEqual([{ receivedBytes: sizeBytes, sizeBytes }, undefined]);
+    expect(reported.slice(0, 2)).toEqual([undefined, { receivedBytes: 0, sizeBytes }]);
+    expect(reported.slice(-2)).toEqual([{ receivedBytes: sizeBytes, sizeBytes }, undefined]);
   });
 });
 

@@ -13,10 +13,10 @@ const meta = { lastIncludedIndex: 1, lastIncludedTerm: 1, configuration };
 
 interface Case {
   readonly chunkMs: number;
-  readonly pacedUntilMs?: number;
+  readonly throttledUntilMs?: number;
 }
 
-function slowFiles(time: AsyncTime, { chunkMs, pacedUntilMs = Infinity }: Case): SnapshotFiles {
+function slowFiles(time: AsyncTime, { chunkMs, throttledUntilMs = Infinity }: Case): SnapshotFiles {
   const after = (ms: number, run: () => void) => time.at(time.nowMs + ms, run);
   let left = CHUNKS;
   const files: SnapshotFiles = {
@@ -44,7 +44,7 @@ function slowFiles(time: AsyncTime, { chunkMs, pacedUntilMs = Infinity }: Case):
     clock: { nowMs: () => time.nowMs, wallMs: () => 0 },
     scheduler: { after },
     config: { snapshotRestMsMax: 5_000 },
-    isThrottled: () => time.nowMs < pacedUntilMs,
+    isThrottled: () => time.nowMs < throttledUntilMs,
   };
   return throttled(files, throttle, bytes);
 }
@@ -61,9 +61,9 @@ describe.each(['read', 'written'] as const)('a snapshot that is %s with throttli
   async function lasts(given: Case): Promise<number> {
     const time = new AsyncTime();
     const startMs = time.nowMs;
-    const pacedUntilMs = startMs + (given.pacedUntilMs ?? Infinity);
+    const throttledUntilMs = startMs + (given.throttledUntilMs ?? Infinity);
     const ends: number[] = [];
-    passes[pass](slowFiles(time, { ...given, pacedUntilMs }), () => ends.push(time.nowMs));
+    passes[pass](slowFiles(time, { ...given, throttledUntilMs }), () => ends.push(time.nowMs));
     await time.until(() => ends.length > 0, 100_000, 'its end');
     return ends[0]! - startMs;
   }
@@ -77,6 +77,6 @@ describe.each(['read', 'written'] as const)('a snapshot that is %s with throttli
   });
 
   it('stops sleeping once something is waiting for it', async () => {
-    expect(await lasts({ chunkMs: 2, pacedUntilMs: 800 })).toBe(900);
+    expect(await lasts({ chunkMs: 2, throttledUntilMs: 800 })).toBe(900);
   });
 });

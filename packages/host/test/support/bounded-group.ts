@@ -46,18 +46,18 @@ export async function configure(
   changes: Partial<Settings>,
 ): Promise<void> {
   const call = { kind: 'changeSettings', changes } as const;
-  const answer = await client.wait<AdminResponse>((done) =>
+  const response = await client.wait<AdminResponse>((done) =>
     leader.calls?.admin(call, originOf('admin/a'), 5_000, done),
   );
-  expect(answer.result).toBe('settings');
+  expect(response.result).toBe('settings');
 }
 
 /** Checks that the well-behaved client can open a session, write and read. */
 export async function succeeds({ leader, honest }: Place): Promise<void> {
   await honest.open(leader);
   for (const value of ['1', '2', '3']) {
-    const answer = await honest.write(leader, [set(HONEST, value)]);
-    expect([answer.code, answer.message]).toEqual([Code.OK, '']);
+    const response = await honest.write(leader, [set(HONEST, value)]);
+    expect([response.code, response.message]).toEqual([Code.OK, '']);
     expect(await honest.text(leader, HONEST)).toBe(value);
   }
 }

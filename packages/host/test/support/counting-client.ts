@@ -2,7 +2,7 @@
  * A client that sends one batch of increments after another, and follows its keys to new groups
  * after a split. It is their only writer, so each result must be one more than the previous one.
  */
-import { Code, opFor, type WriteAnswer } from '@cashe/codec';
+import { Code, opFor, type WriteResponse } from '@cashe/codec';
 import { HostClient } from './host-client.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
@@ -31,7 +31,7 @@ export class CountingClient {
   readonly #groups: Map<string, number>;
   readonly #sessions: Map<number, HostClient> = new Map();
   #isStopped = false;
-  #answers = 0;
+  #responses = 0;
 
   constructor(sim: HostCluster, keys: readonly string[]) {
     this.#sim = sim;
@@ -56,19 +56,19 @@ export class CountingClient {
     const keys = [...this.#groups.keys()].filter((key) => this.#groups.get(key) === group);
     const ops = keys.map((key) => opFor.increment(key, {}));
     const sequence = client.sequence + 1;
-    this.#ask<WriteAnswer>(
+    this.#send<WriteResponse>(
       group,
       (node, done) => {
         this.waitsAt = node;
         client.send(node, ops, done, { sequence });
       },
-      (answer) => this.#take(keys, group, answer),
+      (response) => this.#take(keys, group, response),
     );
   }
 
   #open(group: number): void {
     const client = new HostClient(this.#sim, undefined, group);
-    this.#ask<{ code: Code; session: number }>(
+    this.#send<{ code: Code; session: number }>(
       group,
       (node, done) => client.sendOpen(node, done),
       ({ session }) => {
@@ -78,42 +78,44 @@ export class CountingClient {
     );
   }
 
-  #take(keys: readonly string[], group: number, { exceptions }: WriteAnswer): void {
+  #take(keys: readonly string[], group: number, { exceptions }: WriteResponse): void {
     keys.forEach((key, at) => {
-      const told = exceptions.find(({ index }) => index === at);
+      const reported = exceptions.find(({ index }) => index === at);
       this.#groups.delete(key);
-      if (told?.code === Code.WRONG_GROUP) {
+      if (reported?.code === Code.WRONG_GROUP) {
         this.redirected += 1;
-        this.#groups.set(key, told.revision);
+        this.#groups.set(key, reported.revision);
         return;
       }
       this.#groups.set(key, group);
       const count = (this.acknowledged.get(key) ?? 0) + 1;
-      if (told?.counted?.count !== count) {
-        throw new Error(`group ${group} answers ${JSON.stringify(told)}: ${key} is to be ${count}`);
+      if (reported?.counted?.count !== count) {
+        throw new Error(
+          `group ${group} answers ${JSON.stringify(reported)}: ${key} is to be ${count}`,
+        );
       }
       this.acknowledged.set(key, count);
     });
   }
 
   /** Retries at the group's current leader until the request succeeds. */
-  #ask<Reply extends { readonly code: Code }>(
+  #send<Reply extends { readonly code: Code }>(
     group: number,
-    send: (node: SimNode, done: (answer: Reply) => void) => void,
-    take: (answer: Reply) => void,
+    send: (node: SimNode, done: (response: Reply) => void) => void,
+    take: (response: Reply) => void,
   ): void {
     const { nodes, time } = this.#sim;
     let isOver = false;
-    const done = (answer: Reply): void => {
+    const done = (response: Reply): void => {
       if (isOver) return;
       this.waitsAt = undefined;
-      this.#answers += 1;
-      if (answer.code !== Code.OK || this.#answers % LOST_RESPONSE_EVERY === 0) return;
+      this.#responses += 1;
+      if (response.code !== Code.OK || this.#responses % LOST_RESPONSE_EVERY === 0) return;
       isOver = true;
       // Run from a timer. Inside the node's callback, the node would catch a thrown error as its
       // own failure.
       time.at(time.nowMs + THINK_MS, () => {
-        take(answer);
+        take(response);
         this.#next();
       });
     };

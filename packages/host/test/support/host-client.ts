@@ -6,9 +6,9 @@ import {
   OpsEncoder,
   type Origin,
   opFor,
-  type ReadAnswer,
-  type SessionAnswer,
-  type WriteAnswer,
+  type ReadResponse,
+  type SessionCallResponse,
+  type WriteResponse,
 } from '@cashe/codec';
 import { anonymous } from '../../../server/test/support/origins.js';
 import type { HostCluster } from './host-cluster.js';
@@ -36,25 +36,25 @@ export class HostClient {
   }
 
   async open(node: SimNode): Promise<void> {
-    const answer = await this.wait<SessionAnswer>((done) => this.sendOpen(node, done));
-    if (answer.code !== Code.OK) throw new Error(`no session: ${answer.code}`);
-    this.session = answer.session;
+    const response = await this.wait<SessionCallResponse>((done) => this.sendOpen(node, done));
+    if (response.code !== Code.OK) throw new Error(`no session: ${response.code}`);
+    this.session = response.session;
   }
 
-  sendOpen(node: SimNode, done: (answer: SessionAnswer) => void): void {
+  sendOpen(node: SimNode, done: (response: SessionCallResponse) => void): void {
     const common = { transmission: 1, group: this.#group, remainingMs: REMAINING_MS };
     node.calls?.open({ kind: 'open', ...common }, this.#origin, done);
   }
 
   /** Uses the next sequence number unless `over` sets one. */
-  write(node: SimNode, ops: readonly Op[], over: WriteNumbers = {}): Promise<WriteAnswer> {
+  write(node: SimNode, ops: readonly Op[], over: WriteNumbers = {}): Promise<WriteResponse> {
     return this.wait((done) => this.send(node, ops, done, over));
   }
 
   send(
     node: SimNode,
     ops: readonly Op[],
-    done: (answer: WriteAnswer) => void,
+    done: (response: WriteResponse) => void,
     over: WriteNumbers = {},
   ): void {
     const sequence = over.sequence ?? this.sequence + 1;
@@ -79,14 +79,14 @@ export class HostClient {
     node: SimNode,
     keys: readonly (string | Op)[],
     over: { consistency?: Consistency; afterSequence?: number } = {},
-  ): Promise<ReadAnswer> {
+  ): Promise<ReadResponse> {
     return this.wait((done) => this.sendRead(node, keys, done, over));
   }
 
   sendRead(
     node: SimNode,
     keys: readonly (string | Op)[],
-    done: (answer: ReadAnswer) => void,
+    done: (response: ReadResponse) => void,
     over: { consistency?: Consistency; afterSequence?: number } = {},
   ): void {
     const encoder = new OpsEncoder();
@@ -105,20 +105,20 @@ export class HostClient {
   }
 
   async text(node: SimNode, key: string): Promise<string | undefined> {
-    const answer = await this.read(node, [key]);
-    if (answer.code !== Code.OK) throw new Error(`not read: ${answer.code}`);
-    const result = answer.results[0];
+    const response = await this.read(node, [key]);
+    if (response.code !== Code.OK) throw new Error(`not read: ${response.code}`);
+    const result = response.results[0];
     return result?.found === true ? Buffer.from(result.value).toString() : undefined;
   }
 
   /** Runs virtual time until the response arrives. */
-  async wait<Reply>(start: (done: (answer: Reply) => void) => void): Promise<Reply> {
-    const box: { answer?: Reply } = {};
-    start((answer) => {
-      box.answer = answer;
+  async wait<Reply>(start: (done: (response: Reply) => void) => void): Promise<Reply> {
+    const box: { response?: Reply } = {};
+    start((response) => {
+      box.response = response;
     });
-    await this.#sim.time.until(() => 'answer' in box, 20_000, 'an answer');
-    return box.answer as Reply;
+    await this.#sim.time.until(() => 'response' in box, 20_000, 'a response');
+    return box.response as Reply;
   }
 }
 

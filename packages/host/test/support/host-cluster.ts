@@ -67,11 +67,11 @@ export class HostCluster {
     this.nodes = Array.from({ length: total }, (_, index) => {
       return new SimNode(this, index, index < count ? index + 1 : 0);
     });
-    const founding = this.nodes.slice(0, count);
-    const voters = founding.map((node) => node.replicaId);
+    const bootstrapping = this.nodes.slice(0, count);
+    const voters = bootstrapping.map((node) => node.replicaId);
     const configuration = { voters, votersOutgoing: [], learners: [], replicaIdMax: count };
     this.#configurationOf = options.configurationOf ?? (() => configuration);
-    const founders = founding.map(({ index, nodeId, nodeUid }) => {
+    const founders = bootstrapping.map(({ index, nodeId, nodeUid }) => {
       return { nodeId, nodeUid, ...addressesOf(nodeId), zone: options.zones?.[index] ?? '' };
     });
     // Most tests time elections or count on a read to need a majority. Those of leases enable them.
@@ -112,13 +112,13 @@ export class HostCluster {
       zone: '',
     } as const;
     const leader = await this.waitForLeader();
-    const box: { answer?: AdminResponse } = {};
-    leader.calls?.admin(call, byNode(nodeId), 10_000, (answer) => {
-      box.answer = answer;
+    const box: { response?: AdminResponse } = {};
+    leader.calls?.admin(call, byNode(nodeId), 10_000, (response) => {
+      box.response = response;
     });
-    await this.time.until(() => box.answer !== undefined, 20_000, 'the admission');
-    if (box.answer?.result !== 'added') throw new Error(JSON.stringify(box.answer));
-    node.replicaId = box.answer.replicaId;
+    await this.time.until(() => box.response !== undefined, 20_000, 'the admission');
+    if (box.response?.result !== 'added') throw new Error(JSON.stringify(box.response));
+    node.replicaId = box.response.replicaId;
     await node.start();
   }
 

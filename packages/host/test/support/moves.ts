@@ -48,23 +48,23 @@ type Listed = Extract<AdminResponse, { result: 'members' }>;
 
 /** Lists the members through any node. */
 export async function listed(sim: HostCluster, through: SimNode): Promise<Listed> {
-  const answers: AdminResponse[] = [];
+  const responses: AdminResponse[] = [];
   const call = { kind: 'listMembers' } as const;
-  through.calls?.admin(call, originOf('admin/a'), 5_000, (answer) => answers.push(answer));
-  await sim.time.until(() => answers.length > 0, 6_000, 'the members');
-  const answer = answers[0] as AdminResponse;
-  if (answer.result !== 'members') throw new Error(`no members: ${JSON.stringify(answer)}`);
-  return answer;
+  through.calls?.admin(call, originOf('admin/a'), 5_000, (response) => responses.push(response));
+  await sim.time.until(() => responses.length > 0, 6_000, 'the members');
+  const reply = responses[0] as AdminResponse;
+  if (reply.result !== 'members') throw new Error(`no members: ${JSON.stringify(reply)}`);
+  return reply;
 }
 
 /**
  * Asks the cluster to remove a node. The response is added to the returned array when it arrives.
  */
 export function leave(through: SimNode, { nodeId }: SimNode, waitMs = 60_000): AdminResponse[] {
-  const answers: AdminResponse[] = [];
+  const responses: AdminResponse[] = [];
   const call = { kind: 'removeMember', nodeId, replace: false } as const;
-  through.calls?.admin(call, originOf('admin/a'), waitMs, (answer) => answers.push(answer));
-  return answers;
+  through.calls?.admin(call, originOf('admin/a'), waitMs, (response) => responses.push(response));
+  return responses;
 }
 
 /**

@@ -107,14 +107,14 @@ export class PlacementWorld {
 
   get input(): PlacementInput {
     const { hosts, replicas, factor, limits } = this;
-    const told = [...this.#reports].map(([group, { version, ...report }]) => {
+    const reported = [...this.#reports].map(([group, { version, ...report }]) => {
       const isWithinLimits = version === limits.version && this.#fits(limits);
       return [group, { ...report, isWithinLimits }] as const;
     });
     return {
       hosts,
       replicas,
-      groups: new Map(told),
+      groups: new Map(reported),
       groupCount: this.groups.size + 1,
       replicationFactor: factor,
       groupsPerNode: limits.groupsPerNode,
@@ -314,8 +314,8 @@ export class PlacementWorld {
 
   hasQuorum({ voters, votersOutgoing }: Configuration): boolean {
     return [voters, votersOutgoing].every((half) => {
-      const answering = half.filter((id) => this.#isResponsive(id));
-      return half.length === 0 || answering.length > half.length / 2;
+      const responding = half.filter((id) => this.#isResponsive(id));
+      return half.length === 0 || responding.length > half.length / 2;
     });
   }
 

@@ -311,22 +311,22 @@ export class SimNode {
   #forward(
     target: SimNode | undefined,
     call: ForwardedCall,
-    done: (answer: ForwardedResponse | undefined) => void,
+    done: (response: ForwardedResponse | undefined) => void,
   ): void {
     if (!this.reachesOthers) {
       done(notServed(call, Code.UNAVAILABLE, 'the node is not reachable'));
       return;
     }
-    let answered = false;
-    const settle = (answer: ForwardedResponse | undefined): void => {
-      if (answered) return;
-      answered = true;
-      done(answer);
+    let responded = false;
+    const settle = (response: ForwardedResponse | undefined): void => {
+      if (responded) return;
+      responded = true;
+      done(response);
     };
     this.sim.time.at(this.sim.time.nowMs + FORWARD_LOST_MS, () => settle(undefined));
     this.sim.deliver(this, target, () => {
-      target?.calls?.forwarded(call, this, (answer) =>
-        this.sim.deliver(target, this, () => settle(answer)),
+      target?.calls?.forwarded(call, this, (response) =>
+        this.sim.deliver(target, this, () => settle(response)),
       );
     });
   }

@@ -11,11 +11,11 @@ export async function split(
   group: number,
   into = 0,
 ): Promise<AdminResponse> {
-  const answers: AdminResponse[] = [];
+  const responses: AdminResponse[] = [];
   const call = { kind: 'splitGroup', group, into } as const;
-  through.calls?.admin(call, originOf('admin/a'), 5_000, (answer) => answers.push(answer));
-  await sim.time.until(() => answers.length > 0, 6_000, 'the split');
-  return answers[0] as AdminResponse;
+  through.calls?.admin(call, originOf('admin/a'), 5_000, (response) => responses.push(response));
+  await sim.time.until(() => responses.length > 0, 6_000, 'the split');
+  return responses[0] as AdminResponse;
 }
 
 /** The group table of the most up-to-date meta group replica. */

@@ -14,19 +14,19 @@ import { Watch } from '../../src/watch/watch.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
 
-const UNTAKEN_BYTES_MAX = 8 * 1024 * 1024;
+const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
 
 export class Watcher {
   readonly changes: Change[] = [];
   readonly gaps: GapReason[] = [];
   readonly ends: { readonly code: Code; readonly message: string }[] = [];
   /** When the last response arrived, with or without changes. */
-  heardAtMs = 0;
+  receivedAtMs = 0;
   parts = 0;
   /** While true, responses are recorded but not acknowledged, so the watch sees a slow reader. */
   isHeld = false;
   /** The quota on unsent output, which watchers may share. */
-  untaken: Quotas = new Quotas('untakenBytes', () => UNTAKEN_BYTES_MAX);
+  unsent: Quotas = new Quotas('untakenBytes', () => UNSENT_BYTES_MAX);
   readonly #positions = new Map<number, GroupPosition>();
   #begun: readonly GroupPosition[] = [];
   readonly #held: (() => void)[] = [];
@@ -79,7 +79,7 @@ export class Watcher {
         groupsWith: (key) => node.calls?.groupsWith(key) ?? [],
         lineageOf: (group) => node.calls?.lineageOf(group) ?? { sources: [], isReceiving: false },
         onTopology: (listener) => node.calls?.onTopology(listener) ?? (() => undefined),
-        untaken: this.untaken,
+        unsent: this.unsent,
         read: (batch, origin, done) => {
           // A crashed node never responds.
           if (node.calls !== undefined) node.calls.read(batch, origin, done);
@@ -135,7 +135,7 @@ export class Watcher {
   #take(bytes: Uint8Array): void {
     const { changes, gap, positions } = decodeWatchPart(bytes);
     this.parts += 1;
-    this.heardAtMs = this.#sim.time.nowMs;
+    this.receivedAtMs = this.#sim.time.nowMs;
     if (gap !== undefined) this.gaps.push(gap.reason);
     this.changes.push(...changes);
     for (const position of positions) this.#positions.set(position.group, position);

@@ -77,9 +77,9 @@ describe('a watch during resharding', () => {
     await sim.time.until(() => groupsOf(sim).count > 1, 10_000, 'the split');
     await untilBalanced(sim);
     for (const node of sim.nodes.slice(1, 4)) {
-      const answers = leave(sim.nodes[0], node);
-      await sim.time.until(() => answers.length > 0, 60_000, 'the removal');
-      expect(answers[0].result).toBe('removed');
+      const responses = leave(sim.nodes[0], node);
+      await sim.time.until(() => responses.length > 0, 60_000, 'the removal');
+      expect(responses[0].result).toBe('removed');
     }
     await check();
     expect([...all.ends, ...one.ends]).toEqual([]);

@@ -71,9 +71,9 @@ describe('a watch', () => {
     for (let count = 1; count <= 20; count += 1) {
       await sim.time.run(13);
       await client.write(leader, [set('a', `${count}`)]);
-      const answeredMs = sim.time.nowMs;
+      const respondedMs = sim.time.nowMs;
       await watcher.until(count);
-      expect(sim.time.nowMs - answeredMs).toBeLessThan(5);
+      expect(sim.time.nowMs - respondedMs).toBeLessThan(5);
     }
   });
 
@@ -102,7 +102,7 @@ describe('a watch', () => {
     for (let step = 0; step < 4; step += 1) {
       await client.write(leader, [set('other', `${step}`)]);
       await sim.time.run(5_000);
-      expect(sim.time.nowMs - watcher.heardAtMs).toBeLessThan(5_000);
+      expect(sim.time.nowMs - watcher.receivedAtMs).toBeLessThan(5_000);
     }
     expect(watcher.changes).toEqual([]);
     expect(watcher.positions[0]?.revision).toBe((begun?.revision ?? 0) + 4);
@@ -180,16 +180,16 @@ describe('a watch', () => {
     const watcher = new Watcher(sim);
     await watcher.at(leader);
     const other = await ready();
-    const stranger = new Watcher(other.sim);
+    const outsider = new Watcher(other.sim);
     await client.write(leader, [set('a', '1')]);
     await watcher.until(1);
-    await stranger.at(other.leader);
-    stranger.goOnFrom(watcher.positions);
-    await stranger.at(other.leader);
-    await other.sim.time.until(() => stranger.gaps.length > 0, 5_000, 'the gap');
+    await outsider.at(other.leader);
+    outsider.goOnFrom(watcher.positions);
+    await outsider.at(other.leader);
+    await other.sim.time.until(() => outsider.gaps.length > 0, 5_000, 'the gap');
     await other.client.write(other.leader, [set('b', '1')]);
-    await stranger.until(1);
-    expect([stranger.texts, follower.failure]).toEqual([['set b=1'], undefined]);
+    await outsider.until(1);
+    expect([outsider.texts, follower.failure]).toEqual([['set b=1'], undefined]);
   });
 });
 
@@ -242,10 +242,10 @@ describe("a watch's permissions", () => {
       policy: { ...policy, bindings: [] },
       expectedRevision: 1,
     } as const;
-    const answer = await writer.wait((done) =>
+    const response = await writer.wait((done) =>
       leader.calls?.admin(call, originOf('admin/a'), 5_000, done),
     );
-    expect(answer).toMatchObject({ result: 'accessSet' });
+    expect(response).toMatchObject({ result: 'accessSet' });
     await writer.write(leader, [set('open/a', '2')]);
     await sim.time.until(() => watcher.ends.length > 0, 6_000, 'the end');
     expect(watcher.ends[0]?.code).toBe(Code.PERMISSION_DENIED);

@@ -180,12 +180,12 @@ export const changeMembers = (
   const { configurationIndex: before, currentTerm: term } = node.raft.status();
   const result = node.raft.changeMembership(wanted, before);
   if (result.kind === 'refused') return result.reason;
-  const questions = ofKind(node.settle(), 'heartbeatRequest');
+  const queries = ofKind(node.settle(), 'heartbeatRequest');
   if (result.kind !== 'asking') return result.kind;
-  for (const { to: from, from: to, readRound } of questions) {
+  for (const { to: from, from: to, readRound } of queries) {
     if (!living.includes(from)) continue;
-    const answer = { kind: 'heartbeatResponse', from, to, term, readRound } as const;
-    node.step({ ...answer, appliedIndex: undefined, promisedMs: 0 });
+    const response = { kind: 'heartbeatResponse', from, to, term, readRound } as const;
+    node.step({ ...response, appliedIndex: undefined, promisedMs: 0 });
   }
   return node.raft.status().configurationIndex > before ? 'appended' : 'asking';
 };

@@ -42,8 +42,8 @@ function describeResponse(message: Message): string {
   switch (message.kind) {
     case 'requestVoteResponse': {
       const what = message.preVote ? 'pre-vote' : 'vote';
-      const verdict = message.voteGranted ? 'granted' : 'denied';
-      return `${what} of term ${message.requestTerm} ${verdict}, term ${message.term}`;
+      const rejection = message.voteGranted ? 'granted' : 'denied';
+      return `${what} of term ${message.requestTerm} ${rejection}, term ${message.term}`;
     }
     case 'appendEntriesResponse':
       if (message.success) return `appended to ${message.matchIndex}, term ${message.term}`;

@@ -318,8 +318,8 @@ export class Transcript {
    * length before it was handled.
    */
   #caused(sent: number, message: Message): boolean {
-    const answers = message.kind === 'heartbeatRequest' ? 1 : 0;
-    return this.#packets.length > sent + answers;
+    const responses = message.kind === 'heartbeatRequest' ? 1 : 0;
+    return this.#packets.length > sent + responses;
   }
 
   #step(heading: string, action: () => void): void {

@@ -17,13 +17,13 @@ export interface Effective {
 
 export function effectiveValues(resolved: Resolved): readonly Effective[] {
   const derived: ReadonlyMap<OptionKey, unknown> = derivedValues(resolved.options);
-  const founder = ownEntry(resolved.stated);
+  const founder = ownEntry(resolved.specified);
   return optionKeys.map((key) => {
     const spec: OptionSpec<unknown> = optionSpecs[key];
     // Show no default for a cluster-wide setting. That default applies only when bootstrapping, so
     // a running cluster may have another value.
     const fallback = spec.replicated === true ? undefined : spec.fallback;
-    const raw: unknown = resolved.stated[key] ?? derived.get(key) ?? fallback;
+    const raw: unknown = resolved.specified[key] ?? derived.get(key) ?? fallback;
     const entryKey = inheritedKeys.get(key);
     const isEntry = entryKey !== undefined && founder?.[entryKey] !== undefined;
     const inherited = isEntry ? resolved.origins.get('cluster.genesis') : undefined;
@@ -79,6 +79,6 @@ export function effectiveSettings(resolved: Resolved): Record<string, unknown> {
   for (const { key, value, origin } of effectiveValues(resolved)) {
     if (origin !== undefined || !quietSections.has(sectionOf(key))) fields[key] = value;
   }
-  const stated = [...resolved.origins].map(([key, { from }]) => `${key}:${from}`);
-  return { ...fields, stated: stated.join(',') || 'nothing' };
+  const specified = [...resolved.origins].map(([key, { from }]) => `${key}:${from}`);
+  return { ...fields, stated: specified.join(',') || 'nothing' };
 }

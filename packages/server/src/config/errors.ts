@@ -15,8 +15,8 @@ export class ConfigError extends Error {
   readonly file: string | undefined;
   readonly line: number | undefined;
 
-  constructor(place: ConfigPlace, problem: string, options?: ErrorOptions) {
-    super(printable(`${redactSecrets(placeText(place))}: ${redactSecrets(problem)}`), options);
+  constructor(place: ConfigPlace, error: string, options?: ErrorOptions) {
+    super(printable(`${redactSecrets(placeText(place))}: ${redactSecrets(error)}`), options);
     this.name = 'ConfigError';
     this.key = place.key;
     this.file = place.file;

@@ -1,6 +1,6 @@
 import type { OptionSpec } from './option.js';
 import { type OptionKey, type OptionValues, optionSpecs } from './schema.js';
-import type { Stated } from './source.js';
+import type { SpecifiedOptions } from './source.js';
 
 /** The options that have a constant default. */
 type FallbackKey =
@@ -27,7 +27,10 @@ type FallbackKey =
   | Extract<OptionKey, `raft.${string}` | `limits.${string}`>;
 
 /** Returns the option's configured value, or its default. */
-export function withFallback<K extends FallbackKey>(options: Stated, key: K): OptionValues[K] {
+export function withFallback<K extends FallbackKey>(
+  options: SpecifiedOptions,
+  key: K,
+): OptionValues[K] {
   const own = options[key];
   if (own !== undefined) return own;
   const { fallback }: OptionSpec<OptionValues[K]> = optionSpecs[key];

@@ -2,7 +2,7 @@
 import { deriveLimits, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import { withFallback } from './fallback.js';
 import type { OptionKey } from './schema.js';
-import type { Stated } from './source.js';
+import type { SpecifiedOptions } from './source.js';
 import { bytesText } from './values.js';
 
 interface Broken {
@@ -10,7 +10,7 @@ interface Broken {
   readonly text: string;
 }
 
-export function* limitErrors(options: Stated): Generator<Broken> {
+export function* limitErrors(options: SpecifiedOptions): Generator<Broken> {
   yield* timingErrors(options);
   yield* logErrors(options);
   yield* clientErrors(options);
@@ -24,7 +24,7 @@ const timeKeys = [
 ] as const;
 
 /** Rules that avoid needless elections under a live leader, and split votes after a failure. */
-function* timingErrors(options: Stated): Generator<Broken> {
+function* timingErrors(options: SpecifiedOptions): Generator<Broken> {
   const tick = withFallback(options, 'raft.tick_ms');
   for (const key of timeKeys) {
     const ms = withFallback(options, key);
@@ -56,7 +56,7 @@ function* timingErrors(options: Stated): Generator<Broken> {
 }
 
 /** Checks the log's size limits against each other and against the configured value limit. */
-function* logErrors(options: Stated): Generator<Broken> {
+function* logErrors(options: SpecifiedOptions): Generator<Broken> {
   const proposalBytesMax = withFallback(options, 'raft.proposal_bytes_max');
   const tailBytesMax = withFallback(options, 'raft.tail_bytes_max');
   const valueBytesMax = options['cache.max_value_bytes'] ?? VALUE_BYTES_MAX_DEFAULT;
@@ -107,7 +107,7 @@ const ordered = [
   ['limits.call_deadline_ms', 'limits.call_deadline_ms_max'],
 ] as const;
 
-function* clientErrors(options: Stated): Generator<Broken> {
+function* clientErrors(options: SpecifiedOptions): Generator<Broken> {
   for (const [small, large] of ordered) {
     const [least, most] = [withFallback(options, small), withFallback(options, large)];
     const text = `${small} (${least}) must not be above ${large} (${most})`;
@@ -116,6 +116,6 @@ function* clientErrors(options: Stated): Generator<Broken> {
 }
 
 /** Picks which of two conflicting options to report: the one that was set, or else the first. */
-function blamed(options: Stated, first: OptionKey, second: OptionKey): OptionKey {
+function blamed(options: SpecifiedOptions, first: OptionKey, second: OptionKey): OptionKey {
   return options[first] === undefined && options[second] !== undefined ? second : first;
 }

@@ -69,7 +69,7 @@ interface AdvertiseInput {
   /**
    * The address from --advertise-addr, or else from the initial member list (`cluster.genesis`).
    */
-  readonly stated: string | undefined;
+  readonly specified: string | undefined;
   readonly listen: HostPort;
   readonly boundPort: number;
   readonly scope: BindPlan['scope'];
@@ -80,7 +80,7 @@ interface AdvertiseInput {
 
 /** The HOST:PORT that this node advertises to clients or peers. */
 export function advertisedAddress(input: AdvertiseInput): string {
-  if (input.stated !== undefined) return input.stated;
+  if (input.specified !== undefined) return input.specified;
   const { host } = input.listen;
   const named = host !== '' && !isUnspecified(host);
   if (named) return formatAddress(host, input.boundPort);

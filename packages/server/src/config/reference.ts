@@ -74,8 +74,8 @@ function exampleLines(key: OptionKey): readonly string[] {
     const value = spec.format === undefined ? fallback : spec.format(fallback);
     return [...comment, `  ${name}: ${yamlText(value)}`];
   }
-  const stated = `${name}: ${example}`.replace(/ \n/, '\n').split('\n');
-  const lines = stated.map((line, index) => `  # ${index === 0 ? line : line.slice(2)}`);
+  const specified = `${name}: ${example}`.replace(/ \n/, '\n').split('\n');
+  const lines = specified.map((line, index) => `  # ${index === 0 ? line : line.slice(2)}`);
   return [...comment, ...lines];
 }
 

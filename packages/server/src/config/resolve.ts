@@ -17,9 +17,16 @@ import type {
   RaftOptions,
   TlsOptions,
 } from './options.js';
-import { addressKeys, hasTls, listenAddress, ownEntry, type Problem, problems } from './rules.js';
+import {
+  addressKeys,
+  type BrokenRule,
+  brokenRulesOf,
+  hasTls,
+  listenAddress,
+  ownEntry,
+} from './rules.js';
 import { type OptionKey, type OptionValues, optionKeys, optionSpecs } from './schema.js';
-import type { Given, Source, Stated } from './source.js';
+import type { Given, Source, SpecifiedOptions } from './source.js';
 
 interface Surroundings {
   /** True if the log goes to a terminal. */
@@ -36,7 +43,7 @@ export interface Origin extends ConfigPlace {
 /** The resolved options, the values that were set explicitly, and their sources. */
 export interface Resolved {
   readonly options: NodeOptions;
-  readonly stated: Stated;
+  readonly specified: SpecifiedOptions;
   readonly origins: ReadonlyMap<OptionKey, Origin>;
 }
 
@@ -48,63 +55,63 @@ export function resolveOptions(sources: readonly Source[], around: Surroundings)
   const read = readSources(sources);
   const wrong = read.errors[0] ?? brokenRules(read)[0];
   if (wrong !== undefined) throw wrong;
-  return { ...read, options: nodeOptions(read.stated, around) };
+  return { ...read, options: nodeOptions(read.specified, around) };
 }
 
 /** Returns all errors in individual values or, if there are none, all cross-option errors. */
 export function configErrors(sources: readonly Source[]): ConfigError[] {
   const read = readSources(sources);
   if (read.errors.length > 0) return read.errors;
-  const { 'node.id': id, 'cluster.genesis': founders = [] } = read.stated;
+  const { 'node.id': id, 'cluster.genesis': founders = [] } = read.specified;
   // The initial members can share one config file. If it sets no node id, check the rules once for
   // each initial member.
   const ids = id === undefined ? founders.map((one) => one.id) : [id];
-  const nodes = ids.length === 0 ? [read.stated] : ids.map(withId(read.stated));
-  const errors = nodes.flatMap((stated) => brokenRules({ ...read, stated }));
+  const nodes = ids.length === 0 ? [read.specified] : ids.map(withId(read.specified));
+  const errors = nodes.flatMap((specified) => brokenRules({ ...read, specified }));
   return [...new Map(errors.map((error) => [error.message, error])).values()];
 }
 
 const withId =
-  (stated: Stated) =>
-  (id: string): Stated => ({ ...stated, 'node.id': id });
+  (specified: SpecifiedOptions) =>
+  (id: string): SpecifiedOptions => ({ ...specified, 'node.id': id });
 
 interface Read {
-  readonly stated: Stated;
+  readonly specified: SpecifiedOptions;
   readonly origins: ReadonlyMap<OptionKey, Origin>;
   readonly winners: ReadonlyMap<OptionKey, Given>;
   readonly errors: ConfigError[];
 }
 
 function readSources(sources: readonly Source[]): Read {
-  const stated: Stated = {};
+  const specified: SpecifiedOptions = {};
   const winners = new Map<OptionKey, Given>();
   const errors: ConfigError[] = [];
   for (const key of optionKeys) {
     for (const source of sources.toReversed()) {
       const given = source.get(key);
       if (given === undefined) continue;
-      errors.push(...assign(stated, key, given));
+      errors.push(...assign(specified, key, given));
       winners.set(key, given);
     }
   }
-  applyDefaultHost(stated);
-  deriveClientPort(stated, winners);
+  applyDefaultHost(specified);
+  deriveClientPort(specified, winners);
   const origins = new Map(
     [...winners].map(([key, given]): [OptionKey, Origin] => [
       key,
       { key: given.key, ...given.place([]), from: given.from },
     ]),
   );
-  return { stated, origins, winners, errors };
+  return { specified, origins, winners, errors };
 }
 
 /** Applies `listen.host` to the listen addresses that have only a port. */
-function applyDefaultHost(stated: Stated): void {
-  const { 'listen.host': host } = stated;
+function applyDefaultHost(specified: SpecifiedOptions): void {
+  const { 'listen.host': host } = specified;
   if (host === undefined) return;
   for (const key of addressKeys) {
-    const own = stated[key];
-    if (own?.host === '') stated[key] = { host, port: own.port };
+    const own = specified[key];
+    if (own?.host === '') specified[key] = { host, port: own.port };
   }
 }
 
@@ -112,25 +119,29 @@ function applyDefaultHost(stated: Stated): void {
  * Derives the client port from the Raft port for minicacher configurations. They have no client
  * port, and a fixed default would collide when several nodes share a machine.
  */
-function deriveClientPort(stated: Stated, winners: Map<OptionKey, Given>): void {
-  const { 'listen.client': client, 'listen.raft': raft, 'http.rest': rest } = stated;
+function deriveClientPort(specified: SpecifiedOptions, winners: Map<OptionKey, Given>): void {
+  const { 'listen.client': client, 'listen.raft': raft, 'http.rest': rest } = specified;
   const given = winners.get('listen.raft');
   if (given?.isAlias !== true || raft === undefined) return;
-  if (client !== undefined || ownEntry(stated) !== undefined) return;
+  if (client !== undefined || ownEntry(specified) !== undefined) return;
   const port = raft.port === 0 ? 0 : raft.port + clientPortOffset;
   const isFree = port === 0 || port !== rest?.port;
   if (port > 65535 || !isFree) return;
-  stated['listen.client'] = { host: raft.host, port };
+  specified['listen.client'] = { host: raft.host, port };
   winners.set('listen.client', given);
 }
 
 const clientPortOffset = 1000;
 
-function assign<K extends OptionKey>(stated: Stated, key: K, given: Given): ConfigError[] {
+function assign<K extends OptionKey>(
+  specified: SpecifiedOptions,
+  key: K,
+  given: Given,
+): ConfigError[] {
   const spec: OptionSpec<OptionValues[K]> = optionSpecs[key];
   const parsed = spec.schema.safeParse(given.value);
   if (parsed.success) {
-    stated[key] = parsed.data;
+    specified[key] = parsed.data;
     return [];
   }
   // A misspelled key also causes a missing-key error. Report the misspelling first.
@@ -151,8 +162,8 @@ function placeIn(given: Given, path: readonly PropertyKey[]): ConfigPlace {
   return { key: given.key + steps.join(''), ...given.place(path) };
 }
 
-function brokenRules({ stated, winners }: Pick<Read, 'stated' | 'winners'>): ConfigError[] {
-  return Array.from(problems(stated), ({ key, path = [], text }: Problem) => {
+function brokenRules({ specified, winners }: Pick<Read, 'specified' | 'winners'>): ConfigError[] {
+  return Array.from(brokenRulesOf(specified), ({ key, path = [], text }: BrokenRule) => {
     const given = winners.get(key);
     const place = given === undefined ? { key: nameOf(key) } : placeIn(given, path);
     return new ConfigError(place, text);
@@ -163,48 +174,52 @@ function nameOf(key: OptionKey): string {
   return optionSpecs[key].flag?.name ?? key;
 }
 
-function nodeOptions(stated: Stated, around: Surroundings): NodeOptions {
-  const founder = ownEntry(stated);
-  const id = withFallback(stated, 'node.id');
-  const founders = stated['cluster.genesis']?.map(({ id, client, raft }) => ({ id, client, raft }));
-  const tls = tlsOptions(stated);
-  const { 'listen.host': host = '' } = stated;
+function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOptions {
+  const founder = ownEntry(specified);
+  const id = withFallback(specified, 'node.id');
+  const founders = specified['cluster.genesis']?.map(({ id, client, raft }) => ({
+    id,
+    client,
+    raft,
+  }));
+  const tls = tlsOptions(specified);
+  const { 'listen.host': host = '' } = specified;
   return {
     id,
-    listen: listenAddress(stated, 'listen.client') ?? { host, port: 3000 },
-    raftListen: listenAddress(stated, 'listen.raft') ?? { host, port: 4000 },
-    advertiseClient: stated['listen.advertise_client'] ?? founder?.client,
-    advertiseRaft: stated['listen.advertise_raft'] ?? founder?.raft,
-    join: stated['cluster.join_addr'],
+    listen: listenAddress(specified, 'listen.client') ?? { host, port: 3000 },
+    raftListen: listenAddress(specified, 'listen.raft') ?? { host, port: 4000 },
+    advertiseClient: specified['listen.advertise_client'] ?? founder?.client,
+    advertiseRaft: specified['listen.advertise_raft'] ?? founder?.raft,
+    join: specified['cluster.join_addr'],
     founders,
-    peerRoutes: stated['cluster.peer_routes'] ?? new Map(),
-    dataDir: stated['node.data_dir'] ?? `./data/${id}`,
-    zone: withFallback(stated, 'node.zone'),
-    settings: givenSettings(stated),
+    peerRoutes: specified['cluster.peer_routes'] ?? new Map(),
+    dataDir: specified['node.data_dir'] ?? `./data/${id}`,
+    zone: withFallback(specified, 'node.zone'),
+    settings: givenSettings(specified),
     tls,
-    http: httpOptions(stated, tls),
+    http: httpOptions(specified, tls),
     redis: {
-      listen: stated['redis.listen'],
-      advertise: stated['redis.advertise'],
-      clientAuth: stated['redis.client_auth'] ?? tls?.clientAuth ?? 'none',
-      clusterMode: withFallback(stated, 'redis.cluster_mode'),
-      sentinelName: withFallback(stated, 'redis.sentinel_name'),
+      listen: specified['redis.listen'],
+      advertise: specified['redis.advertise'],
+      clientAuth: specified['redis.client_auth'] ?? tls?.clientAuth ?? 'none',
+      clusterMode: withFallback(specified, 'redis.cluster_mode'),
+      sentinelName: withFallback(specified, 'redis.sentinel_name'),
     },
     access: {
-      roles: withFallback(stated, 'access.roles'),
-      bindings: withFallback(stated, 'access.bindings'),
-      tokens: withFallback(stated, 'access.tokens'),
+      roles: withFallback(specified, 'access.roles'),
+      bindings: withFallback(specified, 'access.bindings'),
+      tokens: withFallback(specified, 'access.tokens'),
     },
-    audit: withFallback(stated, 'access.audit'),
-    waitForJoin: withFallback(stated, 'cluster.wait_for_join'),
-    keyGroups: withFallback(stated, 'cluster.groups'),
-    insecure: withFallback(stated, 'listen.insecure'),
-    leaveOnExit: withFallback(stated, 'node.leave_on_exit'),
-    rejoin: withFallback(stated, 'node.rejoin'),
-    raft: raftOptions(stated, around),
-    limits: limitOptions(stated, around),
-    log: logOptions(stated, around),
-    drainMs: withFallback(stated, 'node.drain_ms'),
+    audit: withFallback(specified, 'access.audit'),
+    waitForJoin: withFallback(specified, 'cluster.wait_for_join'),
+    keyGroups: withFallback(specified, 'cluster.groups'),
+    insecure: withFallback(specified, 'listen.insecure'),
+    leaveOnExit: withFallback(specified, 'node.leave_on_exit'),
+    rejoin: withFallback(specified, 'node.rejoin'),
+    raft: raftOptions(specified, around),
+    limits: limitOptions(specified, around),
+    log: logOptions(specified, around),
+    drainMs: withFallback(specified, 'node.drain_ms'),
   };
 }
 
@@ -212,53 +227,56 @@ function nodeOptions(stated: Stated, around: Surroundings): NodeOptions {
  * Client certificates are required by default. Until an access policy is set, every principal can
  * read and write, so encryption alone would keep no one out.
  */
-function tlsOptions(stated: Stated): TlsOptions | undefined {
-  const id = withFallback(stated, 'node.id');
-  const certFile = stated['tls.cert']?.replaceAll('<id>', id);
-  const keyFile = stated['tls.key']?.replaceAll('<id>', id);
-  const caFile = stated['tls.ca'];
-  if (!hasTls(stated) || certFile === undefined) return undefined;
+function tlsOptions(specified: SpecifiedOptions): TlsOptions | undefined {
+  const id = withFallback(specified, 'node.id');
+  const certFile = specified['tls.cert']?.replaceAll('<id>', id);
+  const keyFile = specified['tls.key']?.replaceAll('<id>', id);
+  const caFile = specified['tls.ca'];
+  if (!hasTls(specified) || certFile === undefined) return undefined;
   if (keyFile === undefined || caFile === undefined) return undefined;
-  const clientAuth = stated['tls.client_auth'] ?? 'require';
-  return { certFile, keyFile, caFile, crlFile: stated['tls.crl'], clientAuth };
+  const clientAuth = specified['tls.client_auth'] ?? 'require';
+  return { certFile, keyFile, caFile, crlFile: specified['tls.crl'], clientAuth };
 }
 
-function httpOptions(stated: Stated, tls: TlsOptions | undefined): HttpOptions {
+function httpOptions(specified: SpecifiedOptions, tls: TlsOptions | undefined): HttpOptions {
   return {
-    rest: listenAddress(stated, 'http.rest'),
-    metrics: stated['http.metrics'],
-    compat: withFallback(stated, 'http.compat'),
+    rest: listenAddress(specified, 'http.rest'),
+    metrics: specified['http.metrics'],
+    compat: withFallback(specified, 'http.compat'),
     browsers: {
-      allowedHosts: withFallback(stated, 'http.allowed_hosts'),
-      trustedOrigins: withFallback(stated, 'http.trusted_origins'),
+      allowedHosts: withFallback(specified, 'http.allowed_hosts'),
+      trustedOrigins: withFallback(specified, 'http.trusted_origins'),
     },
     // Default to the gRPC port's mode, so that REST cannot bypass client authentication.
-    clientAuth: stated['http.client_auth'] ?? tls?.clientAuth ?? 'none',
+    clientAuth: specified['http.client_auth'] ?? tls?.clientAuth ?? 'none',
   };
 }
 
-function givenSettings(stated: Stated): GivenSettings {
-  const values: Readonly<Record<string, unknown>> = stated;
+function givenSettings(specified: SpecifiedOptions): GivenSettings {
+  const values: Readonly<Record<string, unknown>> = specified;
   const given = changeableSettings.map((name) => [name, values[settingRules[name].key]] as const);
   return Object.fromEntries(given.filter(([, value]) => value !== undefined));
 }
 
-function logOptions(stated: Stated, { terminal }: Surroundings): LogOptions {
-  const id = withFallback(stated, 'node.id');
-  const file = stated['logging.file']?.replaceAll('<id>', id);
-  const json = stated['logging.json'] ?? (file !== undefined || !terminal);
+function logOptions(specified: SpecifiedOptions, { terminal }: Surroundings): LogOptions {
+  const id = withFallback(specified, 'node.id');
+  const file = specified['logging.file']?.replaceAll('<id>', id);
+  const json = specified['logging.json'] ?? (file !== undefined || !terminal);
   return {
-    level: withFallback(stated, 'logging.level'),
+    level: withFallback(specified, 'logging.level'),
     format: json ? 'json' : 'pretty',
     file,
-    errorFile: stated['logging.error_file']?.replaceAll('<id>', id),
-    auditFile: stated['access.audit_file']?.replaceAll('<id>', id),
-    fileBytesMax: withFallback(stated, 'logging.file_bytes_max'),
-    filesMax: withFallback(stated, 'logging.files_max'),
+    errorFile: specified['logging.error_file']?.replaceAll('<id>', id),
+    auditFile: specified['access.audit_file']?.replaceAll('<id>', id),
+    fileBytesMax: withFallback(specified, 'logging.file_bytes_max'),
+    filesMax: withFallback(specified, 'logging.files_max'),
   };
 }
 
-function raftOptions(options: Stated, { memoryBytes = Infinity }: Surroundings): RaftOptions {
+function raftOptions(
+  options: SpecifiedOptions,
+  { memoryBytes = Infinity }: Surroundings,
+): RaftOptions {
   return {
     tickMs: withFallback(options, 'raft.tick_ms'),
     heartbeatMs: withFallback(options, 'raft.heartbeat_ms'),
@@ -281,7 +299,10 @@ function raftOptions(options: Stated, { memoryBytes = Infinity }: Surroundings):
 
 type HeldKey = 'limits.total_bytes_max' | 'limits.connection_bytes_max' | 'limits.held_bytes_max';
 
-function limitOptions(options: Stated, { memoryBytes = Infinity }: Surroundings): LimitOptions {
+function limitOptions(
+  options: SpecifiedOptions,
+  { memoryBytes = Infinity }: Surroundings,
+): LimitOptions {
   const clientBytes = clientBytesIn(memoryBytes);
   const held = (key: HeldKey): number =>
     options[key] ?? Math.min(withFallback(options, key), clientBytes);

@@ -6,17 +6,17 @@ import { limitErrors } from './limit-rules.js';
 import { exposure } from './listen.js';
 import type { OptionKey } from './schema.js';
 import type { GenesisEntry } from './sections/cluster.js';
-import type { Stated } from './source.js';
+import type { SpecifiedOptions } from './source.js';
 
 /** A violated rule. `key`, and `path` within its value, locate the option to change. */
-export interface Problem {
+export interface BrokenRule {
   readonly key: OptionKey;
   readonly path?: readonly PropertyKey[];
   readonly text: string;
 }
 
 /** Yields every rule that one node's options violate, the most basic first. */
-export function* problems(options: Stated): Generator<Problem> {
+export function* brokenRulesOf(options: SpecifiedOptions): Generator<BrokenRule> {
   yield* tlsErrors(options);
   yield* entryErrors(options);
   yield* addressErrors(options);
@@ -30,21 +30,21 @@ export function* problems(options: Stated): Generator<Problem> {
 const tlsFiles = ['tls.cert', 'tls.key', 'tls.ca'] as const;
 
 /** Whether non-loopback addresses are allowed, which requires TLS or --insecure. */
-function isOpen(options: Stated): boolean {
+function isOpen(options: SpecifiedOptions): boolean {
   return hasTls(options) || withFallback(options, 'listen.insecure');
 }
 
-export function hasTls(options: Stated): boolean {
+export function hasTls(options: SpecifiedOptions): boolean {
   return tlsFiles.every((key) => options[key] !== undefined);
 }
 
 /** This node's item in the list of initial members (`cluster.genesis`), if it is listed. */
-export function ownEntry(options: Stated): GenesisEntry | undefined {
+export function ownEntry(options: SpecifiedOptions): GenesisEntry | undefined {
   const id = withFallback(options, 'node.id');
   return options['cluster.genesis']?.find((one) => one.id === id);
 }
 
-function* tlsErrors(options: Stated): Generator<Problem> {
+function* tlsErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   const missing = tlsFiles.filter((key) => options[key] === undefined);
   if (missing.length === 0) {
     if (!withFallback(options, 'listen.insecure')) return;
@@ -75,7 +75,7 @@ function* tlsErrors(options: Stated): Generator<Problem> {
  * may have a join address, for example after `cashe recover`. It then joins instead of
  * bootstrapping.
  */
-function* entryErrors(options: Stated): Generator<Problem> {
+function* entryErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   const joins = options['cluster.join_addr'] !== undefined;
   const waits = withFallback(options, 'cluster.wait_for_join');
   const founder = ownEntry(options);
@@ -103,7 +103,7 @@ const entryFields = {
 } as const;
 
 /** Rejects non-loopback addresses unless TLS or --insecure is on. */
-function* addressErrors(options: Stated): Generator<Problem> {
+function* addressErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   const open = isOpen(options);
   const { 'listen.host': host, 'listen.client': client } = options;
   const shared = host && exposure({ host, port: client?.port ?? 3000 }, open);
@@ -125,7 +125,10 @@ function* addressErrors(options: Stated): Generator<Problem> {
 }
 
 /** This node's address for `key`, as given in the list of initial members (`cluster.genesis`). */
-function entryAddress(options: Stated, key: keyof typeof entryFields): HostPort | undefined {
+function entryAddress(
+  options: SpecifiedOptions,
+  key: keyof typeof entryFields,
+): HostPort | undefined {
   const entry = ownEntry(options)?.[entryFields[key]];
   const parsed = entry === undefined ? undefined : parseAddress(entry, 'advertise');
   return parsed?.ok === true ? parsed.address : undefined;
@@ -137,7 +140,7 @@ function entryAddress(options: Stated, key: keyof typeof entryFields): HostPort 
  * port is used unless the host is loopback.
  */
 export function listenAddress(
-  options: Stated,
+  options: SpecifiedOptions,
   key: keyof typeof entryFields,
 ): HostPort | undefined {
   const own = options[key];
@@ -151,7 +154,7 @@ export function listenAddress(
  * Reports two listeners with the same address. Binding would fail too, but that error would not
  * name the options.
  */
-function* portErrors(options: Stated): Generator<Problem> {
+function* portErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   const seen = new Map<string, OptionKey>();
   for (const key of addressKeys) {
     const own = options[key];
@@ -166,13 +169,13 @@ function* portErrors(options: Stated): Generator<Problem> {
   }
 }
 
-function* httpErrors(options: Stated): Generator<Problem> {
+function* httpErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   if (!withFallback(options, 'http.compat') || listenAddress(options, 'http.rest') !== undefined)
     return;
   yield { key: 'http.compat', text: 'needs an address for REST: http.rest or --restaddr' };
 }
 
-function* accessErrors(options: Stated): Generator<Problem> {
+function* accessErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   const keys = ['access.roles', 'access.bindings', 'access.tokens'] as const;
   const given = keys.find((key) => options[key] !== undefined);
   if (given === undefined) return;
@@ -184,7 +187,7 @@ function* accessErrors(options: Stated): Generator<Problem> {
   if (text !== undefined) yield { key: given, text };
 }
 
-function* logErrors(options: Stated): Generator<Problem> {
+function* logErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   const auditFile = options['access.audit_file'];
   for (const key of ['logging.file', 'logging.error_file'] as const) {
     if (auditFile === undefined || auditFile !== options[key]) continue;

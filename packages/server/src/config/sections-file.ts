@@ -56,10 +56,10 @@ function givenAt(
 ): Given | undefined {
   const key = at.join('.');
   try {
-    const stated = tree.value(at, key);
+    const specified = tree.value(at, key);
     const { emptyIsUnset }: OptionSpec<unknown> = optionSpecs[option.key];
-    if (stated === '' && emptyIsUnset === true) return undefined;
-    const value = readAs(option, stated);
+    if (specified === '' && emptyIsUnset === true) return undefined;
+    const value = readAs(option, specified);
     const isAlias = option.alias !== undefined;
     return { value, key, from: 'file', isAlias, place: (path) => tree.place([...at, ...path]) };
   } catch (error) {

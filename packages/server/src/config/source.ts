@@ -21,7 +21,7 @@ export interface Given {
 export type Source = ReadonlyMap<string, Given>;
 
 /** The explicitly configured options, each validated by its own schema. */
-export type Stated = { [K in OptionKey]?: OptionValues[K] };
+export type SpecifiedOptions = { [K in OptionKey]?: OptionValues[K] };
 
 /** Applies the alias's conversion, if any, before the value is validated. */
 export function readAs({ alias }: OptionName, value: unknown): unknown {

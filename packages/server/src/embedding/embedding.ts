@@ -159,15 +159,15 @@ export function startNode(options: EmbeddedNodeOptions): Promise<RunningNode> {
 
 function sourceOf(options: EmbeddedNodeOptions): Source {
   const { tls, access } = options;
-  const flat = (Object.keys(KEYS) as ValueKey[]).map((name): Stated => {
+  const flat = (Object.keys(KEYS) as ValueKey[]).map((name): SpecifiedOptions => {
     return [KEYS[name], name, options[name]];
   });
   const values: Readonly<Record<string, unknown>> = { ...options };
-  const settings = replicatedKeys.map((key): Stated => {
+  const settings = replicatedKeys.map((key): SpecifiedOptions => {
     const name = settingName(key);
     return [key, name, values[name]];
   });
-  const nested: Stated[] = [
+  const nested: SpecifiedOptions[] = [
     ['tls.cert', 'tls.cert', tls?.cert],
     ['tls.key', 'tls.key', tls?.key],
     ['tls.ca', 'tls.ca', tls?.ca],
@@ -180,13 +180,13 @@ function sourceOf(options: EmbeddedNodeOptions): Source {
   return new Map(
     [...flat, ...settings, ...nested]
       .filter(([, , value]) => value !== undefined)
-      .map(([key, name, value]) => [key, stated(name, value)]),
+      .map(([key, name, value]) => [key, specified(name, value)]),
   );
 }
 
-type Stated = readonly [key: OptionKey, name: string, value: unknown];
+type SpecifiedOptions = readonly [key: OptionKey, name: string, value: unknown];
 
-function stated(name: string, value: unknown): Given {
+function specified(name: string, value: unknown): Given {
   return { value, key: name, from: 'flag', place: () => ({}) };
 }
 

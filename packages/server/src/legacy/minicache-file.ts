@@ -177,8 +177,9 @@ function foundersGiven(tree: Tree, nodes: readonly Node[]): Given {
   const place: Given['place'] = ([index, field]) => {
     const node = nodes[Number(index)];
     if (node === undefined) return { key: 'nodes', ...tree.place(['nodes']) };
-    const stated = addressKeys.get(field ?? '') ?? 'host';
-    const name = stated === 'raft_port' && node.raft_port === undefined ? 'grpc_port' : stated;
+    const specified = addressKeys.get(field ?? '') ?? 'host';
+    const name =
+      specified === 'raft_port' && node.raft_port === undefined ? 'grpc_port' : specified;
     const at = ['nodes', node.name, name];
     return { key: at.join('.'), ...tree.place(at) };
   };

@@ -32,30 +32,30 @@ const allowed: Readonly<Record<AddressUse, string>> = {
 
 /** Parses HOST:PORT. An IPv6 host must be in brackets and is returned without them. */
 export function parseAddress(text: string, use: AddressUse): ParsedAddress {
-  const refuse = (reason: string): ParsedAddress => ({
+  const reject = (reason: string): ParsedAddress => ({
     ok: false,
     problem: `${reason} (allowed: ${allowed[use]}, IPv6 as [::1]:3000)`,
   });
   const redacted = redactAddress(text);
   if (redacted !== text) {
-    return refuse(`${JSON.stringify(redacted)} is not an address: credentials do not belong in it`);
+    return reject(`${JSON.stringify(redacted)} is not an address: credentials do not belong in it`);
   }
   const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]+)$/.exec(text);
-  if (match === null) return refuse(malformed(text));
+  if (match === null) return reject(malformed(text));
   const bracketed = match[1];
   const host = bracketed ?? match[2] ?? '';
   const port = Number(match[3]);
   if (port > 65535 || (port === 0 && use !== 'listen')) {
-    return refuse(`port ${match[3]} is out of range`);
+    return reject(`port ${match[3]} is out of range`);
   }
   if (bracketed !== undefined && !isIPv6(bracketed)) {
-    return refuse(`${JSON.stringify(bracketed)} is not an IPv6 address`);
+    return reject(`${JSON.stringify(bracketed)} is not an IPv6 address`);
   }
   if (bracketed === undefined && host !== '' && !isHostName(host)) {
-    return refuse(`${JSON.stringify(host)} is not a host name or IP address`);
+    return reject(`${JSON.stringify(host)} is not a host name or IP address`);
   }
   if (use === 'advertise' && (host === '' || isUnspecified(host))) {
-    return refuse(`${JSON.stringify(text)} has no host that other nodes could connect to`);
+    return reject(`${JSON.stringify(text)} has no host that other nodes could connect to`);
   }
   return { ok: true, address: { host, port } };
 }

@@ -125,16 +125,16 @@ export class TlsMaterial {
       return;
     }
     let bundle: LoadedBundle | undefined;
-    let problem = '';
+    let reason = '';
     try {
       bundle = await readBundle(this.#options, this.#current.chainError !== undefined);
     } catch (error) {
-      problem = errorText(error);
+      reason = errorText(error);
     }
     const isUnchanged = seen === (await fingerprint(this.#options.files));
     // If the files changed during the read, the next poll reads them again.
     if (!isUnchanged || this.#isClosed) return;
-    if (bundle === undefined) this.#keep(seen, problem);
+    if (bundle === undefined) this.#keep(seen, reason);
     else this.#adopt(seen, bundle);
   }
 
@@ -158,17 +158,17 @@ export class TlsMaterial {
    * poll finds the same files, because a certificate and its key are not replaced atomically.
    * Loading is retried on every poll, because a certificate that is not valid yet may become valid.
    */
-  #keep(seen: string, problem: string): void {
+  #keep(seen: string, error: string): void {
     if (this.#failedFingerprint !== seen) {
       this.#failedFingerprint = seen;
       this.#loadError = undefined;
       return;
     }
-    if (this.#loadError === problem) return;
-    this.#loadError = problem;
+    if (this.#loadError === error) return;
+    this.#loadError = error;
     const inUse = `until ${new Date(this.#current.notAfterMs).toISOString()}`;
     this.#options.log.error('new certificate files not used: the old ones stay', {
-      reason: problem,
+      reason: error,
       valid: inUse,
     });
   }

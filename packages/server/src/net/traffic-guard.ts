@@ -147,7 +147,7 @@ export class TrafficGuard {
     const isEnding = connection.rejections >= refusalsPerConnectionMax;
     if (isEnding || !this.#streams.take(connection.origin, 1)) {
       stream.on('error', () => undefined); // The stream has no other error listener.
-      this.#refuse(stream, connection, 'streams');
+      this.#reject(stream, connection, 'streams');
       return false;
     }
     const nowMs = performance.now();
@@ -295,10 +295,10 @@ export class TrafficGuard {
 
   #end(watched: Watched, reason: TrafficRejection): void {
     this.#forget(watched);
-    this.#refuse(watched.stream, watched.connection, reason);
+    this.#reject(watched.stream, watched.connection, reason);
   }
 
-  #refuse(stream: ServerHttp2Stream, connection: Connection, reason: TrafficRejection): void {
+  #reject(stream: ServerHttp2Stream, connection: Connection, reason: TrafficRejection): void {
     this.#options.onRefused(reason);
     stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     connection.rejections += 1;

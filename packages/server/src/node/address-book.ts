@@ -59,7 +59,7 @@ export class AddressBook implements LocalIdentity {
     const localAddress = everywhere ? await this.#localAddress() : undefined;
     const { hostName } = thisMachine();
     this.#clientAddress = advertisedAddress({
-      stated: this.#options.advertiseClient ?? founder?.client,
+      specified: this.#options.advertiseClient ?? founder?.client,
       listen: this.#options.listen,
       boundPort: clientPort,
       scope: client.scope,
@@ -67,7 +67,7 @@ export class AddressBook implements LocalIdentity {
       hostName,
     });
     this.#raftAddress = advertisedAddress({
-      stated: this.#options.advertiseRaft ?? founder?.raft,
+      specified: this.#options.advertiseRaft ?? founder?.raft,
       listen: this.#options.raftListen,
       boundPort: raftPort,
       scope: raft.scope,

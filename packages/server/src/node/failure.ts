@@ -62,13 +62,13 @@ const systemErrors: ReadonlyMap<string, string> = new Map([
 ]);
 
 function bindError(error: AddressInUseError | BindError): string {
-  const problem = systemErrors.get(errorCode(error.cause) ?? '');
-  if (error instanceof AddressInUseError || problem === undefined) return error.message;
-  return `cannot listen on ${error.address}: ${problem}`;
+  const reason = systemErrors.get(errorCode(error.cause) ?? '');
+  if (error instanceof AddressInUseError || reason === undefined) return error.message;
+  return `cannot listen on ${error.address}: ${reason}`;
 }
 
 function systemError(error: ErrorLike): string | undefined {
   if (typeof error.code !== 'string') return undefined;
-  const problem = systemErrors.get(error.code);
-  return problem === undefined ? undefined : `${problem} (${error.message})`;
+  const reason = systemErrors.get(error.code);
+  return reason === undefined ? undefined : `${reason} (${error.message})`;
 }

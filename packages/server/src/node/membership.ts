@@ -56,7 +56,7 @@ export function keepRecordCurrent(
       byNode(nodeId),
       UPDATE_MS,
       (response) => {
-        if (response.result !== 'refused') {
+        if (response.result !== 'rejected') {
           busy = false;
           log.info('membership record of this node updated', { clientAddress, raftAddress, zone });
           return;
@@ -96,7 +96,7 @@ export async function leaveCluster(
     throw new Error('the node stopped before it was removed');
   }
   if (response.result === 'removed') return;
-  if (response.result !== 'refused') throw new Error('unexpected response to the leave request');
+  if (response.result !== 'rejected') throw new Error('unexpected response to the leave request');
   const isUnknown = response.outcome === Outcome.UNKNOWN;
   if (isUnknown && (await endOf(closed, GONE_NOTICE_MS))?.kind === 'removed') return;
   throw new Error(response.message);
@@ -139,7 +139,10 @@ interface LeaderTransferOptions {
  * Transfers leadership of each group that this node leads to its most up-to-date connected voter.
  * Returns when every group has a new leader or no voter to take over, or on a timeout.
  */
-export async function handOver(host: LeadingHost, options: LeaderTransferOptions): Promise<void> {
+export async function transferLeaderships(
+  host: LeadingHost,
+  options: LeaderTransferOptions,
+): Promise<void> {
   const led = [...host.replicas.values()].filter((one) => one.leads && otherVoters(one).length > 0);
   if (led.length === 0) return;
   const untilMs = Math.min(realClock.nowMs() + LEADER_TRANSFER_MS, options.deadlineMs);

@@ -59,7 +59,7 @@ import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
 import { describeFailure } from './failure.js';
-import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
+import { keepRecordCurrent, leaveCluster, transferLeaderships } from './membership.js';
 import { mappedPages, releaseFreedMemory } from './page-memory.js';
 import { ScriptReadiness } from './script-readiness.js';
 import { warnAtStart } from './start-warnings.js';
@@ -441,7 +441,7 @@ export class NodeRuntime implements RunningNode {
       seeds: join === undefined ? others.map(({ client }) => client) : [join],
       log: this.#log,
       pausing: this.#pausing,
-      ask: (address) => contactAt(address, this.#material, this.#stopping.signal),
+      send: (address) => contactAt(address, this.#material, this.#stopping.signal),
       records: () => this.#calls.topology().members,
       unreachable: () => {
         const lost = this.#transport.peers().filter(({ connected }) => !connected);
@@ -595,7 +595,7 @@ export class NodeRuntime implements RunningNode {
     this.#grpc.announceStop();
     if (!failed && this.#cluster !== undefined) {
       const isConnected = this.#transport.isConnected.bind(this.#transport);
-      await handOver(this.#cluster.host, { isConnected, deadlineMs, log: this.#log });
+      await transferLeaderships(this.#cluster.host, { isConnected, deadlineMs, log: this.#log });
     }
     // Every step runs even if an earlier step fails, so `closed` always resolves.
     this.#http?.stopAccepting();

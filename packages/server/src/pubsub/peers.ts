@@ -35,7 +35,7 @@ interface Peer<Local> {
   stream: MessageStream<Local> | undefined;
   redial: TimerHandle | undefined;
   /** Limits how long outgoing messages wait for this peer to report its subscriptions. */
-  patience: TimerHandle | undefined;
+  timeout: TimerHandle | undefined;
   /** The peer runs a release without pub/sub. */
   isUnsupported: boolean;
 }
@@ -76,7 +76,7 @@ export class Peers<Local> implements PubSubHandler {
 
   /** Whether every connected peer has reported its subscriptions, or the wait has timed out. */
   get isSynchronized(): boolean {
-    for (const peer of this.#connected.values()) if (peer.patience !== undefined) return false;
+    for (const peer of this.#connected.values()) if (peer.timeout !== undefined) return false;
     return true;
   }
 
@@ -144,7 +144,7 @@ export class Peers<Local> implements PubSubHandler {
       const peer = {
         stream: undefined,
         redial: undefined,
-        patience: undefined,
+        timeout: undefined,
         isUnsupported: false,
       };
       this.#connected.set(uid, peer);
@@ -157,18 +157,18 @@ export class Peers<Local> implements PubSubHandler {
     this.#connected.delete(uid);
     peer.stream?.close();
     peer.redial?.cancel();
-    peer.patience?.cancel();
+    peer.timeout?.cancel();
   }
 
   #awaitSubscriptions(peer: Peer<Local>): void {
     const { scheduler, limits } = this.#options;
-    peer.patience?.cancel();
-    peer.patience = scheduler.after(limits.peerWaitMs, () => this.#stopWaiting(peer));
+    peer.timeout?.cancel();
+    peer.timeout = scheduler.after(limits.peerWaitMs, () => this.#stopWaiting(peer));
   }
 
   #stopWaiting(peer: Peer<Local>): void {
-    peer.patience?.cancel();
-    peer.patience = undefined;
+    peer.timeout?.cancel();
+    peer.timeout = undefined;
     this.#progress();
   }
 

@@ -117,7 +117,7 @@ export class PubSub {
     for (let taken = 0; taken < added.size; taken++) {
       if (quota.take(origin, 1)) continue;
       if (taken > 0) quota.give(origin, taken);
-      return `ERR ${quota.refusal}`;
+      return `ERR ${quota.rejection}`;
     }
     this.#peers.start();
     const subscriptions = this.#subscribers.get(subscriber) ?? noSubscriptions();

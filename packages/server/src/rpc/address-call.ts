@@ -28,9 +28,9 @@ export function callAddress(
   return new Promise((resolve) => {
     // Pick one of the host's IP addresses at random, so that a retry can reach a different one.
     const choice = Math.floor(options.random() * 64);
-    resolveAddress(address, choice, (problem, target) => {
+    resolveAddress(address, choice, (reason, target) => {
       if (target === undefined) {
-        resolve(problem ?? 'unknown host name');
+        resolve(reason ?? 'unknown host name');
         return;
       }
       let certifiedId: string | undefined;

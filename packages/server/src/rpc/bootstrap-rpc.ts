@@ -68,8 +68,8 @@ export async function queryInitialMember(
   if (typeof response === 'string') throw new InitialMemberUnreachableError(response);
   const reply = tryDecode(() => decodeBootstrapResponse(response.bytes));
   if (reply instanceof CodecError) throw new InitialMemberUnreachableError(reply.message);
-  const problem = responderIdentityError(response, reply.nodeId);
-  if (problem !== undefined) throw new InitialMemberUnreachableError(problem);
+  const error = responderIdentityError(response, reply.nodeId);
+  if (error !== undefined) throw new InitialMemberUnreachableError(error);
   return reply;
 }
 
@@ -87,9 +87,9 @@ export function serveBootstrap(
       callback(malformed(request));
       return;
     }
-    const problem = callerError(material, call, request.nodeId);
-    if (problem !== undefined) {
-      callback({ code: status.PERMISSION_DENIED, details: problem });
+    const error = callerError(material, call, request.nodeId);
+    if (error !== undefined) {
+      callback({ code: status.PERMISSION_DENIED, details: error });
       return;
     }
     const present = handler();

@@ -6,7 +6,7 @@
  */
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import type { Refusal } from './errors.js';
+import type { CallRejection } from './errors.js';
 import { shownName } from './hello.js';
 import type { PeerLink } from './peer-link.js';
 
@@ -39,7 +39,7 @@ export class DuplicateGuard {
     this.#ports = ports;
   }
 
-  check(hello: PeerHello): Refusal | undefined {
+  check(hello: PeerHello): CallRejection | undefined {
     const link = this.#ports.linkTo(hello.nodeUid);
     const connected = link?.processId;
     // Accept the peer if there is no process id to compare: the link is down, or the peer runs an

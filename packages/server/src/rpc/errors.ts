@@ -3,7 +3,7 @@ import type { status } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
 
 /** The gRPC status with which a peer's call is rejected. */
-export interface Refusal {
+export interface CallRejection {
   readonly code: status;
   readonly details: string;
 }

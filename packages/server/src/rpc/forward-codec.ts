@@ -202,7 +202,7 @@ function present<T>(part: T | undefined): T {
 
 function adminResponse(reply: AdminResponse, transmission: number): ForwardedAdminAnswer {
   const kind = adminResponseKind(reply);
-  if (reply.result === 'refused') {
+  if (reply.result === 'rejected') {
     const { code, message, outcome } = reply;
     return { transmission, code, message, outcome, kind };
   }
@@ -221,7 +221,7 @@ function adminResponseKind(reply: AdminResponse): AdminResponseKind | undefined 
       const { revision, settings } = reply;
       return { $case: 'getSettings', value: { revision, settings: settingsMessage(settings) } };
     }
-    case 'refused':
+    case 'rejected':
       return undefined;
     case 'members':
       return { $case: 'listMembers', value: membersMessage(reply) };
@@ -250,7 +250,7 @@ function adminResponseKind(reply: AdminResponse): AdminResponseKind | undefined 
 
 function adminResponseOf(wire: ForwardedAdminAnswer): AdminResponse {
   const { kind, code, outcome, message } = wire;
-  if (code !== Code.OK) return { kind: 'admin', result: 'refused', code, outcome, message };
+  if (code !== Code.OK) return { kind: 'admin', result: 'rejected', code, outcome, message };
   switch (kind?.$case) {
     case 'listMembers':
       return membersOf(kind.value);

@@ -113,7 +113,7 @@ export class ForwardConnection {
     const { origin } = call;
     const bytes = this.#bytes.chargeFor(frame.length);
     if (!this.#take(origin, bytes)) {
-      const message = `${this.#calls.refusal} (to node ${this.#peer.nodeId})`;
+      const message = `${this.#calls.rejection} (to node ${this.#peer.nodeId})`;
       done(notServed(call, Code.BUSY, message));
       return;
     }
@@ -190,9 +190,9 @@ export class ForwardConnection {
     }
     if ('hello' in decoded) {
       const clusterId = this.#hellos.attachment?.clusterId ?? '';
-      const problem = checkResponse(decoded.hello, clusterId, this.#peer);
-      if (problem === undefined) this.#onIntroduced(decoded.hello);
-      else this.#onEnd(problem);
+      const error = checkResponse(decoded.hello, clusterId, this.#peer);
+      if (error === undefined) this.#onIntroduced(decoded.hello);
+      else this.#onEnd(error);
     } else if (!this.#isIntroduced) {
       this.#onEnd('the first response carries no hello');
     } else {

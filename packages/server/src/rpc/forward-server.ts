@@ -17,7 +17,7 @@ import {
 } from '@cashe/host';
 import { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import { type Refusal, tryDecode } from './errors.js';
+import { type CallRejection, tryDecode } from './errors.js';
 import { decodeAdminCall, encodeForwardedResponse, remainingMsOf } from './forward-codec.js';
 import { type HelloExchange, isRejection, type PeerHandler } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
@@ -95,7 +95,7 @@ class ForwardStream {
     });
   }
 
-  reject(rejection: Refusal): void {
+  reject(rejection: CallRejection): void {
     if (this.#ended) return;
     this.#end();
     rejectStream(this.#call, rejection);

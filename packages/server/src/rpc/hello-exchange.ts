@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Logger, PeerIntroduction, TransportHandler } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import type { Refusal } from './errors.js';
+import type { CallRejection } from './errors.js';
 import { buildHello, checkHello, introduction, type LocalIdentity, shownName } from './hello.js';
 import type { TransportOptions } from './options.js';
 import { callerError, type PeerMaterial } from './peer-tls.js';
@@ -39,7 +39,7 @@ export class HelloExchange {
   readonly #material: PeerMaterial;
   /** Returns the node id of the member that has this node uid. */
   readonly #ownerOf: (nodeUid: string) => string | undefined;
-  readonly #checkDuplicate: (hello: PeerHello) => Refusal | undefined;
+  readonly #checkDuplicate: (hello: PeerHello) => CallRejection | undefined;
   readonly #logged = new Set<string>();
   #windowStartMs = performance.now();
   #attachment: Attachment | undefined;
@@ -47,7 +47,7 @@ export class HelloExchange {
   constructor(
     { identity, logger, tls }: Pick<TransportOptions, 'identity' | 'logger' | 'tls'>,
     ownerOf: (nodeUid: string) => string | undefined,
-    checkDuplicate: (hello: PeerHello) => Refusal | undefined,
+    checkDuplicate: (hello: PeerHello) => CallRejection | undefined,
   ) {
     this.#checkDuplicate = checkDuplicate;
     this.#identity = identity;
@@ -80,11 +80,11 @@ export class HelloExchange {
    * Verifies a peer's hello. Returns a gRPC error if it is rejected, and otherwise this node's
    * cluster id and message handler.
    */
-  check(hello: PeerHello | undefined, call: object): Refusal | Attachment {
-    const problem = hello && callerError(this.#material, call, hello.nodeId);
-    if (problem !== undefined) {
-      this.logOnce(`peer refused: ${problem}`);
-      return { code: status.PERMISSION_DENIED, details: problem };
+  check(hello: PeerHello | undefined, call: object): CallRejection | Attachment {
+    const error = hello && callerError(this.#material, call, hello.nodeId);
+    if (error !== undefined) {
+      this.logOnce(`peer refused: ${error}`);
+      return { code: status.PERMISSION_DENIED, details: error };
     }
     const attached = this.#attachment;
     if (attached === undefined) {
@@ -112,7 +112,7 @@ export class HelloExchange {
    * Rejects a hello whose node uid belongs to a member with a different node id. Otherwise the
    * sender could replace that member's address with its own.
    */
-  #checkOwner(hello: PeerHello | undefined): Refusal | undefined {
+  #checkOwner(hello: PeerHello | undefined): CallRejection | undefined {
     const owner = this.#ownerOf(hello?.nodeUid ?? '');
     if (hello === undefined || owner === undefined || owner === hello.nodeId) return undefined;
     const details = `NODE_MISMATCH: ${shownName(hello.nodeId)} has the data directory of ${owner}`;
@@ -133,6 +133,6 @@ export class HelloExchange {
   }
 }
 
-export function isRejection(checked: Refusal | Attachment): checked is Refusal {
+export function isRejection(checked: CallRejection | Attachment): checked is CallRejection {
   return 'code' in checked;
 }

@@ -6,7 +6,7 @@ import { NODE_ID_BYTES_MAX } from '@cashe/codec';
 import type { PeerIntroduction } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import type { Refusal } from './errors.js';
+import type { CallRejection } from './errors.js';
 
 const VERSIONS_SHOWN_MAX = 8;
 
@@ -74,7 +74,7 @@ interface HelloExpectation {
 export function checkHello(
   hello: PeerHello | undefined,
   expected: HelloExpectation,
-): Refusal | undefined {
+): CallRejection | undefined {
   if (hello === undefined) {
     return { code: status.INVALID_ARGUMENT, details: 'the first message carries no hello' };
   }
@@ -90,9 +90,9 @@ export function checkHello(
     );
   }
   if (hello.toNodeId !== '' && hello.toNodeId !== expected.nodeId) {
-    const asked = `asked for node ${shownName(hello.toNodeId)}`;
+    const request = `asked for node ${shownName(hello.toNodeId)}`;
     return rejection(
-      `NODE_MISMATCH: node ${shownName(hello.nodeId)} ${asked}, this is node ${expected.nodeId}`,
+      `NODE_MISMATCH: node ${shownName(hello.nodeId)} ${request}, this is node ${expected.nodeId}`,
     );
   }
   if (hello.nodeUid === expected.nodeUid) {
@@ -127,6 +127,6 @@ export function shownName(name: string): string {
   return `${name.slice(0, NODE_ID_BYTES_MAX)}...`.replace(/\p{Surrogate}/gu, '\ufffd');
 }
 
-function rejection(details: string): Refusal {
+function rejection(details: string): CallRejection {
   return { code: status.FAILED_PRECONDITION, details };
 }

@@ -1,7 +1,7 @@
 import { type ReplicaAddress, ReplicaMap, type TimerHandle } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
-import type { Refusal } from './errors.js';
+import type { CallRejection } from './errors.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { Outbox } from './outbox.js';
@@ -179,7 +179,7 @@ export class IncomingStreams {
     return true;
   }
 
-  #reject(call: IncomingStream, rejection: Refusal): void {
+  #reject(call: IncomingStream, rejection: CallRejection): void {
     this.#forget(call);
     rejectStream(call, rejection);
   }

@@ -37,8 +37,8 @@ export async function introduce(
   const bytes = asBuffer(IntroduceRequest.encode({ ...request }).finish());
   const response = await callOrThrow(options, address, 'introduce', bytes, timeoutMs);
   const introduced = decoded(() => IntroduceResponse.decode(response.bytes));
-  const problem = responderIdentityError(response, introduced.nodeId);
-  if (problem !== undefined) throw new IntroductionError(problem);
+  const error = responderIdentityError(response, introduced.nodeId);
+  if (error !== undefined) throw new IntroductionError(error);
   return introduced;
 }
 

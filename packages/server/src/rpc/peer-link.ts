@@ -255,9 +255,9 @@ export class PeerLink {
   /** Verifies the hello in the peer's first frame, and opens the link if it is the right node. */
   #onResponse(attempt: Attempt, hello: PeerHello | undefined): void {
     const clusterId = this.#hellos.attachment?.clusterId ?? '';
-    const problem = checkResponse(hello, clusterId, this.peer);
-    if (problem !== undefined || hello === undefined) {
-      this.#onEnd(attempt.stream, problem ?? 'the peer sent no hello');
+    const error = checkResponse(hello, clusterId, this.peer);
+    if (error !== undefined || hello === undefined) {
+      this.#onEnd(attempt.stream, error ?? 'the peer sent no hello');
       return;
     }
     const before = this.#state;
@@ -349,12 +349,12 @@ export class PeerLink {
     this.#options.logger.warn('failed to renew a peer connection', { nodeId, address, reason });
   }
 
-  #retry(problem: string): void {
+  #retry(error: string): void {
     const { limits, logger, random, scheduler } = this.#options;
-    if (problem !== this.#lastError) {
+    if (error !== this.#lastError) {
       const { nodeId, address } = this.peer;
-      logger.info('peer not reached', { nodeId, address, reason: problem });
-      this.#lastError = problem;
+      logger.info('peer not reached', { nodeId, address, reason: error });
+      this.#lastError = error;
     }
     const full = Math.min(
       limits.reconnectDelayMsMax,

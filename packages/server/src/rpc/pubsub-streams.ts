@@ -16,7 +16,7 @@ import type {
   SubscriptionReceiver,
 } from '../wire/pubsub.js';
 import { createPeerClient } from './dial.js';
-import { type Refusal, tryDecode } from './errors.js';
+import { type CallRejection, tryDecode } from './errors.js';
 import { checkResponse, shownName } from './hello.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
@@ -33,10 +33,10 @@ import { type IncomingStream, malformed, openStream, rejectStream } from './serv
 interface Accepted {
   /** Undefined until the peer's hello is accepted. */
   hello: PeerHello | undefined;
-  reject(rejection: Refusal): void;
+  reject(rejection: CallRejection): void;
 }
 
-const REPLACED: Refusal = { code: status.UNAVAILABLE, details: 'the stream was closed' };
+const REPLACED: CallRejection = { code: status.UNAVAILABLE, details: 'the stream was closed' };
 
 export class PubSubStreams implements PubSubNetwork {
   readonly #options: TransportOptions;
@@ -196,7 +196,7 @@ export class PubSubStreams implements PubSubNetwork {
    * check its clients' permissions. The error is retryable: this node may not have learned yet that
    * the sender has joined.
    */
-  #checkMember({ nodeId, nodeUid }: PeerHello): Refusal | undefined {
+  #checkMember({ nodeId, nodeUid }: PeerHello): CallRejection | undefined {
     if (this.#registry.nodeByUid(nodeUid)?.peer.nodeId === nodeId) return undefined;
     const details = `NOT_A_MEMBER: ${shownName(nodeId)} with this data directory is not a member`;
     return { code: status.UNAVAILABLE, details };

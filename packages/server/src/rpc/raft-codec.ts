@@ -15,8 +15,8 @@ import {
 } from '@cashe/codec';
 import type {
   Digest,
+  DigestDecision,
   DigestReport,
-  DigestVerdict,
   EntryTrace,
   GroupNotice,
   PauseMessage,
@@ -56,7 +56,7 @@ export type StreamMessage =
   | HeartbeatResponse
   | GoneNotice
   | DigestReport
-  | DigestVerdict
+  | DigestDecision
   | GroupNotice
   | ReadIndexRequest
   | ReadIndexResponse
@@ -518,8 +518,8 @@ function readHeartbeatResponse(reader: WireReader, head: Head): StreamMessage {
   }
   reader.leave(outer);
   const { from, to, term } = head;
-  const answer = { readRound, appliedIndex, promisedMs, rolledBack };
-  return { kind: 'heartbeatResponse', from, to, term, ...answer };
+  const response = { readRound, appliedIndex, promisedMs, rolledBack };
+  return { kind: 'heartbeatResponse', from, to, term, ...response };
 }
 
 function readGoneNotice(reader: WireReader, head: Head): StreamMessage {

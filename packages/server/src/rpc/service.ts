@@ -20,7 +20,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
-import type { Refusal } from './errors.js';
+import type { CallRejection } from './errors.js';
 
 export type OutgoingStream = ClientDuplexStream<Buffer, Buffer>;
 export type OutgoingUpload = ClientWritableStream<Buffer>;
@@ -101,13 +101,13 @@ export function callUnary(
 }
 
 /** Ends a peer's stream with an error status and discards any further input. */
-export function rejectStream(call: IncomingStream, rejection: Refusal): void {
+export function rejectStream(call: IncomingStream, rejection: CallRejection): void {
   call.removeAllListeners('data');
   call.resume();
   call.emit('error', rejection);
 }
 
 /** The gRPC status for a message that cannot be decoded. */
-export function malformed(error: unknown): Refusal {
+export function malformed(error: unknown): CallRejection {
   return { code: status.INVALID_ARGUMENT, details: `malformed: ${errorText(error)}` };
 }

@@ -4,7 +4,7 @@ import { type InstallSnapshotHead, InstallSnapshotResponse as Reply } from '@cas
 import type { InstallSnapshotResponse, ReplicaId } from '@cashe/raft';
 import { type handleClientStreamingCall, type sendUnaryData, status } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
-import type { Refusal } from './errors.js';
+import type { CallRejection } from './errors.js';
 import { shownName } from './hello.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
@@ -60,7 +60,7 @@ export class SnapshotReceiver {
     for (const upload of [...this.#uploads]) upload.fail(stopping);
   }
 
-  #begin(upload: Upload, head: InstallSnapshotHead, call: object): SnapshotSink | Refusal {
+  #begin(upload: Upload, head: InstallSnapshotHead, call: object): SnapshotSink | CallRejection {
     const checked = this.#hellos.check(head.hello, call);
     if (isRejection(checked)) return checked;
     const message = messageOfHead(head);
@@ -84,7 +84,7 @@ export class SnapshotReceiver {
 }
 
 interface UploadEvents {
-  begin(head: InstallSnapshotHead): SnapshotSink | Refusal;
+  begin(head: InstallSnapshotHead): SnapshotSink | CallRejection;
   ended(): void;
 }
 
@@ -141,7 +141,7 @@ class Upload {
     return true;
   }
 
-  fail(rejection: Refusal): void {
+  fail(rejection: CallRejection): void {
     if (this.#ended) return;
     this.#end();
     this.#call.removeAllListeners('data');
@@ -235,10 +235,10 @@ class Upload {
   }
 }
 
-function cutOff(bytes: number): Refusal {
+function cutOff(bytes: number): CallRejection {
   return { code: status.INVALID_ARGUMENT, details: `the snapshot ends after ${bytes} bytes` };
 }
 
-function sinkFailed(error: Error): Refusal {
+function sinkFailed(error: Error): CallRejection {
   return { code: status.INTERNAL, details: `cannot store the snapshot: ${errorText(error)}` };
 }

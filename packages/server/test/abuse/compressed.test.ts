@@ -59,9 +59,9 @@ describe('compressed messages', () => {
     const message = bomb();
     const before = heldBytes();
     const calls = Array.from({ length: 100 }, () => call(session, check, 'gzip'));
-    const answers = calls.map((stream) => once(stream, 'response'));
+    const responses = calls.map((stream) => once(stream, 'response'));
     for (const stream of calls) stream.write(message);
-    for (const [headers] of await Promise.all(answers)) {
+    for (const [headers] of await Promise.all(responses)) {
       expect(headers).toMatchObject({
         'grpc-status': String(status.UNIMPLEMENTED),
         'grpc-accept-encoding': 'identity',

@@ -82,8 +82,8 @@ describe('a flood', () => {
   it('of header blocks that do not end closes the connection', async () => {
     attacker.send(frame(frameType.headers, 0, 1, callHeaders(methods.get)));
     const more = headerBlock([['x-more', 'y'.repeat(100)]]);
-    const piece = frame(frameType.continuation, 0, 1, more);
-    const isOpen = await attacker.flood(repeated(piece, 1_000), 100);
+    const chunk = frame(frameType.continuation, 0, 1, more);
+    const isOpen = await attacker.flood(repeated(chunk, 1_000), 100);
     const isOver = () => !isOpen || attacker.frames.some(({ type }) => type === frameType.goaway);
     await until(isOver);
     await expectHarmless();

@@ -73,9 +73,15 @@ describe('calls that never send their request', () => {
     const unfinished = (): Promise<{ code: status }> =>
       failure<SetResponse | undefined>((done) => {
         const metadata = new Metadata();
-        const answered = (error: ServiceError | null, response?: SetResponse): void =>
+        const responded = (error: ServiceError | null, response?: SetResponse): void =>
           done(error, response);
-        kv.makeClientStreamRequest(path, requestSerialize, responseDeserialize, metadata, answered);
+        kv.makeClientStreamRequest(
+          path,
+          requestSerialize,
+          responseDeserialize,
+          metadata,
+          responded,
+        );
       });
     const errors = await Promise.all(Array.from({ length: 40 }, unfinished));
     const codes = new Set(errors.map(({ code }) => status[code]));
@@ -107,7 +113,7 @@ describe('messages that are declared but never completed', () => {
     for (const [index, method] of [methods.set, methods.getMany, methods.session].entries()) {
       attacker.open(odd(index), method);
       attacker.data(odd(index), grpcMessage(Buffer.alloc(0), 1_000 * kib));
-      for (let piece = 0; piece < 5_000; piece += 1) attacker.data(odd(index), Buffer.alloc(1));
+      for (let chunk = 0; chunk < 5_000; chunk += 1) attacker.data(odd(index), Buffer.alloc(1));
       await until(() => rejectedOf(attacker).length === index + 1);
     }
     expect(await port.serves()).toBe(true);
@@ -117,13 +123,13 @@ describe('messages that are declared but never completed', () => {
     port = await AttackedPort.start();
     const attacker = await port.attacker();
     const ignored = frame(UNKNOWN_TYPE, 0, 0, Buffer.alloc(16_000));
-    const piecesMax = 300;
+    const chunksMax = 300;
     const before = heldBytes();
     for (const [index, method] of [methods.set, methods.getMany, methods.session].entries()) {
       attacker.open(odd(index), method);
       attacker.data(odd(index), grpcMessage(Buffer.alloc(0), 1_000 * kib));
-      const piece = frame(frameType.data, 0, odd(index), Buffer.alloc(1));
-      await attacker.flood(Buffer.concat([piece, ignored, ignored, ignored, ignored]), piecesMax);
+      const chunk = frame(frameType.data, 0, odd(index), Buffer.alloc(1));
+      await attacker.flood(Buffer.concat([chunk, ignored, ignored, ignored, ignored]), chunksMax);
     }
     const last = odd(3);
     attacker.open(last, '/nobody/nothing');
@@ -166,8 +172,8 @@ describe('messages that are declared but never completed', () => {
     const headers = { ':method': 'POST', ':path': methods.set, 'content-type': 'application/grpc' };
     const stream = session.request(headers);
     stream.write(grpcMessage(Buffer.alloc(1), 0xffff_ffff));
-    const [answered] = await once(stream, 'response');
-    expect(answered['grpc-status']).toBe(String(status.RESOURCE_EXHAUSTED));
+    const [responded] = await once(stream, 'response');
+    expect(responded['grpc-status']).toBe(String(status.RESOURCE_EXHAUSTED));
     session.destroy();
   });
 

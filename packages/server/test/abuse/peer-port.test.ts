@@ -88,9 +88,9 @@ describe('rejection reasons for unknown peers', () => {
       const error = await rejectionOf(client, { clusterId: `cluster-${index}` });
       expect(error.code).toBe(status.FAILED_PRECONDITION);
     }
-    const refused = node.logger.lines.filter((line) => line.includes('peer refused'));
-    expect(refused.length).toBeGreaterThan(10);
-    expect(refused.length).toBeLessThanOrEqual(64);
+    const rejected = node.logger.lines.filter((line) => line.includes('peer refused'));
+    expect(rejected.length).toBeGreaterThan(10);
+    expect(rejected.length).toBeLessThanOrEqual(64);
   });
 
   it.each([

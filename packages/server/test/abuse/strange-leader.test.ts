@@ -17,14 +17,14 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type RunningNode, startNode } from '../../src/index.js';
 import { openStream } from '../../src/rpc/service.js';
 import { until } from '../rpc/support/nodes.js';
-import { answer } from '../support/api-fixture.js';
+import { responseOf } from '../support/api-fixture.js';
 import { fakeLogger } from '../support/fake-logger.js';
 
 const log = fakeLogger();
 let directory = '';
 let node: RunningNode;
 let cashe: Cashe<'string'>;
-let stranger: Client;
+let outsider: Client;
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'cashe-stranger-'));
@@ -32,10 +32,10 @@ beforeEach(async () => {
   node = await startNode({ id: 'one', ...ports, dataDir: directory, log });
   await node.ready;
   cashe = await connect({ endpoints: [node.clientAddress], values: 'string', timeoutMs: 100_000 });
-  stranger = new Client(node.raftAddress, credentials.createInsecure());
+  outsider = new Client(node.raftAddress, credentials.createInsecure());
 });
 afterEach(async () => {
-  stranger.close();
+  outsider.close();
   await cashe.close();
   await node.stop();
   await rm(directory, { recursive: true });
@@ -44,7 +44,7 @@ afterEach(async () => {
 async function groupOf(): Promise<{ clusterId: string; group: GroupStatus }> {
   const cluster = new ClusterClient(node.clientAddress, credentials.createInsecure());
   try {
-    const status = await answer<StatusResponse>((done) => cluster.status({}, done));
+    const status = await responseOf<StatusResponse>((done) => cluster.status({}, done));
     return { clusterId: status.clusterId, group: status.groups[0]! };
   } finally {
     cluster.close();
@@ -68,7 +68,7 @@ function say(clusterId: string, term: number, kind: Kind): Promise<ServiceError>
   };
   const messages = [{ group: 0, from: 77, to: 1, term, kind }];
   const request = AppendEntriesRequest.fromPartial({ hello, messages });
-  const stream = openStream(stranger, 'appendEntries');
+  const stream = openStream(outsider, 'appendEntries');
   const ended = new Promise<ServiceError>((resolve) => stream.on('error', resolve));
   stream.on('data', () => undefined);
   stream.write(
@@ -108,8 +108,8 @@ describe('a node that receives messages from an unknown leader', () => {
     };
     const error = await say(clusterId, term + 1, { $case: 'appendRequest', value });
     expect(error.details).toMatch(/^malformed: entry: tag 118/);
-    const told = log.lines.filter((line) => line.includes(`peer refused: ${error.details}`));
-    expect(told).toHaveLength(1);
+    const reported = log.lines.filter((line) => line.includes(`peer refused: ${error.details}`));
+    expect(reported).toHaveLength(1);
     await cashe.set('key', 'after');
     expect(await cashe.get('key')).toBe('after');
   });

@@ -16,7 +16,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import type { RunningNode } from '../../src/index.js';
 import { policyMessage } from '../../src/wire/access-policy.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
-import { answer, Messages } from '../support/api-fixture.js';
+import { Messages, responseOf } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
 const ca = new TestCa();
@@ -61,9 +61,9 @@ const cluster = (who: Who): ClusterClient => place.cluster(node, channel(who));
 
 async function setPolicy(policy: AccessPolicy): Promise<void> {
   const root = cluster('root');
-  const { revision } = await answer<{ revision: number }>((done) => root.getAccess({}, done));
+  const { revision } = await responseOf<{ revision: number }>((done) => root.getAccess({}, done));
   const request = { policy: policyMessage(policy), expectedRevision: revision };
-  await answer((done) => root.setAccess(request, done));
+  await responseOf((done) => root.setAccess(request, done));
 }
 
 const grpcCode = async (promise: Promise<unknown>): Promise<string> =>
@@ -94,18 +94,18 @@ async function outcomes(who: Who, id: string, metadata = new Metadata()): Promis
     zone: '',
   };
   const codes = await Promise.all([
-    grpcCode(answer((done) => kv.get({ key: 'app:1', consistency: 0 }, metadata, done))),
+    grpcCode(responseOf((done) => kv.get({ key: 'app:1', consistency: 0 }, metadata, done))),
     grpcCode(
-      answer((done) =>
+      responseOf((done) =>
         kv.set({ key: 'app:1', value: new Uint8Array(1), keepTtl: false }, metadata, done),
       ),
     ),
-    grpcCode(answer((done) => its.listMembers({}, metadata, done))),
-    grpcCode(answer((done) => its.status({}, metadata, done))),
+    grpcCode(responseOf((done) => its.listMembers({}, metadata, done))),
+    grpcCode(responseOf((done) => its.status({}, metadata, done))),
     watchCode(its.watchTopology({}, metadata)),
-    grpcCode(answer((done) => its.getAccess({}, metadata, done))),
+    grpcCode(responseOf((done) => its.getAccess({}, metadata, done))),
     // An authorized caller gets a cluster mismatch, so no node is actually added.
-    grpcCode(answer((done) => its.addMember(joining, metadata, done))),
+    grpcCode(responseOf((done) => its.addMember(joining, metadata, done))),
   ]);
   return codes.map((code) => code.replace('PERMISSION_DENIED', 'no')).join(' ');
 }
@@ -185,7 +185,7 @@ describe('with a policy', () => {
     );
     expect(wrong).toMatchObject({ kind: 'failed' });
     const joined = await place.node({ id: 'raft1', join, tls: tlsOf('raft1', pairs.node) });
-    const members = await answer<{ members: { nodeId: string }[] }>((done) =>
+    const members = await responseOf<{ members: { nodeId: string }[] }>((done) =>
       cluster('root').listMembers({}, done),
     );
     expect(members.members.map(({ nodeId }) => nodeId)).toEqual(['raft0', 'raft1']);

@@ -6,7 +6,7 @@ import { type Metadata, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
-import { answer, until } from '../support/api-fixture.js';
+import { responseOf, until } from '../support/api-fixture.js';
 
 const roles = {
   root: everything,
@@ -31,7 +31,7 @@ beforeAll(async () => {
     nodes.push(await place.start({ id, founders, listen: client, raftListen: raft, access }));
   }
   await Promise.all(nodes.map((node) => node.ready));
-  const members = await answer<{ members: { nodeId: string; leader: boolean }[] }>((done) =>
+  const members = await responseOf<{ members: { nodeId: string; leader: boolean }[] }>((done) =>
     place.cluster(nodes[0] as RunningNode).listMembers({}, place.metadata('root'), done),
   );
   const leading = members.members.find((member) => member.leader)?.nodeId;
@@ -75,7 +75,7 @@ describe('a call to a follower', () => {
   it('runs unary calls of two principals in two sessions', async () => {
     const kv = place.kv(follower);
     const set = (name: string, key: string): Promise<unknown> =>
-      answer((done) =>
+      responseOf((done) =>
         kv.set({ key, value: new Uint8Array(1), keepTtl: false }, place.metadata(name), done),
       );
     // Sent in the same tick: in a shared session they would form one batch under one principal.
@@ -111,7 +111,7 @@ describe('cluster calls through a follower', () => {
     name: string | undefined,
     run: (metadata: Metadata, done: (error: never, value: unknown) => void) => void,
   ): Promise<string | undefined> =>
-    grpcCode(answer((done) => run(place.metadata(name), done as never)));
+    grpcCode(responseOf((done) => run(place.metadata(name), done as never)));
 
   it('need admin to change anything, and authentication to read', async () => {
     const cluster = place.cluster(follower);
@@ -131,17 +131,17 @@ describe('cluster calls through a follower', () => {
         ),
       );
     const denied = 'PERMISSION_DENIED';
-    const told = { listMembers: 'OK', status: 'OK' };
-    const refused = { removeMember: denied, transfer: denied, getAccess: denied };
-    expect(await outcome('app')).toEqual({ ...refused, ...told });
+    const reported = { listMembers: 'OK', status: 'OK' };
+    const rejected = { removeMember: denied, transfer: denied, getAccess: denied };
+    expect(await outcome('app')).toEqual({ ...rejected, ...reported });
     // Anonymous callers may list members and read the status, because without TLS a joining node is
     // anonymous and needs both.
-    expect(await outcome(undefined)).toEqual({ ...refused, ...told });
+    expect(await outcome(undefined)).toEqual({ ...rejected, ...reported });
     expect(await outcome('root')).toEqual({
       removeMember: 'NOT_FOUND',
       transfer: 'INVALID_ARGUMENT',
       getAccess: 'OK',
-      ...told,
+      ...reported,
     });
     const audited = place.audited.filter(({ action }) => action === 'removeMember');
     const [app, anonymous, root] = ['token/app', 'anonymous', 'token/root'].map((principal) =>
@@ -162,7 +162,7 @@ describe('cluster calls through a follower', () => {
     const lockedOut = place.setPolicy(follower, place.policies.of({ app: roles.app }));
     expect(await grpcCode(lockedOut)).toBe('INVALID_ARGUMENT');
     const stale = { roles: [], bindings: [], tokens: [] };
-    const late = answer((done) =>
+    const late = responseOf((done) =>
       cluster.setAccess({ policy: stale, expectedRevision: 1 }, place.metadata('root'), done),
     );
     expect(await grpcCode(late)).not.toBe('OK');

@@ -18,7 +18,7 @@ import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
 import { Place } from '../support/access-node.js';
-import { answer, Messages } from '../support/api-fixture.js';
+import { Messages, responseOf } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
 const ca = new TestCa();
@@ -38,11 +38,11 @@ beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'cashe-forwarded-'));
   node = await place.node({ id: 'raft0', tls: tlsOf('raft0') });
   const root = place.cluster(node, channel(pairs.root));
-  view = await answer<StatusResponse>((done) => root.status({}, done));
+  view = await responseOf<StatusResponse>((done) => root.status({}, done));
   // A leader audits unknown peers only after it has applied an entry of its own term, and `ready`
   // can resolve before that. A completed write proves that it has.
   const kv = place.kv(node, channel(pairs.root));
-  await answer((done) => kv.set(SetRequest.fromPartial({ key: 'k' }), done));
+  await responseOf((done) => kv.set(SetRequest.fromPartial({ key: 'k' }), done));
 });
 beforeEach(() => {
   place.audited.splice(0);
@@ -63,8 +63,8 @@ function channel({ cert, key }: TestPair) {
   return credentials.createSsl(Buffer.from(ca.cert), Buffer.from(key), Buffer.from(cert));
 }
 
-type Answered = NonNullable<ForwardResponse['kind']>;
-type Forward = (request: Parameters<typeof ForwardRequest.fromPartial>[0]) => Promise<Answered>;
+type ResponseKind = NonNullable<ForwardResponse['kind']>;
+type Forward = (request: Parameters<typeof ForwardRequest.fromPartial>[0]) => Promise<ResponseKind>;
 
 function helloOf(nodeId, nodeUid) {
   return {
@@ -83,13 +83,13 @@ async function forwarding(nodeId: 'stranger' | 'raft1', nodeUid: string): Promis
   const raft = new RaftClient(node.raftAddress, channel(pairs[nodeId]));
   channels.push(raft);
   const stream = raft.forward();
-  const answers = new Messages(stream);
+  const responses = new Messages(stream);
   const hello = helloOf(nodeId, nodeUid);
   stream.write(ForwardRequest.fromPartial({ kind: { $case: 'hello', value: hello } }));
-  await answers.next();
+  await responses.next();
   return async (request) => {
     stream.write(ForwardRequest.fromPartial(request));
-    const { kind } = await answers.next();
+    const { kind } = await responses.next();
     if (kind === undefined) throw new Error('an answer without a kind');
     return kind;
   };
@@ -97,7 +97,7 @@ async function forwarding(nodeId: 'stranger' | 'raft1', nodeUid: string): Promis
 
 const invented = { principal: 'admin/invented', address: '192.0.2.1:1' };
 const batch = { transmission: 1, remainingMs: 5_000, ops: new Uint8Array(8) };
-const asked = { ...invented, transmission: 1, remainingMs: 5_000 };
+const requested = { ...invented, transmission: 1, remainingMs: 5_000 };
 const entriesMax = { changes: { entriesMax: 500 } };
 
 const calls: readonly (readonly [string, Parameters<Forward>[0]])[] = [
@@ -111,20 +111,20 @@ const calls: readonly (readonly [string, Parameters<Forward>[0]])[] = [
 function admin(
   kind: Parameters<typeof ForwardedAdmin.fromPartial>[0]['kind'],
 ): Parameters<Forward>[0] {
-  return { kind: { $case: 'admin', value: { ...asked, kind } } };
+  return { kind: { $case: 'admin', value: { ...requested, kind } } };
 }
 
-function codeOf(answered: Answered): string {
-  if (answered.$case === 'hello') return 'hello';
-  return codeName(answered.value.code as Code);
+function codeOf(responded: ResponseKind): string {
+  if (responded.$case === 'hello') return 'hello';
+  return codeName(responded.value.code as Code);
 }
 
 describe('calls forwarded on behalf of an admin', () => {
   it.each(calls)('are denied to a non-member: %s', async (_what, call) => {
     const forward = await forwarding('stranger', 'e'.repeat(32));
-    const answered = await forward(call);
-    expect(answered.value).toMatchObject({ message: expect.stringContaining('NOT_A_MEMBER') });
-    expect(codeOf(answered)).toBe('UNAVAILABLE');
+    const responded = await forward(call);
+    expect(responded.value).toMatchObject({ message: expect.stringContaining('NOT_A_MEMBER') });
+    expect(codeOf(responded)).toBe('UNAVAILABLE');
     expect(place.audited).toMatchObject([
       { principal: 'admin/invented', source: '192.0.2.1:1', via: 'stranger', outcome: 'denied' },
     ]);
@@ -145,7 +145,7 @@ describe('calls forwarded on behalf of an admin', () => {
     const join = node.clientAddress;
     const member = await place.node({ id: 'raft1', join, tls: tlsOf('raft1') });
     const root = place.cluster(node, channel(pairs.root));
-    const { members } = await answer<ListMembersResponse>((done) => root.listMembers({}, done));
+    const { members } = await responseOf<ListMembersResponse>((done) => root.listMembers({}, done));
     const nodeUid = members.find(({ nodeId }) => nodeId === 'raft1')?.nodeUid ?? '';
     const [own, other] = [
       await forwarding('raft1', nodeUid),
@@ -155,7 +155,7 @@ describe('calls forwarded on behalf of an admin', () => {
       expect(codeOf(await own(call))).not.toBe('UNAVAILABLE');
       expect(codeOf(await other(call))).toBe('UNAVAILABLE');
     }
-    await answer((done) => root.removeMember({ nodeId: 'raft1', replace: false }, done));
+    await responseOf((done) => root.removeMember({ nodeId: 'raft1', replace: false }, done));
     await member.closed;
     // Uses the stream that was opened before the removal.
     for (const [, call] of calls) expect(codeOf(await own(call))).toBe('UNAVAILABLE');

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, Place } from '../support/access-node.js';
-import { answer } from '../support/api-fixture.js';
+import { responseOf } from '../support/api-fixture.js';
 
 const callers = ['t0', 't1', 't2', 'anonymous'] as const;
 type CallerName = (typeof callers)[number];
@@ -105,11 +105,11 @@ async function perform(caller: CallerName, kind: Kind, what: string): Promise<st
       return codeOf(client.delete(what, { returnPrevious: true }));
     case 'unaryGet': {
       const request = { key: what, consistency: Consistency.UNSPECIFIED };
-      return grpcCode(codeOf(answer((done) => kv.get(request, metadata, done))));
+      return grpcCode(codeOf(responseOf((done) => kv.get(request, metadata, done))));
     }
     case 'unarySet': {
       const request = { key: what, value: Uint8Array.from(Buffer.from(caller)), keepTtl: false };
-      return grpcCode(codeOf(answer((done) => kv.set(request, metadata, done))));
+      return grpcCode(codeOf(responseOf((done) => kv.set(request, metadata, done))));
     }
   }
 }

@@ -9,7 +9,7 @@ import { credentials, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { EmbeddedNodeOptions, RunningNode } from '../../src/index.js';
 import { codeOf, Place } from '../support/access-node.js';
-import { answer } from '../support/api-fixture.js';
+import { responseOf } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
 const ca = new TestCa();
@@ -41,16 +41,16 @@ const grpcCode = async (promise: Promise<unknown>): Promise<string> =>
   status[Number(await codeOf(promise))] ?? 'OK';
 
 const remove = (cluster: ClusterClient, replace: boolean): Promise<unknown> =>
-  answer((done) => cluster.removeMember({ nodeId: 'raft1', replace }, done));
+  responseOf((done) => cluster.removeMember({ nodeId: 'raft1', replace }, done));
 const readmit = (cluster: ClusterClient): Promise<unknown> =>
-  answer((done) => cluster.readmitMember({ nodeId: 'raft1' }, done));
+  responseOf((done) => cluster.readmitMember({ nodeId: 'raft1' }, done));
 
 /** Sends a join request under the removed id, for the data directory `nodeUid`. */
 function join1(cluster: ClusterClient, nodeUid: string): Promise<unknown> {
   const node = { nodeId: 'raft1', nodeUid, clientAddress: 'x:1', raftAddress: 'x:2' };
   const rest = { formatVersionMax: FORMAT_VERSION, clusterId: '', rejoin: true, roomBytes: 0 };
   const request = { ...node, ...rest, zone: '' };
-  return answer((done) => cluster.addMember(request, done));
+  return responseOf((done) => cluster.addMember(request, done));
 }
 
 async function pair(of: (id: 'raft0' | 'raft1') => Secured): Promise<[RunningNode, RunningNode]> {
@@ -90,7 +90,7 @@ describe('without TLS', () => {
     const own = place.cluster(again);
     let waitingFor = '';
     while (!waitingFor.includes('cashe readmit raft1')) {
-      const view = await answer<{ waitingFor: string }>((done) => own.status({}, done));
+      const view = await responseOf<{ waitingFor: string }>((done) => own.status({}, done));
       waitingFor = view.waitingFor;
     }
     await readmit(cluster);

@@ -105,15 +105,15 @@ describe('a session', () => {
     const { client, session } = await open('app');
     write(client, session, 1, setOps('app:mine', Uint8Array.of(1)));
     await responseOf(client, 'write');
-    const stranger = place.session(node, 'other');
-    await stranger.greet();
-    write(stranger, session, 2, setOps('app:mine', Uint8Array.of(2)));
-    expect(await responseOf(stranger, 'write')).toMatchObject({
+    const outsider = place.session(node, 'other');
+    await outsider.greet();
+    write(outsider, session, 2, setOps('app:mine', Uint8Array.of(2)));
+    expect(await responseOf(outsider, 'write')).toMatchObject({
       code: Code.SESSION_CONFLICT,
       outcome: Outcome.NOT_COMMITTED,
     });
-    stranger.send({ kind: 'close', transmission: 9, group: 0, session });
-    expect(await responseOf(stranger, 'session')).toMatchObject({ code: Code.SESSION_CONFLICT });
+    outsider.send({ kind: 'close', transmission: 9, group: 0, session });
+    expect(await responseOf(outsider, 'session')).toMatchObject({ code: Code.SESSION_CONFLICT });
     write(client, session, 2, setOps('app:mine', Uint8Array.of(3)));
     expect(await responseOf(client, 'write')).toMatchObject({ code: Code.OK, exceptions: [] });
   });
@@ -122,8 +122,8 @@ describe('a session', () => {
     const client = place.session(node, 'reader');
     await client.greet();
     client.send({ kind: 'open', transmission: 1, group: 0, remainingMs: 5000 });
-    const refused = await responseOf(client, 'session');
-    expect(refused.code).toBe(Code.PERMISSION_DENIED);
-    expect(refused.message).toContain('token/reader needs write on some prefix');
+    const rejected = await responseOf(client, 'session');
+    expect(rejected.code).toBe(Code.PERMISSION_DENIED);
+    expect(rejected.message).toContain('token/reader needs write on some prefix');
   });
 });

@@ -123,8 +123,8 @@ describe('a unary call', () => {
     const { credentials } = await import('@grpc/grpc-js');
     const health = new HealthClient(node.clientAddress, credentials.createInsecure());
     let serving = 0;
-    health.check({ service: 'cashe.v1.KV' }, (_error, answer) => {
-      serving = answer?.status ?? -1;
+    health.check({ service: 'cashe.v1.KV' }, (_error, response) => {
+      serving = response?.status ?? -1;
     });
     await until(() => serving !== 0);
     expect(serving).toBe(1);

@@ -138,8 +138,8 @@ describe('a log with small limits', () => {
     lines.length = 0;
     await start(away);
     await expectEqualDigests();
-    const told = lines.filter(({ node }) => node === away).map(({ message }) => message);
-    expect(told).toContain('snapshot installed');
+    const reported = lines.filter(({ node }) => node === away).map(({ message }) => message);
+    expect(reported).toContain('snapshot installed');
   });
 
   it('lets that node lead and serve all keys', async () => {

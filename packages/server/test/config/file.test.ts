@@ -96,9 +96,9 @@ describe('an invalid file is rejected with a one-line error', () => {
     ['node: *q\n', 'x.yaml:1: node: must be a map of keys to values'],
     ['cache:\n  capacity: 1\n  capacity: 2\n', 'x.yaml:3: Map keys must be unique'],
   ])('%j', (yaml, message) => {
-    const problem = errorOf(() => parseConfig(yaml, 'x.yaml'));
-    expect(problem.startsWith(`ConfigError: ${message}`)).toBe(true);
-    expect(problem).not.toContain('\n');
+    const error = errorOf(() => parseConfig(yaml, 'x.yaml'));
+    expect(error.startsWith(`ConfigError: ${message}`)).toBe(true);
+    expect(error).not.toContain('\n');
   });
 
   it.each([
@@ -148,14 +148,14 @@ describe('an invalid file is rejected with a one-line error', () => {
       /^x\.yaml:6: cluster\.genesis\[2\]\.client: "0\.0\.0\.0:1" has no host that other/,
     ],
   ])('%j', (yaml, message) => {
-    const problem = errorOf(() => resolve({ 'node.id': 'a' }, yaml)).replace('ConfigError: ', '');
-    expect(problem).toMatch(message);
-    expect(problem).not.toContain('\n');
+    const error = errorOf(() => resolve({ 'node.id': 'a' }, yaml)).replace('ConfigError: ', '');
+    expect(error).toMatch(message);
+    expect(error).not.toContain('\n');
   });
 
   it('also when a flag overrides the wrong value', () => {
-    const problem = errorOf(() => resolve({ 'cache.capacity': '5' }, 'cache:\n  capacity: x\n'));
-    expect(problem).toContain('x.yaml:2: cache.capacity: must be an integer');
+    const error = errorOf(() => resolve({ 'cache.capacity': '5' }, 'cache:\n  capacity: x\n'));
+    expect(error).toContain('x.yaml:2: cache.capacity: must be an integer');
   });
 
   it('with key, file and line as fields', () => {

@@ -31,7 +31,7 @@ describe('binding', () => {
 
 describe('the advertised address', () => {
   const input = {
-    stated: undefined,
+    specified: undefined,
     listen: { host: '', port: 0 },
     boundPort: 3456,
     scope: 'everyInterface' as const,
@@ -40,7 +40,7 @@ describe('the advertised address', () => {
   };
 
   it.each([
-    ['what was stated', { stated: 'public:1' }, 'public:1'],
+    ['what was specified', { specified: 'public:1' }, 'public:1'],
     ['the listen host', { listen: { host: '10.0.0.1', port: 0 } }, '10.0.0.1:3456'],
     ['127.0.0.1 on loopback', { scope: 'loopback' as const }, '127.0.0.1:3456'],
     ['the local address towards a member', {}, '10.0.0.7:3456'],

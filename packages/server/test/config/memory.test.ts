@@ -41,8 +41,8 @@ describe('the memory budget', () => {
       totalBytesMax: 64 * MIB,
     });
     const file = parseConfig('limits: { held_bytes_max: 1GiB }', 'x.yaml');
-    const stated = resolveOptions([file], around).options.limits;
-    expect(stated.traffic).toMatchObject({
+    const specified = resolveOptions([file], around).options.limits;
+    expect(specified.traffic).toMatchObject({
       connectionBytesMax: 64 * MIB,
       totalBytesMax: 1024 * MIB,
     });

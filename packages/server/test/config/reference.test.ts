@@ -36,8 +36,8 @@ describe('the example file', () => {
     const { source, errors } = examineConfig(exampleYaml(), 'x.yaml');
     expect([...errors, ...configErrors([source])]).toEqual([]);
     const plain = resolveOptions([], { terminal: false }).options;
-    const { settings, ...stated } = resolveOptions([source], { terminal: false }).options;
-    expect({ ...stated, settings: {} }).toEqual(plain);
+    const { settings, ...specified } = resolveOptions([source], { terminal: false }).options;
+    expect({ ...specified, settings: {} }).toEqual(plain);
     expect(settings).toMatchObject({ eviction: 'lru', replicationFactor: 3 });
   });
 
@@ -78,8 +78,8 @@ describe('the table', () => {
       const { fallback, example: shown, schema, format }: OptionSpec<unknown> = optionSpecs[key];
       expect([key, fallback !== undefined || shown !== undefined]).toEqual([key, true]);
       if (fallback === undefined) continue;
-      const stated = format === undefined ? fallback : format(fallback);
-      expect([key, schema.parse(stated)]).toEqual([key, fallback]);
+      const specified = format === undefined ? fallback : format(fallback);
+      expect([key, schema.parse(specified)]).toEqual([key, fallback]);
     }
   });
 });

@@ -98,8 +98,8 @@ describe('a flag', () => {
 
 describe('replicated settings', () => {
   it('include only those that were set', () => {
-    const stated = { 'cache.capacity': 'none', 'cache.max_bytes': '1GiB' };
-    expect(resolve(stated).options.settings).toEqual({ entriesMax: 0, bytesMax: 2 ** 30 });
+    const specified = { 'cache.capacity': 'none', 'cache.max_bytes': '1GiB' };
+    expect(resolve(specified).options.settings).toEqual({ entriesMax: 0, bytesMax: 2 ** 30 });
     const others = { 'cache.eviction': 'noeviction', 'cluster.replication_factor': '5' };
     expect(resolve(others).options.settings).toEqual({
       eviction: 'noeviction',

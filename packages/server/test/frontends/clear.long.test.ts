@@ -5,8 +5,8 @@ import { type ClearResponse, KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
-import { ask, RestNodes } from './rest/support/rest-nodes.js';
+import { responseOf } from '../support/api-fixture.js';
+import { RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
 let nodes: readonly RunningNode[];
@@ -86,16 +86,18 @@ describe('clearing', () => {
       await fill('space:', 5);
       const kv = new KVClient(node.clientAddress, credentials.createInsecure());
       const request = { prefix: 'api:', all: false, next: new Uint8Array(0) };
-      const cleared = await answer<ClearResponse>((done) => kv.clear(request, done));
+      const cleared = await responseOf<ClearResponse>((done) => kv.clear(request, done));
       kv.close();
       expect(cleared).toEqual({ removed: 30, next: undefined });
-      expect((await ask(node, 'DELETE', '/v1/keys?prefix=rest:')).json).toEqual({ removed: 30 });
+      expect((await sendRequest(node, 'DELETE', '/v1/keys?prefix=rest:')).json).toEqual({
+        removed: 30,
+      });
       expect(await cashe.namespace('space').clear()).toBe(5);
     }
     const [node] = nodes as readonly [RunningNode];
-    const nothing = await ask(node, 'DELETE', '/v1/keys');
+    const nothing = await sendRequest(node, 'DELETE', '/v1/keys');
     expect([nothing.status, nothing.json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
-    expect((await ask(node, 'DELETE', '/v1/keys?all&next=_w')).status).toBe(400);
+    expect((await sendRequest(node, 'DELETE', '/v1/keys?all&next=_w')).status).toBe(400);
   });
 
   it('needs an explicit option to remove every key', async () => {

@@ -5,7 +5,7 @@ import { KVClient, SetRequest, type SetResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
+import { responseOf } from '../support/api-fixture.js';
 import { post, RestNodes } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
@@ -82,7 +82,7 @@ describe('a conditional write', () => {
     for (const { clientAddress } of nodes) {
       const kv = new KVClient(clientAddress, credentials.createInsecure());
       const set = (ifAbsent: boolean): Promise<SetResponse> =>
-        answer((done) => {
+        responseOf((done) => {
           kv.set({ key: 'rpc', value: Buffer.from('v'), keepTtl: false, ifAbsent }, done);
         });
       const { revision } = await set(false);
@@ -97,8 +97,8 @@ describe('a conditional write', () => {
     const kv = new KVClient(node.clientAddress, credentials.createInsecure());
     const overGrpc = async (): Promise<boolean> => {
       const request = SetRequest.fromPartial({ key: 'none', ifRevision: 0 });
-      const told = await answer<SetResponse>((done) => kv.set(request, done));
-      return !told.conditionFailed;
+      const reported = await responseOf<SetResponse>((done) => kv.set(request, done));
+      return !reported.conditionFailed;
     };
     const overRest = async (): Promise<boolean> => {
       const op = { op: 'set', key: 'none', value: '', if_revision: 0 };

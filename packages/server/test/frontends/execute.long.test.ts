@@ -5,7 +5,7 @@ import { ExecuteRequest, KVClient } from '@cashe/proto';
 import { credentials, status } from '@grpc/grpc-js';
 import { commandContract } from '../../../testing/test/support/command-contract.js';
 import type { RunningNode } from '../../src/index.js';
-import { ask, post, RestNodes } from './rest/support/rest-nodes.js';
+import { post, RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
 let nodes: readonly RunningNode[];
@@ -158,7 +158,10 @@ describe('POST /v1/execute', () => {
       { 'content-type': 'text/plain' },
       { 'content-type': 'application/json', origin: 'https://other.example' },
     ]) {
-      const { status: code } = await ask(nodes[2], 'POST', '/v1/execute', { headers, body });
+      const { status: code } = await sendRequest(nodes[2], 'POST', '/v1/execute', {
+        headers,
+        body,
+      });
       expect([403, 415]).toContain(code);
     }
     expect(await replyOf('EXISTS', 'forged')).toBe(0);

@@ -6,8 +6,8 @@ import { type IncrementResponse, KVClient, KVService } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
-import { ask, RestNodes } from './rest/support/rest-nodes.js';
+import { responseOf } from '../support/api-fixture.js';
+import { RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
 let nodes: readonly RunningNode[];
@@ -65,20 +65,20 @@ describe('an increment', () => {
     for (const [at, node] of nodes.entries()) {
       const kv = new KVClient(node.clientAddress, credentials.createInsecure());
       const request = { key: 'both', step: { by: -2, initial: 10, renewTtl: false } };
-      const counted = await answer<IncrementResponse>((done) => kv.increment(request, done));
+      const counted = await responseOf<IncrementResponse>((done) => kv.increment(request, done));
       kv.close();
       expect(counted).toMatchObject({ count: 8 - at, outOfBounds: false });
-      const rest = await ask(node, 'POST', '/v1/keys/both/increment?by=1&max=9&ttl=5');
+      const rest = await sendRequest(node, 'POST', '/v1/keys/both/increment?by=1&max=9&ttl=5');
       expect([rest.status, rest.json]).toEqual([
         200,
         { count: 9 - at, applied: true, revision: expect.any(Number) },
       ]);
     }
     const [node] = nodes as readonly [RunningNode];
-    const beyond = await ask(node, 'POST', '/v1/keys/both/increment?by=100&max=9');
+    const beyond = await sendRequest(node, 'POST', '/v1/keys/both/increment?by=100&max=9');
     expect(beyond.json).toMatchObject({ count: 7, applied: false });
     expect(beyond.headers.get('cashe-outcome')).toBe('not_committed');
-    const odd = await ask(node, 'POST', '/v1/keys/both/increment?by=x');
+    const odd = await sendRequest(node, 'POST', '/v1/keys/both/increment?by=x');
     expect([odd.status, odd.json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
   });
 
@@ -93,7 +93,7 @@ describe('an increment', () => {
     const kv = new KVClient(node.clientAddress, credentials.createInsecure());
     const step = encodeStep({ max: exact + 1n });
     const request = encodeIncrement('{w}', step);
-    const bytes = await answer<Buffer>((done) => {
+    const bytes = await responseOf<Buffer>((done) => {
       const { path } = KVService.increment;
       kv.makeUnaryRequest(
         path,
@@ -107,16 +107,16 @@ describe('an increment', () => {
     const reader = createReader(bytes);
     expect([reader.next(), reader.int64()]).toEqual([0x08, exact + 1n]);
     const path = '/v1/keys/%7Bw%7D/increment';
-    const rest = await ask(node, 'POST', `${path}?by=1&max=9223372036854775807`);
+    const rest = await sendRequest(node, 'POST', `${path}?by=1&max=9223372036854775807`);
     expect(rest.json).toMatchObject({ count: '9007199254740994', applied: true });
-    const wrong = await ask(node, 'POST', `${path}?max=9223372036854775808`);
+    const wrong = await sendRequest(node, 'POST', `${path}?max=9223372036854775808`);
     expect(wrong.json).toMatchObject({ message: 'max must be an integer from -2^63 to 2^63 - 1' });
     const done = await cashe.transaction({ then: [{ increment: '{w}', by: 1n }] });
     expect(done.results).toMatchObject([{ count: exact + 3n }]);
     const then = [{ op: 'increment', key: '{w}', by: '1', max: '9223372036854775807' }];
     const body = JSON.stringify({ then });
     const headers = { 'content-type': 'application/json' };
-    const one = await ask(node, 'POST', '/v1/transaction', { headers, body });
+    const one = await sendRequest(node, 'POST', '/v1/transaction', { headers, body });
     expect(one.json).toMatchObject({ results: [{ count: '9007199254740996' }] });
     await expect(cashe.increment('{w}')).rejects.toThrow('no integer that can be counted');
   });

@@ -3,7 +3,7 @@
 import { connect } from '@cashe/client';
 import { afterAll, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { ask, post, RestNodes } from './rest/support/rest-nodes.js';
+import { post, RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const KEYS = 20_000;
 const AT_ONCE = 16;
@@ -23,7 +23,7 @@ async function count(node: RunningNode, prefix: string): Promise<number> {
   let sum = 0;
   for (let cursor: string | undefined = ''; cursor !== undefined; ) {
     const after = cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`;
-    const { json, status } = await ask(node, 'GET', `/v1/count?prefix=${prefix}${after}`);
+    const { json, status } = await sendRequest(node, 'GET', `/v1/count?prefix=${prefix}${after}`);
     expect([status, json]).toMatchObject([200, {}]);
     const page = json as { count: number; cursor?: string };
     sum += page.count;
@@ -34,7 +34,7 @@ async function count(node: RunningNode, prefix: string): Promise<number> {
 
 /** The key count of each group that the node has a replica of. */
 async function held(node: RunningNode): Promise<number[]> {
-  const { json } = await ask(node, 'GET', '/v1/cluster');
+  const { json } = await sendRequest(node, 'GET', '/v1/cluster');
   const { groups } = json as { groups: { entries: number }[] };
   return groups.map(({ entries }) => entries);
 }
@@ -44,21 +44,23 @@ it('a node without replicas serves calls while keys migrate to new shards', asyn
   const [first] = founders as readonly [RunningNode];
   await fill(founders);
   const joiner = await places.one({ id: 'r3', join: first.clientAddress });
-  const asked = await post(joiner, '/v1/cluster/split', { group: 0, into: 4 });
-  expect([asked.status, asked.json]).toMatchObject([200, {}]);
-  expect((await ask(joiner, 'GET', '/v1/cluster')).text).toContain(first.clientAddress);
+  const requested = await post(joiner, '/v1/cluster/split', { group: 0, into: 4 });
+  expect([requested.status, requested.json]).toMatchObject([200, {}]);
+  expect((await sendRequest(joiner, 'GET', '/v1/cluster')).text).toContain(first.clientAddress);
   let rounds = 0;
   for (let keys = [0]; keys.length === 1; keys = await held(joiner), rounds += 1) {
     expect(keys).toEqual([0]);
     const paths = Array.from({ length: AT_ONCE }, (_, at) => `/v1/keys/round${rounds}:${at}`);
     const init = { body: 'new', headers: { 'cashe-tags': 'round' } };
     const all = async (method: string): Promise<number[]> => {
-      const answers = paths.map((path) => ask(joiner, method, path, method === 'PUT' ? init : {}));
-      return (await Promise.all(answers)).map(({ status }) => status);
+      const responses = paths.map((path) =>
+        sendRequest(joiner, method, path, method === 'PUT' ? init : {}),
+      );
+      return (await Promise.all(responses)).map(({ status }) => status);
     };
     expect([await all('PUT'), await all('GET')].flat()).toEqual(Array(2 * AT_ONCE).fill(200));
     expect(await count(joiner, 'round')).toBe(AT_ONCE);
-    expect((await ask(joiner, 'POST', '/v1/tags/round/invalidate')).status).toBe(200);
+    expect((await sendRequest(joiner, 'POST', '/v1/tags/round/invalidate')).status).toBe(200);
     expect(await all('GET')).toEqual(Array(AT_ONCE).fill(404));
   }
   expect(rounds).toBeGreaterThan(1);

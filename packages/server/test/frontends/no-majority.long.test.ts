@@ -6,7 +6,7 @@ import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { type ObservedNodes, startObserved } from '../support/observed-nodes.js';
 
-const told =
+const reported =
   'no leader is known for group 0: its voters are m0, m1, m2, and m0 cannot reach m1, m2; ' +
   'bring them back, or see `cashe recover`';
 const waitMs = 4_000;
@@ -30,7 +30,7 @@ it('a group without a majority is reported through the SDK, gRPC and REST', asyn
       const request = GetRequest.create({ key: 'k' });
       kv.get(request, (error) => resolve(error?.details));
     }),
-    fetch(`http://${left?.restAddress}/v1/keys/k`).then((answer) => answer.text()),
+    fetch(`http://${left?.restAddress}/v1/keys/k`).then((response) => response.text()),
   ]).finally(() => kv.close());
-  expect(messages).toEqual(messages.map(() => expect.stringContaining(told)));
+  expect(messages).toEqual(messages.map(() => expect.stringContaining(reported)));
 }, 60_000);

@@ -12,8 +12,8 @@ import {
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
-import { ask, post, RestNodes } from './rest/support/rest-nodes.js';
+import { responseOf } from '../support/api-fixture.js';
+import { post, RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
 let nodes: readonly RunningNode[];
@@ -103,11 +103,11 @@ describe('previous values', () => {
     for (const { clientAddress } of nodes) {
       const kv = new KVClient(clientAddress, credentials.createInsecure());
       const value = Buffer.from('v');
-      const set = await answer<SetResponse>((done) =>
+      const set = await responseOf<SetResponse>((done) =>
         kv.set({ key: 'rpc', value, keepTtl: false, returnPrevious }, done),
       );
       expect(set.previous).toBeUndefined();
-      const gone = await answer<DeleteResponse>((done) =>
+      const gone = await responseOf<DeleteResponse>((done) =>
         kv.delete({ key: 'rpc', returnPrevious }, done),
       );
       expect(gone.previous).toEqual({ value, revision: set.revision });
@@ -122,7 +122,7 @@ describe('previous values', () => {
     const value = Buffer.alloc(1024 * 1024, 1);
     for (const key of keys) await cashe.set(key, value);
     const entries = keys.map((key) => ({ key, returnPrevious }));
-    const { results } = await answer<DeleteManyResponse>((done) =>
+    const { results } = await responseOf<DeleteManyResponse>((done) =>
       kv.deleteMany({ keys: ['none'], entries }, done),
     );
     kv.close();
@@ -143,15 +143,18 @@ describe('previous values', () => {
   it('are returned over REST', async () => {
     const [node] = nodes as readonly [RunningNode];
     const path = '/v1/keys/rest?return_previous=true';
-    const first = await ask(node, 'PUT', path, { body: 'one' });
+    const first = await sendRequest(node, 'PUT', path, { body: 'one' });
     expect(first.json).toEqual({ revision: expect.any(Number) });
     const previous = { value: Buffer.from('one').toString('base64'), revision: expect.any(Number) };
-    const unmet = await ask(node, 'PUT', path, { body: 'x', headers: { 'if-none-match': '*' } });
+    const unmet = await sendRequest(node, 'PUT', path, {
+      body: 'x',
+      headers: { 'if-none-match': '*' },
+    });
     expect([unmet.status, unmet.json]).toMatchObject([412, { details: { previous } }]);
     const ops = [{ op: 'delete', key: 'rest', return_previous: true }];
     expect((await post(node, '/v1/batch', { ops })).json).toMatchObject({
       results: [{ code: 'OK', found: true, previous }],
     });
-    expect((await ask(node, 'DELETE', path)).json).toEqual({ found: false, revision: 0 });
+    expect((await sendRequest(node, 'DELETE', path)).json).toEqual({ found: false, revision: 0 });
   });
 });

@@ -124,11 +124,11 @@ describe('getOrSet', () => {
   });
 
   it('rejects invalid options', async () => {
-    const refused = (options: object): Promise<unknown> =>
+    const rejected = (options: object): Promise<unknown> =>
       cashe.getOrSet('k', brings('v'), options).catch((error: Error) => error.message);
-    expect(await refused({ staleIfErrorMs: 5 })).toContain('needs ttlMs');
-    expect(await refused({ ttlMs: 5, staleIfErrorMs: -1 })).toContain('an integer');
-    expect(await refused({ ttl: 5 })).toContain('did you mean ttlMs');
-    expect(await refused({ ttlMs: 0.5 })).toContain('ttl');
+    expect(await rejected({ staleIfErrorMs: 5 })).toContain('needs ttlMs');
+    expect(await rejected({ ttlMs: 5, staleIfErrorMs: -1 })).toContain('an integer');
+    expect(await rejected({ ttl: 5 })).toContain('did you mean ttlMs');
+    expect(await rejected({ ttlMs: 0.5 })).toContain('ttl');
   });
 });

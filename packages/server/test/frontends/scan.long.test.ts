@@ -8,8 +8,8 @@ import { KVClient, type ScanResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
-import { ask, RestNodes } from './rest/support/rest-nodes.js';
+import { responseOf } from '../support/api-fixture.js';
+import { RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
 const directory = mkdtempSync(join(tmpdir(), 'cashe-scan-'));
@@ -38,12 +38,12 @@ describe('a scan', () => {
     const range = { start: '', end: '', delimiter: '/', keysOnly: false, limit: 0 };
     for (const node of nodes) {
       const kv = new KVClient(node.clientAddress, credentials.createInsecure());
-      const { cursor, keys } = await answer<ScanResponse>((done) =>
+      const { cursor, keys } = await responseOf<ScanResponse>((done) =>
         kv.scan({ prefix: 'doc/', range }, done),
       );
       kv.close();
       expect([keys.map(({ key }) => key), cursor]).toEqual([expected, undefined]);
-      const rest = await ask(node, 'GET', '/v1/keys?prefix=doc/&delimiter=/');
+      const rest = await sendRequest(node, 'GET', '/v1/keys?prefix=doc/&delimiter=/');
       expect(rest.json).toEqual({
         keys: [
           { key: 'doc/a', value: 'MQ==', revision: expect.any(Number), version: 1 },
@@ -69,13 +69,13 @@ describe('a scan', () => {
   it('resumes at the cursor, with and without values', async () => {
     await cashe.setMany({ 'p/1': 'a', 'p/2': 'b', 'p/3': 'c' }, { ttlMs: 60_000 });
     const path = '/v1/keys?prefix=p/&limit=2&keys_only';
-    const first = await ask(nodes[0]!, 'GET', path);
+    const first = await sendRequest(nodes[0]!, 'GET', path);
     const shown = { revision: expect.any(Number), version: 1, ttl_ms: expect.any(Number) };
     expect(first.json).toEqual({
       keys: ['p/1', 'p/2'].map((key) => ({ key, ...shown })),
       cursor: 'p/3',
     });
-    const next = await ask(nodes[1]!, 'GET', `${path}&start=p/3`);
+    const next = await sendRequest(nodes[1]!, 'GET', `${path}&start=p/3`);
     expect(next.json).toEqual({ keys: [{ key: 'p/3', ...shown }] });
   });
 

@@ -5,7 +5,7 @@ import { ClusterClient, type ListMembersResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
+import { responseOf } from '../support/api-fixture.js';
 import { post, RestNodes } from './rest/support/rest-nodes.js';
 
 const KEYS = 5_000;
@@ -34,8 +34,8 @@ async function fill(prefix: string, value: string): Promise<void> {
 }
 
 async function isSplitting(): Promise<boolean> {
-  const told = await answer<ListMembersResponse>((done) => cluster.listMembers({}, done));
-  return told.splitting !== undefined;
+  const reported = await responseOf<ListMembersResponse>((done) => cluster.listMembers({}, done));
+  return reported.splitting !== undefined;
 }
 
 async function scanned(prefix: string): Promise<string[]> {
@@ -47,8 +47,8 @@ async function scanned(prefix: string): Promise<string[]> {
 it('scans, clears and invalidates every key once while a group is split', async () => {
   for (let at = 0; at < TAGS; at += 1) await fill(`tag${at}:`, 'old');
   await fill('stay:', 'old');
-  const asked = await post(node, '/v1/cluster/split', { group: 0, into: 4 });
-  expect([asked.status, asked.json]).toMatchObject([200, {}]);
+  const requested = await post(node, '/v1/cluster/split', { group: 0, into: 4 });
+  expect([requested.status, requested.json]).toMatchObject([200, {}]);
   let rounds = 0;
   for (; rounds < TAGS - 1 && (await isSplitting()); rounds += 1) {
     const prefix = `tag${rounds}:`;

@@ -5,8 +5,8 @@ import { KVClient, type TransactionResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
-import { ask, RestNodes } from './rest/support/rest-nodes.js';
+import { responseOf } from '../support/api-fixture.js';
+import { RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
 let nodes: readonly RunningNode[];
@@ -103,13 +103,13 @@ describe('a transaction', () => {
       const op = { $case: 'increment', value: { key: '{x}n', step: undefined } } as const;
       const get = { $case: 'get', value: { key: '{x}n' } } as const;
       const ops = [{ kind: op }, { kind: get }];
-      const asked = { conditions: [{ key: '{x}none', exists: false }], ops, elseOps: [] };
-      const done = await answer<TransactionResponse>((end) => kv.transaction(asked, end));
+      const requested = { conditions: [{ key: '{x}none', exists: false }], ops, elseOps: [] };
+      const done = await responseOf<TransactionResponse>((end) => kv.transaction(requested, end));
       const count = done.results[0]?.count ?? 0;
       expect(done).toMatchObject({ succeeded: true, results: [{ count }, { found: true }] });
-      const apart = { ...asked, conditions: [{ key: 'y', exists: false }] };
-      const refused = answer<TransactionResponse>((end) => kv.transaction(apart, end));
-      await expect(refused).rejects.toThrow('may be in different groups');
+      const apart = { ...requested, conditions: [{ key: 'y', exists: false }] };
+      const rejected = responseOf<TransactionResponse>((end) => kv.transaction(apart, end));
+      await expect(rejected).rejects.toThrow('may be in different groups');
       kv.close();
       const body = JSON.stringify({
         if: [{ key: '{x}n', value: Buffer.from(String(count)).toString('base64') }],
@@ -120,7 +120,10 @@ describe('a transaction', () => {
         ],
       });
       const headers = { 'content-type': 'application/json' };
-      const { json, status } = await ask(node, 'POST', '/v1/transaction', { body, headers });
+      const { json, status } = await sendRequest(node, 'POST', '/v1/transaction', {
+        body,
+        headers,
+      });
       const value = Buffer.from(String(count + 1)).toString('base64');
       expect([status, json]).toMatchObject([
         200,
@@ -135,10 +138,10 @@ describe('a transaction', () => {
       ];
       for (const step of odd) {
         const wrong = { headers, body: JSON.stringify({ then: [step] }) };
-        const answered = await ask(node, 'POST', '/v1/transaction', wrong);
+        const responded = await sendRequest(node, 'POST', '/v1/transaction', wrong);
         const field = step.op === 'set' ? 'by' : 'tags';
         const message = `then 0: ${step.op} does not take ${field}`;
-        expect(answered).toMatchObject({ status: 400, json: { message } });
+        expect(responded).toMatchObject({ status: 400, json: { message } });
       }
     }
   });
@@ -160,16 +163,16 @@ describe('a tag', () => {
     expect(await left()).toEqual([]);
     await fill();
     const [node] = nodes as readonly [RunningNode];
-    const invalidated = await ask(node, 'POST', '/v1/tags/site/invalidate');
+    const invalidated = await sendRequest(node, 'POST', '/v1/tags/site/invalidate');
     expect(invalidated).toMatchObject({ status: 200, json: { tag: 'site' } });
     expect(await left()).toEqual([]);
-    await ask(node, 'PUT', '/v1/keys/page1', {
+    await sendRequest(node, 'PUT', '/v1/keys/page1', {
       body: 'x',
       headers: { 'cashe-tags': 'a%2Cb, all' },
     });
     expect(await left()).toEqual(['x']);
     const kv = new KVClient(node.clientAddress, credentials.createInsecure());
-    await answer<unknown>((end) => kv.invalidateTag({ tag: 'a,b' }, end));
+    await responseOf<unknown>((end) => kv.invalidateTag({ tag: 'a,b' }, end));
     kv.close();
     expect(await left()).toEqual([]);
     expect(await cashe.get('other')).toBe('stays');

@@ -45,10 +45,10 @@ async function failure(call: Promise<unknown>): Promise<CasheError> {
 /** Makes DNS resolve `cashe.test` to these addresses. */
 function resolveTo(addresses: readonly string[]): void {
   const found = addresses.map((address) => ({ address, family: 4 }));
-  const lookup = (...asked: readonly unknown[]): void => {
-    const done = asked.at(-1);
-    if (asked[0] === 'cashe.test' && typeof done === 'function') done(null, found);
-    else Reflect.apply(realLookup, dns, asked);
+  const lookup = (...requested: readonly unknown[]): void => {
+    const done = requested.at(-1);
+    if (requested[0] === 'cashe.test' && typeof done === 'function') done(null, found);
+    else Reflect.apply(realLookup, dns, requested);
   };
   jest.spyOn(dns, 'lookup').mockImplementation(lookup as typeof dns.lookup);
 }

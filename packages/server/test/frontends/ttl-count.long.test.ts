@@ -5,8 +5,8 @@ import { type CountResponse, type GetAndTouchResponse, KVClient } from '@cashe/p
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { answer } from '../support/api-fixture.js';
-import { ask, RestNodes } from './rest/support/rest-nodes.js';
+import { responseOf } from '../support/api-fixture.js';
+import { RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
 let nodes: readonly RunningNode[];
@@ -42,16 +42,19 @@ describe('the time to live of a key', () => {
     await cashe.set('b', 'two');
     for (const node of nodes) {
       const kv = new KVClient(node.clientAddress, credentials.createInsecure());
-      const touched = await answer<GetAndTouchResponse>((done) =>
+      const touched = await responseOf<GetAndTouchResponse>((done) =>
         kv.getAndTouch({ key: 'b', ttlMs: longMs }, done),
       );
       kv.close();
       expect([touched.found, String(touched.value)]).toEqual([true, 'two']);
-      const { json } = await ask(node, 'GET', '/v1/keys/b/ttl');
+      const { json } = await sendRequest(node, 'GET', '/v1/keys/b/ttl');
       expect(json).toEqual({ ttl_ms: expect.any(Number) });
-      const rest = await ask(node, 'POST', '/v1/keys/b/get-and-touch?no_ttl');
-      expect([rest.text, (await ask(node, 'GET', '/v1/keys/b/ttl')).json]).toEqual(['two', {}]);
-      expect((await ask(node, 'GET', '/v1/keys/none/ttl')).status).toBe(404);
+      const rest = await sendRequest(node, 'POST', '/v1/keys/b/get-and-touch?no_ttl');
+      expect([rest.text, (await sendRequest(node, 'GET', '/v1/keys/b/ttl')).json]).toEqual([
+        'two',
+        {},
+      ]);
+      expect((await sendRequest(node, 'GET', '/v1/keys/none/ttl')).status).toBe(404);
     }
   });
 });
@@ -70,7 +73,9 @@ describe('a count', () => {
       let [total, start, pages]: [number, string | undefined, number] = [0, '', 0];
       while (start !== undefined) {
         const range = { start, end: '', limit: 40 };
-        const page = await answer<CountResponse>((done) => kv.count({ prefix: '', range }, done));
+        const page = await responseOf<CountResponse>((done) =>
+          kv.count({ prefix: '', range }, done),
+        );
         total += page.count;
         start = page.cursor;
         pages += 1;
@@ -78,7 +83,9 @@ describe('a count', () => {
       kv.close();
       expect(total).toBe(all);
       expect(pages).toBeGreaterThan(4);
-      expect((await ask(node, 'GET', '/v1/count?prefix=many:')).json).toEqual({ count: 500 });
+      expect((await sendRequest(node, 'GET', '/v1/count?prefix=many:')).json).toEqual({
+        count: 500,
+      });
     }
   });
 });

@@ -175,8 +175,8 @@ describe('a watch over REST', () => {
 
   it('returns an error status if it cannot start', async () => {
     for (const query of ['key=a&prefix=b', 'after=x', `prefix=${'x'.repeat(16_385)}`]) {
-      const answered = await fetch(urlOf(nodes[0] as RunningNode, `/v1/watch?${query}`));
-      expect([answered.status, query]).toEqual([query.startsWith('p') ? 413 : 400, query]);
+      const responded = await fetch(urlOf(nodes[0] as RunningNode, `/v1/watch?${query}`));
+      expect([responded.status, query]).toEqual([query.startsWith('p') ? 413 : 400, query]);
     }
   });
 });

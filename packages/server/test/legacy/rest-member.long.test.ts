@@ -3,7 +3,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { ask, RestNodes } from '../frontends/rest/support/rest-nodes.js';
+import { RestNodes, sendRequest } from '../frontends/rest/support/rest-nodes.js';
 
 const nodes = new RestNodes();
 
@@ -14,24 +14,24 @@ describe('a node that joins through an HTTP address', () => {
     const first = await nodes.one({ id: 'a' });
     const joiner = await nodes.start({ id: 'b', join: first.restAddress ?? '' });
     await joiner.ready;
-    const { json } = await ask(first, 'GET', '/v1/cluster/members');
+    const { json } = await sendRequest(first, 'GET', '/v1/cluster/members');
     expect(json).toMatchObject({ members: [{ node_id: 'a' }, { node_id: 'b' }] });
   });
 
   it('reports any other HTTP server and keeps retrying', async () => {
-    const stranger = createServer((_, response) => response.end('{"client_address":"x y"}'));
-    await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));
+    const outsider = createServer((_, response) => response.end('{"client_address":"x y"}'));
+    await new Promise<void>((resolve) => outsider.listen(0, '127.0.0.1', resolve));
     try {
-      const { port } = stranger.address() as AddressInfo;
+      const { port } = outsider.address() as AddressInfo;
       const joiner = await nodes.start({ id: 'b', join: `127.0.0.1:${port}` });
       let reason = '';
       while (!reason.endsWith("(not a member's client port: it does not speak gRPC)")) {
-        const { json } = await ask(joiner, 'GET', '/v1/cluster');
+        const { json } = await sendRequest(joiner, 'GET', '/v1/cluster');
         reason = (json as { waiting_for: string }).waiting_for;
       }
     } finally {
-      stranger.closeAllConnections();
-      stranger.close();
+      outsider.closeAllConnections();
+      outsider.close();
     }
   });
 });

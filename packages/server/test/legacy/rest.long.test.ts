@@ -2,7 +2,7 @@
 // codes and bodies of each of their routes against real nodes.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
-import { ask, type Reply, RestNodes } from '../frontends/rest/support/rest-nodes.js';
+import { type Reply, RestNodes, sendRequest } from '../frontends/rest/support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let node: RunningNode;
@@ -15,24 +15,24 @@ afterAll(() => nodes.stopAll());
 /** The Content-Type that `curl -d` sends, even for a JSON body. */
 const form = { 'content-type': 'application/x-www-form-urlencoded' };
 const send = (path: string, body: unknown, to = node): Promise<Reply> =>
-  ask(to, 'POST', path, { headers: form, body: JSON.stringify(body) });
+  sendRequest(to, 'POST', path, { headers: form, body: JSON.stringify(body) });
 
 describe('raft-cache', () => {
   it('sets by path in both forms, reads text with a line feed, deletes', async () => {
-    const set = await ask(node, 'POST', '/api/v1/key/name/Ann%20B%2FC');
+    const set = await sendRequest(node, 'POST', '/api/v1/key/name/Ann%20B%2FC');
     expect([set.status, set.text]).toEqual([200, '']);
-    const get = await ask(node, 'GET', '/api/v1/key/name');
+    const get = await sendRequest(node, 'GET', '/api/v1/key/name');
     expect([get.status, get.text]).toEqual([200, 'Ann B/C\n']);
     expect(get.headers.get('content-type')).toBe('text/plain; charset=utf-8');
-    const other = await ask(node, 'POST', '/api/v1/key/name/value/other');
+    const other = await sendRequest(node, 'POST', '/api/v1/key/name/value/other');
     expect([other.status, other.text]).toEqual([200, '']);
-    expect((await ask(node, 'GET', '/api/v1/key/name')).text).toBe('other\n');
+    expect((await sendRequest(node, 'GET', '/api/v1/key/name')).text).toBe('other\n');
     // With two segments the second is the value, even if it is the literal word "value".
-    await ask(node, 'POST', '/api/v1/key/name/value');
-    expect((await ask(node, 'GET', '/api/v1/key/name')).text).toBe('value\n');
-    const gone = await ask(node, 'DELETE', '/api/v1/key/name');
+    await sendRequest(node, 'POST', '/api/v1/key/name/value');
+    expect((await sendRequest(node, 'GET', '/api/v1/key/name')).text).toBe('value\n');
+    const gone = await sendRequest(node, 'DELETE', '/api/v1/key/name');
     expect([gone.status, gone.text]).toEqual([200, '']);
-    const miss = await ask(node, 'GET', '/api/v1/key/name');
+    const miss = await sendRequest(node, 'GET', '/api/v1/key/name');
     expect([miss.status, miss.json]).toEqual([404, { error: 'key not found' }]);
   });
 
@@ -45,7 +45,7 @@ describe('raft-cache', () => {
     ['DELETE', '/api/v1/node/', 400, 'id is required'],
     ['DELETE', '/api/v1/node/no-such-node', 404, 'no member has the id no-such-node'],
   ])('%s %s: %d', async (method, path, status, error) => {
-    const response = await ask(node, method, path);
+    const response = await sendRequest(node, method, path);
     expect([response.status, response.json]).toEqual([status, { error }]);
   });
 
@@ -76,18 +76,18 @@ describe('minicacher', () => {
       201,
       { message: 'value set successfully', key: 'k/1' },
     ]);
-    const get = await ask(node, 'GET', '/store/k%2F1');
+    const get = await sendRequest(node, 'GET', '/store/k%2F1');
     expect([get.status, get.json]).toEqual([200, { key: 'k/1', value: 'ä' }]);
-    const head = await ask(node, 'HEAD', '/store/k%2F1');
+    const head = await sendRequest(node, 'HEAD', '/store/k%2F1');
     expect([head.status, head.text]).toEqual([200, '']);
-    const gone = await ask(node, 'DELETE', '/store/k%2F1');
+    const gone = await sendRequest(node, 'DELETE', '/store/k%2F1');
     expect([gone.status, gone.json]).toEqual([
       200,
       { message: 'value deleted successfully', key: 'k/1' },
     ]);
-    const miss = await ask(node, 'GET', '/store/k%2F1');
+    const miss = await sendRequest(node, 'GET', '/store/k%2F1');
     expect([miss.status, miss.json]).toEqual([404, { error: 'key not found' }]);
-    expect((await ask(node, 'HEAD', '/store/k%2F1')).status).toBe(404);
+    expect((await sendRequest(node, 'HEAD', '/store/k%2F1')).status).toBe(404);
   });
 
   it.each([
@@ -106,14 +106,14 @@ describe('minicacher', () => {
   it.each(['/store', '/join', '/leave', '/put', '/api/v1/node'])(
     'broken JSON at %s is 400',
     async (path) => {
-      const response = await ask(node, 'POST', path, { headers: form, body: '{"key":' });
+      const response = await sendRequest(node, 'POST', path, { headers: form, body: '{"key":' });
       expect(response.status).toBe(400);
       expect(response.json).toEqual({ error: expect.stringContaining('the body is not JSON') });
     },
   );
 
   it('reports its health and the leader', async () => {
-    const health = await ask(node, 'GET', '/health');
+    const health = await sendRequest(node, 'GET', '/health');
     expect([health.status, health.json]).toEqual([
       200,
       {
@@ -144,17 +144,17 @@ describe('minicache', () => {
   it('puts and gets a value, and a miss is not an error', async () => {
     const put = await send('/put', { key: 'k', value: 'v' });
     expect([put.status, put.json]).toEqual([201, { key: 'k', value: 'v' }]);
-    const get = await ask(node, 'GET', '/get/k');
+    const get = await sendRequest(node, 'GET', '/get/k');
     expect([get.status, get.json]).toEqual([200, { value: 'v' }]);
     const empty = await send('/put', { key: 'k', value: '' });
     expect([empty.status, empty.json]).toEqual([201, { key: 'k', value: '' }]);
-    expect((await ask(node, 'GET', '/get/k')).json).toEqual({ value: '' });
-    const miss = await ask(node, 'GET', '/get/no-such-key');
+    expect((await sendRequest(node, 'GET', '/get/k')).json).toEqual({ value: '' });
+    const miss = await sendRequest(node, 'GET', '/get/no-such-key');
     expect([miss.status, miss.json]).toEqual([200, { message: 'key not found' }]);
   });
 
   it.each(['0', 'soon', '5&timeout=6'])('the deadline %s is 400', async (timeout) => {
-    const response = await ask(node, 'GET', `/get/k?timeout=${timeout}`);
+    const response = await sendRequest(node, 'GET', `/get/k?timeout=${timeout}`);
     expect([response.status, response.json]).toEqual([
       400,
       { error: 'timeout is not a positive integer' },
@@ -169,18 +169,18 @@ describe('minicache', () => {
 
 describe('values that are not text', () => {
   it.each(['/api/v1/key/raw', '/store/raw', '/get/raw'])('are 406 at %s', async (path) => {
-    await ask(node, 'PUT', '/v1/keys/raw', {
+    await sendRequest(node, 'PUT', '/v1/keys/raw', {
       body: Uint8Array.of(0xff, 0xfe) as NonNullable<RequestInit['body']>,
     });
-    const response = await ask(node, 'GET', path);
+    const response = await sendRequest(node, 'GET', path);
     const error = 'the value is not text: read it at /v1/keys/{key}';
     expect([response.status, response.json]).toEqual([406, { error }]);
-    expect((await ask(node, 'HEAD', '/store/raw')).status).toBe(200);
+    expect((await sendRequest(node, 'HEAD', '/store/raw')).status).toBe(200);
   });
 
   it('a byte order mark is part of the value', async () => {
     await send('/put', { key: 'bom', value: '\ufeffx' });
-    expect((await ask(node, 'GET', '/get/bom')).json).toEqual({ value: '\ufeffx' });
+    expect((await sendRequest(node, 'GET', '/get/bom')).json).toEqual({ value: '\ufeffx' });
   });
 });
 
@@ -188,7 +188,7 @@ describe('without --compat', () => {
   it('none of the routes exists', async () => {
     const plain = await nodes.one({ id: 'plain' });
     for (const path of ['/store/k', '/get/k', '/api/v1/key/k', '/health']) {
-      const response = await ask(plain, 'GET', path);
+      const response = await sendRequest(plain, 'GET', path);
       expect([response.status, response.json]).toMatchObject([404, { code: 'UNKNOWN_ROUTE' }]);
     }
   });

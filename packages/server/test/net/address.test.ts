@@ -35,8 +35,8 @@ describe('an address', () => {
     ['a b:1', /"a b" is not a host name/],
     ['-a:1', /not a host name/],
     ['http://x:1', /not an address/],
-  ])('%j is rejected with the allowed forms', (text, problem) => {
-    expect(read(text, 'listen')).toMatch(problem);
+  ])('%j is rejected with the allowed forms', (text, error) => {
+    expect(read(text, 'listen')).toMatch(error);
     expect(read(text, 'listen')).toContain('allowed: HOST:PORT or :PORT, port 0 to 65535');
   });
 

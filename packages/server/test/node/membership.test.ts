@@ -6,7 +6,7 @@ import type { ProgressStatus, RaftStatus, ReplicaId, TransferResult } from '@cas
 import type { NodeRecord } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import type { ExitReason } from '../../src/config/options.js';
-import { handOver, keepRecordCurrent, leaveCluster } from '../../src/node/membership.js';
+import { keepRecordCurrent, leaveCluster, transferLeaderships } from '../../src/node/membership.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { HeldPauses } from '../support/held-pauses.js';
 
@@ -51,13 +51,13 @@ function peer(replicaId: ReplicaId): ProgressStatus {
 
 async function ended(
   replica: Leading,
-  isAnswering: (id: ReplicaId) => boolean,
+  isResponding: (id: ReplicaId) => boolean,
   withinMs = 60_000,
 ): Promise<readonly string[]> {
   const log = fakeLogger();
   const host = { replicas: new Map([[0, replica]]), wake: () => undefined };
-  const isConnected = (to: ReplicaAddress): boolean => isAnswering(to.replicaId);
-  await handOver(host, { isConnected, deadlineMs: performance.now() + withinMs, log });
+  const isConnected = (to: ReplicaAddress): boolean => isResponding(to.replicaId);
+  await transferLeaderships(host, { isConnected, deadlineMs: performance.now() + withinMs, log });
   return log.lines;
 }
 
@@ -116,26 +116,26 @@ describe('a node that leads nothing', () => {
 });
 
 describe('a node that leaves', () => {
-  const leaving = (answer: AdminResponse, end: ExitReason): Promise<void> =>
-    leaveCluster({ admin: (_call, _who, _ms, done) => done(answer) }, 'n', Promise.resolve(end));
+  const leaving = (response: AdminResponse, end: ExitReason): Promise<void> =>
+    leaveCluster({ admin: (_call, _who, _ms, done) => done(response) }, 'n', Promise.resolve(end));
 
   it('has left if the response is lost but a removal notice arrives', async () => {
-    await expect(leaving(refusal(Outcome.UNKNOWN), { kind: 'removed' })).resolves.toBeUndefined();
+    await expect(leaving(rejection(Outcome.UNKNOWN), { kind: 'removed' })).resolves.toBeUndefined();
   });
 
   it('does not wait for a response once the node has shut down', async () => {
-    const unanswered = { admin: () => undefined };
+    const unresponsive = { admin: () => undefined };
     const failed = Promise.resolve({ kind: 'failed', message: 'disk' } as const);
-    await expect(leaveCluster(unanswered, 'n', failed)).rejects.toThrow('stopped before');
+    await expect(leaveCluster(unresponsive, 'n', failed)).rejects.toThrow('stopped before');
     const removed = Promise.resolve({ kind: 'removed' } as const);
-    await expect(leaveCluster(unanswered, 'n', removed)).resolves.toBeUndefined();
+    await expect(leaveCluster(unresponsive, 'n', removed)).resolves.toBeUndefined();
   });
 
   it('has not left if it shut down for another reason or nothing committed', async () => {
     const reason = 'not reachable';
-    await expect(leaving(refusal(Outcome.UNKNOWN), { kind: 'stopped' })).rejects.toThrow(reason);
-    const refused = leaving(refusal(Outcome.NOT_COMMITTED), { kind: 'removed' });
-    await expect(refused).rejects.toThrow(reason);
+    await expect(leaving(rejection(Outcome.UNKNOWN), { kind: 'stopped' })).rejects.toThrow(reason);
+    const rejected = leaving(rejection(Outcome.NOT_COMMITTED), { kind: 'removed' });
+    await expect(rejected).rejects.toThrow(reason);
   });
 });
 
@@ -172,8 +172,8 @@ describe('a node whose addresses or release changed', () => {
   it('records its zone once all members support zones', () => {
     const current = { ...record, ...own, formatVersionMax: FORMAT_VERSION, zone: 'east' };
     const older = { ...current, nodeUid: 'other', formatVersionMax: 9 };
-    const toldAmong = (...members: readonly NodeRecord[]): unknown[] => {
-      const told: AdminCall[] = [];
+    const notifiedAmong = (...members: readonly NodeRecord[]): unknown[] => {
+      const reported: AdminCall[] = [];
       const calls = {
         serving: () => true,
         topology: () => ({ ...topology, leaders: [] }),
@@ -182,14 +182,14 @@ describe('a node whose addresses or release changed', () => {
           return () => undefined;
         },
         onTopology: () => () => undefined,
-        admin: (call: AdminCall) => told.push(call),
+        admin: (call: AdminCall) => reported.push(call),
       };
       keepRecordCurrent(calls, own, fakeLogger(), new HeldPauses(), { members: () => members });
-      return told;
+      return reported;
     };
-    expect(toldAmong(current)).toMatchObject([{ kind: 'addMember', zone: 'west' }]);
-    expect(toldAmong(current, older)).toEqual([]);
-    expect(toldAmong({ ...current, zone: 'west' })).toEqual([]);
+    expect(notifiedAmong(current)).toMatchObject([{ kind: 'addMember', zone: 'west' }]);
+    expect(notifiedAmong(current, older)).toEqual([]);
+    expect(notifiedAmong({ ...current, zone: 'west' })).toEqual([]);
   });
 
   it.each([[record], [{ ...record, ...own, formatVersionMax: FORMAT_VERSION - 1 }]])(
@@ -197,8 +197,8 @@ describe('a node whose addresses or release changed', () => {
     async (recorded) => {
       const log = fakeLogger();
       const pauses = new HeldPauses();
-      const answers: AdminResponse[] = [];
-      const told: AdminCall[] = [];
+      const responses: AdminResponse[] = [];
+      const reported: AdminCall[] = [];
       let wake = (): void => undefined;
       const calls = {
         serving: () => true,
@@ -212,31 +212,31 @@ describe('a node whose addresses or release changed', () => {
           call: AdminCall,
           _who: object,
           _ms: number,
-          done: (answer: AdminResponse) => void,
+          done: (response: AdminResponse) => void,
         ) => {
-          told.push(call);
-          done(answers.shift() ?? refusal(Outcome.NOT_COMMITTED));
+          reported.push(call);
+          done(responses.shift() ?? rejection(Outcome.NOT_COMMITTED));
         },
       };
       keepRecordCurrent(calls, own, log, pauses, { members: () => [recorded] });
       wake();
       wake();
-      expect(told).toMatchObject([{ kind: 'addMember', clientAddress: 'new:3000' }]);
+      expect(reported).toMatchObject([{ kind: 'addMember', clientAddress: 'new:3000' }]);
       await pauses.goOn();
-      expect(told).toHaveLength(2);
-      answers.push({ kind: 'admin', result: 'members', members: [], ...noGroups });
+      expect(reported).toHaveLength(2);
+      responses.push({ kind: 'admin', result: 'members', members: [], ...noGroups });
       await pauses.goOn();
-      expect(told).toHaveLength(3);
+      expect(reported).toHaveLength(3);
       expect(pauses.waiting).toEqual([]);
       wake();
       pauses.stopping.abort();
       await pauses.goOn();
-      expect(told).toHaveLength(4);
+      expect(reported).toHaveLength(4);
     },
   );
 });
 
-function refusal(outcome: Outcome): AdminResponse {
-  const refused = { kind: 'admin', result: 'refused', code: Code.UNAVAILABLE, outcome } as const;
-  return { ...refused, message: 'not reachable' };
+function rejection(outcome: Outcome): AdminResponse {
+  const rejected = { kind: 'admin', result: 'rejected', code: Code.UNAVAILABLE, outcome } as const;
+  return { ...rejected, message: 'not reachable' };
 }

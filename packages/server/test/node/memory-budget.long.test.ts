@@ -4,7 +4,7 @@ import { credentials, Metadata } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
 import { Place } from '../support/access-node.js';
-import { answer } from '../support/api-fixture.js';
+import { responseOf } from '../support/api-fixture.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { until } from '../support/until.js';
 
@@ -30,14 +30,16 @@ function clusterOf(node: RunningNode): ClusterClient {
 
 async function bytesMaxOf(node: RunningNode): Promise<number | undefined> {
   const client = clusterOf(node);
-  const { settings } = await answer<GetSettingsResponse>((done) => client.getSettings({}, done));
+  const { settings } = await responseOf<GetSettingsResponse>((done) =>
+    client.getSettings({}, done),
+  );
   return settings?.cache?.bytesMax;
 }
 
 function setBytesMax(node: RunningNode, bytesMax: number): Promise<unknown> {
   const unchanged = { eviction: Eviction.UNSPECIFIED, reads: Reads.UNSPECIFIED };
   const changes = { ...unchanged, bytesMax };
-  return answer((done) => clusterOf(node).changeSettings({ changes }, new Metadata(), done));
+  return responseOf((done) => clusterOf(node).changeSettings({ changes }, new Metadata(), done));
 }
 
 describe('a cluster of nodes with little memory', () => {
@@ -67,18 +69,18 @@ describe('a cluster of nodes with little memory', () => {
   });
 
   it('rejects too large a limit at bootstrap, but restarts with less memory', async () => {
-    const stated = { id: 'raft0', maxBytes: 1024 * MIB };
-    const refused = await place.start({ ...stated, ...having(512) });
+    const specified = { id: 'raft0', maxBytes: 1024 * MIB };
+    const rejected = await place.start({ ...specified, ...having(512) });
     const message = expect.stringContaining('the memory budget of node raft0 is only');
-    expect(await refused.closed).toEqual({ kind: 'failed', message });
-    const founded = await place.node({ ...stated, ...having(4096) });
-    await founded.stop();
+    expect(await rejected.closed).toEqual({ kind: 'failed', message });
+    const bootstrapped = await place.node({ ...specified, ...having(4096) });
+    await bootstrapped.stop();
     const log = fakeLogger();
-    await place.node({ ...stated, ...having(512), log });
-    const isTold = (): boolean =>
+    await place.node({ ...specified, ...having(512), log });
+    const isReported = (): boolean =>
       log.lines.some((line) =>
         line.startsWith('warn cache limit exceeds the memory budget of this node'),
       );
-    await until(isTold, 'the warning');
+    await until(isReported, 'the warning');
   });
 });

@@ -65,12 +65,12 @@ async function withClient(place, run) {
   }
 }
 
-function ask(place, call) {
+function query(place, call) {
   const member = memberAt(client(place), undefined);
   return call(member).finally(() => member.close());
 }
 
-const contactOf = (place) => ask(place, (member) => member.contact());
+const contactOf = (place) => query(place, (member) => member.contact());
 
 const genesis = () => ({
   'cluster.genesis': [0, 1, 2].map((at) => ({ id: `n${at}`, client: client(at), raft: raft(at) })),
@@ -135,7 +135,8 @@ describe('the former members of a recovered cluster', () => {
       const nodes = await three();
       const joiner = await start('n3', 3, through(0));
       await joiner.ready;
-      const applied = async (place) => (await ask(place, (member) => member.places())).appliedIndex;
+      const applied = async (place) =>
+        (await query(place, (member) => member.places())).appliedIndex;
       await withClient(0, (cashe) => cashe.set('k', 'w'));
       const index = Math.max(...(await Promise.all([0, 1, 2].map(applied))));
       while ((await applied(3)) < index);

@@ -19,9 +19,9 @@ describe('messages', () => {
     const shard = world.subscribe(c, 'shard', 'news\xff');
     expect(world.publish(a, 'news\xff', '\x00')).toBe(4);
     world.run(10);
-    for (const { heard } of listeners) expect(heard).toEqual(['news\xff \x00']);
-    expect(pattern.heard).toEqual(['n?ws* news\xff \x00']);
-    expect(shard.heard).toEqual([]);
+    for (const { received } of listeners) expect(received).toEqual(['news\xff \x00']);
+    expect(pattern.received).toEqual(['n?ws* news\xff \x00']);
+    expect(shard.received).toEqual([]);
     expect(b.pubsub.subscribers('news\xff', true)).toBe(1);
   });
 
@@ -62,7 +62,7 @@ describe('messages', () => {
       );
     }
     world.run(1000);
-    for (const [{ heard }, messages] of expected) expect(heard).toEqual(messages);
+    for (const [{ received }, messages] of expected) expect(received).toEqual(messages);
   });
 
   it('are dropped for a stalled peer once its queue is full, but not for others', () => {
@@ -76,8 +76,8 @@ describe('messages', () => {
     });
     b.isStalled = false;
     world.run(200);
-    expect(quick.heard).toHaveLength(20);
-    expect(slow.heard).toHaveLength(counts.filter((count) => count === 2).length);
+    expect(quick.received).toHaveLength(20);
+    expect(slow.received).toHaveLength(counts.filter((count) => count === 2).length);
     expect(counts.at(-1)).toBe(1);
     expect(a.log.lines).toEqual(['warn pub/sub messages dropped {"total":1}']);
   });
@@ -87,9 +87,9 @@ describe('messages', () => {
     const listeners = Array.from({ length: 100 }, () => world.subscribe(a, 'channel', 'x'));
     const message = { channel: 'x', message: '1', isSharded: false, key: undefined };
     for (let at = 0; at < 5; at++) a.pubsub.publishAs(anonymous, message, () => undefined);
-    expect(listeners[0]!.heard).toHaveLength(1);
+    expect(listeners[0]!.received).toHaveLength(1);
     world.run(1);
-    expect(listeners[0]!.heard).toHaveLength(5);
+    expect(listeners[0]!.received).toHaveLength(5);
   });
 });
 
@@ -102,7 +102,7 @@ describe('when nodes change', () => {
     world.remove(b);
     expect(world.publish(world.add(b.uid), 'x', 'restarted')).toBe(1);
     world.run(10);
-    expect(listener.heard).toEqual(['x joined', 'x restarted']);
+    expect(listener.received).toEqual(['x joined', 'x restarted']);
   });
 
   it('a message published right after a stream broke waits for the new stream', () => {
@@ -111,7 +111,7 @@ describe('when nodes change', () => {
     world.breakStreams(a);
     expect(world.publish(a, 'x', '1')).toBe(1);
     world.run(10);
-    expect(listener.heard).toEqual(['x 1']);
+    expect(listener.received).toEqual(['x 1']);
   });
 
   it('no message is lost or reordered when aged streams are replaced', () => {
@@ -125,7 +125,7 @@ describe('when nodes change', () => {
       world.run(0.2);
     }
     world.run(100);
-    expect(listener.heard).toEqual(texts.map((text) => `x ${text}`));
+    expect(listener.received).toEqual(texts.map((text) => `x ${text}`));
     expect(world.openedCount).toBe(2 * openedBefore);
   });
 
@@ -174,8 +174,8 @@ describe('limits', () => {
       return world.subscribe(a, 'pattern', `*${'a'.repeat(400 + at)}b`);
     });
     expect(world.publish(a, `${'a'.repeat(1000)}b`, '1')).toBe(1);
-    expect(honest.heard).toHaveLength(1);
-    expect(costly.flatMap(({ heard }) => heard)).toEqual([]);
+    expect(honest.received).toHaveLength(1);
+    expect(costly.flatMap(({ received }) => received)).toEqual([]);
   });
 });
 
@@ -209,8 +209,8 @@ describe('permissions', () => {
     world.policy = granting('y');
     for (const name of ['x', 'y']) world.publish(a, name, '1', originOf('admin/a'));
     world.run(10);
-    expect([lost!.heard, lost!.expelled]).toEqual([[], expect.stringMatching(/^NOPERM/)]);
-    expect([kept!.heard, kept!.expelled]).toEqual([['y 1'], undefined]);
+    expect([lost!.received, lost!.expelled]).toEqual([[], expect.stringMatching(/^NOPERM/)]);
+    expect([kept!.received, kept!.expelled]).toEqual([['y 1'], undefined]);
   });
 
   it('hide the events of keys that the subscriber may not read', () => {
@@ -222,7 +222,7 @@ describe('permissions', () => {
     a.pubsub.keyChanged('set', storedKeyOf(1, 'app:1'));
     a.pubsub.keyChanged('expire', storedKeyOf(1, 'app:1'));
     world.run(10);
-    expect(listener.heard).toEqual([
+    expect(listener.received).toEqual([
       '__key* __keyspace@1__:app:1 expired',
       '__key* __keyevent@1__:expired app:1',
     ]);

@@ -22,47 +22,47 @@ const genesis = GenesisRecord.encode({
   access: undefined,
 }).finish();
 const request = { nodeId: 'n1', nodeUid: 'u1', foundersHash: 'h', genesis };
-const told = { joining: true, roomBytes: 2 ** 40, zone: 'west' };
-const answer = { ...request, nodeId: 'n2', blank: true, ...told };
+const reported = { joining: true, roomBytes: 2 ** 40, zone: 'west' };
+const response = { ...request, nodeId: 'n2', blank: true, ...reported };
 
 describe('initial members', () => {
   it('exchange genesis records byte for byte before a cluster exists', async () => {
     const one = await nodes.start(1, { attach: false });
     const two = await nodes.start(2, { attach: false });
-    const asked: unknown[] = [];
+    const requested: unknown[] = [];
     two.transport.serveBootstrapRequests({
       onFound: (received) => {
-        asked.push(received);
-        return answer;
+        requested.push(received);
+        return response;
       },
     });
     const got = await one.transport.queryInitialMember(`127.0.0.1:${two.port}`, request, 2000);
-    expect(asked).toEqual([request]);
-    expect(got).toEqual(answer);
+    expect(requested).toEqual([request]);
+    expect(got).toEqual(response);
   });
 
   it('that are not up or not ready are unreachable', async () => {
     const one = await nodes.start(1, { attach: false });
     const two = await nodes.start(2, { attach: false });
-    const ask = (address: string): Promise<unknown> =>
+    const query = (address: string): Promise<unknown> =>
       one.transport.queryInitialMember(address, request, 2000);
-    await expect(ask(`127.0.0.1:${two.port}`)).rejects.toThrow(InitialMemberUnreachableError);
+    await expect(query(`127.0.0.1:${two.port}`)).rejects.toThrow(InitialMemberUnreachableError);
     await two.transport.stop(0);
     // The error omits the address, which the caller already knows.
     const reason = new InitialMemberUnreachableError('connection refused');
-    await expect(ask(`127.0.0.1:${two.port}`)).rejects.toEqual(reason);
-    await expect(ask('no address')).rejects.toThrow('the address is not host:port');
+    await expect(query(`127.0.0.1:${two.port}`)).rejects.toEqual(reason);
+    await expect(query('no address')).rejects.toThrow('the address is not host:port');
   });
 
   it('encode the same bytes as the generated code', () => {
     const record = GenesisRecord.decode(genesis);
     const wireRequest = FoundRequest.encode({ ...request, genesis: record }).finish();
-    const wireResponse = FoundResponse.encode({ ...answer, genesis: record }).finish();
+    const wireResponse = FoundResponse.encode({ ...response, genesis: record }).finish();
     expect(encodeBootstrapRequest(request).equals(wireRequest)).toBe(true);
-    expect(encodeBootstrapResponse(answer).equals(wireResponse)).toBe(true);
+    expect(encodeBootstrapResponse(response).equals(wireResponse)).toBe(true);
     const bare = { ...request, genesis: undefined };
     expect(encodeBootstrapRequest(bare).equals(FoundRequest.encode(bare).finish())).toBe(true);
     expect(decodeBootstrapRequest(wireRequest)).toEqual(request);
-    expect(decodeBootstrapResponse(wireResponse)).toEqual(answer);
+    expect(decodeBootstrapResponse(wireResponse)).toEqual(response);
   });
 });

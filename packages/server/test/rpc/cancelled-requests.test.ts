@@ -28,9 +28,9 @@ function leave(signal?: AbortSignal): ForwardedCall {
 }
 
 function forward(from: TestNode, call: ForwardedCall): (ForwardedResponse | undefined)[] {
-  const answers: (ForwardedResponse | undefined)[] = [];
-  from.transport.forward({ group: 0, replicaId: 2 }, call, (answer) => answers.push(answer));
-  return answers;
+  const responses: (ForwardedResponse | undefined)[] = [];
+  from.transport.forward({ group: 0, replicaId: 2 }, call, (response) => responses.push(response));
+  return responses;
 }
 
 /** Whether each request's signal is aborted on the leader, in request order. */
@@ -43,15 +43,16 @@ describe('cancellation of a forwarded request', () => {
   it('reaches the leader', async () => {
     const [one, two] = await nodes.startConnected(2);
     const [early, late] = [new AbortController(), new AbortController()];
-    const answers = [forward(one!, leave(early.signal)), forward(one!, leave(late.signal))];
+    const responses = [forward(one!, leave(early.signal)), forward(one!, leave(late.signal))];
     // Cancel before the hellos have been exchanged.
     early.abort();
     await until(() => left(two!)[0] === true, 'the first to leave');
     expect(left(two!)).toEqual([true, false]);
     late.abort();
     await until(() => left(two!)[1] === true, 'the second to leave');
-    for (const { answer } of two!.handler.forwarded) answer({ kind: 'admin', result: 'removed' });
-    await until(() => answers.every((list) => list.length === 1), 'the answers');
+    for (const { response } of two!.handler.forwarded)
+      response({ kind: 'admin', result: 'removed' });
+    await until(() => responses.every((list) => list.length === 1), 'the answers');
     expect(one!.logger.lines.filter((line) => line.includes('lost'))).toEqual([]);
   });
 
@@ -78,8 +79,8 @@ describe('cancellation of a forwarded request', () => {
     caller.abort();
     forward(one, leave());
     await until(() => received.length === 3, 'the next call');
-    const told = received.map(({ kind }) => kind?.$case === 'admin' && kind.value.callerLeft);
-    expect(told).toEqual([false, false, false]);
+    const reported = received.map(({ kind }) => kind?.$case === 'admin' && kind.value.callerLeft);
+    expect(reported).toEqual([false, false, false]);
   });
 });
 

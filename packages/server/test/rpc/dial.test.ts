@@ -33,9 +33,9 @@ describe('a probe', () => {
     const address = server.address();
     if (address === null || typeof address === 'string') throw new Error('no port');
     const target = { ip: '127.0.0.1', port: address.port, host: 'x' };
-    const ask = (): Promise<string> => new Promise((done) => probe(target, 1000, done));
-    expect(await ask()).toBe('accepted');
+    const query = (): Promise<string> => new Promise((done) => probe(target, 1000, done));
+    expect(await query()).toBe('accepted');
     await new Promise<void>((resolve) => server.close(() => resolve()));
-    expect(await ask()).toBe('refused');
+    expect(await query()).toBe('refused');
   });
 });

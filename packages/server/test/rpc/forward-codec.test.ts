@@ -39,8 +39,8 @@ function forwarded(call: AdminCall): AdminCall {
   return arrived.call;
 }
 
-function answered(answer: AdminResponse): unknown {
-  const response = decodeForwardResponse(encodeForwardedResponse(answer, 9));
+function responded(reply: AdminResponse): unknown {
+  const response = decodeForwardResponse(encodeForwardedResponse(reply, 9));
   if (response.kind === 'hello') throw new Error('a hello arrived');
   const decoded = decodeForwardedResponse(response);
   expect(decoded.transmission).toBe(9);
@@ -67,9 +67,9 @@ describe('a forwarded call about access or settings', () => {
       settings: { ...initialSettings, entriesMax: 5 },
       revision: 6,
     },
-    { kind: 'admin', result: 'refused', code: 17, outcome: Outcome.NOT_COMMITTED, message: 'no' },
-  ])('round-trips its response: %j', (answer) => {
-    expect(answered(answer)).toEqual(answer);
+    { kind: 'admin', result: 'rejected', code: 17, outcome: Outcome.NOT_COMMITTED, message: 'no' },
+  ])('round-trips its response: %j', (response) => {
+    expect(responded(response)).toEqual(response);
   });
 
   it('without a body is rejected', () => {

@@ -66,40 +66,40 @@ const closeCall: ForwardedCall = {
 
 /** Forwards a call from node one to node two and collects the responses. */
 function forward(one: TestNode, call: ForwardedCall): (ForwardedResponse | undefined)[] {
-  const answers: (ForwardedResponse | undefined)[] = [];
-  one.transport.forward({ group: 0, replicaId: 2 }, call, (answer) => answers.push(answer));
-  return answers;
+  const responses: (ForwardedResponse | undefined)[] = [];
+  one.transport.forward({ group: 0, replicaId: 2 }, call, (response) => responses.push(response));
+  return responses;
 }
 
 describe('a forwarded call', () => {
   it('is renumbered on the stream, and its response has the original number', async () => {
     const [one, two] = await nodes.startConnected(2);
-    const answers = forward(one!, writeCall);
+    const responses = forward(one!, writeCall);
     await until(() => two!.handler.forwarded.length === 1, 'the call');
-    const { call, answer } = two!.handler.forwarded[0]!;
+    const { call, response } = two!.handler.forwarded[0]!;
     if (call.kind !== 'write' || writeCall.kind !== 'write') throw new Error(call.kind);
     expect({ ...call.batch, ops: Uint8Array.from(call.batch.ops) }).toEqual({
       ...writeCall.batch,
       transmission: 1,
     });
     expect(call.origin).toEqual(originOf('client/a'));
-    answer(writeResponse);
-    await until(() => answers.length === 1, 'the answer');
-    expect(answers).toEqual([{ ...writeResponse, transmission: 900 }]);
+    response(writeResponse);
+    await until(() => responses.length === 1, 'the answer');
+    expect(responses).toEqual([{ ...writeResponse, transmission: 900 }]);
   });
 
   it('may be a read, an open or a close, completed in any order', async () => {
     const [one, two] = await nodes.startConnected(2);
-    const answers = [readCall, openCall, closeCall].map((call) => forward(one!, call));
+    const responses = [readCall, openCall, closeCall].map((call) => forward(one!, call));
     await until(() => two!.handler.forwarded.length === 3, 'the calls');
     expect(two!.handler.forwarded.map(({ call }) => call.kind)).toEqual(['read', 'open', 'close']);
     const session = { kind: 'session', code: Code.OK, message: '', session: 5 } as const;
-    two!.handler.forwarded[2]!.answer({ ...session, transmission: 0 });
-    two!.handler.forwarded[1]!.answer({ ...session, transmission: 0, session: 6 });
+    two!.handler.forwarded[2]!.response({ ...session, transmission: 0 });
+    two!.handler.forwarded[1]!.response({ ...session, transmission: 0, session: 6 });
     const read = { kind: 'read', code: Code.OK, message: '', revision: 3, ageMs: 0 } as const;
-    two!.handler.forwarded[0]!.answer({ ...read, transmission: 0, results: [] });
-    await until(() => answers.every((list) => list.length === 1), 'the answers');
-    expect(answers.map((list) => list[0])).toMatchObject([
+    two!.handler.forwarded[0]!.response({ ...read, transmission: 0, results: [] });
+    await until(() => responses.every((list) => list.length === 1), 'the answers');
+    expect(responses.map((list) => list[0])).toMatchObject([
       { kind: 'read', transmission: 901, revision: 3 },
       { kind: 'session', transmission: 902, session: 6 },
       { kind: 'session', transmission: 903, session: 5 },
@@ -108,19 +108,19 @@ describe('a forwarded call', () => {
 
   it('has an unknown outcome if its response is lost', async () => {
     const [one, two] = await nodes.startConnected(2);
-    const answers = forward(one!, writeCall);
+    const responses = forward(one!, writeCall);
     await until(() => two!.handler.forwarded.length === 1, 'the call');
     await two!.transport.stop(0);
-    await until(() => answers.length === 1, 'the loss');
-    expect(answers).toEqual([undefined]);
+    await until(() => responses.length === 1, 'the loss');
+    expect(responses).toEqual([undefined]);
   });
 
   it('has an unknown outcome if its deadline passes without a response', async () => {
     const [one, two] = await nodes.startConnected(2, { limits: { forwardGraceMs: 0 } });
-    const answers = forward(one!, openCall);
+    const responses = forward(one!, openCall);
     await until(() => two!.handler.forwarded.length === 1, 'the call');
-    await until(() => answers.length === 1, 'the deadline');
-    expect(answers).toEqual([undefined]);
+    await until(() => responses.length === 1, 'the deadline');
+    expect(responses).toEqual([undefined]);
   });
 
   it('has its timeout capped by the serving node', async () => {
@@ -161,11 +161,11 @@ describe('a forwarded call', () => {
       { code: Code.BUSY, outcome: Outcome.NOT_COMMITTED },
     ]);
     await until(() => two!.handler.forwarded.length === 2, 'the calls');
-    for (const { answer } of two!.handler.forwarded) answer(writeResponse);
+    for (const { response } of two!.handler.forwarded) response(writeResponse);
     await until(() => first.length + second.length === 2, 'the answers');
     const third = forward(one!, writeCall);
     await until(() => two!.handler.forwarded.length === 3, 'the next call');
-    two!.handler.forwarded[2]!.answer(writeResponse);
+    two!.handler.forwarded[2]!.response(writeResponse);
     await until(() => third.length === 1, 'its answer');
   });
 });
@@ -199,7 +199,7 @@ describe('a forwarded admin call', () => {
   const genesisRecord = Uint8Array.of(9, 9);
   const added = { clusterId: 'c1', replicaId: 4, genesisRecord, members: [member] };
   const leader = { group: 1, term: 5, nodeId: 'n1', clientAddress: 'a:1' };
-  const refused = { code: Code.BUSY, outcome: Outcome.NOT_COMMITTED, message: 'later' };
+  const rejected = { code: Code.BUSY, outcome: Outcome.NOT_COMMITTED, message: 'later' };
 
   const replica: ReplicaPlace = {
     group: 2,
@@ -251,8 +251,8 @@ describe('a forwarded admin call', () => {
       { kind: 'transferLeadership', group: 1, nodeId: 'n2' },
       { kind: 'admin', result: 'transferred', ...leader },
     ],
-    [{ kind: 'listMembers' }, { kind: 'admin', result: 'refused', ...refused }],
-  ])('%j and its response arrive intact', async (call, answer) => {
+    [{ kind: 'listMembers' }, { kind: 'admin', result: 'rejected', ...rejected }],
+  ])('%j and its response arrive intact', async (call, response) => {
     const [one, two] = await nodes.startConnected(2);
     const sent: ForwardedCall = {
       kind: 'admin',
@@ -260,17 +260,17 @@ describe('a forwarded admin call', () => {
       origin: originOf('admin/x'),
       remainingMs: 900,
     };
-    const answers = forward(one!, sent);
+    const responses = forward(one!, sent);
     await until(() => two!.handler.forwarded.length === 1, 'the call');
     expect(two!.handler.forwarded[0]!.call).toMatchObject(sent);
-    two!.handler.forwarded[0]!.answer(answer);
-    await until(() => answers.length === 1, 'the answer');
-    expect(JSON.stringify(answers[0])).toBe(JSON.stringify(plain(answer)));
+    two!.handler.forwarded[0]!.response(response);
+    await until(() => responses.length === 1, 'the answer');
+    expect(JSON.stringify(responses[0])).toBe(JSON.stringify(plain(response)));
   });
 
   /** Decoded bytes are Buffers, which do not compare equal to Uint8Arrays. */
-  function plain(answer: AdminResponse): object {
-    if (answer.result !== 'added') return answer;
-    return { ...answer, genesisRecord: Buffer.from(answer.genesisRecord) };
+  function plain(response: AdminResponse): object {
+    if (response.result !== 'added') return response;
+    return { ...response, genesisRecord: Buffer.from(response.genesisRecord) };
   }
 });

@@ -85,11 +85,11 @@ describe('messages between connected nodes', () => {
     one.transport.flush();
     await until(() => two.handler.messages.length === 1, 'the request');
     const round = { readRound: 5, appliedIndex: 0, promisedMs: 12 };
-    const answer = { kind: 'heartbeatResponse', from: 2, to: 1, term: 3, ...round } as const;
-    two.transport.send(0, answer);
+    const response = { kind: 'heartbeatResponse', from: 2, to: 1, term: 3, ...round } as const;
+    two.transport.send(0, response);
     two.transport.flush();
     await until(() => one.handler.messages.length === 1, 'the answer');
-    expect(one.handler.messages).toEqual([{ group: 0, message: answer }]);
+    expect(one.handler.messages).toEqual([{ group: 0, message: response }]);
   });
 
   it('to an unknown replica are dropped and counted', async () => {
@@ -164,7 +164,7 @@ describe('votes', () => {
     one!.transport.send(4, voteRequest);
     await until(() => two!.handler.messages.length === 1, 'the request');
     expect(two!.handler.messages).toEqual([{ group: 4, message: voteRequest }]);
-    const answer = {
+    const response = {
       kind: 'requestVoteResponse',
       from: 2,
       to: 1,
@@ -175,9 +175,9 @@ describe('votes', () => {
       clusterTime: 1234,
       clusterTimeTerm: 7,
     } as const;
-    two!.transport.send(4, answer);
+    two!.transport.send(4, response);
     await until(() => one!.handler.messages.length === 1, 'the answer');
-    expect(one!.handler.messages).toEqual([{ group: 4, message: answer }]);
+    expect(one!.handler.messages).toEqual([{ group: 4, message: response }]);
   });
 
   it('requested by a removed candidate get a GONE response', async () => {

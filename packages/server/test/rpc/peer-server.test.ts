@@ -50,7 +50,7 @@ describe('the peer port', () => {
     const second = session(node.port);
     const third = session(node.port);
     await until(() => second.destroyed && third.destroyed, 'the others to be refused');
-    const refused = node.logger.lines.filter((line) => line.includes('rejected'));
-    expect(refused).toHaveLength(1);
+    const rejected = node.logger.lines.filter((line) => line.includes('rejected'));
+    expect(rejected).toHaveLength(1);
   });
 });

@@ -428,15 +428,15 @@ describe('malformed frames', () => {
         (messages, edits, cut) => {
           const bytes = Buffer.from(encodeFrame(messages));
           for (const { at, value } of edits) if (bytes.length > 0) bytes[at % bytes.length] = value;
-          decodesOrRefuses(bytes.subarray(0, bytes.length - (cut % (bytes.length + 1))));
+          decodesOrRejects(bytes.subarray(0, bytes.length - (cut % (bytes.length + 1))));
         },
       ),
       { numRuns: 1000 },
     );
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), decodesOrRefuses), { numRuns: 2000 });
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), decodesOrRejects), { numRuns: 2000 });
   });
 
-  function decodesOrRefuses(bytes: Uint8Array): void {
+  function decodesOrRejects(bytes: Uint8Array): void {
     try {
       decodeFrame(bytes);
     } catch (error) {

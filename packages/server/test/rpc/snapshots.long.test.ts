@@ -27,7 +27,7 @@ const message: InstallSnapshotRequest = {
     configuration: { voters: [1, 2], votersOutgoing: [], learners: [], replicaIdMax: 2 },
   },
 };
-const answer = {
+const response = {
   kind: 'installSnapshotResponse',
   from: 2,
   to: 1,
@@ -131,10 +131,10 @@ describe('a snapshot', () => {
     expect(begun).toEqual({ group: 3, head: message });
     expect(sink.hash.digest('hex')).toBe(source.hash.digest('hex'));
     expect(results).toEqual([]);
-    two.transport.send(3, answer);
+    two.transport.send(3, response);
     await until(() => results.length === 1, 'the answer');
     expect(results).toEqual([true]);
-    expect(one.handler.messages).toEqual([{ group: 3, message: answer }]);
+    expect(one.handler.messages).toEqual([{ group: 3, message: response }]);
     expect([source.closed, sink.aborted]).toEqual([1, 0]);
   });
 
@@ -143,7 +143,7 @@ describe('a snapshot', () => {
     const [one, two] = await pair(sink);
     const results = sendTo(one, new MemorySource(0));
     await until(() => sink.finished === 1, 'the end');
-    two.transport.send(3, answer);
+    two.transport.send(3, response);
     await until(() => results.length === 1, 'the answer');
     expect(results).toEqual([true]);
   });
@@ -166,7 +166,7 @@ describe('a snapshot', () => {
     sink.hold = false;
     sink.release?.();
     await until(() => sink.finished === 1, 'the end');
-    two.transport.send(3, answer);
+    two.transport.send(3, response);
     await until(() => results.length === 1, 'the answer');
   });
 

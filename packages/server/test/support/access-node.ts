@@ -11,7 +11,7 @@ import { type Client, credentials, Metadata } from '@grpc/grpc-js';
 import { newToken, tokenSha256 } from '../../src/frontends/shared/tokens.js';
 import { type EmbeddedNodeOptions, type RunningNode, startNode } from '../../src/index.js';
 import { policyMessage, policyOf } from '../../src/wire/access-policy.js';
-import { answer } from './api-fixture.js';
+import { responseOf } from './api-fixture.js';
 import { SessionClient } from './session-client.js';
 
 export type Line = Readonly<Record<string, unknown>>;
@@ -116,15 +116,15 @@ export class Place {
   async setPolicy(node: RunningNode, policy: AccessPolicy, name = 'root'): Promise<void> {
     const cluster = this.cluster(node);
     const metadata = this.metadata(name);
-    const before = await answer<{ revision: number }>((done) =>
+    const before = await responseOf<{ revision: number }>((done) =>
       cluster.getAccess({}, metadata, done),
     );
     const request = { policy: policyMessage(policy), expectedRevision: before.revision };
-    await answer((done) => cluster.setAccess(request, metadata, done));
+    await responseOf((done) => cluster.setAccess(request, metadata, done));
   }
 
   async policy(node: RunningNode, name = 'root'): Promise<AccessPolicy> {
-    const found = await answer<{ policy: Parameters<typeof policyOf>[0] | undefined }>((done) =>
+    const found = await responseOf<{ policy: Parameters<typeof policyOf>[0] | undefined }>((done) =>
       this.cluster(node).getAccess({}, this.metadata(name), done),
     );
     return policyOf(found.policy ?? { roles: [], bindings: [], tokens: [] });

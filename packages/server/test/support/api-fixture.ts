@@ -99,7 +99,9 @@ export class ApiFixture {
 type Callback<Response> = (error: ServiceError | null, response: Response) => void;
 
 /** Wraps a unary call in a promise. */
-export function answer<Response>(run: (callback: Callback<Response>) => void): Promise<Response> {
+export function responseOf<Response>(
+  run: (callback: Callback<Response>) => void,
+): Promise<Response> {
   return new Promise((resolve, reject) => {
     run((error, response) => (error === null ? resolve(response) : reject(error)));
   });

@@ -12,7 +12,7 @@ export function settingEntry(valueBytes: number): Uint8Array {
     crc: 0,
     principal: 'client/one',
     opCount: 1,
-    verdicts: [],
+    rejections: [],
   };
   const header: EntryPayload['header'] = {
     formatVersion: 1,

@@ -15,13 +15,13 @@ import {
   type Origin,
   Outcome,
   openPolicy,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   type ReadResult,
-  type SessionAnswer,
+  type SessionCallResponse,
   type Settings,
-  type WriteAnswer,
   type WriteBatch,
+  type WriteResponse,
 } from '@cashe/codec';
 import type {
   AdminCall,
@@ -137,8 +137,8 @@ export class FakeCalls implements Calls {
   readonly reads: ReadBatch[] = [];
   adminResponse: AdminResponse = membersResponse;
   /** If set, writes return this instead of executing. */
-  writeRejection: Pick<WriteAnswer, 'code' | 'outcome' | 'message'> | undefined;
-  readRefusal: Pick<ReadAnswer, 'code' | 'message'> | undefined;
+  writeRejection: Pick<WriteResponse, 'code' | 'outcome' | 'message'> | undefined;
+  readRejection: Pick<ReadResponse, 'code' | 'message'> | undefined;
   /** Respond synchronously, as the host does for rejections and stale reads. */
   respondsSynchronously = false;
   oldClients = 0;
@@ -151,7 +151,7 @@ export class FakeCalls implements Calls {
   #session = 0;
   #isServing = true;
   /** Deduplication table, keyed by session and sequence number. */
-  readonly #answers: Map<string, WriteAnswer> = new Map();
+  readonly #responses: Map<string, WriteResponse> = new Map();
 
   lineageOf() {
     return { sources: [], isReceiving: false };
@@ -179,13 +179,13 @@ export class FakeCalls implements Calls {
     return this.helloView;
   }
 
-  write(batch: WriteBatch, { principal }: Origin, done: (answer: WriteAnswer) => void): void {
+  write(batch: WriteBatch, { principal }: Origin, done: (response: WriteResponse) => void): void {
     this.principals.add(principal);
     this.writes.push(batch);
     this.#later(() => done(this.#executeWrite(batch)));
   }
 
-  read(batch: ReadBatch, { principal }: Origin, done: (answer: ReadAnswer) => void): void {
+  read(batch: ReadBatch, { principal }: Origin, done: (response: ReadResponse) => void): void {
     this.principals.add(principal);
     this.reads.push(batch);
     this.#later(() => done(this.#executeRead(batch)));
@@ -195,12 +195,12 @@ export class FakeCalls implements Calls {
     read.done(undefined);
   }
 
-  backup(_group: number, _origin: Origin, _ms: number, done: (answer: BackupResult) => void) {
-    done({ kind: 'refused', code: Code.UNAVAILABLE, message: 'there is nothing to save' });
+  backup(_group: number, _origin: Origin, _ms: number, done: (response: BackupResult) => void) {
+    done({ kind: 'rejected', code: Code.UNAVAILABLE, message: 'there is nothing to save' });
     return () => undefined;
   }
 
-  open(open: OpenSession, _origin: Origin, done: (answer: SessionAnswer) => void): void {
+  open(open: OpenSession, _origin: Origin, done: (response: SessionCallResponse) => void): void {
     this.#session += 1;
     const { transmission } = open;
     const session = this.#session;
@@ -209,7 +209,7 @@ export class FakeCalls implements Calls {
     );
   }
 
-  close(close: CloseSession, _origin: Origin, done: (answer: SessionAnswer) => void): void {
+  close(close: CloseSession, _origin: Origin, done: (response: SessionCallResponse) => void): void {
     const { transmission, session } = close;
     setImmediate(() =>
       done({ kind: 'session', transmission, code: Code.OK, message: '', session }),
@@ -220,7 +220,7 @@ export class FakeCalls implements Calls {
     call: AdminCall,
     { principal }: Origin,
     remainingMs: number,
-    done: (answer: AdminResponse) => void,
+    done: (response: AdminResponse) => void,
     signal?: AbortSignal,
   ): void {
     this.principals.add(principal);
@@ -357,36 +357,36 @@ export class FakeCalls implements Calls {
     for (const resolve of waiting) resolve();
   }
 
-  #executeWrite(batch: WriteBatch): WriteAnswer {
+  #executeWrite(batch: WriteBatch): WriteResponse {
     const { transmission } = batch;
     const rest = { kind: 'write', transmission, firstRevision: 0, exceptions: [] } as const;
     if (this.writeRejection !== undefined) return { ...rest, ...this.writeRejection };
     const number = `${batch.session}/${batch.sequence}`;
-    const known = this.#answers.get(number);
+    const known = this.#responses.get(number);
     if (known !== undefined) return { ...known, transmission };
     const decoded = decodeOps(batch.ops, { kind: 'write', limits: derived });
-    if (decoded.kind === 'refused') {
+    if (decoded.kind === 'rejected') {
       const { code, message } = decoded;
       return { ...rest, code, message, outcome: Outcome.NOT_COMMITTED };
     }
     const exceptions: OpException[] = [];
     const firstRevision = this.#revision + 1;
     decoded.ops.forEach((op, index) => {
-      const verdict = decoded.verdicts.find((one) => one.index === index);
+      const rejection = decoded.rejections.find((one) => one.index === index);
       const there = op === undefined ? undefined : this.stored.get(op.key);
       if (op !== undefined && !isMet(op, there?.revision ?? 0)) {
         const revision = there?.revision ?? 0;
         exceptions.push({ index, code: Code.CONDITION_FAILED, message: '', revision });
-      } else if (verdict !== undefined) exceptions.push({ ...verdict, revision: 0 });
+      } else if (rejection !== undefined) exceptions.push({ ...rejection, revision: 0 });
       else if (op?.kind === 'set') this.#set(op);
       else if (op !== undefined && !(op.kind === 'touch' ? this.#touch(op) : this.#delete(op))) {
         exceptions.push({ index, code: Code.NOT_FOUND, message: '', revision: 0 });
       }
     });
     const outcome = Outcome.COMMITTED;
-    const answer = { ...rest, code: Code.OK, outcome, message: '', firstRevision, exceptions };
-    this.#answers.set(number, answer);
-    return answer;
+    const response = { ...rest, code: Code.OK, outcome, message: '', firstRevision, exceptions };
+    this.#responses.set(number, response);
+    return response;
   }
 
   #set({ key, value, ttlMs, keepTtl, noTtl }: Op): void {
@@ -414,12 +414,12 @@ export class FakeCalls implements Calls {
     return true;
   }
 
-  #executeRead(batch: ReadBatch): ReadAnswer {
+  #executeRead(batch: ReadBatch): ReadResponse {
     const { transmission } = batch;
     const rest = { kind: 'read', transmission, revision: this.#revision, ageMs: 0 } as const;
-    if (this.readRefusal !== undefined) return { ...rest, ...this.readRefusal, results: [] };
+    if (this.readRejection !== undefined) return { ...rest, ...this.readRejection, results: [] };
     const decoded = decodeOps(batch.ops, { kind: 'read', limits: derived });
-    if (decoded.kind === 'refused') return { ...rest, ...decoded, kind: 'read', results: [] };
+    if (decoded.kind === 'rejected') return { ...rest, ...decoded, kind: 'read', results: [] };
     const results = decoded.ops.map((op) => (op === undefined ? miss : this.#get(op)));
     return { ...rest, code: Code.OK, message: '', results };
   }

@@ -77,7 +77,7 @@ describe('a port with TLS', () => {
     ['require', 'that trusts another CA', () => tls(foreignCa), /^UNAVAILABLE .*certificate/],
   ])('%s: a client %s', async (clientAuth, _who, creds, response) => {
     const port = await open({ material, clientAuth });
-    expect(await port.ask(creds())).toMatch(response);
+    expect(await port.send(creds())).toMatch(response);
     const isServed = typeof response === 'string';
     if (isServed) expect(port.rejections).toEqual([]);
     else await until(() => port.rejections.length > 0, 'the rejection');
@@ -90,9 +90,9 @@ describe('a port with TLS', () => {
   it('responds to HTTP/1 in HTTP/1', async () => {
     const port = await open({ material });
     const socket = dial(port);
-    const answered = once(socket, 'data');
+    const responded = once(socket, 'data');
     socket.end('GET / HTTP/1.1\r\nhost: x\r\n\r\n');
-    const [response] = await answered;
+    const [response] = await responded;
     expect(String(response)).toMatch(/^HTTP\/1\.1 400 [\s\S]*this port speaks TLS/);
     await once(socket, 'close');
   });
@@ -128,10 +128,10 @@ describe('a port with TLS', () => {
   it('uses new certificates for new connections, and calls never fail', async () => {
     const port = await open({ material });
     const client = port.client(tls(ca));
-    const answers: string[] = [];
+    const responses: string[] = [];
     let isOver = false;
     const load = (async () => {
-      while (!isOver) answers.push(await who(client));
+      while (!isOver) responses.push(await who(client));
     })();
     for (let renewal = 1; renewal <= 3; renewal++) {
       const next = ca.node('n1', { dns: ['localhost', `renewal-${renewal}`] });
@@ -144,18 +144,18 @@ describe('a port with TLS', () => {
     }
     isOver = true;
     await load;
-    expect(new Set(answers)).toEqual(new Set(['anonymous']));
+    expect(new Set(responses)).toEqual(new Set(['anonymous']));
   });
 
   it('ends old connections without a failed call', async () => {
     const limits = { connectionAgeMs: 100, connectionAgeGraceMs: 2_000 };
     const port = await open({ material, limits });
     const clients = [1, 2, 3].map(() => port.client(tls(ca)));
-    const answers = new Set<string>();
+    const responses = new Set<string>();
     while (port.aged < 8) {
-      for (const response of await Promise.all(clients.map(who))) answers.add(response);
+      for (const response of await Promise.all(clients.map(who))) responses.add(response);
     }
-    expect([...answers]).toEqual(['anonymous']);
+    expect([...responses]).toEqual(['anonymous']);
     await until(() => port.connectionCount <= clients.length * 2, 'old connections to end');
   });
 });
@@ -181,8 +181,8 @@ describe('a call that outlasts its connection', () => {
 describe('a port without TLS', () => {
   it('serves plaintext and gives TLS clients a recognizable error', async () => {
     const port = await open({});
-    expect(await port.ask(plain())).toBe('anonymous');
-    expect(await port.ask(tls(ca))).toMatch(/^UNAVAILABLE .*wrong version number/);
+    expect(await port.send(plain())).toBe('anonymous');
+    expect(await port.send(tls(ca))).toMatch(/^UNAVAILABLE .*wrong version number/);
     expect(port.reasons()).toContain('tlsOnPlain');
   });
 });
@@ -191,13 +191,13 @@ describe('the limits of a port', () => {
   it('close connections over the handshake rate, and then recover', async () => {
     const limits = { handshakesBurstMax: 2, handshakesPerSecondMax: 2 };
     const port = await open({ material, limits });
-    const four = (): Promise<string[]> => Promise.all([1, 2, 3, 4].map(() => port.ask(tls(ca))));
+    const four = (): Promise<string[]> => Promise.all([1, 2, 3, 4].map(() => port.send(tls(ca))));
     // The rejected clients reconnect, as every gRPC client does.
     expect((await four()).filter((one) => one === 'anonymous').length).toBeGreaterThanOrEqual(2);
     // Repeat, because on a slow machine four handshakes may not exceed the rate.
     while (!port.reasons().includes('handshakeLimit')) await four();
     let response = '';
-    while (response !== 'anonymous') response = await port.ask(tls(ca));
+    while (response !== 'anonymous') response = await port.send(tls(ca));
   });
 
   it('count handshakes as in progress until they end, however they end', async () => {
@@ -211,7 +211,7 @@ describe('the limits of a port', () => {
     expect(port.reasons()).toEqual(['handshakeLimit']);
     halfway.destroy();
     await until(() => port.connectionCount === 0, 'the first to be gone');
-    for (let time = 1; time <= 3; time++) expect(await port.ask(tls(ca))).toBe('anonymous');
+    for (let time = 1; time <= 3; time++) expect(await port.send(tls(ca))).toBe('anonymous');
   });
 
   it('close a connection whose handshake takes too long', async () => {

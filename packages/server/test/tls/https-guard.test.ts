@@ -52,9 +52,9 @@ function dial(): Socket {
 }
 
 async function get(): Promise<string> {
-  const asked = request({ port: port(), ca: ca.cert, agent: false });
-  asked.end();
-  const [response] = await once(asked, 'response');
+  const requested = request({ port: port(), ca: ca.cert, agent: false });
+  requested.end();
+  const [response] = await once(requested, 'response');
   const [body] = await once(response, 'data');
   return String(body);
 }
@@ -69,9 +69,9 @@ describe('the guard of an HTTPS port', () => {
   it('responds to plain HTTP in plain HTTP', async () => {
     await open();
     const socket = dial();
-    const answered = once(socket, 'data');
+    const responded = once(socket, 'data');
     socket.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n');
-    expect(String((await answered)[0])).toMatch(/^HTTP\/1\.1 400 [\s\S]*this port speaks TLS/);
+    expect(String((await responded)[0])).toMatch(/^HTTP\/1\.1 400 [\s\S]*this port speaks TLS/);
     await once(socket, 'close');
     expect(reasons).toEqual(['plainOnTls']);
   });

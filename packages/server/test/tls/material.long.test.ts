@@ -55,12 +55,12 @@ describe('certificate files', () => {
   it('are reloaded after being replaced one at a time', async () => {
     const files = filesOf(ca.node('n1'));
     const material = await load(files);
-    const heard: string[] = [];
-    material.onChange(({ cert }) => heard.push(cert.toString()));
+    const received: string[] = [];
+    material.onChange(({ cert }) => received.push(cert.toString()));
     const next = ca.node('n1', { validMs: 90 * dayMs });
     files.replace(next);
     await until(() => material.current.cert.toString() === next.cert, 'the new certificate');
-    expect(heard).toEqual([next.cert]);
+    expect(received).toEqual([next.cert]);
     expect(material.notAfterMs).toBeGreaterThan(Date.now() + 89 * dayMs);
     expect(material.problem).toBeUndefined();
     expect(logged('not used')).toEqual([]);

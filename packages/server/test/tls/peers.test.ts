@@ -111,8 +111,8 @@ const calls: Readonly<Record<string, (client: Client, ended: Ended) => void>> = 
     upload.end();
   },
   found: (client, ended) => {
-    const asks = { nodeId: 'n7', nodeUid: 'uid-7', foundersHash: '', genesis: undefined };
-    callUnary(client, 'found', encodeBootstrapRequest(asks), 5_000, ended);
+    const request = { nodeId: 'n7', nodeUid: 'uid-7', foundersHash: '', genesis: undefined };
+    callUnary(client, 'found', encodeBootstrapRequest(request), 5_000, ended);
   },
 };
 const names = Object.keys(calls);
@@ -185,9 +185,9 @@ describe('nodes with TLS', () => {
     const one = await nodes.start(1, withTls);
     const two = await nodes.start(2, { tls });
     one.transport.setPeers(othersOf(one, [one, two]));
-    const told = (): boolean =>
+    const reported = (): boolean =>
       one.logger.lines.some((line) => line.includes('not reached') && line.includes(reason));
-    await until(told, 'the reason');
+    await until(reported, 'the reason');
     expect(one.handler.connected).toEqual([]);
   });
 
@@ -195,14 +195,14 @@ describe('nodes with TLS', () => {
     const one = await nodes.start(1, { ...withTls, attach: false });
     const two = await nodes.start(2, { ...withTls, attach: false });
     const found = { nodeUid: 'u', foundersHash: 'h', genesis: undefined };
-    const told = { blank: true, joining: false, roomBytes: 0, zone: '' };
-    const response = { ...found, nodeId: 'n3', ...told };
+    const reported = { blank: true, joining: false, roomBytes: 0, zone: '' };
+    const response = { ...found, nodeId: 'n3', ...reported };
     two.transport.serveBootstrapRequests({ onFound: () => response });
-    const asked = one.transport.queryInitialMember(
+    const requested = one.transport.queryInitialMember(
       `127.0.0.1:${two.port}`,
       { ...found, nodeId: 'n1' },
       5_000,
     );
-    await expect(asked).rejects.toThrow('node n3 responded with the certificate of n2');
+    await expect(requested).rejects.toThrow('node n3 responded with the certificate of n2');
   });
 });

@@ -97,7 +97,7 @@ export class TestPort {
   }
 
   /** Makes a call; returns the principal, or the error's code and details. */
-  ask(creds: ChannelCredentials): Promise<string> {
+  send(creds: ChannelCredentials): Promise<string> {
     return who(this.client(creds));
   }
 

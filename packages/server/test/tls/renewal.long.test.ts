@@ -71,10 +71,10 @@ describe('a connection between nodes', () => {
     // is still open by then, but here one is.
     const limits = { connectionAgeMs: 1_000, keepaliveMs: 600_000 };
     const [one, two] = (await nodes.startConnected(2, { tls, limits })) as [TestNode, TestNode];
-    const answers: (ForwardedResponse | undefined)[] = [];
+    const responses: (ForwardedResponse | undefined)[] = [];
     const forward = (transmission: number): void =>
       one.transport.forward({ group: 0, replicaId: 2 }, write(transmission), (response) =>
-        answers.push(response),
+        responses.push(response),
       );
     forward(1);
     await until(() => two.handler.forwarded.length === 1, 'the first call');
@@ -82,16 +82,17 @@ describe('a connection between nodes', () => {
     await until(() => renewals(one) > before + 1, 'renewals');
     forward(2);
     await until(() => two.handler.forwarded.length === 2, 'the second call');
-    for (const { answer } of two.handler.forwarded) answer(done);
-    await until(() => answers.length === 2, 'both answers');
-    expect(answers.map((response) => response?.kind)).toEqual(['write', 'write']);
+    for (const { response } of two.handler.forwarded) response(done);
+    await until(() => responses.length === 2, 'both answers');
+    expect(responses.map((response) => response?.kind)).toEqual(['write', 'write']);
   });
 
   it('stays in use if it cannot be renewed', async () => {
     const limits = { connectionAgeMs: 100, reconnectDelayMsMax: 20, connectionsMax: 1 };
     const [one] = (await nodes.startConnected(2, { tls, limits })) as [TestNode, TestNode];
-    const told = (): boolean => one.logger.lines.some((line) => line.includes('failed to renew'));
-    await until(told, 'the reason');
+    const reported = (): boolean =>
+      one.logger.lines.some((line) => line.includes('failed to renew'));
+    await until(reported, 'the reason');
     expect(one.transport.isConnected({ group: 0, replicaId: 2 })).toBe(true);
   });
 

@@ -11,7 +11,7 @@ import type { RunningNode } from '../../src/index.js';
 import { TlsMaterial } from '../../src/net/tls-material.js';
 import { realScheduler } from '../../src/system/real-time.js';
 import { Place } from '../support/access-node.js';
-import { answer, until } from '../support/api-fixture.js';
+import { responseOf, until } from '../support/api-fixture.js';
 import { replaceFile, TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 import { fakeLogger } from '../support/fake-logger.js';
 
@@ -67,12 +67,12 @@ describe('a certificate that is revoked', () => {
     const agents = [pairs.app, pairs.other].map(
       (pair) => new Agent({ ca: ca.cert, ...pair, keepAlive: true, maxSockets: 1 }),
     );
-    const ask = (): Promise<readonly string[]> =>
+    const query = (): Promise<readonly string[]> =>
       Promise.all([
-        ...clients.map((one) => outcomeOf(answer((done) => one.status({}, done)))),
+        ...clients.map((one) => outcomeOf(responseOf((done) => one.status({}, done)))),
         ...agents.map((agent) => rest(node, agent)),
       ]);
-    expect(await ask()).toEqual(['OK', 'OK', '200', '200']);
+    expect(await query()).toEqual(['OK', 'OK', '200', '200']);
     const raft = new RaftClient(node.raftAddress, channel(pairs.peer));
     const stream = raft.forward();
     let ended = '';
@@ -85,10 +85,10 @@ describe('a certificate that is revoked', () => {
     replaceFile(crl, ca.revocationList([pairs.app, pairs.peer]));
     // The stream is idle, so it can end only because its connection was closed.
     await until(() => ended !== '');
-    expect(await ask()).toEqual(['UNAUTHENTICATED', 'OK', 'refused', '200']);
+    expect(await query()).toEqual(['UNAUTHENTICATED', 'OK', 'refused', '200']);
     const again = new RaftClient(node.raftAddress, channel(pairs.peer));
-    const refused = new Promise<ServiceError>((resolve) => again.forward().on('error', resolve));
-    expect(status[(await refused).code]).toBe('UNAUTHENTICATED');
+    const rejected = new Promise<ServiceError>((resolve) => again.forward().on('error', resolve));
+    expect(status[(await rejected).code]).toBe('UNAUTHENTICATED');
     for (const one of [raft, again]) one.close();
     for (const agent of agents) agent.destroy();
   });
@@ -111,10 +111,10 @@ describe('a revocation list', () => {
     return TlsMaterial.load({ ...options, scheduler: realScheduler, pollMs: 5 });
   }
 
-  it.each(bad)('%s fails the start with the reason', async (_what, text, problem) => {
+  it.each(bad)('%s fails the start with the reason', async (_what, text, error) => {
     replaceFile(crl, text);
     await expect(load()).rejects.toThrow(`${crl} `);
-    await expect(load()).rejects.toThrow(problem);
+    await expect(load()).rejects.toThrow(error);
   });
 
   it.each(bad)('%s leaves the old list in effect and is logged', async (_what, text, why) => {

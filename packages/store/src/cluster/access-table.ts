@@ -22,8 +22,8 @@ export class AccessTable {
 
   apply({ policy, expectedRevision }: SetAccess, groupId: number): ControlResponse {
     if (groupId !== 0 && expectedRevision < this.revision) return controlDone;
-    const problem = validateAccessPolicy(policy);
-    if (problem !== undefined) return { code: Code.INVALID_ARGUMENT, message: problem };
+    const error = validateAccessPolicy(policy);
+    if (error !== undefined) return { code: Code.INVALID_ARGUMENT, message: error };
     const hash = hashPolicy(policy);
     if (groupId === 0 && expectedRevision !== this.revision) {
       // The leader may have proposed the same change twice; the duplicate succeeds too.

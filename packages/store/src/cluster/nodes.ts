@@ -113,8 +113,8 @@ export class NodeTable {
   }
 
   /**
-   * Updates a node's record. A field keeps its current value if the control op leaves it undefined, or
-   * gives an empty address or a format version of 0. `leaving` cannot be undone.
+   * Updates a node's record. A field keeps its current value if the control op leaves it undefined,
+   * or gives an empty address or a format version of 0. `leaving` cannot be undone.
    */
   private update(control: UpdateNode): ControlResponse {
     const known = this.find(control.nodeUid);
@@ -164,8 +164,8 @@ export class NodeTable {
 }
 
 /**
- * A new replica's id is the log index of the control op, which early in the log can collide with the
- * initial members' ids 1 to n. The leader normally avoids this by padding the log.
+ * A new replica's id is the log index of the control op, which early in the log can collide with
+ * the initial members' ids 1 to n. The leader normally avoids this by padding the log.
  */
 function indexTaken(index: number): ControlResponse {
   return { code: Code.BUSY, message: `${index} is already a replica id: retry` };

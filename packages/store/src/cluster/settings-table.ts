@@ -5,8 +5,8 @@
  */
 import {
   Code,
-  changedSettings,
   type ControlOp,
+  changedSettings,
   type Settings,
   settingsInUse,
   validateSettings,
@@ -29,8 +29,8 @@ export class SettingsTable {
   apply({ changes, revision }: ChangeSettings, groupId: number): ControlResponse {
     if (groupId !== 0 && revision <= this.revision) return controlDone;
     const settings = changedSettings(this.current, changes);
-    const problem = validateSettings(settings);
-    if (problem !== undefined) return { code: Code.INVALID_ARGUMENT, message: problem };
+    const error = validateSettings(settings);
+    if (error !== undefined) return { code: Code.INVALID_ARGUMENT, message: error };
     const hash = hashSettings(settings);
     const isSame = hash.high === this.hash.high && hash.low === this.hash.low;
     if (groupId !== 0) this.revision = revision;

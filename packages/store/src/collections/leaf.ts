@@ -87,7 +87,7 @@ export class Leaf extends Totals {
     for (let isFirst = true; index < end; isFirst = false) {
       if (probe < end) {
         const order = compareElement(run, entry, element);
-        if (order === 0) return this.remember(probe, entry, true);
+        if (order === 0) return this.cacheLookup(probe, entry, true);
         if (order > 0) end = probe;
         else {
           index = probe + 1;
@@ -97,10 +97,10 @@ export class Leaf extends Totals {
       probe = isFirst && index > 0 ? index : (index + end) >>> 1;
       entry = skipEntries(run, offset, probe - index);
     }
-    return this.remember(index, offset, false);
+    return this.cacheLookup(index, offset, false);
   }
 
-  private remember(index: number, offset: number, isFound: boolean): Position {
+  private cacheLookup(index: number, offset: number, isFound: boolean): Position {
     this.lastIndex = index;
     this.lastOffset = offset;
     return { index, offset, isFound };
@@ -197,7 +197,7 @@ export class Leaf extends Totals {
       if (end < bytes) leaf.run.set(run.subarray(end, bytes), start + gap);
       if (isOwned) owner.spares?.add(run);
     }
-    if (leaf.lastOffset > start) leaf.remember(0, 0, false);
+    if (leaf.lastOffset > start) leaf.cacheLookup(0, 0, false);
     leaf.size -= count;
     leaf.bytes = length;
     return leaf;

@@ -219,8 +219,8 @@ function counted(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
 function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   const range = decoded(() => decodeClearRange(op.value));
   if (range === undefined) return notARange;
-  const { before: [stated = 0] = [], limit, start } = range;
-  const before = stated || engine.revision + 1;
+  const { before: [specified = 0] = [], limit, start } = range;
+  const before = specified || engine.revision + 1;
   const prefix = op.bytes.subarray(op.keyStart, op.keyEnd);
   const query = { ...everyKey, prefix, start, limit, bytesMax: SCANNED_BYTES_MAX };
   const page = scan(engine, query, atMs);
@@ -262,12 +262,12 @@ const miss: ReadResult = Object.freeze({
   message: '',
 });
 const present: ReadResult = Object.freeze({ ...miss, found: true });
-const notARead: ReadResult = refusal(Code.INVALID_ARGUMENT, 'the op is not a read');
-const notAlone: ReadResult = refusal(Code.INVALID_ARGUMENT, 'a changes op needs its own batch');
-const notAValue: ReadResult = refusal(Code.INVALID_ARGUMENT, wrongType);
-const notARange: ReadResult = refusal(Code.INVALID_ARGUMENT, 'malformed scan range');
-const notInOrder: ReadResult = refusal(Code.RETRY, 'this node is still building its scan index');
+const notARead: ReadResult = rejection(Code.INVALID_ARGUMENT, 'the op is not a read');
+const notAlone: ReadResult = rejection(Code.INVALID_ARGUMENT, 'a changes op needs its own batch');
+const notAValue: ReadResult = rejection(Code.INVALID_ARGUMENT, wrongType);
+const notARange: ReadResult = rejection(Code.INVALID_ARGUMENT, 'malformed scan range');
+const notInOrder: ReadResult = rejection(Code.RETRY, 'this node is still building its scan index');
 
-function refusal(code: Code, message: string): ReadResult {
+function rejection(code: Code, message: string): ReadResult {
   return Object.freeze({ ...miss, code, message });
 }

@@ -28,7 +28,7 @@ import type { Write } from './written.js';
 /** A per-op result without its index in the batch. */
 export type OpResponse = Omit<OpException, 'index'>;
 
-interface Refusal {
+interface StepRejection {
   readonly index: number;
   readonly code: Code;
   readonly why: string;
@@ -38,8 +38,8 @@ export function executeTransaction(engine: Engine, op: DecodedOp): OpResponse {
   const transaction = decodeTransaction(op);
   const succeeded = transaction.conditions.every((condition) => holds(engine, condition));
   const ops = succeeded ? transaction.ops : transaction.elseOps;
-  const refusal = rejectionIn(engine, ops);
-  if (refusal !== undefined) return rejected(succeeded, refusal);
+  const rejection = rejectionIn(engine, ops);
+  if (rejection !== undefined) return rejected(succeeded, rejection);
   // Mark the keys that are read as used before writing, so that the written keys are the last to be
   // evicted.
   for (const step of ops) if (step.kind === 'get') engine.use(step);
@@ -52,7 +52,7 @@ export function executeTransaction(engine: Engine, op: DecodedOp): OpResponse {
   return { code: Code.OK, message: '', revision: 0, result };
 }
 
-function rejected(succeeded: boolean, { index, code, why }: Refusal): OpResponse {
+function rejected(succeeded: boolean, { index, code, why }: StepRejection): OpResponse {
   const name = stepName(!succeeded, index);
   return { code, message: `${name}: ${why}; nothing was changed`, revision: 0 };
 }
@@ -72,7 +72,7 @@ function holds(engine: Engine, { exists, key, revision, value, version }: KeyCon
 }
 
 /** Dry run: returns the first op that would fail if all ops before it had been executed. */
-function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undefined {
+function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): StepRejection | undefined {
   const changes: Change[] = [];
   /** The size of the value written to each key so far. */
   const written = new Map<string, number>();
@@ -135,7 +135,10 @@ function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'inde
  * Checks that all writes fit beside the keys that cannot be evicted. Under other policies than
  * `lru`, writes that do not increase usage always fit.
  */
-function capacityRejection({ capacity }: Engine, changes: readonly Change[]): Refusal | undefined {
+function capacityRejection(
+  { capacity }: Engine,
+  changes: readonly Change[],
+): StepRejection | undefined {
   const { bytesMax, entriesMax } = capacity.settings;
   const [before, after] = [tallyOf(changes, 'before'), tallyOf(changes, 'after')];
   const grows = after.entries > before.entries || after.bytes > before.bytes;

@@ -1,15 +1,15 @@
 /**
- * Codec of the control op in a log entry's header: sessions, membership, placement, splits, settings
- * and the access policy. Control ops are rare, so they use generated code. The exception is
- * `moveKeys`, which carries all the data of a slot migration and is decoded without copying.
+ * Codec of the control op in a log entry's header: sessions, membership, placement, splits,
+ * settings and the access policy. Control ops are rare, so they use generated code. The exception
+ * is `moveKeys`, which carries all the data of a slot migration and is decoded without copying.
  */
 import {
   type ChangeableSetting,
   CodecError,
+  type ControlOp,
   changeableSettings,
   createWriter,
   decodeMovedKeys,
-  type ControlOp,
   type SettingsChanges,
   type SettingValue,
   SLOT_COUNT,
@@ -58,7 +58,9 @@ export function encodeControl(control: ControlOp): Uint8Array {
   return withCodecErrors(control.kind, () => EntryHeader.encode(header).finish());
 }
 
-/** Reads the header field whose tag was just read. Throws a CodecError if it is not a control op. */
+/**
+ * Reads the header field whose tag was just read. Throws a CodecError if it is not a control op.
+ */
 export function readControl(reader: WireReader, tag: number): ControlOp {
   if (tag === 8 * MOVE_KEYS_FIELD + LENGTH_DELIMITED) return readMoveKeys(reader);
   if (tag % 8 !== LENGTH_DELIMITED) throw unknownControl(tag);

@@ -10,11 +10,11 @@ import {
   type BatchEnvelope,
   COMMANDS_FORMAT,
   CodecError,
+  type ControlOp,
   codeOf,
   createReader,
   createWriter,
   ENTRY_OPS_MAX,
-  type ControlOp,
   type EntryHeader,
   type EntryPart,
   type EntryPayload,
@@ -24,12 +24,12 @@ import {
   isStoredKey,
   type KeySpan,
   LARGE_FORMAT,
+  type LoggedRejection,
   ownedBytes,
   RECENCY_HINTS_MAX,
   type StateDigest,
   seenOnce,
   utf8Bytes,
-  type Verdict,
   type WireReader,
   type WireWriter,
 } from '@cashe/codec';
@@ -39,13 +39,13 @@ import { encodeControl, readControl } from './control-ops.js';
 const BASE_BYTES_MAX = 112;
 /** Upper bound on a batch's fixed overhead: framing and its envelope's scalar fields. */
 const ENVELOPE_BASE_BYTES_MAX = 64;
-const VERDICT_BYTES_MAX = 10;
+const REJECTION_BYTES_MAX = 10;
 const PART_FRAMING_BYTES_MAX = 32;
 const STRING_FRAMING_BYTES_MAX = 6;
 
 /** Returns an upper bound on the bytes that a batch's envelope and framing add to an entry. */
-export function envelopeBytesMax(principal: string, verdictCount: number): number {
-  return ENVELOPE_BASE_BYTES_MAX + utf8Bytes(principal) + VERDICT_BYTES_MAX * verdictCount;
+export function envelopeBytesMax(principal: string, rejectionCount: number): number {
+  return ENVELOPE_BASE_BYTES_MAX + utf8Bytes(principal) + REJECTION_BYTES_MAX * rejectionCount;
 }
 
 /** Returns an upper bound on the bytes that listing one recently read key adds to an entry. */
@@ -72,8 +72,8 @@ function readStoredHint(reader: WireReader): KeySpan {
 function bytesWithoutControl(payload: EntryPayload): number {
   const { header, batches } = payload;
   let bytes = BASE_BYTES_MAX;
-  for (const { principal, verdicts } of header.envelopes) {
-    bytes += envelopeBytesMax(principal, verdicts.length);
+  for (const { principal, rejections } of header.envelopes) {
+    bytes += envelopeBytesMax(principal, rejections.length);
   }
   for (const key of header.recencyHints) bytes += recencyHintBytesMax(key);
   for (const batch of batches) bytes += batch.length;
@@ -201,10 +201,10 @@ function checkEntry({ header, batches, part }: EntryPayload): void {
   check(control === undefined || batches.length === 0, 'no batches with a command');
   check(recencyHints.length <= RECENCY_HINTS_MAX, `at most ${RECENCY_HINTS_MAX} recency hints`);
   let ops = 0;
-  for (const { opCount, verdicts } of envelopes) {
+  for (const { opCount, rejections } of envelopes) {
     ops += opCount;
     let previous = -1;
-    for (const { index } of verdicts) {
+    for (const { index } of rejections) {
       check(
         index > previous && index < opCount,
         'the indexes of rejected ops to ascend and be within the batch',
@@ -227,7 +227,7 @@ function writeEnvelope(writer: WireWriter, field: number, envelope: BatchEnvelop
   writer.uint(4, envelope.crc);
   writer.string(5, envelope.principal);
   writer.uint(6, envelope.opCount);
-  for (const { index, code } of envelope.verdicts) {
+  for (const { index, code } of envelope.rejections) {
     writer.begin(7);
     writer.uint(1, index);
     writer.uint(2, code);
@@ -274,7 +274,7 @@ function writeStateDigest(writer: WireWriter, field: number, digest: StateDigest
 }
 
 function readEnvelope(reader: WireReader): BatchEnvelope {
-  const verdicts: Verdict[] = [];
+  const rejections: LoggedRejection[] = [];
   let session = 0;
   let sequence = 0;
   let firstOutstanding = 0;
@@ -291,14 +291,14 @@ function readEnvelope(reader: WireReader): BatchEnvelope {
     else if (tag === 0x20) crc = reader.uint32();
     else if (tag === 0x2a) principal = reader.string();
     else if (tag === 0x30) opCount = reader.uint32();
-    else if (tag === 0x3a) verdicts.push(readVerdict(reader));
+    else if (tag === 0x3a) rejections.push(readRejection(reader));
     else throw unknownField('BatchEnvelope', tag);
   }
   reader.leave(outer);
-  return { session, sequence, firstOutstanding, crc, principal, opCount, verdicts };
+  return { session, sequence, firstOutstanding, crc, principal, opCount, rejections };
 }
 
-function readVerdict(reader: WireReader): Verdict {
+function readRejection(reader: WireReader): LoggedRejection {
   let index = 0;
   let number = 0;
   let seen = 0;
@@ -307,11 +307,11 @@ function readVerdict(reader: WireReader): Verdict {
     seen = seenOnce(seen, tag);
     if (tag === 0x08) index = reader.uint32();
     else if (tag === 0x10) number = reader.uint32();
-    else throw unknownField('Verdict', tag);
+    else throw unknownField('LoggedRejection', tag);
   }
   reader.leave(outer);
   const code = codeOf(number);
-  if (code === undefined) throw new CodecError(`Verdict: code ${number} is unknown`);
+  if (code === undefined) throw new CodecError(`LoggedRejection: code ${number} is unknown`);
   return { index, code };
 }
 

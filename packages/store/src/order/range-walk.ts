@@ -39,8 +39,8 @@ export class RangeWalk {
     this.tree = tree;
     this.atMs = atMs;
     const behind = beyond(prefix);
-    const isStated = end.length > 0 && (behind.length === 0 || isBefore(end, behind));
-    const first = isStated ? end : behind;
+    const isSpecified = end.length > 0 && (behind.length === 0 || isBefore(end, behind));
+    const first = isSpecified ? end : behind;
     const isBounded = first.length > 0 && first[0] !== EXTENDED_KEY_MARK;
     this.end = spanOf(isBounded ? first : Uint8Array.of(EXTENDED_KEY_MARK));
     this.place = tree.placeOf(spanOf(isBefore(start, prefix) ? prefix : start));

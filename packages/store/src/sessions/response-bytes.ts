@@ -11,9 +11,9 @@ const COUNTED_BYTES = 32;
 const PREVIOUS_OVERHEAD_BYTES = 96;
 
 /** Returns the bytes that a cached response counts against `sessionBytesMax`. */
-export function responseBytes(answer: BatchResponse): number {
+export function responseBytes(response: BatchResponse): number {
   let bytes = RESPONSE_OVERHEAD_BYTES;
-  for (const exception of answer.exceptions) {
+  for (const exception of response.exceptions) {
     bytes += EXCEPTION_OVERHEAD_BYTES + exception.message.length;
     if (exception.counted !== undefined) bytes += COUNTED_BYTES;
     bytes += exception.result?.length ?? 0;

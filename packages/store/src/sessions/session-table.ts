@@ -178,7 +178,7 @@ export class SessionTable {
 
   /**
    * Returns the cached response of a retried batch, or a rejection. Returns undefined if the caller
-   * should execute the batch and pass the response to `remember`.
+   * should execute the batch and pass the response to `cacheResponse`.
    */
   admit(envelope: BatchEnvelope, nowMs: number): BatchResponse | undefined {
     const { sequence, firstOutstanding } = envelope;
@@ -196,25 +196,25 @@ export class SessionTable {
   }
 
   /** Caches the response of a batch that was admitted and executed. */
-  remember(envelope: BatchEnvelope, answer: BatchResponse, nowMs: number): void {
+  cacheResponse(envelope: BatchEnvelope, response: BatchResponse, nowMs: number): void {
     const found = this.sessions.get(envelope.session);
     if (found === undefined) throw new StateMachineError('an executed batch has no session');
     const bytesBefore = this.bytes;
     const session = this.take(found);
     this.forgetBelow(session, Math.max(session.firstOutstanding, envelope.firstOutstanding));
     session.appliedSequence = envelope.sequence;
-    this.addBatch(session, envelope.sequence, envelope.crc, answer);
+    this.addBatch(session, envelope.sequence, envelope.crc, response);
     this.putBack(session, nowMs);
     this.reportGrowth(session, bytesBefore);
   }
 
   /** Appends a response to the session's cache. Also used when restoring a snapshot. */
-  addBatch(session: Session, sequence: number, crc: number, answer: BatchResponse): void {
-    const bytes = responseBytes(answer);
-    const { high, low } = this.hashBatch(session.id, sequence, crc, answer);
-    const batch = { crc, answer, bytes, digestHigh: high, digestLow: low };
+  addBatch(session: Session, sequence: number, crc: number, response: BatchResponse): void {
+    const bytes = responseBytes(response);
+    const { high, low } = this.hashBatch(session.id, sequence, crc, response);
+    const batch = { crc, response, bytes, digestHigh: high, digestLow: low };
     session.batches.push(batch);
-    this.countFormatFeatures(answer, 1);
+    this.countFormatFeatures(response, 1);
     this.bytes += bytes;
     this.sum.add(termOf(batch));
   }
@@ -332,7 +332,7 @@ export class SessionTable {
 
   private dropBatch(batch: CachedBatch): void {
     this.bytes -= batch.bytes;
-    this.countFormatFeatures(batch.answer, -1);
+    this.countFormatFeatures(batch.response, -1);
     this.sum.subtract(termOf(batch));
   }
 
@@ -346,14 +346,14 @@ export class SessionTable {
     }
   }
 
-  private hashBatch(id: number, sequence: number, crc: number, answer: BatchResponse): Hash64 {
+  private hashBatch(id: number, sequence: number, crc: number, response: BatchResponse): Hash64 {
     const { hash } = this;
     hash.start(2);
     hash.integer(id);
     hash.integer(sequence);
     hash.word(crc);
-    hash.integer(answer.firstRevision);
-    for (const exception of answer.exceptions) {
+    hash.integer(response.firstRevision);
+    for (const exception of response.exceptions) {
       hash.word(exception.index);
       hash.word(exception.code);
       hash.text(exception.message);
@@ -388,7 +388,7 @@ function settledIn(session: Session, envelope: NumberedBatch): BatchResponse | u
   const offset = sequence - (session.appliedSequence - session.batches.length + 1);
   const batch = session.batches[offset];
   if (batch === undefined) throw new StateMachineError('an executed batch has no cached response');
-  return batch.crc === crc ? batch.answer : rejectionOf(Code.SESSION_CONFLICT);
+  return batch.crc === crc ? batch.response : rejectionOf(Code.SESSION_CONFLICT);
 }
 
 function termOf(batch: CachedBatch): Hashed {

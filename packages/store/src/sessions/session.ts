@@ -4,7 +4,7 @@ import type { BatchResponse } from '../types.js';
 /** The immutable cached response of an executed batch, kept until the client acknowledges it. */
 export interface CachedBatch {
   readonly crc: number;
-  readonly answer: BatchResponse;
+  readonly response: BatchResponse;
   /** Bytes charged against `sessionBytesMax`. */
   readonly bytes: number;
   readonly digestHigh: number;

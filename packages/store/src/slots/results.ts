@@ -1,10 +1,10 @@
 /** Imports migrated keys and builds the responses that report slot ownership after a split. */
 import {
   Code,
+  type ControlOp,
   decodeCountPage,
   decodeMovedKeys,
   decodeScanPage,
-  type ControlOp,
   encodeCountPage,
   encodeScanPage,
   type MovedKey,

@@ -29,8 +29,8 @@ import {
   keyBytesOf,
   type OpException,
   parseCounter,
-  telling,
   valueTypes,
+  withPayload,
   writeException,
 } from '@cashe/codec';
 import { NodeRecord as NodeMessage } from '@cashe/proto/log';
@@ -190,16 +190,16 @@ export function readSession(body: Uint8Array): RestoredSession {
 }
 
 export function writeBatch(writer: Writer, batch: CachedBatch): void {
-  const { answer, crc } = batch;
+  const { response, crc } = batch;
   writer.begin(SnapshotField.batch);
   writer.fixed32(1, crc);
-  writer.uint(2, answer.code);
-  writer.uint(3, answer.firstRevision);
-  for (const exception of answer.exceptions) writeException(writer, 4, exception);
+  writer.uint(2, response.code);
+  writer.uint(3, response.firstRevision);
+  for (const exception of response.exceptions) writeException(writer, 4, exception);
   writer.end();
 }
 
-export function readBatch(body: Uint8Array): { crc: number; answer: BatchResponse } {
+export function readBatch(body: Uint8Array): { crc: number; response: BatchResponse } {
   const reader = createReader(body);
   const exceptions: OpException[] = [];
   let code: Code = Code.UNSPECIFIED;
@@ -211,7 +211,7 @@ export function readBatch(body: Uint8Array): { crc: number; answer: BatchRespons
     else if (tag === 0x22) exceptions.push(readException(reader));
     else throw unknownField('batch', tag);
   }
-  return { crc, answer: { code, firstRevision, exceptions } };
+  return { crc, response: { code, firstRevision, exceptions } };
 }
 
 export function writeRecord(
@@ -325,7 +325,7 @@ function readException(reader: Reader): OpException {
   reader.leave(outer);
   const counted = count === '' ? undefined : { count: parseCounter(count), ttlMs };
   const previous = value && { value, revision: valueRevision };
-  return telling({ index, code, message, revision }, { counted, previous, result });
+  return withPayload({ index, code, message, revision }, { counted, previous, result });
 }
 
 function readCode(reader: Reader): Code {

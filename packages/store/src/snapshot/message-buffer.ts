@@ -20,17 +20,17 @@ export function bodyOf({ bytes, start, end }: SnapshotMessage): Uint8Array {
 export class MessageBuffer {
   /** Unread bytes: the total length of the chunks minus `offset`. */
   bytes = 0;
-  private readonly pieces: Uint8Array[] = [];
+  private readonly chunks: Uint8Array[] = [];
   /** Bytes already consumed from the first chunk. */
   private offset = 0;
 
-  push(piece: Uint8Array): void {
-    if (this.bytes + piece.length > RESTORE_BUFFER_BYTES_MAX) {
+  push(chunk: Uint8Array): void {
+    if (this.bytes + chunk.length > RESTORE_BUFFER_BYTES_MAX) {
       throw new StateMachineError('the snapshot restore buffer is full: call step() first');
     }
-    if (piece.length === 0) return;
-    this.pieces.push(piece);
-    this.bytes += piece.length;
+    if (chunk.length === 0) return;
+    this.chunks.push(chunk);
+    this.bytes += chunk.length;
   }
 
   /** Returns the next message, or undefined if it has not arrived completely. */
@@ -57,7 +57,7 @@ export class MessageBuffer {
       throw new StateMachineError(`snapshot: a message of ${length} bytes is too large`);
     }
     if (this.bytes < prefix + length) return undefined;
-    const first = this.pieces[0];
+    const first = this.chunks[0];
     const end = this.offset + prefix + length;
     this.bytes -= prefix + length;
     if (first === undefined || end >= first.length) {
@@ -70,11 +70,11 @@ export class MessageBuffer {
 
   private byteAt(position: number): number | undefined {
     let at = this.offset + position;
-    const first = this.pieces[0];
+    const first = this.chunks[0];
     if (first !== undefined && at < first.length) return first[at];
-    for (const piece of this.pieces) {
-      if (at < piece.length) return piece[at];
-      at -= piece.length;
+    for (const chunk of this.chunks) {
+      if (at < chunk.length) return chunk[at];
+      at -= chunk.length;
     }
     return undefined;
   }
@@ -84,14 +84,14 @@ export class MessageBuffer {
     const whole = new Uint8Array(length);
     let filled = 0;
     while (filled < length) {
-      const piece = this.pieces[0];
-      if (piece === undefined) throw new StateMachineError('snapshot: bytes are missing');
-      const part = piece.subarray(this.offset, this.offset + length - filled);
+      const chunk = this.chunks[0];
+      if (chunk === undefined) throw new StateMachineError('snapshot: bytes are missing');
+      const part = chunk.subarray(this.offset, this.offset + length - filled);
       whole.set(part, filled);
       filled += part.length;
       this.offset += part.length;
-      if (this.offset === piece.length) {
-        this.pieces.shift();
+      if (this.offset === chunk.length) {
+        this.chunks.shift();
         this.offset = 0;
       }
     }

@@ -246,9 +246,9 @@ class SnapshotRestorer implements Restorer {
     if (session === undefined || session.batches.length === batchCount) {
       throw damaged('a batch belongs to no session');
     }
-    const { crc, answer } = readBatch(body);
+    const { crc, response } = readBatch(body);
     const sequence = session.firstOutstanding + session.batches.length;
-    store.sessions.addBatch(session, sequence, crc, answer);
+    store.sessions.addBatch(session, sequence, crc, response);
   }
 
   /**
@@ -277,8 +277,8 @@ function restoreRecord(
   if (!engine.restore(record, content)) throw damaged('a record is a duplicate or out of order');
 }
 
-function check(what: string, found: number, stated: number): void {
-  if (found !== stated) throw damaged(`it holds ${found} ${what}, not ${stated}`);
+function check(what: string, found: number, specified: number): void {
+  if (found !== specified) throw damaged(`it holds ${found} ${what}, not ${specified}`);
 }
 
 function damaged(why: string): StateMachineError {

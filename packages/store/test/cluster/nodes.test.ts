@@ -176,8 +176,8 @@ describe('nodes', () => {
   });
 
   it('on an older release cannot join', () => {
-    const answer = new Driver().control(add('n1', 'u1', { formatVersionMax: 0 }));
-    expect(answer).toMatchObject({ code: Code.INVALID_ARGUMENT });
+    const response = new Driver().control(add('n1', 'u1', { formatVersionMax: 0 }));
+    expect(response).toMatchObject({ code: Code.INVALID_ARGUMENT });
   });
 
   it('update only the given fields, and cannot undo leaving', () => {

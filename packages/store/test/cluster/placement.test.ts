@@ -16,7 +16,7 @@ const node = (nodeId: string, replicaId: number) => ({
 });
 
 /** A cluster with two initial members and two shards. */
-function founded(): Driver {
+function bootstrapped(): Driver {
   return new Driver({}, { groupCount: 3, nodes: [node('a', 1), node('b', 2)] });
 }
 
@@ -34,13 +34,13 @@ function join(driver: Driver, nodeId: string): void {
 
 describe('replica placements', () => {
   it('start with every shard on every initial member', () => {
-    const placed = founded().machine.placement();
+    const placed = bootstrapped().machine.placement();
     const places = placed.map((one) => `${one.group} ${one.nodeUid} ${one.replicaId}`);
     expect(places).toEqual(['1 ua 1', '1 ub 2', '2 ua 1', '2 ub 2']);
   });
 
   it('missing from an older release’s snapshot make the restore fail', () => {
-    const { machine } = founded();
+    const { machine } = bootstrapped();
     const bytes = sealed(machine);
     const format = formatOfGroups(3);
     bytes[bytes.indexOf(Buffer.from([0x08, format])) + 1] = format - 1;
@@ -48,7 +48,7 @@ describe('replica placements', () => {
   });
 
   it('change by one entry, whose index is the id of the new replica', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     for (let entries = 0; entries < 3; entries += 1) driver.entry({});
     join(driver, 'c');
     expect(driver.control(place(1, 'uc', 2)).code).toBe(Code.OK);
@@ -62,7 +62,7 @@ describe('replica placements', () => {
   });
 
   it('can be dropped only for a leaving replica', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     expect(driver.control(drop(1, 2))).toMatchObject({
       code: Code.INVALID_ARGUMENT,
       message: 'replica 2 of group 1 is not leaving',
@@ -73,7 +73,7 @@ describe('replica placements', () => {
   });
 
   it('prevent the removal of their node', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const remove = { kind: 'removeNode', nodeUid: 'ub' } as const;
     const message = 'node b still hosts shard replicas';
     expect(driver.control(remove)).toEqual({ code: Code.INVALID_ARGUMENT, message });
@@ -92,17 +92,17 @@ describe('replica placements', () => {
     [place(1, 'ux'), 'no node has the uid ux'],
     [place(1, '', 9), 'group 1 has no replica 9'],
   ])('are rejected: %j', (control, message) => {
-    const driver = founded();
+    const driver = bootstrapped();
     const before = driver.machine.placement();
     expect(driver.control(control).message).toBe(message);
     expect(driver.machine.placement()).toEqual(before);
   });
 
   it('are part of the digest and of snapshots', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const { high, low } = driver.machine.digest();
     driver.control(place(1, '', 2));
-    const other = founded();
+    const other = bootstrapped();
     other.entry({});
     expect(other.machine.digest()).not.toEqual(driver.machine.digest());
     expect([high, low]).not.toEqual([driver.machine.digest().high, driver.machine.digest().low]);

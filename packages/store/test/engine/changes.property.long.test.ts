@@ -60,52 +60,52 @@ function inOrder(changes: readonly Change[]): void {
 function check(settings: Partial<Settings>, steps: readonly Step[], from: number): void {
   const driver = new Driver(settings);
   const model = new Model({ ...defaultSettings, ...settings });
-  const told = listener();
-  driver.machine.watchChanges(told.observer);
+  const reported = listener();
+  driver.machine.watchChanges(reported.observer);
   const state = new Map<string, Known>();
   let taken = 0;
   for (const step of steps) {
     play(driver, step);
     model.entry(driver.clusterTimeMs, step.restartLeases, step.hints);
     for (const op of step.ops) model.apply(op);
-    for (; taken < told.changes.length; taken++) take(state, told.changes[taken]!);
+    for (; taken < reported.changes.length; taken++) take(state, reported.changes[taken]!);
     const expected = Array.from(model.records, ([key, { revision, value, version }]) => {
       return [key, { value, revision, version }] as const;
     });
     expect(state).toEqual(new Map(expected));
   }
-  inOrder(told.changes);
+  inOrder(reported.changes);
   const { evictions, expiries } = driver.machine.stats();
   const count = (kind: Change['kind']): number =>
-    told.changes.filter((change) => change.kind === kind).length;
+    reported.changes.filter((change) => change.kind === kind).length;
   expect(count('evict')).toBe(evictions);
   // Keys deleted by a tag invalidation count as expiries.
   expect(count('expire') + count('invalidate')).toBe(expiries);
-  compareReplica(driver, told.changes, from);
+  compareReplica(driver, reported.changes, from);
 }
 
 /** Checks that another replica reports the same changes once its observer is attached. */
 function compareReplica(driver: Driver, changes: readonly Change[], from: number): void {
   const replica = createStore(driver.genesis);
-  const told = listener();
+  const reported = listener();
   for (const [at, data] of driver.log.entries()) {
-    if (at === from) replica.watchChanges(told.observer);
+    if (at === from) replica.watchChanges(reported.observer);
     replica.apply(at + 1, data, undefined);
   }
-  expect(told.changes).toEqual(changes.slice(changes.length - told.changes.length));
+  expect(reported.changes).toEqual(changes.slice(changes.length - reported.changes.length));
   replica.watchChanges(undefined);
 }
 
 it('changes report why a key was removed', () => {
   const driver = new Driver({ entriesMax: 3 });
-  const told = listener();
-  driver.machine.watchChanges(told.observer);
+  const reported = listener();
+  driver.machine.watchChanges(reported.observer);
   driver.write([tagged(setOp('tagged', 'v'), ['t']), setOp('old', 'v', 1), setOp('cold', 'v')]);
   driver.write([opFor.invalidateTag('t')], { clusterTimeMs: 9 });
   driver.entry({ clusterTimeMs: 9 });
   driver.write(['a', 'b', 'c'].map((key) => setOp(key, 'v')));
   driver.write([opFor.delete('a'), ofClear(opFor.delete('b'))]);
-  const gone = told.changes.filter(({ kind }) => kind !== 'set');
+  const gone = reported.changes.filter(({ kind }) => kind !== 'set');
   expect(gone.map(({ key, kind }) => `${kind} ${Buffer.from(key)}`)).toEqual([
     'expire old',
     'invalidate tagged',

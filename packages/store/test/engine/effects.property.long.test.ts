@@ -13,20 +13,20 @@ it.each([1, 2, 3])('matches a model, also in snapshots taken meanwhile: seed %d'
   const { machine } = driver;
   for (let snapshot = 0; snapshot < 8; snapshot++) {
     const [index, sealedContents] = [machine.appliedIndex, model.contents()];
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     machine.seal();
     for (let step = 0, isDone = false; step < 40; step++) {
       driver.clusterTimeMs += random(5);
       model.advance(driver.clusterTimeMs);
       commit(driver, model.change(), model.change());
-      const piece = isDone ? undefined : machine.scanSealed(500);
-      if (piece === undefined) isDone = true;
-      else pieces.push(piece);
-      if (step === 39 && !isDone) pieces.push(...scanAll(machine));
+      const chunk = isDone ? undefined : machine.scanSealed(500);
+      if (chunk === undefined) isDone = true;
+      else chunks.push(chunk);
+      if (step === 39 && !isDone) chunks.push(...scanAll(machine));
       if (step % 10 === 0) checkInvariants(machine);
     }
     expect(contentsOf(machine)).toEqual(model.contents());
-    const replica = restore(pieces, index);
+    const replica = restore(chunks, index);
     checkInvariants(replica);
     expect(contentsOf(replica)).toEqual(sealedContents);
     for (const data of driver.log.slice(index)) {

@@ -20,8 +20,8 @@ const getOp = (key: string): DecodedOp => DecodedOp.of(opFor.get(key));
 describe('lru', () => {
   it('evicts the coldest key after each op that exceeds the entry limit', () => {
     const driver = new Driver({ entriesMax: 2 });
-    const answer = driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
-    expect(answer).toEqual({ code: Code.OK, firstRevision: 1, exceptions: [] });
+    const response = driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
+    expect(response).toEqual({ code: Code.OK, firstRevision: 1, exceptions: [] });
     expect([driver.get('a'), driver.get('b'), driver.get('c')]).toEqual([undefined, '1', '1']);
     expect(driver.machine.stats()).toMatchObject({ evictions: 1, entries: 2, revision: 3 });
   });
@@ -160,7 +160,7 @@ describe('noeviction', () => {
 
   it('rejects only the ops that would exceed a limit', () => {
     const driver = full();
-    const answer = driver.write([
+    const response = driver.write([
       setOp('d', '1'),
       setOp('a', '22'),
       setOp('a', ''),
@@ -168,11 +168,11 @@ describe('noeviction', () => {
       opFor.delete('c'),
       setOp('d', '1'),
     ]);
-    expect(answer.exceptions).toMatchObject([
+    expect(response.exceptions).toMatchObject([
       { index: 0, code: Code.RESOURCE_EXHAUSTED },
       { index: 1, code: Code.RESOURCE_EXHAUSTED },
     ]);
-    expect(answer.firstRevision).toBe(4);
+    expect(response.firstRevision).toBe(4);
     expect(driver.get('d')).toBe('1');
     expect(driver.machine.stats().evictions).toBe(0);
     checkInvariants(driver.machine);

@@ -132,7 +132,7 @@ describe('a 64-bit increment', () => {
     expect(restored.digest()).toEqual(driver.machine.digest());
     driver.machine = restored;
     const again = driver.entry({ envelopes: [driver.envelope({})] }, [batchOf([setOp('x', '')])]);
-    expect(again.answers).toEqual([first]);
+    expect(again.responses).toEqual([first]);
     expect(driver.get('n')).toBe(String(beyond + 1n));
   });
 });

@@ -62,8 +62,8 @@ describe('a lock', () => {
     const driver = new Driver({ bytesMax: 1_000 });
     driver.write([lockOp('lock')]);
     const large = setOp('large', 'x'.repeat(900));
-    const asked = encodeTransaction({ conditions: [], ops: [large], elseOps: [] });
-    const { exceptions } = driver.write([large, opFor.transaction('large', asked)]);
+    const requested = encodeTransaction({ conditions: [], ops: [large], elseOps: [] });
+    const { exceptions } = driver.write([large, opFor.transaction('large', requested)]);
     expect(exceptions.map(({ code }) => code)).toEqual(Array(2).fill(Code.RESOURCE_EXHAUSTED));
     expect(driver.get('lock')).toBe('owner');
   });

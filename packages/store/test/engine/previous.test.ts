@@ -19,7 +19,7 @@ import { batchOf, Driver, restore, sealed, setOp, text } from '../support/driver
 const MIB = 1024 * 1024;
 const take = (key: string) => returningPrevious(opFor.delete(key));
 
-function told(value: string, revision: number): object {
+function reported(value: string, revision: number): object {
   return { previous: { value: text(value), revision } };
 }
 
@@ -28,7 +28,10 @@ describe('a write that returns the previous value', () => {
     const driver = new Driver();
     const set = (value: string) => returningPrevious(setOp('a', value));
     const { exceptions, firstRevision } = driver.write([set('one'), set('two'), take('a')]);
-    expect(exceptions).toMatchObject([told('one', firstRevision), told('two', firstRevision + 1)]);
+    expect(exceptions).toMatchObject([
+      reported('one', firstRevision),
+      reported('two', firstRevision + 1),
+    ]);
     expect(driver.write([take('a')]).exceptions).toMatchObject([{ code: Code.NOT_FOUND }]);
   });
 
@@ -37,7 +40,7 @@ describe('a write that returns the previous value', () => {
     const revision = driver.set('a', 'one').firstRevision;
     const op = returningPrevious(provided(setOp('a', 'two'), { ifAbsent: true }));
     expect(driver.write([op]).exceptions).toMatchObject([
-      { code: Code.CONDITION_FAILED, revision, ...told('one', revision) },
+      { code: Code.CONDITION_FAILED, revision, ...reported('one', revision) },
     ]);
     expect(driver.get('a')).toBe('one');
   });
@@ -48,7 +51,7 @@ describe('a write that returns the previous value', () => {
     const taken = driver.write([take('a')]);
     const envelope = driver.envelope({});
     const again = driver.entry({ envelopes: [envelope] }, [batchOf([take('a')])]);
-    expect(again.answers).toEqual([taken]);
+    expect(again.responses).toEqual([taken]);
     expect(driver.write([take('a')]).exceptions).toMatchObject([{ code: Code.NOT_FOUND }]);
   });
 
@@ -80,10 +83,10 @@ describe('the limit on previous values', () => {
     const limits = deriveLimits(2 ** 20);
     const decode = (count: number) =>
       decodeOps(batchOf(Array(count).fill(take('a'))), { kind: 'write', limits });
-    expect(decode(PREVIOUS_OPS_MAX)).toMatchObject({ kind: 'ops', verdicts: [] });
+    expect(decode(PREVIOUS_OPS_MAX)).toMatchObject({ kind: 'ops', rejections: [] });
     expect(decode(PREVIOUS_OPS_MAX + 1)).toMatchObject({ kind: 'refused', code: Code.TOO_LARGE });
-    const answered = PREVIOUS_OPS_MAX * 2 ** 20 + BATCH_OPS_MAX * 80;
-    expect(answered).toBeLessThan(limits.messageBytesMax);
+    const responded = PREVIOUS_OPS_MAX * 2 ** 20 + BATCH_OPS_MAX * 80;
+    expect(responded).toBeLessThan(limits.messageBytesMax);
   });
 
   it('leaves space for other writes, and clears on acknowledgement', () => {
@@ -92,8 +95,10 @@ describe('the limit on previous values', () => {
     const write = (sequence: number, op: ReturnType<typeof take>, firstOutstanding = 1) => {
       const numbers = { session, sequence, firstOutstanding, crc: sequence };
       const envelopes = [driver.envelope(numbers)];
-      const [answer] = driver.entry({ envelopes }, [batchOf([op])]).answers;
-      return answer?.code === Code.OK ? (answer.exceptions[0]?.code ?? Code.OK) : answer?.code;
+      const [response] = driver.entry({ envelopes }, [batchOf([op])]).responses;
+      return response?.code === Code.OK
+        ? (response.exceptions[0]?.code ?? Code.OK)
+        : response?.code;
     };
     for (const key of ['a', 'b', 'c', 'd']) driver.set(key, 'x'.repeat(MIB));
     for (const [at, key] of ['a', 'b', 'c'].entries())

@@ -35,20 +35,20 @@ describe('an invalidated tag', () => {
     const page = machine.scan({ ...query, keysOnly: true, limit: 9, bytesMax: 99 }, 0);
     expect(page?.keys.map(({ key }) => Buffer.from(key).toString())).toEqual(['{t}b', '{t}c']);
     const conditions = [{ key: '{t}a', exists: false }];
-    const asked = encodeTransaction({ conditions, ops: [opFor.get('{t}a')], elseOps: [] });
-    const answers = driver.write([
+    const requested = encodeTransaction({ conditions, ops: [opFor.get('{t}a')], elseOps: [] });
+    const responses = driver.write([
       opFor.touch('{t}a', 5),
       opFor.delete('{t}a'),
-      opFor.transaction('{t}a', asked),
+      opFor.transaction('{t}a', requested),
       opFor.increment('{t}a', {}),
     ]).exceptions;
-    expect(answers.map(({ code }) => code)).toEqual([
+    expect(responses.map(({ code }) => code)).toEqual([
       Code.NOT_FOUND,
       Code.NOT_FOUND,
       Code.OK,
       Code.OK,
     ]);
-    expect(decodeTransactionResult(answers[2]?.result ?? text(''))).toMatchObject({
+    expect(decodeTransactionResult(responses[2]?.result ?? text(''))).toMatchObject({
       succeeded: true,
       results: [{ found: false }],
     });

@@ -17,18 +17,21 @@ import { counted, Driver, restore, sealed, setOp, text } from '../support/driver
 
 const { get, increment, touch } = opFor;
 
-interface Asked {
+interface Requested {
   readonly conditions?: readonly KeyCondition[];
   readonly ops?: readonly Op[];
   readonly elseOps?: readonly Op[];
 }
 
-function transaction({ conditions = [], ops = [], elseOps = [] }: Asked): Op {
+function transaction({ conditions = [], ops = [], elseOps = [] }: Requested): Op {
   return opFor.transaction('{t}', encodeTransaction({ conditions, ops, elseOps }));
 }
 
-function run(driver: Driver, asked: Asked): TransactionResult & { code: Code; message: string } {
-  const [exception] = driver.write([transaction(asked)]).exceptions;
+function run(
+  driver: Driver,
+  requested: Requested,
+): TransactionResult & { code: Code; message: string } {
+  const [exception] = driver.write([transaction(requested)]).exceptions;
   checkInvariants(driver.machine);
   const { code = Code.UNSPECIFIED, message = '', result = text('') } = exception ?? {};
   return { code, message, ...decodeTransactionResult(result) };
@@ -76,10 +79,10 @@ describe('a transaction', () => {
     const driver = new Driver();
     driver.set('{t}a', 'one');
     driver.set('{t}a', 'two');
-    const asked = { ops: [setOp('{t}c', 'then')], elseOps: [setOp('{t}c', 'else')] };
-    expect(run(driver, { ...asked, conditions: [met] }).succeeded).toBe(true);
+    const requested = { ops: [setOp('{t}c', 'then')], elseOps: [setOp('{t}c', 'else')] };
+    expect(run(driver, { ...requested, conditions: [met] }).succeeded).toBe(true);
     expect(driver.get('{t}c')).toBe('then');
-    expect(run(driver, { ...asked, conditions: [met, unmet] }).succeeded).toBe(false);
+    expect(run(driver, { ...requested, conditions: [met, unmet] }).succeeded).toBe(false);
     expect(driver.get('{t}c')).toBe('else');
   });
 
@@ -170,15 +173,15 @@ describe('a transaction', () => {
   it('has its response cached, also in snapshots', () => {
     const driver = new Driver();
     driver.set('{t}a', 'one');
-    const answer = run(driver, { ops: [get('{t}a'), setOp('{t}a', 'two')] });
+    const response = run(driver, { ops: [get('{t}a'), setOp('{t}a', 'two')] });
     const { appliedIndex } = driver.machine;
     const restored = restore([sealed(driver.machine)], appliedIndex);
     expect(restored.digest()).toEqual(driver.machine.digest());
     const log = driver.log.at(-1)!;
     for (const machine of [driver.machine, restored]) {
-      const [again] = machine.apply(appliedIndex + 1, log, undefined).answers;
+      const [again] = machine.apply(appliedIndex + 1, log, undefined).responses;
       const result = decodeTransactionResult(again?.exceptions[0]?.result ?? text(''));
-      expect(answer).toMatchObject(result);
+      expect(response).toMatchObject(result);
     }
     expect(driver.read('{t}a')).toMatchObject({ version: 2 });
   });

@@ -98,9 +98,9 @@ describe('expiry', () => {
     driver.clusterTimeMs = 100;
     // This log entry first removes one batch of expired keys. The last key has expired too but is
     // still stored.
-    const answer = driver.write([opFor.touch(`k${count - 1}`, 100), opFor.touch('none', 0)]);
+    const response = driver.write([opFor.touch(`k${count - 1}`, 100), opFor.touch('none', 0)]);
     expect(driver.machine.stats().entries).toBe(1);
-    expect(answer).toMatchObject({
+    expect(response).toMatchObject({
       firstRevision: 0,
       exceptions: [
         { index: 0, code: Code.NOT_FOUND },

@@ -1,7 +1,7 @@
 // Golden bytes for the messages that use generated code. They were written by the hand-written
 // encoders of earlier releases, so existing logs and snapshots contain exactly these bytes.
 import { Buffer } from 'node:buffer';
-import { type AccessPolicy, CodecError, createWriter, type ControlOp } from '@cashe/codec';
+import { type AccessPolicy, CodecError, type ControlOp, createWriter } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { hex } from '../../../codec/test/support/raw.js';
 import { decodeAccessPolicy, encodeAccessPolicy } from '../../src/log/access-policy.js';

@@ -1,9 +1,9 @@
 import {
   Code,
   CodecError,
+  type ControlOp,
   changeableSettings,
   ENTRY_OPS_MAX,
-  type ControlOp,
   type EntryHeader,
   type EntryPayload,
   FORMAT_VERSION,
@@ -37,7 +37,7 @@ function generated({ header, batches }: EntryPayload): Generated {
   return Generated.fromPartial({
     header: {
       ...header,
-      envelopes: header.envelopes.map((one) => ({ ...one, verdicts: [...one.verdicts] })),
+      envelopes: header.envelopes.map((one) => ({ ...one, verdicts: [...one.rejections] })),
       recencyHints: header.recencyHints.map(keyText),
       command: header.control && controlCase(header.control),
     },
@@ -69,11 +69,11 @@ function controlCase(control: ControlOp): GeneratedHeader['command'] {
     }
     case 'changeSettings': {
       const { changes, revision } = control;
-      const stated = changeableSettings.flatMap((name) => {
+      const specified = changeableSettings.flatMap((name) => {
         const value = changes[name];
         return value === undefined ? [] : [[name, settingNumber(name, value)]];
       });
-      const message = SettingsChanges.fromPartial(Object.fromEntries(stated));
+      const message = SettingsChanges.fromPartial(Object.fromEntries(specified));
       return { $case: 'changeSettings', value: { changes: message, revision } };
     }
     case 'splitGroup':
@@ -172,7 +172,7 @@ const envelope = {
   crc: 1,
   principal: 'anonymous',
   opCount: 3,
-  verdicts: [],
+  rejections: [],
 };
 const update = {
   kind: 'updateNode' as const,
@@ -182,7 +182,7 @@ const update = {
   formatVersionMax: 0,
   leaving: false,
 };
-const verdict = (index: number): { index: number; code: Code } => ({ index, code: Code.OK });
+const rejection = (index: number): { index: number; code: Code } => ({ index, code: Code.OK });
 
 describe('an inconsistent entry', () => {
   const batch = new Uint8Array(3);
@@ -201,16 +201,19 @@ describe('an inconsistent entry', () => {
       },
     ],
     [
-      'a verdict beyond the ops',
+      'a rejection beyond the ops',
       {
-        header: { ...plain, envelopes: [{ ...envelope, verdicts: [verdict(3)] }] },
+        header: { ...plain, envelopes: [{ ...envelope, rejections: [rejection(3)] }] },
         batches: [batch],
       },
     ],
     [
-      'verdicts out of order',
+      'rejections out of order',
       {
-        header: { ...plain, envelopes: [{ ...envelope, verdicts: [verdict(1), verdict(0)] }] },
+        header: {
+          ...plain,
+          envelopes: [{ ...envelope, rejections: [rejection(1), rejection(0)] }],
+        },
         batches: [batch],
       },
     ],
@@ -266,8 +269,8 @@ describe('an inconsistent entry', () => {
 describe('an entry of a newer format', () => {
   it('is rejected for its format version, not for an unknown field', () => {
     const header = [...numberField(1, FORMAT_VERSION + 1), ...numberField(99, 1)];
-    const told = `format ${FORMAT_VERSION + 1} is newer than ${FORMAT_VERSION}`;
-    expect(() => decodeEntry(bytesOf(bytesField(1, header)))).toThrow(told);
+    const reported = `format ${FORMAT_VERSION + 1} is newer than ${FORMAT_VERSION}`;
+    expect(() => decodeEntry(bytesOf(bytesField(1, header)))).toThrow(reported);
   });
 });
 
@@ -294,7 +297,10 @@ describe('malformed entries', () => {
       bytesOf(bytesField(1, [...version, ...bytesField(7, []), ...bytesField(8, [])])),
     ],
     ['an unknown field in a control op', bytesOf(bytesField(1, [...version, 0x3a, 2, 0x10, 1]))],
-    ['a repeated field in a control op', bytesOf(bytesField(1, [...version, 0x3a, 4, 10, 0, 10, 0]))],
+    [
+      'a repeated field in a control op',
+      bytesOf(bytesField(1, [...version, 0x3a, 4, 10, 0, 10, 0])),
+    ],
     [
       "a control op's uint32 above 32 bits",
       bytesOf(bytesField(1, [...version, ...bytesField(10, numberField(4, 2n ** 32n))])),
@@ -305,7 +311,7 @@ describe('malformed entries', () => {
     ['a crc above 32 bits', envelopeOf(...numberField(4, 2n ** 32n))],
     ['a session above 2^53 - 1', envelopeOf(...numberField(1, 2n ** 53n))],
     [
-      'an unknown code in a verdict',
+      'an unknown code in a rejection',
       envelopeOf(...numberField(6, 1), ...bytesField(7, numberField(2, 99))),
     ],
     ['a control op without its body', bytesOf(bytesField(1, [...version, ...bytesField(12, [])]))],

@@ -26,9 +26,9 @@ describe('an entry in parts', () => {
     const { driver, whole, parts, apply, values } = prepared();
     const before = driver.machine.digest();
     expect(parts).toHaveLength(cuts.length + 1);
-    for (const part of parts.slice(0, -1)) expect(apply(part).answers).toEqual([]);
+    for (const part of parts.slice(0, -1)) expect(apply(part).responses).toEqual([]);
     expect(driver.machine.digest()).toEqual({ ...before, index: before.index + cuts.length });
-    expect(apply(parts.at(-1)).answers).toMatchObject([{ code: Code.OK, firstRevision: 1 }]);
+    expect(apply(parts.at(-1)).responses).toMatchObject([{ code: Code.OK, firstRevision: 1 }]);
     expect(values()).toEqual(['x', 'x']);
 
     const other = prepared();

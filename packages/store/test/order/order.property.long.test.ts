@@ -12,11 +12,11 @@ import { Driver, defaultSettings, restore, scanAll, setOp } from '../support/dri
 import { holds } from '../support/holds.js';
 import { Model, type PlainOp } from '../support/model.js';
 import {
-  type Asked,
   listed,
   nameOf,
   once,
   queryOf,
+  type Requested,
   rangeOf,
   scanAllPages,
 } from '../support/scanning.js';
@@ -53,7 +53,7 @@ const step: fc.Arbitrary<Step> = fc.record({
   beside: fc.constantFrom('nothing', 'nothing', 'seal', 'piece', 'unseal', 'restore'),
 });
 
-const asked: fc.Arbitrary<Asked> = fc.record({
+const requested: fc.Arbitrary<Requested> = fc.record({
   prefix: part,
   start: part,
   end: part,
@@ -104,7 +104,7 @@ class Replica {
   }
 }
 
-function checkPages(replica: Replica, query: Asked): void {
+function checkPages(replica: Replica, query: Requested): void {
   const { driver, model } = replica;
   const pages = scanAllPages(() => driver.machine, queryOf(query));
   expect(pages.flatMap(({ keys }) => keys.map(nameOf))).toEqual(listed(model, query));
@@ -119,8 +119,8 @@ function checkPages(replica: Replica, query: Asked): void {
 
 describe('scans against a sorted model', () => {
   it('return each range and its folders after every entry', () => {
-    const log = fc.array(fc.tuple(step, asked), { minLength: 1, maxLength: 30 });
-    const run = (entriesMax: number, steps: readonly [Step, Asked][]): void => {
+    const log = fc.array(fc.tuple(step, requested), { minLength: 1, maxLength: 30 });
+    const run = (entriesMax: number, steps: readonly [Step, Requested][]): void => {
       const replica = new Replica(entriesMax);
       for (const [one, query] of steps) {
         replica.play(one);
@@ -132,7 +132,7 @@ describe('scans against a sorted model', () => {
 
   it('return a stable key exactly once during concurrent writes', () => {
     const steps = fc.array(step, { minLength: 12, maxLength: 40 });
-    const run = (log: readonly Step[], query: Asked): void => {
+    const run = (log: readonly Step[], query: Requested): void => {
       const replica = new Replica(0);
       const { driver, model } = replica;
       const rest = [...log];
@@ -152,7 +152,7 @@ describe('scans against a sorted model', () => {
       expect(new Set(names).size).toBe(names.length);
       expect(names).toEqual(expect.arrayContaining(kept));
     };
-    const plain = asked.map((query) => ({ ...query, delimiter: '' }));
+    const plain = requested.map((query) => ({ ...query, delimiter: '' }));
     holds(fc.property(steps, plain, run), { numRuns: 40 });
   });
 
@@ -161,7 +161,7 @@ describe('scans against a sorted model', () => {
       minLength: 2,
       maxLength: 3,
     });
-    const run = (groups: readonly (readonly Step[])[], query: Asked, hideMs: number): void => {
+    const run = (groups: readonly (readonly Step[])[], query: Requested, hideMs: number): void => {
       const replicas = groups.map((steps, group) => {
         const replica = new Replica(0);
         for (const one of steps) {
@@ -178,8 +178,10 @@ describe('scans against a sorted model', () => {
       const range = queryOf(query);
       const names: string[] = [];
       for (let start: Uint8Array | undefined = range.start; start !== undefined; ) {
-        const asked = { ...range, start };
-        const pages = replicas.map(({ driver }) => once(() => driver.machine.scan(asked, hideMs)));
+        const requested = { ...range, start };
+        const pages = replicas.map(({ driver }) =>
+          once(() => driver.machine.scan(requested, hideMs)),
+        );
         const page: ScanPage = mergeScanPages(pages, range.limit);
         expect(page.keys.length).toBeLessThanOrEqual(range.limit);
         names.push(...page.keys.map(nameOf));
@@ -187,7 +189,7 @@ describe('scans against a sorted model', () => {
       }
       expect(names).toEqual(listed(together, query));
     };
-    holds(fc.property(logs, asked, fc.constantFrom(0, 10), run), { numRuns: 50 });
+    holds(fc.property(logs, requested, fc.constantFrom(0, 10), run), { numRuns: 50 });
   });
 
   it('handle thousands of keys changing while the index is built', () => {

@@ -74,10 +74,10 @@ describe('a scan', () => {
 
   it('examines a bounded number of keys per page, whatever the limit', () => {
     const driver = filled(COUNTED_PER_PAGE_MAX + 1);
-    const asked = { limit: 1_000_000 };
-    const { keys } = once(() => driver.machine.scan(queryOf(asked), 0));
+    const requested = { limit: 1_000_000 };
+    const { keys } = once(() => driver.machine.scan(queryOf(requested), 0));
     expect(keys).toHaveLength(EXAMINED_PER_PAGE_MAX);
-    const { count } = once(() => driver.machine.count(rangeOf(asked), 0));
+    const { count } = once(() => driver.machine.count(rangeOf(requested), 0));
     expect(count).toBe(COUNTED_PER_PAGE_MAX);
   });
 

@@ -20,9 +20,9 @@ function send(
   ops: readonly Op[] = [setOp(`key${sequence}`, 'v')],
 ): BatchResponse {
   const envelope = driver.envelope({ sequence, firstOutstanding, opCount: ops.length, ...fields });
-  const answer = driver.entry({ envelopes: [envelope] }, [batchOf(ops)]).answers[0]!;
+  const response = driver.entry({ envelopes: [envelope] }, [batchOf(ops)]).responses[0]!;
   checkInvariants(driver.machine);
-  return answer;
+  return response;
 }
 
 /** A session that has executed batches 1 to `count` and acknowledged none. */
@@ -51,10 +51,10 @@ describe('a batch of a session (thesis 6.3)', () => {
   it('that is retried gets the cached response and is not executed', () => {
     const driver = fresh();
     const ops = [setOp('a', '1'), setOp('big', 'x'), setOp('b', '2')];
-    const verdicts = [{ index: 1, code: Code.TOO_LARGE }];
-    const first = send(driver, 1, 1, { verdicts }, ops);
+    const rejections = [{ index: 1, code: Code.TOO_LARGE }];
+    const first = send(driver, 1, 1, { rejections }, ops);
     const { revision } = driver.machine.stats();
-    const second = send(driver, 1, 1, { verdicts: [] }, ops);
+    const second = send(driver, 1, 1, { rejections: [] }, ops);
     expect(second).toEqual(first);
     expect(driver.machine.stats().revision).toBe(revision);
   });
@@ -132,8 +132,8 @@ describe('a batch of a session (thesis 6.3)', () => {
     const driver = fresh();
     const envelope = driver.envelope({ sequence: 1, firstOutstanding: 1 });
     const batch = batchOf([setOp('a', '1')]);
-    const { answers } = driver.entry({ envelopes: [envelope, envelope] }, [batch, batch]);
-    expect(answers[1]).toEqual(answers[0]);
+    const { responses } = driver.entry({ envelopes: [envelope, envelope] }, [batch, batch]);
+    expect(responses[1]).toEqual(responses[0]);
     expect(driver.read('a').version).toBe(1);
   });
 });

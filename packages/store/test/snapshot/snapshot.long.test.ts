@@ -27,17 +27,17 @@ describe('a snapshot', () => {
     const { appliedIndex } = machine;
     const expected = sealed(machine);
     machine.seal();
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     for (let at = 0; at < 3000; at += 100) {
-      const piece = machine.scanSealed(2000);
-      if (piece !== undefined) pieces.push(piece);
+      const chunk = machine.scanSealed(2000);
+      if (chunk !== undefined) chunks.push(chunk);
       const ops = Array.from({ length: 100 }, (_, offset) => setOp(`k${2999 - at - offset}`, 'w'));
       driver.write([...ops, opFor.delete(`k${at}`), setOp(`new${at}`, 'x'), setOp(`b${at}`, 'y')]);
       checkInvariants(machine);
     }
-    pieces.push(...scanAll(machine, 2000));
-    expect(Buffer.concat(pieces).equals(expected)).toBe(true);
-    const copy = restore(pieces, appliedIndex);
+    chunks.push(...scanAll(machine, 2000));
+    expect(Buffer.concat(chunks).equals(expected)).toBe(true);
+    const copy = restore(chunks, appliedIndex);
     expect(copy.digest()).toEqual(machine.digestAt(appliedIndex));
     expect(textOf(copy.read(DecodedOp.of(opFor.get('k2999')), 0))).toBe('v2000');
   });
@@ -52,11 +52,11 @@ describe('a snapshot', () => {
     const { machine } = driver;
     const { appliedIndex } = machine;
     machine.seal();
-    const pieces = [1, 2, 3].map(() => machine.scanSealed(1)!);
+    const chunks = [1, 2, 3].map(() => machine.scanSealed(1)!);
     driver.sequence = 4;
     driver.set('a', '2');
-    pieces.push(...scanAll(machine, 1));
-    expect(restore(pieces, appliedIndex).digest()).toEqual(machine.digestAt(appliedIndex));
+    chunks.push(...scanAll(machine, 1));
+    expect(restore(chunks, appliedIndex).digest()).toEqual(machine.digestAt(appliedIndex));
   });
 
   it('runs one at a time and can be aborted', () => {
@@ -75,9 +75,9 @@ describe('a snapshot', () => {
   it('is written in chunks of about the requested size', () => {
     const driver = filled(2000);
     driver.machine.seal();
-    const pieces = scanAll(driver.machine, 4096);
-    expect(pieces.length).toBeGreaterThan(10);
-    expect(Math.max(...pieces.map((piece) => piece.length))).toBeLessThan(4096 + 100);
+    const chunks = scanAll(driver.machine, 4096);
+    expect(chunks.length).toBeGreaterThan(10);
+    expect(Math.max(...chunks.map((chunk) => chunk.length))).toBeLessThan(4096 + 100);
   });
 });
 
@@ -88,9 +88,9 @@ describe('a restore', () => {
     const { machine } = driver;
     const bytes = sealed(machine);
     for (const size of [1, 2, 7, 1000, bytes.length]) {
-      const pieces: Uint8Array[] = [];
-      for (let at = 0; at < bytes.length; at += size) pieces.push(bytes.subarray(at, at + size));
-      const copy = restore(pieces, machine.appliedIndex);
+      const chunks: Uint8Array[] = [];
+      for (let at = 0; at < bytes.length; at += size) chunks.push(bytes.subarray(at, at + size));
+      const copy = restore(chunks, machine.appliedIndex);
       expect(copy.digest()).toEqual(machine.digest());
       checkInvariants(copy);
     }
@@ -155,9 +155,9 @@ describe('a restore', () => {
 
   it('rejects input that overflows its buffer', () => {
     const restorer = createRestorer();
-    const piece = new Uint8Array(16 << 20);
-    for (let at = 0; at < RESTORE_BUFFER_BYTES_MAX; at += piece.length) restorer.push(piece);
-    expect(() => restorer.push(piece)).toThrow(StateMachineError);
+    const chunk = new Uint8Array(16 << 20);
+    for (let at = 0; at < RESTORE_BUFFER_BYTES_MAX; at += chunk.length) restorer.push(chunk);
+    expect(() => restorer.push(chunk)).toThrow(StateMachineError);
   });
 
   it.each([1, 200])(
@@ -165,7 +165,7 @@ describe('a restore', () => {
     (step) => {
       const { machine } = filled(20);
       const good = sealed(machine);
-      let refused = 0;
+      let rejected = 0;
       for (let at = 0; at < good.length; at += step) {
         const bytes = Buffer.from(good);
         bytes[at]! ^= 0x41;
@@ -173,10 +173,10 @@ describe('a restore', () => {
           expect(restore([bytes], machine.appliedIndex).digest()).toEqual(machine.digest());
         } catch (error) {
           expect(error).toBeInstanceOf(StateMachineError);
-          refused++;
+          rejected++;
         }
       }
-      expect(refused).toBeGreaterThan(0);
+      expect(rejected).toBeGreaterThan(0);
     },
   );
 });

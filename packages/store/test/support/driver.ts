@@ -1,19 +1,19 @@
 import {
   type BatchEnvelope,
   type Code,
-  DecodedOp,
   type ControlOp,
+  DecodedOp,
   type EntryHeader,
   type EntryPayload,
   formatVersionOf,
   initialSettings,
+  type LoggedRejection,
   type Op,
   OpsEncoder,
   openPolicy,
   opFor,
   type ReadResult,
   type Settings,
-  type Verdict,
 } from '@cashe/codec';
 import { encodeEntry } from '@cashe/store';
 import {
@@ -113,9 +113,9 @@ export class Driver {
   }
 
   control(control: ControlOp): { readonly code: Code; readonly message: string } {
-    const { control: answer } = this.entry({ control });
-    if (answer === undefined) throw new Error('no answer');
-    return answer;
+    const { control: response } = this.entry({ control });
+    if (response === undefined) throw new Error('no answer');
+    return response;
   }
 
   /** Opens a session and returns its id. */
@@ -134,7 +134,7 @@ export class Driver {
       crc: sequence,
       principal: 'alice',
       opCount: 1,
-      verdicts: [],
+      rejections: [],
       ...fields,
     };
   }
@@ -142,13 +142,13 @@ export class Driver {
   /** Applies an entry with one batch in the driver's own session. */
   write(
     ops: readonly Op[],
-    fields: Partial<EntryHeader> & { readonly verdicts?: readonly Verdict[] } = {},
+    fields: Partial<EntryHeader> & { readonly rejections?: readonly LoggedRejection[] } = {},
   ): BatchResponse {
     if (this.session === 0) this.session = this.open();
     this.sequence++;
-    const { verdicts = [], ...header } = fields;
-    const envelope = this.envelope({ opCount: ops.length, verdicts });
-    return this.entry({ ...header, envelopes: [envelope] }, [batchOf(ops)]).answers[0]!;
+    const { rejections = [], ...header } = fields;
+    const envelope = this.envelope({ opCount: ops.length, rejections });
+    return this.entry({ ...header, envelopes: [envelope] }, [batchOf(ops)]).responses[0]!;
   }
 
   set(key: string, value: string, ttlMs = 0, keepTtl = false): BatchResponse {
@@ -175,10 +175,10 @@ export class Driver {
 }
 
 export function scanAll(machine: StateMachine, bytesMax = 256): Uint8Array[] {
-  const pieces: Uint8Array[] = [];
-  let piece = machine.scanSealed(bytesMax);
-  for (; piece !== undefined; piece = machine.scanSealed(bytesMax)) pieces.push(piece);
-  return pieces;
+  const chunks: Uint8Array[] = [];
+  let chunk = machine.scanSealed(bytesMax);
+  for (; chunk !== undefined; chunk = machine.scanSealed(bytesMax)) chunks.push(chunk);
+  return chunks;
 }
 
 export function sealed(machine: StateMachine): Buffer {
@@ -186,10 +186,10 @@ export function sealed(machine: StateMachine): Buffer {
   return Buffer.concat(scanAll(machine));
 }
 
-export function restore(pieces: readonly Uint8Array[], appliedIndex: number): StateMachine {
+export function restore(chunks: readonly Uint8Array[], appliedIndex: number): StateMachine {
   const restorer = createRestorer();
-  for (const piece of pieces) {
-    restorer.push(piece);
+  for (const chunk of chunks) {
+    restorer.push(chunk);
     while (!restorer.step());
   }
   return restorer.finish(appliedIndex);

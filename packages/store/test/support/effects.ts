@@ -40,10 +40,11 @@ export function commit(driver: Driver, ...changes: readonly (readonly Bytes[])[]
   const batch = encodeOutcomes([{ code: Code.OK, group: 0, result: '', changes: joined }]);
   const evaluatedAfter = driver.machine.appliedIndex;
   const envelopes = [driver.envelope({})];
-  const { answers } = driver.entry({ formatVersion: COMMANDS_FORMAT, evaluatedAfter, envelopes }, [
-    batch,
-  ]);
-  if (answers[0]?.code !== Code.OK) throw new Error('the round was rejected');
+  const { responses } = driver.entry(
+    { formatVersion: COMMANDS_FORMAT, evaluatedAfter, envelopes },
+    [batch],
+  );
+  if (responses[0]?.code !== Code.OK) throw new Error('the round was rejected');
 }
 
 /** The effects that create a hash with `size` numbered fields. */

@@ -11,7 +11,7 @@ interface ModelRecord {
 }
 
 export type ModelOp =
-  | (PlainOp & Telling)
+  | (PlainOp & PayloadOptions)
   | {
       readonly kind: 'transaction';
       /** Each key must exist or not exist, as specified. */
@@ -38,7 +38,7 @@ export type PlainOp =
   | { readonly kind: 'touch'; key: string; ttlMs: number }
   | { readonly kind: 'increment'; key: string; step: IncrementInput; ttlMs: number };
 
-interface Telling {
+interface PayloadOptions {
   readonly returnPrevious?: boolean;
   /** At most one condition is set. */
   readonly condition?: Pick<ProvidedFields, 'ifAbsent' | 'ifPresent' | 'ifRevision'> | undefined;
@@ -131,8 +131,9 @@ export class Model {
     const { bytesMax, entriesMax, eviction } = this.settings;
     const old = this.find(op.key);
     const kept = op.keepTtl ? old : undefined;
-    const statedMs = op.ttlMs === 0 && kept === undefined ? this.settings.defaultTtlMs : op.ttlMs;
-    const ttlMs = statedMs > 0 ? statedMs : (kept?.ttlMs ?? 0);
+    const specifiedMs =
+      op.ttlMs === 0 && kept === undefined ? this.settings.defaultTtlMs : op.ttlMs;
+    const ttlMs = specifiedMs > 0 ? specifiedMs : (kept?.ttlMs ?? 0);
     const tags = [...new Set(op.tags ?? [])];
     const bytes = this.bytesOf(op.key, { value: op.value, ttlMs, tags });
     if (bytes > bytesMax) return Code.RESOURCE_EXHAUSTED;
@@ -151,14 +152,14 @@ export class Model {
       revision: this.revision,
       version: (old?.version ?? 0) + 1,
       ttlMs,
-      expireAtMs: statedMs > 0 ? this.nowMs + statedMs : (kept?.expireAtMs ?? 0),
+      expireAtMs: specifiedMs > 0 ? this.nowMs + specifiedMs : (kept?.expireAtMs ?? 0),
       tags,
     });
     this.evict();
     return Code.OK;
   }
 
-  private holds({ condition = {}, key }: PlainOp & Telling): boolean {
+  private holds({ condition = {}, key }: PlainOp & PayloadOptions): boolean {
     const { ifAbsent, ifPresent, ifRevision } = condition;
     const revision = this.find(key)?.revision ?? 0;
     if (ifRevision !== undefined) return revision === ifRevision;
@@ -177,15 +178,15 @@ export class Model {
     if (isLarge(BigInt(text)) && !isWide) return Code.INVALID_ARGUMENT;
     const sum = BigInt(text) + BigInt(by);
     if (sum < min || sum > max) return Code.CONDITION_FAILED;
-    const isStated = old === undefined || (renewTtl === true && ttlMs > 0);
-    const terms = isStated ? { ttlMs, keepTtl: false } : { ttlMs: 0, keepTtl: true };
+    const isSpecified = old === undefined || (renewTtl === true && ttlMs > 0);
+    const terms = isSpecified ? { ttlMs, keepTtl: false } : { ttlMs: 0, keepTtl: true };
     const tags = old?.tags ?? [];
     return this.set({ kind: 'set', key, value: String(sum), tags, ...terms });
   }
 
   /** Runs the transaction on a copy without limits, and adopts the result if it fits. */
-  private transaction(asked: Extract<ModelOp, { kind: 'transaction' }>): Code {
-    const { conditions, elseOps, ops } = asked;
+  private transaction(requested: Extract<ModelOp, { kind: 'transaction' }>): Code {
+    const { conditions, elseOps, ops } = requested;
     const holds = conditions.every(({ key, exists }) => exists === (this.find(key) !== undefined));
     const list = holds ? ops : elseOps;
     const boundless = { bytesMax: 1e9, entriesMax: 0, eviction: 'noeviction' } as const;
@@ -196,8 +197,8 @@ export class Model {
     for (const { kind, key } of list) if (kind === 'get') trial.use(key);
     const codes = list.map((op) => (op.kind === 'get' ? Code.OK : trial.apply(op)));
     const rejections: readonly Code[] = [Code.INVALID_ARGUMENT, Code.CONDITION_FAILED];
-    const refused = codes.find((code) => rejections.includes(code));
-    if (refused !== undefined) return refused;
+    const rejected = codes.find((code) => rejections.includes(code));
+    if (rejected !== undefined) return rejected;
     if (!this.hasRoom(list, trial)) return Code.RESOURCE_EXHAUSTED;
     this.revision++;
     this.records.clear();

@@ -4,7 +4,7 @@ import type { ScanQuery } from '../../src/types.js';
 import type { Model } from './model.js';
 
 /** A scan range as strings. Omitted fields do not restrict the scan. */
-export interface Asked {
+export interface Requested {
   readonly prefix?: string;
   readonly start?: string;
   readonly end?: string;
@@ -13,7 +13,7 @@ export interface Asked {
   readonly bytesMax?: number;
 }
 
-export function rangeOf({ end = '', limit = 1000, prefix = '', start = '' }: Asked): KeyRange {
+export function rangeOf({ end = '', limit = 1000, prefix = '', start = '' }: Requested): KeyRange {
   return { prefix: received(prefix), start: received(start), end: received(end), limit };
 }
 
@@ -22,9 +22,9 @@ function received(value: string): Uint8Array {
   return Buffer.from(value);
 }
 
-export function queryOf(asked: Asked): ScanQuery {
-  const { bytesMax = 1 << 20, delimiter = '' } = asked;
-  return { ...rangeOf(asked), bytesMax, keysOnly: false, delimiter: received(delimiter) };
+export function queryOf(requested: Requested): ScanQuery {
+  const { bytesMax = 1 << 20, delimiter = '' } = requested;
+  return { ...rangeOf(requested), bytesMax, keysOnly: false, delimiter: received(delimiter) };
 }
 
 /** Retries until the replica has built its scan index. */
@@ -61,8 +61,8 @@ export function nameOf({ key, isFolder }: ScannedKey): string {
 }
 
 /** The reference scan: filter and sort. */
-export function listed(model: Model, asked: Asked): string[] {
-  const { delimiter = '', end = '', prefix = '', start = '' } = asked;
+export function listed(model: Model, requested: Requested): string[] {
+  const { delimiter = '', end = '', prefix = '', start = '' } = requested;
   const keys = [...model.records.keys()]
     .filter((key) => model.find(key) !== undefined && key.startsWith(prefix))
     .filter((key) => compare(key, start) >= 0 && (end === '' || compare(key, end) < 0))

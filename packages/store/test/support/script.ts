@@ -75,7 +75,7 @@ const condition = fc.oneof(
   fc.constant({ ifPresent: true }),
   fc.integer({ min: 1, max: 30 }).map((ifRevision) => ({ ifRevision })),
 );
-const tellingOp = fc.tuple(plainOp, fc.boolean(), condition).map(([one, returnPrevious, given]) => {
+const payloadOp = fc.tuple(plainOp, fc.boolean(), condition).map(([one, returnPrevious, given]) => {
   const takes = one.kind === 'set' || (one.kind === 'delete' && given && 'ifRevision' in given);
   return { ...one, returnPrevious, condition: takes ? given : undefined };
 });
@@ -85,7 +85,7 @@ const tagged = fc
   .map(([name, content, terms, tags]) => ({ ...toSet([name, content, terms]), tags }));
 const invalidation = tag.map((name) => ({ kind: 'invalidateTag' as const, key: name }));
 const op: fc.Arbitrary<ModelOp> = fc.oneof(
-  { weight: 4, arbitrary: tellingOp },
+  { weight: 4, arbitrary: payloadOp },
   { weight: 2, arbitrary: tagged },
   transaction,
   invalidation,
@@ -118,19 +118,19 @@ function keysOfOneSlot(count: number): string[] {
 }
 
 /** Whether the op requests the previous value and its kind supports that. */
-export function isTelling(modelOp: ModelOp): boolean {
-  const isAsking = 'returnPrevious' in modelOp && modelOp.returnPrevious === true;
-  return isAsking && ['set', 'delete', 'touch'].includes(modelOp.kind);
+export function returnsPayload(modelOp: ModelOp): boolean {
+  const wantsPrevious = 'returnPrevious' in modelOp && modelOp.returnPrevious === true;
+  return wantsPrevious && ['set', 'delete', 'touch'].includes(modelOp.kind);
 }
 
 function toOp(modelOp: ModelOp): ReturnType<typeof setOp> {
-  if (modelOp.kind === 'touch' && isTelling(modelOp)) {
+  if (modelOp.kind === 'touch' && returnsPayload(modelOp)) {
     return opFor.getAndTouch(modelOp.key, modelOp.ttlMs);
   }
   const plain = toPlainOp(modelOp);
   const condition = 'condition' in modelOp ? modelOp.condition : undefined;
   const op = condition === undefined ? plain : provided(plain, condition);
-  return isTelling(modelOp) ? returningPrevious(op) : op;
+  return returnsPayload(modelOp) ? returningPrevious(op) : op;
 }
 
 function toPlainOp(modelOp: ModelOp | ModelStep): ReturnType<typeof setOp> {

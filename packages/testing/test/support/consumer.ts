@@ -132,7 +132,7 @@ export async function alone(cashe: Cashe, signal: AbortSignal): Promise<number> 
   return led ?? 0;
 }
 
-export async function told(cashe: Cashe): Promise<WatchEvent<string> | undefined> {
+export async function firstEvent(cashe: Cashe): Promise<WatchEvent<string> | undefined> {
   await using near: NearCache<string> = nearCache(cashe, { prefix: 'k', maxEntries: 10 });
   const numbers: NearCache<number> = nearCache(cashe.namespace<number>('n'));
   if ((await near.get('k')) === String(await numbers.get('1'))) return undefined;

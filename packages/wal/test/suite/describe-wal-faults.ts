@@ -29,7 +29,7 @@ export function describeWalFaults(it: BenchTest<WalBench>): void {
   describe('a disk error', () => {
     for (const [step, code, kind] of FAILURES) {
       it(`${code} of a ${step} fails the log permanently without a retry`, async (bench) => {
-        const { wal, faults, said } = await founded(bench);
+        const { wal, faults, said } = await bootstrapped(bench);
         const isTried = failOnce(faults, step, code);
         faults.tried.length = 0;
         const error = await failedAppend(wal);
@@ -74,7 +74,7 @@ export function describeWalFaults(it: BenchTest<WalBench>): void {
 }
 
 /** Opens a WAL, writes a few steps, and waits for its background work to finish. */
-async function founded(bench: WalBench): Promise<Failing> {
+async function bootstrapped(bench: WalBench): Promise<Failing> {
   await bench.medium.load(EMPTY_IMAGE);
   const faults = new Faults();
   const wal = await bench.open(new FaultyDirectory(bench.medium.root, faults), 1);

@@ -14,15 +14,15 @@ const EVERY_SUBSET_CHOICES_MAX = 6;
 export function powerLosses(disk: SteppedDisk): DiskImage[] {
   const found = new Map<string, DiskImage>();
   const take = (choices: readonly boolean[], otherwise: boolean): number => {
-    let asked = 0;
+    let requested = 0;
     const after = disk.crash(() => {
-      const choice = choices[asked] ?? otherwise;
-      asked += 1;
+      const choice = choices[requested] ?? otherwise;
+      requested += 1;
       return choice;
     });
     const image = after.image();
     found.set(digest(image), image);
-    return asked;
+    return requested;
   };
   const count = Math.max(take([], false), take([], true));
   if (count <= EVERY_SUBSET_CHOICES_MAX) {

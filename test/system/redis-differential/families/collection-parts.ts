@@ -34,8 +34,8 @@ export const timeout: Generator = (draw) =>
 
 /** The keys after their number, which is sometimes wrong. */
 export function counted(draw: Draw, size: number = draw.integer(1, 3)): Generated {
-  const stated = draw.chance(0.05) ? draw.integer(0, 5) : size;
-  return [stated, draw.many(size, size, () => key(draw))];
+  const specified = draw.chance(0.05) ? draw.integer(0, 5) : size;
+  return [specified, draw.many(size, size, () => key(draw))];
 }
 
 /** Deletes, copies and expires collections, and creates keys of other types. */

@@ -20,7 +20,7 @@ export interface SteadyCalls {
 }
 
 export interface SteadyResult {
-  readonly answered: number;
+  readonly responded: number;
   /** Requests that were not sent because too many were in flight. */
   readonly skipped: number;
   readonly p50Ms: number;

@@ -37,7 +37,7 @@ export class SteadyCaller {
     if (this.#failure !== undefined) throw this.#failure;
     const latencies = this.#latencies;
     return {
-      answered: latencies.count,
+      responded: latencies.count,
       skipped: this.#skipped,
       p50Ms: latencies.percentileMs(50),
       p99Ms: latencies.percentileMs(99),

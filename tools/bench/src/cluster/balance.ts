@@ -7,7 +7,7 @@ import { waitUntil } from './wait-until.js';
 export const balanceMsMax = 600_000;
 const callTimeoutMs = 5_000;
 /** Poll slowly: each request opens a new connection, which would disturb the measured load. */
-const askMs = 500;
+const pollMs = 500;
 
 /** Polls the first node's member list until it satisfies the predicate. */
 export function waitForMembers(
@@ -16,7 +16,7 @@ export function waitForMembers(
   isSo: (response: ListMembersResponse) => boolean,
 ): Promise<ListMembersResponse> {
   return waitUntil(what, balanceMsMax, async () => {
-    await pause(askMs);
+    await pause(pollMs);
     const response = await listMembers(cluster.node(0).clientAddress, callTimeoutMs);
     if (isSo(response)) return response;
     throw new Error(response.waitsFor.join('; '));

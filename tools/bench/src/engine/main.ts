@@ -74,7 +74,7 @@ async function compare(keys: number, rounds: number): Promise<void> {
   }
   const rows = (Object.keys(caseNames) as (keyof Measurements)[]).map((one) => {
     const [ours = 0, theirs = 0] = subjectNames.map((name) => {
-      return median((found.get(name) ?? []).map((figures) => figures[one]));
+      return median((found.get(name) ?? []).map((results) => results[one]));
     });
     return [caseNames[one], ours.toFixed(1), theirs.toFixed(1), (theirs / ours).toFixed(2)];
   });

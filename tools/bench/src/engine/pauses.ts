@@ -82,8 +82,8 @@ function restoreCopy(machine: StateMachine, scans: Stopwatch, steps: Stopwatch):
   const restorer = createRestorer();
   let cpuNs = 0;
   machine.seal();
-  for (let piece = scanned(machine, scans); piece !== undefined; piece = scanned(machine, scans)) {
-    restorer.push(piece);
+  for (let chunk = scanned(machine, scans); chunk !== undefined; chunk = scanned(machine, scans)) {
+    restorer.push(chunk);
     for (let isDone = false; !isDone; ) {
       steps.time(() => {
         isDone = restorer.step();
@@ -96,9 +96,9 @@ function restoreCopy(machine: StateMachine, scans: Stopwatch, steps: Stopwatch):
 }
 
 function scanned(machine: StateMachine, scans: Stopwatch): Uint8Array | undefined {
-  let piece: Uint8Array | undefined;
+  let chunk: Uint8Array | undefined;
   scans.time(() => {
-    piece = machine.scanSealed(CHUNK_BYTES);
+    chunk = machine.scanSealed(CHUNK_BYTES);
   });
-  return piece;
+  return chunk;
 }

@@ -20,25 +20,25 @@ export class Stopwatch {
   /** Duration of the longest timed function, excluding time spent waiting for a CPU. */
   longestMs = 0;
   #cpuMicros = 0;
-  #pieces = 0;
+  #chunks = 0;
 
-  time(piece: () => unknown): void {
+  time(chunk: () => unknown): void {
     const startMs = performance.now();
     const ownStartMs = threadCpuMs();
     const start = process.cpuUsage();
-    piece();
+    chunk();
     const { user, system } = process.cpuUsage(start);
     const ownMs = threadCpuMs() - ownStartMs;
     this.longestMs = Math.max(this.longestMs, Math.min(performance.now() - startMs, ownMs));
     this.#cpuMicros += user + system;
-    this.#pieces += 1;
+    this.#chunks += 1;
   }
 
   /** Returns the mean CPU time in ns per timed function, including GC threads, and resets it. */
   take(): number {
-    const ns = (this.#cpuMicros * 1_000) / this.#pieces;
+    const ns = (this.#cpuMicros * 1_000) / this.#chunks;
     this.#cpuMicros = 0;
-    this.#pieces = 0;
+    this.#chunks = 0;
     return ns;
   }
 }

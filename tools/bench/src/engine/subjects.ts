@@ -70,7 +70,7 @@ export class CasheSubject implements Subject {
       crc: 0,
       principal: 'bench',
       opCount: keys.length,
-      verdicts: [],
+      rejections: [],
     };
     const header = { ...emptyHeader, envelopes: [envelope] };
     const data = encodeEntry({ header, batches: [encoder.finish(tag)] });
@@ -82,7 +82,7 @@ export class CasheSubject implements Subject {
     const encoder = new OpsEncoder();
     for (const key of keys) encoder.add(opFor.get(keyOf(key)));
     const decoded = decodeOps(encoder.finish(undefined), { kind: 'read', limits });
-    if (decoded.kind === 'refused') throw new Error(decoded.message);
+    if (decoded.kind === 'rejected') throw new Error(decoded.message);
     const ops = decoded.ops as readonly DecodedOp[];
     return () => {
       let found = 0;

@@ -111,8 +111,8 @@ function rowOf(op: CallerOp, beside: Beside | undefined, runs: Runs, aloneMs: nu
   ];
 }
 
-function median(runs: Runs, figure: 'p50Ms' | 'p99Ms' | 'ops'): number {
-  const sorted = runs.map((run) => run[figure]).toSorted((a, b) => a - b);
+function median(runs: Runs, metric: 'p50Ms' | 'p99Ms' | 'ops'): number {
+  const sorted = runs.map((run) => run[metric]).toSorted((a, b) => a - b);
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
 }
 

@@ -107,7 +107,7 @@ async function measure(sides: readonly Side[], options: SkeletonOptions): Promis
   for (const one of cases) {
     const all: Measurements[][] = sides.map(() => []);
     for (let round = 0; round < rounds; round += 1) {
-      for (const [i, side] of sides.entries()) all[i]?.push(await figures(side, one));
+      for (const [i, side] of sides.entries()) all[i]?.push(await results(side, one));
     }
     for (const [i, side] of sides.entries()) {
       const last = i % 2 === 0 ? percentOf(all[i] ?? [], all[i + 1] ?? []) : '';
@@ -122,7 +122,7 @@ function percentOf(ours: readonly Measurements[], bare: readonly Measurements[])
   return `${(share * 100).toFixed(0)} %`;
 }
 
-async function figures(side: Side, one: SkeletonRun): Promise<Measurements> {
+async function results(side: Side, one: SkeletonRun): Promise<Measurements> {
   const before = await side.usages();
   const { ops, seconds, p50Ms } = await side.run(one);
   const after = await side.usages();

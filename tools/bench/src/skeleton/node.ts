@@ -64,13 +64,10 @@ class SkeletonNode {
       if (voices > this.#peers.length) this.#open.delete(number);
     };
     this.#open.set(number, count);
-    const question = frameOf(
-      { ...head, isCopy: true, number },
-      head.isWrite ? bodyBytesOf(frame) : 0,
-    );
+    const query = frameOf({ ...head, isCopy: true, number }, head.isWrite ? bodyBytesOf(frame) : 0);
     this.#followers ??= this.#connect();
-    for (const follower of this.#followers) follower.write(question);
-    if (head.isWrite) this.#log.append(question, count);
+    for (const follower of this.#followers) follower.write(query);
+    if (head.isWrite) this.#log.append(query, count);
     else count();
   }
 }

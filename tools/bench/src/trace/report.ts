@@ -21,7 +21,7 @@ export function traceReport(
     [...cells('cashe', cluster), grouped(cluster.requests / run.seconds)],
     cells('exact LRU', model),
   ];
-  return `${table(rows)}\n${verdict(cluster, model, run.callers)}`;
+  return `${table(rows)}\n${conclusion(cluster, model, run.callers)}`;
 }
 
 function cells(name: string, { requests, hits, evictions }: TraceOutcome): string[] {
@@ -29,7 +29,7 @@ function cells(name: string, { requests, hits, evictions }: TraceOutcome): strin
   return [name, grouped(requests), grouped(hits), ratio.toFixed(4), grouped(evictions)];
 }
 
-function verdict(cluster: TraceOutcome, model: TraceOutcome, callers: number): string {
+function conclusion(cluster: TraceOutcome, model: TraceOutcome, callers: number): string {
   if (isEqual(cluster, model)) return 'equal';
   const by =
     `differ by ${Math.abs(cluster.hits - model.hits)} hits ` +

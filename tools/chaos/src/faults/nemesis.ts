@@ -237,12 +237,12 @@ export class Nemesis {
     const address = this.#cluster.processes.node(leader).clientAddress;
     const { text, undo } = await end(target);
     const startMs = performance.now();
-    const answer = await transferLeadership(address, `n${target}`, deadTransferMs).then(
+    const response = await transferLeadership(address, `n${target}`, deadTransferMs).then(
       () => 'done',
       (error: unknown) => String(error),
     );
     const tookMs = Math.round(performance.now() - startMs);
-    const reported = `${text}; leadership to it: ${answer} (${tookMs} ms)`;
+    const reported = `${text}; leadership to it: ${response} (${tookMs} ms)`;
     const isLate = tookMs > deadTransferMsMax;
     return {
       text: reported,

@@ -84,7 +84,7 @@ export class Canary {
     await this.#timed(`read of ${min} to ${max}`, async () => {
       const found = Number((await this.#reader.get(keyOf(lane))) ?? 0);
       this.#reads += 1;
-      if (found < min || found > max) this.#problem(`${keyOf(lane)}: ${found}, not ${min}..${max}`);
+      if (found < min || found > max) this.#error(`${keyOf(lane)}: ${found}, not ${min}..${max}`);
     });
   }
 
@@ -93,12 +93,12 @@ export class Canary {
     try {
       await run();
     } catch (error) {
-      this.#problem(`${what}: ${error instanceof Error ? error.message : String(error)}`);
+      this.#error(`${what}: ${error instanceof Error ? error.message : String(error)}`);
     }
     this.#slowestMs = Math.max(this.#slowestMs, performance.now() - startMs);
   }
 
-  #problem(text: string): void {
+  #error(text: string): void {
     if (this.#problems.length < errorsMax) this.#problems.push(text);
   }
 }

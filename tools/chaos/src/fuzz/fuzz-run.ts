@@ -45,13 +45,13 @@ export async function runFuzz(options: FuzzOptions): Promise<FuzzResult> {
   mkdirSync(options.parentDir, { recursive: true });
   const dir = mkdtempSync(join(options.parentDir, `${options.seed}-`));
   const cluster = await FuzzCluster.start(dir, options.tls);
-  let figures: FuzzResult | undefined;
+  let results: FuzzResult | undefined;
   try {
-    figures = await fuzz(cluster, options);
-    return figures;
+    results = await fuzz(cluster, options);
+    return results;
   } finally {
     await cluster.processes.stop('kill');
-    const clean = figures?.findings.length === 0 && figures.problems.length === 0;
+    const clean = results?.findings.length === 0 && results.problems.length === 0;
     if (clean) rmSync(dir, { recursive: true, force: true });
     else options.say(`data and logs: ${dir}`);
   }
@@ -84,7 +84,7 @@ async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzRes
   const seconds = (performance.now() - startMs) / 1000;
   sender.close();
   const { memory, problems } = await check.settled();
-  const figures = await canary.finish();
+  const results = await canary.finish();
   const differing = await differences(processes);
   // Stop watching for crashes. Any later exit of a node is part of the shutdown.
   check.close();
@@ -96,7 +96,7 @@ async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzRes
     ends: sender.ends,
     findings: sender.findings,
     problems: [
-      ...figures.problems,
+      ...results.problems,
       ...check.deaths,
       ...(tooMany === undefined ? [] : [tooMany]),
       ...problems,
@@ -104,7 +104,7 @@ async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzRes
       ...differing,
     ],
     defects: check.defects,
-    canary: figures,
+    canary: results,
     memory,
   };
 }

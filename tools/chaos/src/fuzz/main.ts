@@ -28,9 +28,9 @@ async function run(args: readonly string[]): Promise<number> {
   const { seed, from, inputs, certs } = command;
   const tls = certs === undefined ? undefined : tlsFrom(certs);
   say(`seed ${seed}`);
-  const figures = await runFuzz({ seed, from, inputs, parentDir, say, tls });
-  say(describeFuzz(figures));
-  return figures.findings.length + figures.problems.length === 0 ? 0 : 1;
+  const results = await runFuzz({ seed, from, inputs, parentDir, say, tls });
+  say(describeFuzz(results));
+  return results.findings.length + results.problems.length === 0 ? 0 : 1;
 }
 
 export function main(args: readonly string[]): Promise<void> {
@@ -38,8 +38,8 @@ export function main(args: readonly string[]): Promise<void> {
 }
 
 /** Formats the run's statistics and findings, with a command to reproduce each finding. */
-function describeFuzz(figures: FuzzResult): string {
-  const { seed, inputs, seconds, ends, findings, problems, defects, canary, memory } = figures;
+function describeFuzz(results: FuzzResult): string {
+  const { seed, inputs, seconds, ends, findings, problems, defects, canary, memory } = results;
   const perSecond = Math.round(inputs / seconds);
   return [
     `seed ${seed}: ${inputs} inputs in ${seconds.toFixed(1)} s (${perSecond}/s)`,
@@ -64,7 +64,7 @@ function describeFuzz(figures: FuzzResult): string {
         `FOUND input ${index} (${target}, ${what}): ${problem}\n` +
         `  replay: npm run chaos -- fuzz --seed ${seed} --from ${index} --inputs 1`,
     ),
-    ...problems.map((problem) => `FOUND ${problem}`),
+    ...problems.map((error) => `FOUND ${error}`),
     findings.length + problems.length === 0 ? 'survived' : 'did not survive',
   ].join('\n');
 }

@@ -147,10 +147,10 @@ export class NodeCheck {
   }
 
   async #usages(): Promise<readonly ProcessUsage[]> {
-    const asked = await Promise.allSettled(
+    const statuses = await Promise.allSettled(
       this.#cluster.nodes.map(async (node) => await node.usage()),
     );
-    return asked.map((one) => {
+    return statuses.map((one) => {
       if (one.status === 'fulfilled') return one.value;
       throw new Error('a node did not report its resource usage', { cause: one.reason });
     });

@@ -18,7 +18,7 @@ export interface BytesInput {
 export interface BytesEnd {
   readonly closedBy: 'server' | 'client';
   /** The first bytes of the response. */
-  readonly answer: string;
+  readonly response: string;
   /** Whether a REST response or a Redis reply reported an internal error. */
   readonly isInternal: boolean;
 }
@@ -43,7 +43,7 @@ export function sendBytes(
   const { hostname, port } = new URL(`http://${address}`);
   const place = { host: hostname, port: Number(port) };
   return new Promise((resolve) => {
-    let answer = '';
+    let response = '';
     let isInternal = false;
     let closedBy: BytesEnd['closedBy'] = 'server';
     const socket =
@@ -57,13 +57,13 @@ export function sendBytes(
       writeParts(socket, input, leave),
     );
     socket.on('data', (bytes: Buffer) => {
-      if (answer.length < responseCharactersMax) answer += bytes.toString('latin1');
+      if (response.length < responseCharactersMax) response += bytes.toString('latin1');
       isInternal ||= internal.some((text) => bytes.includes(text));
     });
     socket.on('error', () => undefined); // A 'close' event follows.
     socket.on('close', () => {
       clearTimeout(timer);
-      resolve({ closedBy, answer: answer.slice(0, responseCharactersMax), isInternal });
+      resolve({ closedBy, response: response.slice(0, responseCharactersMax), isInternal });
     });
   });
 }

@@ -1,8 +1,8 @@
 /** Sends a range of fuzz inputs concurrently and collects the findings. */
 import { GrpcPort } from './grpc-port.js';
 import { sendBytes } from './raw-port.js';
+import { errorOfBytes, errorOfCall, nameOfEnd } from './response-check.js';
 import { type FuzzInput, inputOf, type Target } from './targets.js';
-import { errorOfBytes, errorOfCall, nameOfEnd } from './verdict.js';
 
 export interface Finding {
   readonly index: number;
@@ -67,11 +67,11 @@ export class Sender {
     if (input.kind === 'bytes') {
       const end = await sendBytes(target.address, one.isBare ? undefined : target.tls, input);
       this.#count(`connection closed by ${end.closedBy}`);
-      this.#judge(index, one, errorOfBytes(end));
+      this.#checkHistory(index, one, errorOfBytes(end));
     } else {
       const end = await (this.#ports.get(target) as GrpcPort).send(input);
       this.#count(nameOfEnd(end));
-      this.#judge(index, one, errorOfCall(end));
+      this.#checkHistory(index, one, errorOfCall(end));
     }
   }
 
@@ -79,9 +79,9 @@ export class Sender {
     this.ends.set(name, (this.ends.get(name) ?? 0) + 1);
   }
 
-  #judge(index: number, { target, input }: FuzzInput, problem: string | undefined): void {
-    if (problem === undefined || this.findings.length >= findingsMax) return;
+  #checkHistory(index: number, { target, input }: FuzzInput, error: string | undefined): void {
+    if (error === undefined || this.findings.length >= findingsMax) return;
     const what = input.kind === 'call' ? input.path : 'bytes';
-    this.findings.push({ index, target: target.name, what, problem });
+    this.findings.push({ index, target: target.name, what, problem: error });
   }
 }

@@ -14,12 +14,12 @@ const accessTimeoutMs = 10_000;
 
 export class GreedyProcess {
   readonly #process: Subprocess;
-  #figures: GreedyStats | undefined;
+  #stats: GreedyStats | undefined;
 
   private constructor(address: string, token: string, everyMs: number) {
     this.#process = Subprocess.node([workerFile, token, address, String(everyMs)]);
-    this.#process.child.on('message', (figures: GreedyStats) => {
-      this.#figures = figures;
+    this.#process.child.on('message', (stats: GreedyStats) => {
+      this.#stats = stats;
     });
   }
 
@@ -48,8 +48,8 @@ export class GreedyProcess {
   }
 
   /** Undefined until the first report arrives. */
-  get figures(): GreedyStats | undefined {
-    return this.#figures;
+  get stats(): GreedyStats | undefined {
+    return this.#stats;
   }
 
   get hasEnded(): boolean {

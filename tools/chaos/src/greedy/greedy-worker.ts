@@ -32,7 +32,7 @@ metadata.set('authorization', `Bearer ${token}`);
 const held = { streams: 0, calls: 0, sessions: 0, rejectedOps: 0 };
 const rejections: Record<string, number> = {};
 
-function refused(reason: string): void {
+function rejected(reason: string): void {
   rejections[reason] = (rejections[reason] ?? 0) + 1;
 }
 
@@ -63,7 +63,7 @@ function holdStream(): void {
   held.streams += 1;
   new SessionStream(next(forStreams, held.streams), metadata, (reason) => {
     held.streams -= 1;
-    refused(reason);
+    rejected(reason);
   });
 }
 
@@ -74,7 +74,7 @@ function holdCall(): void {
   const options = { deadline: Date.now() + unfinishedCallMs };
   const done = (error: ServiceError | null): void => {
     held.calls -= 1;
-    refused(error === null ? 'answered' : (status[error.code] ?? String(error.code)));
+    rejected(error === null ? 'answered' : (status[error.code] ?? String(error.code)));
   };
   next(forCalls, held.calls).makeClientStreamRequest(
     path,
@@ -110,11 +110,11 @@ async function takeSessions(): Promise<never> {
   let stream: SessionStream | undefined;
   for (let count = 0; ; count += 1) {
     if (stream === undefined || stream.hasEnded) {
-      stream = new SessionStream(client as KVClient, metadata, refused);
+      stream = new SessionStream(client as KVClient, metadata, rejected);
     }
     const { code, session } = await stream.openSession();
     if (code === 'OK') held.sessions += 1;
-    else refused(code);
+    else rejected(code);
     const isFilled = code === 'OK' && (count < filledFirst || count % filledFirst === 0);
     if (isFilled) await fillSession(stream, session, ops);
     await pause(code === 'OK' ? sessionEveryMs : againMs);
@@ -127,7 +127,7 @@ async function fillSession(stream: SessionStream, session: number, ops: Buffer):
   );
   for (const { code } of await Promise.all(batches)) {
     if (code === 'OK') held.rejectedOps += opsPerBatch;
-    else refused(code);
+    else rejected(code);
   }
 }
 
@@ -136,8 +136,8 @@ function pause(ms: number): Promise<void> {
 }
 
 function report(): void {
-  const figures: GreedyStats = { ...held, rejections };
-  process.send?.(figures);
+  const results: GreedyStats = { ...held, rejections };
+  process.send?.(results);
 }
 
 setInterval(() => {

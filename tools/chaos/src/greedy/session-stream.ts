@@ -20,7 +20,7 @@ const remainingMs = 5_000;
 
 export class SessionStream {
   readonly #stream: ClientDuplexStream<SessionRequest, SessionResponse>;
-  readonly #waiting: Map<number, (answer: Reply) => void> = new Map();
+  readonly #waiting: Map<number, (response: Reply) => void> = new Map();
   #transmission = 0;
   #hasEnded = false;
 
@@ -33,7 +33,7 @@ export class SessionStream {
     this.#stream.once('status', ({ code }: StatusObject) => {
       const reason = status[code] ?? String(code);
       this.#hasEnded = true;
-      for (const answer of this.#waiting.values()) answer({ code: reason, session: 0 });
+      for (const response of this.#waiting.values()) response({ code: reason, session: 0 });
       this.#waiting.clear();
       onEnd(reason);
     });
@@ -92,8 +92,8 @@ export class SessionStream {
     if (kind?.$case !== 'write' && kind?.$case !== 'session') return;
     const { transmission, code } = kind.value;
     const session = kind.$case === 'session' ? kind.value.session : 0;
-    const answer = this.#waiting.get(transmission);
+    const response = this.#waiting.get(transmission);
     this.#waiting.delete(transmission);
-    answer?.({ code: code === Code.OK ? 'OK' : codeToJSON(code), session });
+    response?.({ code: code === Code.OK ? 'OK' : codeToJSON(code), session });
   }
 }

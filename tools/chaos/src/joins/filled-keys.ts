@@ -16,15 +16,15 @@ const bytesMin = 256 * 2 ** 20;
 interface SizedOptions {
   readonly keys: number;
   readonly dir: string;
-  readonly control: string | undefined;
+  readonly command: string | undefined;
 }
 
 /** Starts `size` nodes with a memory limit that holds all `keys` without eviction. */
 export function startClusterFor(options: SizedOptions, size: number): Promise<ClusterProcess> {
-  const { keys, dir, control } = options;
+  const { keys, dir, command } = options;
   mkdirSync(dir, { recursive: true });
   const args = [`--max-bytes=${bytesMin + keys * bytesPerKey}`];
-  return ClusterProcess.start({ size, dir, logLevel: 'info', args, control });
+  return ClusterProcess.start({ size, dir, logLevel: 'info', args, command });
 }
 
 export function fillKeys(cashe: Cashe<'string'>, count: number): Promise<void> {

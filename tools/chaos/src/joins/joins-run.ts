@@ -13,10 +13,10 @@ import {
 import { type Cashe, connect } from '@cashe/client';
 import { MemberRole } from '@cashe/proto';
 import { Availability } from '../check/availability.js';
+import { type CheckResult, checkHistory } from '../check/check-history.js';
 import { ExitWatcher } from '../check/exit-watcher.js';
 import { readEverything } from '../check/final-reads.js';
 import { Recorder } from '../check/recorder.js';
-import { judge, type Verdict } from '../check/verdict.js';
 import type { ChaosOptions } from '../run/options.js';
 import { Workload } from '../workload/workload.js';
 import { countDamaged, fillKeys, startClusterFor } from './filled-keys.js';
@@ -35,7 +35,7 @@ export interface JoinsResult {
   readonly ops: number;
   /** The longest gap between acknowledged writes, by phase. */
   readonly longestMs: ReadonlyMap<string, number>;
-  readonly verdict: Verdict;
+  readonly outcome: CheckResult;
 }
 
 const joiners = 2;
@@ -111,8 +111,8 @@ async function joinAndTransfer(
     if (ms > noWriteMsMax) problems.push(`no write for ${Math.round(ms)} ms during ${name}`);
   }
   const { ops } = recorder.history;
-  const verdict = judge(ops, [...problems, ...exits.unexpected, ...recorder.anomalies]);
-  return { keys, joinedMs, ops: ops.length, longestMs: availability.longestMs, verdict };
+  const outcome = checkHistory(ops, [...problems, ...exits.unexpected, ...recorder.anomalies]);
+  return { keys, joinedMs, ops: ops.length, longestMs: availability.longestMs, outcome };
 }
 
 async function allVote(
@@ -131,7 +131,7 @@ async function votersOf(cluster: ClusterProcess): Promise<number> {
 /** Requests a leader transfer through node 0, which forwards it. A rejection is acceptable. */
 async function transferTo(cluster: ClusterProcess, id: string): Promise<string> {
   const startMs = performance.now();
-  const answer = await transferLeadership(
+  const response = await transferLeadership(
     cluster.node(0).clientAddress,
     id,
     transferTimeoutMs,
@@ -139,7 +139,7 @@ async function transferTo(cluster: ClusterProcess, id: string): Promise<string> 
     () => 'done',
     (error: unknown) => String(error),
   );
-  return `leadership to ${id}: ${answer} (${Math.round(performance.now() - startMs)} ms)`;
+  return `leadership to ${id}: ${response} (${Math.round(performance.now() - startMs)} ms)`;
 }
 
 /** The follower with the lowest applied index: the worst target for a leader transfer. */

@@ -14,10 +14,10 @@ import {
 import { connect } from '@cashe/client';
 import { SeededRandom } from '@cashe/simulator';
 import { Availability } from '../check/availability.js';
+import { type CheckResult, checkHistory } from '../check/check-history.js';
 import { ExitWatcher } from '../check/exit-watcher.js';
 import { readEverything } from '../check/final-reads.js';
 import { Recorder } from '../check/recorder.js';
-import { judge, type Verdict } from '../check/verdict.js';
 import { countDamaged, fillKeys, startClusterFor } from '../joins/filled-keys.js';
 import type { ChaosOptions } from '../run/options.js';
 import { Workload } from '../workload/workload.js';
@@ -35,7 +35,7 @@ export interface MovesResult {
   readonly keys: number;
   readonly ops: number;
   readonly phases: readonly Phase[];
-  readonly verdict: Verdict;
+  readonly outcome: CheckResult;
 }
 
 const initialNodes = 3;
@@ -90,12 +90,12 @@ class MovesRun {
     await workload.close();
     await filler.close();
     const { ops } = this.#recorder.history;
-    const verdict = judge(ops, [
+    const outcome = checkHistory(ops, [
       ...this.#problems,
       ...this.#exits.unexpected,
       ...this.#recorder.anomalies,
     ]);
-    return { keys, ops: ops.length, phases: this.#phases(), verdict };
+    return { keys, ops: ops.length, phases: this.#phases(), outcome };
   }
 
   async #growAndShrink(): Promise<void> {

@@ -1,6 +1,6 @@
 /** Runs the selected chaos scenarios in sequence and combines their results. */
 import { join } from 'node:path';
-import type { Verdict } from '../check/verdict.js';
+import type { CheckResult } from '../check/check-history.js';
 import { runJoins } from '../joins/joins-run.js';
 import { runMoves } from '../moves/moves-run.js';
 import { runCluster } from './cluster-run.js';
@@ -21,18 +21,18 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosResult> {
   const moves = parts.includes('moves') ? await runMoves({ ...options, dir: movesDir }) : undefined;
   const hasCluster = parts.includes('faults') || parts.includes('steady');
   const cluster = hasCluster ? await runCluster(options, dir) : undefined;
-  const verdict = together([joins?.verdict, moves?.verdict, cluster?.verdict]);
-  const figures: ChaosResult = { seed, dir, joins, moves, cluster, verdict };
-  writeText(dir, 'report.txt', describeRun(figures));
-  if (verdict.kind !== 'survived') return figures;
+  const outcome = together([joins?.outcome, moves?.outcome, cluster?.outcome]);
+  const results: ChaosResult = { seed, dir, joins, moves, cluster, outcome };
+  writeText(dir, 'report.txt', describeRun(results));
+  if (outcome.kind !== 'survived') return results;
   for (const one of [dir, joinsDir, movesDir]) removeNodeData(one);
-  return figures;
+  return results;
 }
 
-function together(all: readonly (Verdict | undefined)[]): Verdict {
-  const verdicts = all.filter((one) => one !== undefined);
-  const violations = verdicts.flatMap((one) => one.violations);
-  const unchecked = verdicts.flatMap((one) => one.unchecked);
+function together(all: readonly (CheckResult | undefined)[]): CheckResult {
+  const rejections = all.filter((one) => one !== undefined);
+  const violations = rejections.flatMap((one) => one.violations);
+  const unchecked = rejections.flatMap((one) => one.unchecked);
   if (violations.length > 0) return { kind: 'violation', violations, unchecked };
   return { kind: unchecked.length > 0 ? 'inconclusive' : 'survived', violations, unchecked };
 }

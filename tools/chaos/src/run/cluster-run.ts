@@ -3,10 +3,10 @@
  * faults, then without.
  */
 import { Availability } from '../check/availability.js';
+import { checkHistory } from '../check/check-history.js';
 import { checkRedisHistory, readEverything } from '../check/final-reads.js';
 import { Recorder } from '../check/recorder.js';
 import { withTtlBounds } from '../check/ttl-bounds.js';
-import { judge } from '../check/verdict.js';
 import { ChaosCluster } from '../faults/chaos-cluster.js';
 import { calm, type FaultRun, runFaults } from '../faults/faults.js';
 import { makeSchedule, type Step } from '../faults/schedule.js';
@@ -49,8 +49,8 @@ export async function runCluster(options: ChaosOptions, dir: string): Promise<Cl
     if (greedy?.hasEnded) others.push('the greedy client exited unexpectedly');
     others.push(...cluster.deaths);
     await cluster.stop();
-    const { faults, verdict } = await conclude(dir, seen, others);
-    return { faults, steady, greedy: greedy?.figures, verdict };
+    const { faults, outcome } = await conclude(dir, seen, others);
+    return { faults, steady, greedy: greedy?.stats, outcome };
   } finally {
     await greedy?.stop();
     await cluster.stop();
@@ -102,10 +102,10 @@ async function steadily(
   say(`steady load for ${Math.round(steadyMs / 1_000)} s`);
   try {
     const onHoldings = (holdings: object): void => writeJson(dir, 'holdings.json', holdings);
-    const figures = await new SteadyLoad(cluster).run({ seed, steadyMs, onHoldings });
-    others.push(...steadyErrors(figures));
+    const results = await new SteadyLoad(cluster).run({ seed, steadyMs, onHoldings });
+    others.push(...steadyErrors(results));
     await cluster.processes.waitUntilEqual();
-    return figures;
+    return results;
   } catch (error) {
     others.push(`steady load: ${describeError(error)}`);
     return undefined;
@@ -116,14 +116,14 @@ async function conclude(
   dir: string,
   seen: Seen | undefined,
   others: readonly string[],
-): Promise<Pick<ClusterResult, 'faults' | 'verdict'>> {
-  if (seen === undefined) return { faults: undefined, verdict: judge([], others) };
+): Promise<Pick<ClusterResult, 'faults' | 'outcome'>> {
+  if (seen === undefined) return { faults: undefined, outcome: checkHistory([], others) };
   const { recorder, availability, faults, loadMs } = seen;
   const ops = withTtlBounds(recorder.history.ops, faults.restarts);
   await writeHistory(dir, ops);
   writeJson(dir, 'redis-history.json', recorder.redis.ops);
   writeJson(dir, 'steps.json', faults.steps);
-  const figures: FaultResult = {
+  const results: FaultResult = {
     loadMs,
     ops: ops.length,
     redisOps: recorder.redis.ops.filter(({ outcome }) => outcome === 'ok').length,
@@ -132,7 +132,7 @@ async function conclude(
     steps: faults.steps,
     longestMs: availability.longestMs,
   };
-  return { faults: figures, verdict: judge(ops, [...others, ...recorder.anomalies]) };
+  return { faults: results, outcome: checkHistory(ops, [...others, ...recorder.anomalies]) };
 }
 
 function describeError(error: unknown): string {

@@ -2,7 +2,7 @@
  * `npm run chaos`: injects faults into a cluster of real processes and checks the client history.
  */
 import { runCommand } from '@cashe/bench';
-import { judge } from '../check/verdict.js';
+import { checkHistory } from '../check/check-history.js';
 import { runChaos } from './chaos-run.js';
 import { chaosUsage, parseChaosCommand } from './options.js';
 import { describeRun } from './report.js';
@@ -23,7 +23,7 @@ async function run(args: readonly string[]): Promise<number> {
       say(chaosUsage);
       return 0;
     case 'check': {
-      const { kind, violations } = judge(await readHistory(command.dir), []);
+      const { kind, violations } = checkHistory(await readHistory(command.dir), []);
       for (const text of violations) say(text);
       say(kind);
       return kind === 'survived' ? 0 : 1;
@@ -33,9 +33,9 @@ async function run(args: readonly string[]): Promise<number> {
       for (const signal of ['SIGINT', 'SIGTERM'] as const) {
         process.once(signal, () => process.exit(interruptedCode));
       }
-      const figures = await runChaos({ ...command.run, parentDir, say });
-      say(`\n${describeRun(figures)}`);
-      return figures.verdict.kind === 'survived' ? 0 : 1;
+      const results = await runChaos({ ...command.run, parentDir, say });
+      say(`\n${describeRun(results)}`);
+      return results.outcome.kind === 'survived' ? 0 : 1;
     }
   }
 }

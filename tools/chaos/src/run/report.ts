@@ -12,14 +12,14 @@ export function describeStep({ name, what, fromMs, healedMs, servedMs }: StepDon
   return `${at} s  ${name}: ${what.join('; ')} (${healedMs - fromMs} + ${servedMs - healedMs} ms)`;
 }
 
-export function describeRun({ seed, dir, joins, moves, cluster, verdict }: ChaosResult): string {
+export function describeRun({ seed, dir, joins, moves, cluster, outcome }: ChaosResult): string {
   const lines = [
     ...(joins === undefined ? [] : describeJoins(joins)),
     ...(moves === undefined ? [] : describeMoves(moves)),
     ...(cluster === undefined ? [] : describeCluster(cluster)),
-    ...verdict.violations.map((text) => `VIOLATION ${text}\n`),
-    ...(verdict.unchecked.length > 0 ? [`inconclusive keys: ${verdict.unchecked.join(', ')}`] : []),
-    `${verdict.kind}: seed ${seed}, files in ${dir}`,
+    ...outcome.violations.map((text) => `VIOLATION ${text}\n`),
+    ...(outcome.unchecked.length > 0 ? [`inconclusive keys: ${outcome.unchecked.join(', ')}`] : []),
+    `${outcome.kind}: seed ${seed}, files in ${dir}`,
   ];
   return lines.join('\n');
 }
@@ -34,8 +34,8 @@ function describeJoins({ keys, joinedMs, ops, longestMs }: JoinsResult): string[
 }
 
 function describeMoves({ keys, ops, phases }: MovesResult): string[] {
-  const rows = phases.map(({ name, lastedMs, ops: answered, p99Ms, noWriteMs }) => {
-    return [name, ...[lastedMs, answered, p99Ms, noWriteMs].map(cellText)];
+  const rows = phases.map(({ name, lastedMs, ops: responded, p99Ms, noWriteMs }) => {
+    return [name, ...[lastedMs, responded, p99Ms, noWriteMs].map(cellText)];
   });
   return [
     `a cluster with ${keys} keys in several groups grew and shrank; ${ops} ops`,
@@ -62,8 +62,8 @@ function describeCluster({ faults, steady, greedy }: ClusterResult): string[] {
   ];
 }
 
-function describeFaults(figures: FaultResult): string[] {
-  const { loadMs, ops, keys, counts, redisOps } = figures;
+function describeFaults(results: FaultResult): string[] {
+  const { loadMs, ops, keys, counts, redisOps } = results;
   const rate = Math.round((ops * 1_000) / loadMs);
   return [
     `${ops} ops on ${keys} keys in ${(loadMs / 1_000).toFixed(1)} s, ${rate} ops/s`,
@@ -72,15 +72,15 @@ function describeFaults(figures: FaultResult): string[] {
     `writes: ${outcomes(counts.writes)}`,
     `failures by code: ${[...counts.codes].map(([code, count]) => `${code} ${count}`).join(', ')}`,
     '',
-    ...faultTable(figures),
-    `no write for ${Math.round(figures.longestMs.get(calm) ?? 0)} ms at most without a fault`,
+    ...faultTable(results),
+    `no write for ${Math.round(results.longestMs.get(calm) ?? 0)} ms at most without a fault`,
     '',
   ];
 }
 
-function describeSteady(figures: SteadyResult): string[] {
-  const { seconds, ops, newClients, slowestMs, growth } = figures;
-  const { elections, evictions, expiries } = figures;
+function describeSteady(results: SteadyResult): string[] {
+  const { seconds, ops, newClients, slowestMs, growth } = results;
+  const { elections, evictions, expiries } = results;
   const rows = growth.map(({ node, resource, first, last, grew }) => [
     `${node} ${resource}`,
     first.toFixed(1),

@@ -1,7 +1,7 @@
 /** The measurements and verdict of a chaos run. */
 
+import type { CheckResult } from '../check/check-history.js';
 import type { Counts } from '../check/recorder.js';
-import type { Verdict } from '../check/verdict.js';
 import type { StepDone } from '../faults/faults.js';
 import type { GreedyStats } from '../greedy/greedy-stats.js';
 import type { JoinsResult } from '../joins/joins-run.js';
@@ -14,7 +14,7 @@ export interface ChaosResult {
   readonly joins: JoinsResult | undefined;
   readonly moves: MovesResult | undefined;
   readonly cluster: ClusterResult | undefined;
-  readonly verdict: Verdict;
+  readonly outcome: CheckResult;
 }
 
 /** Results of the `faults`, `steady` and `greedy` scenarios, which share one cluster. */
@@ -22,7 +22,7 @@ export interface ClusterResult {
   readonly faults: FaultResult | undefined;
   readonly steady: SteadyResult | undefined;
   readonly greedy: GreedyStats | undefined;
-  readonly verdict: Verdict;
+  readonly outcome: CheckResult;
 }
 
 export interface FaultResult {

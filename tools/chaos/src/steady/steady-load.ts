@@ -108,8 +108,8 @@ export class SteadyLoad {
   async #group(): Promise<GroupStatus> {
     const { nodes } = this.#cluster.processes;
     return waitUntil('a status', statusMsMax, async () => {
-      const asked = nodes.map(({ clientAddress }) => nodeStatus(clientAddress, timeoutMs));
-      return (await Promise.any(asked)).groups[0];
+      const statuses = nodes.map(({ clientAddress }) => nodeStatus(clientAddress, timeoutMs));
+      return (await Promise.any(statuses)).groups[0];
     });
   }
 
@@ -139,9 +139,9 @@ export class SteadyLoad {
 
   async #timed(call: () => Promise<string | undefined>): Promise<void> {
     const startMs = performance.now();
-    const problem = await call();
+    const error = await call();
     this.#slowestMs = Math.max(this.#slowestMs, performance.now() - startMs);
-    if (problem !== undefined && this.#problems.length < errorsMax) this.#problems.push(problem);
+    if (error !== undefined && this.#problems.length < errorsMax) this.#problems.push(error);
   }
 }
 
@@ -168,8 +168,8 @@ export function steadyErrors({ problems, growth }: SteadyResult): string[] {
   return [
     ...problems.map((text) => `steady load: ${text}`),
     ...grown.map(({ node, resource, first, last }) => {
-      const figures = `${first.toFixed(1)} → ${last.toFixed(1)}`;
-      return `${node} grew under steady load: ${resource} ${figures}`;
+      const results = `${first.toFixed(1)} → ${last.toFixed(1)}`;
+      return `${node} grew under steady load: ${resource} ${results}`;
     }),
   ];
 }

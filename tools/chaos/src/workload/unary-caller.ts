@@ -4,7 +4,7 @@ import type { HistoryOutcome, HistoryResult } from '@cashe/simulator';
 import { type CallOptions, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import type { Call, Recorder } from '../check/recorder.js';
 
-type Done<T> = (error: ServiceError | null, answer: T) => void;
+type Done<T> = (error: ServiceError | null, response: T) => void;
 type Start<T> = (metadata: Metadata, options: Partial<CallOptions>, done: Done<T>) => unknown;
 
 /** Statuses that faults can cause. Any other status is a violation. */
@@ -90,8 +90,8 @@ export class UnaryCaller {
   #request<T>(start: Start<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const options = { deadline: Date.now() + this.#timeoutMs };
-      start(new Metadata(), options, (error, answer) => {
-        if (error === null) resolve(answer);
+      start(new Metadata(), options, (error, response) => {
+        if (error === null) resolve(response);
         else reject(error);
       });
     });

@@ -30,7 +30,7 @@ const HELP_AFTER_MS = 10_000;
 
 export class Operator {
   readonly #world: World;
-  readonly #asked: Set<string> = new Set();
+  readonly #requested: Set<string> = new Set();
   readonly #beganMs: number;
   #hasSpare = false;
   readonly #startedMs: Map<string, number> = new Map();
@@ -57,8 +57,8 @@ export class Operator {
     if (split !== undefined) return `group ${split.group} is being split`;
     const records = recordsAt(leader);
     for (const watched of groups.all) {
-      const problem = this.#unfinishedIn(watched, hostsAt(leader, watched.group));
-      if (problem !== undefined) return `${problem} (group ${watched.group})`;
+      const error = this.#unfinishedIn(watched, hostsAt(leader, watched.group));
+      if (error !== undefined) return `${error} (group ${watched.group})`;
     }
     // A shard that is over its limits with eviction disabled cannot be rebalanced.
     const isTooFull = groups.all.some(({ group }) => isAboveLimits(nodes, group));
@@ -136,15 +136,15 @@ export class Operator {
   }
 
   #remove(leader: SimulatedNode, nodeId: string): void {
-    if (this.#asked.has(nodeId)) return;
-    this.#asked.add(nodeId);
-    const again = this.#world.time.after(2 * CALL_MS, () => this.#asked.delete(nodeId));
+    if (this.#requested.has(nodeId)) return;
+    this.#requested.add(nodeId);
+    const again = this.#world.time.after(2 * CALL_MS, () => this.#requested.delete(nodeId));
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     leader.calls?.admin(call, OPERATOR, CALL_MS, (response) => {
       this.#world.trace(() => `operator removes ${nodeId}: ${JSON.stringify(response)}`);
-      this.#asked.delete(nodeId);
+      this.#requested.delete(nodeId);
       again.cancel();
-      const isLast = response.result === 'refused' && response.code === Code.INVALID_ARGUMENT;
+      const isLast = response.result === 'rejected' && response.code === Code.INVALID_ARGUMENT;
       if (isLast) this.#addSpare(leader);
     });
   }

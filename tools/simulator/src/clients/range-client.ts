@@ -94,7 +94,7 @@ export class RangeClient implements RunClient {
   }
 
   #count(prefix: string, from: From, before: number, start: string): void {
-    this.#ask(opFor.count(prefix, { start, limit: KEYS_PER_PAGE }), (value) => {
+    this.#send(opFor.count(prefix, { start, limit: KEYS_PER_PAGE }), (value) => {
       const { count, cursor } = decodeCountPage(value);
       const sum = before + count;
       if (cursor !== undefined) {
@@ -112,7 +112,7 @@ export class RangeClient implements RunClient {
   }
 
   #scan(prefix: string, from: From, before: readonly ScannedKey[], start: string): void {
-    this.#ask(opFor.scan(prefix, { start, limit: KEYS_PER_PAGE }), (value) => {
+    this.#send(opFor.scan(prefix, { start, limit: KEYS_PER_PAGE }), (value) => {
       const { cursor, keys } = decodeScanPage(value);
       const shown = [...before, ...keys.map((one) => ({ ...one, value: one.value.slice() }))];
       if (cursor !== undefined) {
@@ -148,7 +148,7 @@ export class RangeClient implements RunClient {
 
   #clear(prefix: string, from: From, next: Uint8Array | undefined): void {
     if (next === undefined) for (const { ledger } of this.#groups) ledger.clearing(undefined);
-    this.#ask(opFor.clear(prefix, next ?? firstPage), (value) => {
+    this.#send(opFor.clear(prefix, next ?? firstPage), (value) => {
       const page = decodeClearPage(value);
       if (next === undefined) {
         for (const { ledger } of this.#groups) ledger.clearing(ledger.counts().revision);
@@ -169,7 +169,7 @@ export class RangeClient implements RunClient {
     });
   }
 
-  #ask(op: Op, onPage: (value: Uint8Array) => void): void {
+  #send(op: Op, onPage: (value: Uint8Array) => void): void {
     const caller: Caller = {
       deadlineMs: this.#world.time.nowMs + WAIT_MS,
       isStale: false,

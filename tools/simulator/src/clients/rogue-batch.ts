@@ -2,7 +2,7 @@
  * A write batch that `RogueClient` sends any number of times. Its outcome is derived from all
  * responses: it is "not committed" only if every transmission was rejected.
  */
-import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
+import { Code, Outcome, type WriteResponse } from '@cashe/codec';
 import type { CallRecord } from './call-record.js';
 import type { Recorder } from './recorder.js';
 
@@ -43,7 +43,7 @@ export class RogueBatch {
     this.#open += 1;
   }
 
-  onResponse({ code, outcome, firstRevision, exceptions }: WriteAnswer): void {
+  onResponse({ code, outcome, firstRevision, exceptions }: WriteResponse): void {
     if (outcome === Outcome.NOT_COMMITTED) this.#open -= 1;
     if (this.#isSettled) return;
     if (code === Code.OK) {

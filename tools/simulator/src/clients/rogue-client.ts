@@ -4,7 +4,7 @@
  * once. Each batch must take effect at most once, and at most one batch per sequence number.
  */
 import type { Link } from '@cashe/client/core';
-import { Code, OpsEncoder, type SessionResponse, type WriteAnswer } from '@cashe/codec';
+import { Code, OpsEncoder, type SessionResponse, type WriteResponse } from '@cashe/codec';
 import type { SeededRandom } from '../environment/random.js';
 import type { World } from '../run/world.js';
 import type { CallRecord } from './call-record.js';
@@ -169,7 +169,7 @@ export class RogueClient implements RunClient {
     if (response.kind === 'write') this.#onResponse(response);
   }
 
-  #onResponse(response: WriteAnswer): void {
+  #onResponse(response: WriteResponse): void {
     const batch = this.#sent.get(response.transmission);
     this.#sent.delete(response.transmission);
     batch?.onResponse(response);

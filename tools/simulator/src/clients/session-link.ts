@@ -67,11 +67,11 @@ class SessionLink implements Link {
       const { calls } = this.#node ?? {};
       if (calls === undefined) return;
       const publish = (): void => {
-        const { leaders: known, ...picture } = calls.topology();
+        const { leaders: known, ...topology } = calls.topology();
         const leaders = known.map(({ group, nodeId, term }) => {
           return { group, term, nodeId: nodeId === '' ? undefined : nodeId };
         });
-        this.#carry('client', () => this.#handler.onTopology({ ...picture, leaders }));
+        this.#carry('client', () => this.#handler.onTopology({ ...topology, leaders }));
       };
       this.#unsubscribe ??= calls.onTopology(publish);
       publish();

@@ -131,8 +131,8 @@ export class UnaryClient implements RunClient {
     };
     const core = this.#fronts.coreOf(node);
     if (core === undefined) {
-      const refused = { outcome: 'notCommitted', code: 'UNAVAILABLE' } as const;
-      for (const at of caller.records.keys()) back(at, refused);
+      const rejected = { outcome: 'notCommitted', code: 'UNAVAILABLE' } as const;
+      for (const at of caller.records.keys()) back(at, rejected);
       return;
     }
     const { isStale } = caller;

@@ -112,7 +112,7 @@ export class Watcher {
         groupsWith: (key) => calls.groupsWith(key),
         lineageOf: (group) => calls.lineageOf(group),
         onTopology: (listener) => calls.onTopology(listener),
-        untaken: node.load,
+        unsent: node.load,
         read: (batch, origin, done) => calls.read(batch, origin, done),
       },
       { prefix: '', previousValues: false, positions },

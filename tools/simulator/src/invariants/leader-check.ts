@@ -10,8 +10,8 @@ const ALONE_TICKS_MAX = 250;
 /** Describes the invariant that the leader violated, or returns undefined. */
 export function leaderFault(before: RaftStatus, after: RaftStatus): string | undefined {
   if (after.configurationIndex !== before.configurationIndex) {
-    const problem = changeFault(before, after);
-    if (problem !== undefined) return problem;
+    const error = changeFault(before, after);
+    if (error !== undefined) return error;
   }
   // Report only a leader that lacks a quorum in both observations, with a tick in between. If a
   // membership change costs a leader its quorum, it notices that only on its next tick.
@@ -54,11 +54,11 @@ function isAlone(status: RaftStatus): boolean {
 }
 
 function hasQuorum(voters: readonly ReplicaId[], { replicaId, progress }: RaftStatus): boolean {
-  const answering = voters.filter((id) => {
+  const responding = voters.filter((id) => {
     const peer = progress.find((one) => one.replicaId === id);
     return id === replicaId || (peer !== undefined && peer.silentTicks < ALONE_TICKS_MAX);
   });
-  return voters.length === 0 || answering.length > voters.length / 2;
+  return voters.length === 0 || responding.length > voters.length / 2;
 }
 
 /**

@@ -53,7 +53,7 @@ export class StaleCheck {
     if (store === undefined) return;
     for (const [at, result] of response.results.entries()) {
       const op = pending.ops[at];
-      if (op !== undefined && isAnswered(result)) this.#check(op, result, store.appliedIndex);
+      if (op !== undefined && hasResponse(result)) this.#check(op, result, store.appliedIndex);
     }
   }
 
@@ -68,13 +68,15 @@ export class StaleCheck {
       if (index === ledger.index) ledger.ttlCheck.hidden(key, time.nowMs);
       return;
     }
-    const told = `${kind} ${key} @${revision} ${found ? 'found' : 'none'}`;
+    const reported = `${kind} ${key} @${revision} ${found ? 'found' : 'none'}`;
     const was = state === undefined ? 'nothing' : `revision ${state.revision}`;
     const where = `${this.#node?.nodeId} at entry ${index}`;
-    this.#world.fail(new SimulationFailure('safety', `stale ${told}, but ${where} holds ${was}`));
+    this.#world.fail(
+      new SimulationFailure('safety', `stale ${reported}, but ${where} holds ${was}`),
+    );
   }
 }
 
-function isAnswered({ code }: ReadResult): boolean {
+function hasResponse({ code }: ReadResult): boolean {
   return code === Code.UNSPECIFIED || code === Code.OK;
 }

@@ -48,12 +48,12 @@ export class WatchCheck {
   }
 
   #compare(to: number): void {
-    const told = this.#pending.filter(({ revision }) => revision < to).map(wordOf);
+    const reported = this.#pending.filter(({ revision }) => revision < to).map(wordOf);
     const logged = withoutSuperseded(this.#changesBetween(this.#revision, to));
     const done = logged.map(({ key, kind, record, revision }) => {
       return `${revision} ${kind} ${key} ${record?.value ?? ''}`;
     });
-    const [is, should] = [told.sort(), [...done].sort()];
+    const [is, should] = [reported.sort(), [...done].sort()];
     const at = should.findIndex((word, index) => word !== is[index]);
     if (at >= 0 || is.length !== should.length) {
       this.#fail(`received ${is[at] ?? is.at(-1)} where the log has ${should[at]}`);

@@ -16,8 +16,8 @@ export const edgeMutants: readonly Mutant[] = [
     name: 'sessions-without-room',
     breaks: 'an operator can set the session byte limit so low that all writes fail',
     test: 'is rejected if it would block writes',
-    find: 'const problem = rangeError(name, value, requestMin, requestMax);',
-    put: 'const problem = rangeError(name, value, Math.min(min, requestMin), requestMax);',
+    find: 'const error = rangeError(name, value, requestMin, requestMax);',
+    put: 'const error = rangeError(name, value, Math.min(min, requestMin), requestMax);',
   },
   {
     name: 'denials-hide-changes',

@@ -152,7 +152,7 @@ export const hostMutants: readonly Mutant[] = [
     name: 'forwarded-again',
     breaks: 'a follower forwards a request that was already forwarded once',
     test: 'rejects a request that would need a second hop as not committed',
-    find: "if (hop > 0) return refused(Code.NOT_LEADER, 'this node does not lead the group');",
+    find: "if (hop > 0) return noTarget(Code.NOT_LEADER, 'this node does not lead the group');",
     put: '',
   },
   {

@@ -4,7 +4,7 @@ import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SeedReport } from './seed-report.js';
 
-export type Verdict = {
+export type HuntResult = {
   readonly cpuMs: number;
 } & (
   | { readonly kind: 'died'; readonly seed: number; readonly says: string }
@@ -27,7 +27,7 @@ const SILENCE_MS_MAX = 240_000;
 /**
  * Runs seeds on `copy`, a possibly mutated copy of the repository `root` that this code runs from.
  */
-export function hunt(root: string, copy: string, options: HuntOptions): Promise<Verdict> {
+export function hunt(root: string, copy: string, options: HuntOptions): Promise<HuntResult> {
   const { firstSeed, lastSeed, cpuMsMax } = options;
   const program = fileURLToPath(new URL('./run-seeds.js', import.meta.url));
   const child = fork(join(copy, relative(root, program)), [String(firstSeed)], {
@@ -40,12 +40,12 @@ export function hunt(root: string, copy: string, options: HuntOptions): Promise<
     // Kill the child on exit, or a run in an infinite loop would outlive this process.
     const kill = (): boolean => child.kill('SIGKILL');
     process.once('exit', kill);
-    const end = (verdict: Verdict): void => {
+    const end = (result: HuntResult): void => {
       clearTimeout(silence);
       process.off('exit', kill);
       child.removeAllListeners();
       kill();
-      resolve(verdict);
+      resolve(result);
     };
     const died = (says: string): void => end({ kind: 'died', seed, says, cpuMs });
     const silence = setTimeout(() => died('the run timed out'), SILENCE_MS_MAX);

@@ -41,7 +41,7 @@ export const leaseMutants: readonly Mutant[] = [
     name: 'lease-unknown-to-log',
     breaks: 'a restarted voter overlooks an unapplied entry that enabled leases',
     test: 'is honoured by a voter that restarts before applying the setting',
-    find: "return command?.kind === 'changeSettings' && command.changes.reads === 'lease';",
+    find: "return control?.kind === 'changeSettings' && control.changes.reads === 'lease';",
     put: 'return false;',
   },
   {

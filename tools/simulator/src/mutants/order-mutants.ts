@@ -12,8 +12,8 @@ export const orderMutants: readonly Mutant[] = [
     name: 'rerouted-by-scan',
     breaks: 'a scan changes a route without holding later calls behind those at the old shard',
     test: 'holds later writes behind pending ones',
-    find: 'this.learn(slot, asked.map[slot]!);',
-    put: 'this.confirm(slot, asked.map[slot]!);',
+    find: 'this.learn(slot, requested.map[slot]!);',
+    put: 'this.confirm(slot, requested.map[slot]!);',
     also: resendsOvertaken,
   },
   {

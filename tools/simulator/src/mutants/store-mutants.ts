@@ -69,8 +69,8 @@ export const storeMutants: readonly Mutant[] = [
     name: 'refused-batch-remembered',
     breaks: 'a different batch with a reused sequence number gets the cached response',
     test: 'is rejected without any effect',
-    find: 'return batch.crc === crc ? batch.answer : rejectionOf(Code.SESSION_CONFLICT);',
-    put: 'return crc >= 0 ? batch.answer : rejectionOf(Code.SESSION_CONFLICT);',
+    find: 'return batch.crc === crc ? batch.response : rejectionOf(Code.SESSION_CONFLICT);',
+    put: 'return crc >= 0 ? batch.response : rejectionOf(Code.SESSION_CONFLICT);',
   },
   {
     name: 'removed-id-returns',

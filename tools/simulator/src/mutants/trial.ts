@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { hunt, type Verdict } from './hunt.js';
+import { type HuntResult, hunt } from './hunt.js';
 import type { Mutant } from './mutant.js';
 import { findTest, pass } from './named-test.js';
 import { mutated, readSources, readTests, type SourceFile, workspacesOf } from './place.js';
@@ -25,7 +25,7 @@ const SHARED = ['test', 'certs', 'scripts', 'jest.config.cjs', 'package.json'];
 export interface Trial {
   readonly mutant: Mutant;
   /** The result of running simulator seeds on the mutant. Undefined if none were run. */
-  readonly seeds: Verdict | undefined;
+  readonly seeds: HuntResult | undefined;
   /** Whether the named test killed the mutant. Undefined if the test was not run. */
   readonly test: boolean | undefined;
 }
@@ -98,20 +98,20 @@ export class Trials {
     return !(await pass(copy, [findTest(this.#tests, name)]));
   }
 
-  async #hunt(copy: string): Promise<Verdict> {
+  async #hunt(copy: string): Promise<HuntResult> {
     let firstSeed = this.#firstSeed;
     let cpuMs = 0;
     for (;;) {
       const cpuMsMax = this.#cpuMsMax - cpuMs;
       const options = { firstSeed, lastSeed: Number.MAX_SAFE_INTEGER, cpuMsMax };
-      const verdict = await hunt(this.#root, copy, options);
-      cpuMs += verdict.cpuMs;
-      if (verdict.kind === 'survived') {
-        return { ...verdict, seeds: firstSeed + verdict.seeds - this.#firstSeed, cpuMs };
+      const result = await hunt(this.#root, copy, options);
+      cpuMs += result.cpuMs;
+      if (result.kind === 'survived') {
+        return { ...result, seeds: firstSeed + result.seeds - this.#firstSeed, cpuMs };
       }
-      if (await this.#passesWithout(verdict.seed)) return { ...verdict, cpuMs };
-      this.#say(`seed ${verdict.seed} also fails on the unmodified code: this is a real bug`);
-      firstSeed = verdict.seed + 1;
+      if (await this.#passesWithout(result.seed)) return { ...result, cpuMs };
+      this.#say(`seed ${result.seed} also fails on the unmodified code: this is a real bug`);
+      firstSeed = result.seed + 1;
     }
   }
 

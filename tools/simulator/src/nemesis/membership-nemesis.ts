@@ -157,10 +157,10 @@ export class MembershipNemesis {
     const leader = currentLeader(this.#world.nodes);
     const staying = leader === undefined ? [] : recordsAt(leader).filter((one) => !one.leaving);
     if (staying.length <= STAYING_MIN && this.#random.chance(0.8)) return;
-    this.#ask(node, through, onRemoved);
+    this.#send(node, through, onRemoved);
   }
 
-  #ask({ nodeId }: SimulatedNode, through: SimulatedNode, onRemoved?: () => void): void {
+  #send({ nodeId }: SimulatedNode, through: SimulatedNode, onRemoved?: () => void): void {
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     this.#removalAtMs = this.#world.time.nowMs;
     const [world, random] = [this.#world, this.#random];
@@ -211,7 +211,7 @@ export class MembershipNemesis {
       const others = this.#world.nodes.filter((other) => other.isUp && other !== node);
       if (others.length === 0) return;
       const member = through?.isUp === true ? through : this.#random.pick(others);
-      this.#ask(node, member, () => {
+      this.#send(node, member, () => {
         node.crash(() => true);
         node.joinThrough = member.clientAddress;
         node.start();

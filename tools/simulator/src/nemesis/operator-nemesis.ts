@@ -88,12 +88,12 @@ export class OperatorNemesis {
    */
   #checkPropagated(response: AdminResponse): void {
     for (const { group, ledger } of this.#world.groups.all) {
-      const [told, known] =
+      const [reported, known] =
         response.result === 'accessSet'
           ? [response.revision, ledger.access.revision]
           : [response.result === 'settings' ? response.revision : 0, ledger.settingsRevision];
-      if (known >= told || !(group === 0 || ledger.hasSlots)) continue;
-      const text = `${response.result} at revision ${told}: group ${group} is at ${known}`;
+      if (known >= reported || !(group === 0 || ledger.hasSlots)) continue;
+      const text = `${response.result} at revision ${reported}: group ${group} is at ${known}`;
       this.#world.fail(new SimulationFailure('safety', text));
     }
   }

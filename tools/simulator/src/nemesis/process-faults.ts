@@ -44,8 +44,8 @@ function stall(context: FaultContext): boolean {
 
 function transfer({ world, group, leader, any, random }: FaultContext): boolean {
   const call = { kind: 'transferLeadership', group, nodeId: any.nodeId } as const;
-  const asked = { world, through: leader, call, waitMs: TRANSFER_MS_MAX, random };
-  sendAdminRequest(asked, (response) => {
+  const request = { world, through: leader, call, waitMs: TRANSFER_MS_MAX, random };
+  sendAdminRequest(request, (response) => {
     world.trace(() => `transfer to ${any.nodeId}: ${JSON.stringify(response)}`);
   });
   return leader.calls !== undefined;

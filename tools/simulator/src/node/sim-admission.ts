@@ -2,7 +2,11 @@
 
 import { Code, FORMAT_VERSION } from '@cashe/codec';
 import type { AdminResponse } from '@cashe/host';
-import { type AdmissionPorts, type MemberClient, MemberRefusal } from '@cashe/server/simulation';
+import {
+  type AdmissionPorts,
+  JoinRejectedError,
+  type MemberClient,
+} from '@cashe/server/simulation';
 import type { World } from '../run/world.js';
 import type { SimulatedNode } from './simulated-node.js';
 
@@ -22,11 +26,11 @@ export function simAdmissionPorts(
   node: SimulatedNode,
   alive: () => boolean,
 ): AdmissionPorts {
-  const ask = <Reply>(
+  const query = <Reply>(
     target: SimulatedNode | undefined,
     timeoutMs: number,
     serve: Serve<Reply>,
-  ): Promise<Reply> => asked({ world, node, alive }, target, timeoutMs, serve);
+  ): Promise<Reply> => dial({ world, node, alive }, target, timeoutMs, serve);
   return {
     terms: {
       settings: world.settings,
@@ -39,53 +43,54 @@ export function simAdmissionPorts(
     },
     queryInitialMember: (address, request, timeoutMs) => {
       const target = world.nodes.find(({ raftAddress }) => raftAddress === address);
-      return ask(target, timeoutMs, (founder, respond) => {
+      return query(target, timeoutMs, (founder, respond) => {
         const handler = founder.founders;
         if (handler === undefined) respond(new Error('the node is not ready yet'));
         else respond(handler.onFound(request));
       });
     },
-    dial: (address) => memberClient(world.nodes, address, ask),
+    dial: (address) => memberClient(world.nodes, address, query),
   };
 }
 
 function memberClient(
   nodes: readonly SimulatedNode[],
   address: string,
-  ask: <Reply>(
+  query: <Reply>(
     target: SimulatedNode | undefined,
     timeoutMs: number,
     serve: Serve<Reply>,
   ) => Promise<Reply>,
 ): MemberClient {
   const target = nodes.find(({ clientAddress }) => clientAddress === address);
-  const refused = (error: unknown): never => {
-    if (error instanceof MemberRefusal) throw error;
-    throw new MemberRefusal((error as Error).message, false);
+  const rejected = (error: unknown): never => {
+    if (error instanceof JoinRejectedError) throw error;
+    throw new JoinRejectedError((error as Error).message, false);
   };
   return {
     nodeUid: () =>
-      ask<string>(target, CALL_MS, (member, respond) => respond(member.nodeUid)).catch(refused),
+      query<string>(target, CALL_MS, (member, respond) => respond(member.nodeUid)).catch(rejected),
     addMember: (call) =>
-      ask<Awaited<ReturnType<MemberClient['addMember']>>>(target, CALL_MS, (member, respond) => {
+      query<Awaited<ReturnType<MemberClient['addMember']>>>(target, CALL_MS, (member, respond) => {
         const { calls } = member;
-        if (calls === undefined) respond(new MemberRefusal('the node has no cluster', false));
+        if (calls === undefined) respond(new JoinRejectedError('the node has no cluster', false));
         else
           calls.admin(call, { principal: `node/${call.nodeId}`, address: '' }, CALL_MS, (result) =>
             respond(admittedOf(result)),
           );
-      }).catch(refused),
+      }).catch(rejected),
     close: () => undefined,
   };
 }
 
 function admittedOf(
   response: AdminResponse,
-): Awaited<ReturnType<MemberClient['addMember']>> | MemberRefusal {
-  if (response.result === 'refused') {
-    return new MemberRefusal(response.message, FINAL.has(response.code));
+): Awaited<ReturnType<MemberClient['addMember']>> | JoinRejectedError {
+  if (response.result === 'rejected') {
+    return new JoinRejectedError(response.message, FINAL.has(response.code));
   }
-  if (response.result !== 'added') return new MemberRefusal(`unexpected ${response.result}`, false);
+  if (response.result !== 'added')
+    return new JoinRejectedError(`unexpected ${response.result}`, false);
   const { replicaId, genesisRecord } = response;
   const members = response.members.map((member) => ({
     ...member,
@@ -94,15 +99,15 @@ function admittedOf(
   return { replicaId, genesisRecord, members };
 }
 
-interface Caller {
+interface Dialer {
   readonly world: World;
   readonly node: SimulatedNode;
   readonly alive: () => boolean;
 }
 
 /** A single RPC on its own connection. It gets one response, is refused, or times out. */
-function asked<Reply>(
-  { world, node, alive }: Caller,
+function dial<Reply>(
+  { world, node, alive }: Dialer,
   target: SimulatedNode | undefined,
   timeoutMs: number,
   serve: Serve<Reply>,

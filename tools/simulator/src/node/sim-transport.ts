@@ -98,8 +98,8 @@ export class SimTransport implements Transport {
   }
 
   #receive(group: number, message: PeerMessage, target: SimulatedNode): void {
-    const asked = group === 0 ? this.#withRequestedId(message, target) : message;
-    target.cluster?.host.receive(group, asked);
+    const requested = group === 0 ? this.#withRequestedId(message, target) : message;
+    target.cluster?.host.receive(group, requested);
     this.#notice('delivered', { group, message }, target);
   }
 
@@ -142,12 +142,12 @@ export class SimTransport implements Transport {
     const world = this.#world;
     const { nodeId } = this.#node;
     const signal = call.kind === 'admin' ? call.signal : undefined;
-    let isAnswered = false;
+    let hasResponse = false;
     let leave = (): void => undefined;
     const settle = (response: ForwardedResponse | undefined): void => {
       this.#node.enter(() => {
-        if (isAnswered || !this.#alive()) return;
-        isAnswered = true;
+        if (hasResponse || !this.#alive()) return;
+        hasResponse = true;
         signal?.removeEventListener('abort', leave);
         done(response);
       });
@@ -208,8 +208,8 @@ export class SimTransport implements Transport {
   #withRequestedId(message: PeerMessage, target: SimulatedNode): PeerMessage {
     if (message.kind !== 'goneNotice') return message;
     const { raftAddress } = this.#node;
-    const asked = target.cluster?.members().find((node) => node.raftAddress === raftAddress);
-    return asked === undefined ? message : { ...message, from: asked.replicaId };
+    const requested = target.cluster?.members().find((node) => node.raftAddress === raftAddress);
+    return requested === undefined ? message : { ...message, from: requested.replicaId };
   }
 
   /**

@@ -141,7 +141,7 @@ export class Ledger {
     const expected = this.#results.get(entry.index);
     if (expected === undefined || result === undefined) return;
     const where = `${replicaName(nodeId, this.group)}, entry ${entry.index}`;
-    checkResponses(where, expected.answers, result.answers);
+    checkResponses(where, expected.responses, result.responses);
     const { control } = expected;
     if (control !== undefined && control !== result.control?.code) {
       fail(`${where}: the control op returned ${result.control?.code}, expected ${control}`);
@@ -325,10 +325,10 @@ function countBefore(changes: readonly Effect[], revision: number): number {
 function checkResponses(
   where: string,
   expected: readonly BatchResponse[],
-  answers: readonly BatchResponse[],
+  responses: readonly BatchResponse[],
 ): void {
   for (const [at, one] of expected.entries()) {
-    const other = answers[at];
+    const other = responses[at];
     const same =
       other !== undefined &&
       other.code === one.code &&

@@ -10,7 +10,7 @@ interface ReferenceSession {
   firstOutstanding: number;
   appliedSequence: number;
   lastUsedMs: number;
-  readonly answers: Map<number, { readonly crc: number; readonly answer: BatchResponse }>;
+  readonly responses: Map<number, { readonly crc: number; readonly response: BatchResponse }>;
 }
 
 export class ReferenceSessions {
@@ -36,7 +36,7 @@ export class ReferenceSessions {
       firstOutstanding: 1,
       appliedSequence: 0,
       lastUsedMs: nowMs,
-      answers: new Map(),
+      responses: new Map(),
     });
     return Code.OK;
   }
@@ -63,34 +63,34 @@ export class ReferenceSessions {
   admit(envelope: BatchEnvelope, nowMs: number): BatchResponse | undefined {
     const { sequence, firstOutstanding, crc, principal } = envelope;
     const session = this.#sessions.get(envelope.session);
-    if (session === undefined) return refusal(Code.SESSION_UNKNOWN);
-    if (session.owner !== principal) return refusal(Code.SESSION_CONFLICT);
+    if (session === undefined) return rejection(Code.SESSION_UNKNOWN);
+    if (session.owner !== principal) return rejection(Code.SESSION_CONFLICT);
     const first = Math.max(session.firstOutstanding, firstOutstanding);
-    if (sequence < first) return refusal(Code.STALE);
+    if (sequence < first) return rejection(Code.STALE);
     if (sequence <= session.appliedSequence) {
-      const executed = session.answers.get(sequence);
-      if (executed?.crc !== crc) return refusal(Code.SESSION_CONFLICT);
+      const executed = session.responses.get(sequence);
+      if (executed?.crc !== crc) return rejection(Code.SESSION_CONFLICT);
       this.#use(envelope.session, session, first, nowMs);
-      return executed.answer;
+      return executed.response;
     }
-    if (sequence >= first + this.settings.sessionWindow) return refusal(Code.TOO_MANY);
+    if (sequence >= first + this.settings.sessionWindow) return rejection(Code.TOO_MANY);
     const isGap = sequence > Math.max(session.appliedSequence + 1, first);
-    return isGap ? refusal(Code.OUT_OF_ORDER) : undefined;
+    return isGap ? rejection(Code.OUT_OF_ORDER) : undefined;
   }
 
-  remember(envelope: BatchEnvelope, answer: BatchResponse, nowMs: number): void {
+  cacheResponse(envelope: BatchEnvelope, response: BatchResponse, nowMs: number): void {
     const session = this.#sessions.get(envelope.session);
     if (session === undefined) return;
     session.appliedSequence = envelope.sequence;
-    session.answers.set(envelope.sequence, { crc: envelope.crc, answer });
+    session.responses.set(envelope.sequence, { crc: envelope.crc, response });
     const first = Math.max(session.firstOutstanding, envelope.firstOutstanding);
     this.#use(envelope.session, session, first, nowMs);
   }
 
   #use(id: number, session: ReferenceSession, first: number, nowMs: number): void {
     session.firstOutstanding = first;
-    for (const sequence of session.answers.keys()) {
-      if (sequence < first) session.answers.delete(sequence);
+    for (const sequence of session.responses.keys()) {
+      if (sequence < first) session.responses.delete(sequence);
     }
     session.lastUsedMs = nowMs;
     this.#sessions.delete(id);
@@ -106,6 +106,6 @@ export class ReferenceSessions {
   }
 }
 
-function refusal(code: Code): BatchResponse {
+function rejection(code: Code): BatchResponse {
   return { code, firstRevision: 0, exceptions: [] };
 }

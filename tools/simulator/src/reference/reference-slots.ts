@@ -204,7 +204,7 @@ export class ReferenceSlots {
    * Encodes the map from hash slot to group. It is returned with the result of an op that is sent
    * to all shards.
    */
-  told(): Uint8Array {
+  reported(): Uint8Array {
     return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(this.#map) });
   }
 

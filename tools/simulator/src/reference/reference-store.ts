@@ -7,6 +7,7 @@ import {
   type BatchEnvelope,
   binaryOf,
   Code,
+  type ControlOp,
   type Counted,
   changedSettings,
   countFrom,
@@ -15,7 +16,6 @@ import {
   decodeOpsForApply,
   decodeStep,
   decodeTransaction,
-  type ControlOp,
   type EntryPayload,
   EXTENDED_KEY_MARK,
   encodeTransactionResult,
@@ -51,7 +51,7 @@ type ChangeSettings = Extract<ControlOp, { kind: 'changeSettings' }>;
 
 /** The expected responses for one entry, and the expected statistics and settings after it. */
 export interface ReferenceResult {
-  readonly answers: readonly BatchResponse[];
+  readonly responses: readonly BatchResponse[];
   /**
    * Result code of the entry's control op, such as a settings change. Undefined if the entry
    * has none, or if the model ignores it, as it does membership changes.
@@ -158,20 +158,20 @@ export class ReferenceStore {
     this.#sessions.trim(cache.nowMs);
     for (const key of header.recencyHints) cache.use(keyOf(key));
     const control = this.#execute(header.control, index);
-    const answers =
+    const responses =
       round ??
       header.envelopes.map((envelope, at) => {
-        return this.#answer(envelope, batches[at] ?? new Uint8Array(0));
+        return this.#response(envelope, batches[at] ?? new Uint8Array(0));
       });
-    return this.#resultOf(answers, control);
+    return this.#resultOf(responses, control);
   }
 
-  #resultOf(answers: readonly BatchResponse[], control: Code | undefined): ReferenceResult {
+  #resultOf(responses: readonly BatchResponse[], control: Code | undefined): ReferenceResult {
     const revisions = {
       settingsRevision: this.settingsRevision,
       accessRevision: this.access.revision,
     };
-    return { answers, control, counts: this.counts(), settings: this.#settings, ...revisions };
+    return { responses, control, counts: this.counts(), settings: this.#settings, ...revisions };
   }
 
   counts(): ReferenceCounts {
@@ -217,9 +217,9 @@ export class ReferenceStore {
         return { index: place, code, message: '', revision: 0, result };
       });
       const firstRevision = cache.revision > revision ? revision + 1 : 0;
-      const answer = { code: Code.OK, firstRevision, exceptions };
-      this.#sessions.remember(envelope, answer, nowMs);
-      return answer;
+      const response = { code: Code.OK, firstRevision, exceptions };
+      this.#sessions.cacheResponse(envelope, response, nowMs);
+      return response;
     });
     if (cache.revision > before) cache.evictAfterRound();
     return envelopes.map((envelope, at) => {
@@ -273,8 +273,8 @@ export class ReferenceStore {
   }
 
   #slotsPerNode({ groupsPerNode, slotsPerNode }: Settings): number {
-    const founded = Math.max(1, this.#genesis.groupCount - 1);
-    return slotsPerNode || Math.ceil((1024 * (groupsPerNode || founded)) / founded);
+    const bootstrapped = Math.max(1, this.#genesis.groupCount - 1);
+    return slotsPerNode || Math.ceil((1024 * (groupsPerNode || bootstrapped)) / bootstrapped);
   }
 
   #setBudget(slots: number): Code {
@@ -392,21 +392,21 @@ export class ReferenceStore {
     return { count: countFrom(BigInt(value ?? 0)), ttlMs };
   }
 
-  #answer(envelope: BatchEnvelope, bytes: Uint8Array): BatchResponse {
+  #response(envelope: BatchEnvelope, bytes: Uint8Array): BatchResponse {
     const { nowMs } = this.#cache;
     const known = this.#sessions.admit(envelope, nowMs);
     if (known !== undefined) return known;
     const tag = bytes.subarray(bytes.length - TAG_BYTES).join();
     this.#listener.onExecuted(envelope, tag);
     this.#cache.session = envelope.session;
-    const ops = decodeOpsForApply(bytes, envelope.opCount, envelope.verdicts);
-    const codes = new Map(envelope.verdicts.map(({ index, code }) => [index, code]));
+    const ops = decodeOpsForApply(bytes, envelope.opCount, envelope.rejections);
+    const codes = new Map(envelope.rejections.map(({ index, code }) => [index, code]));
     let firstRevision = 0;
     const exceptions: OpException[] = [];
     for (const [index, op] of ops.entries()) {
       if (op?.kind === 'invalidateTag' && !this.slots.hasInitialSlots) {
         const code = this.#cache.execute(op);
-        exceptions.push({ index, code, message: '', revision: 0, result: this.slots.told() });
+        exceptions.push({ index, code, message: '', revision: 0, result: this.slots.reported() });
         if (firstRevision === 0) firstRevision = this.#cache.revision;
         continue;
       }
@@ -431,9 +431,9 @@ export class ReferenceStore {
       } else if (code !== Code.OK) exceptions.push(exception);
       if (code === Code.OK && firstRevision === 0) firstRevision = this.#cache.revision;
     }
-    const answer = { code: Code.OK, firstRevision, exceptions };
-    this.#sessions.remember(envelope, answer, nowMs);
-    return answer;
+    const response = { code: Code.OK, firstRevision, exceptions };
+    this.#sessions.cacheResponse(envelope, response, nowMs);
+    return response;
   }
 }
 
@@ -491,8 +491,8 @@ function isSame(one: Settings, other: Settings): boolean {
 }
 
 /** Executes a transaction and returns its encoded result, or undefined if its writes do not fit. */
-function transact(cache: ReferenceCache, asked: Transaction): Uint8Array | undefined {
-  const { conditions, elseOps, ops } = asked;
+function transact(cache: ReferenceCache, request: Transaction): Uint8Array | undefined {
+  const { conditions, elseOps, ops } = request;
   const succeeded = conditions.every(({ key, revision }) => cache.revisionOf(key) === revision);
   const results: StepResult[] = [];
   const isDone = cache.atomically(succeeded ? ops : elseOps, (op) => {

@@ -358,8 +358,8 @@ export class Simulation implements World {
     const probe = clients.probe(members, RESPONSES_WITHIN_MS);
     const withinMs = 3 * members.length * RESPONSES_WITHIN_MS;
     await this.until(() => probe.isDone(), withinMs, 'probe responses from every node');
-    const refused = probe.refused();
-    if (refused !== undefined) throw new SimulationFailure('liveness', describe(refused));
+    const rejected = probe.refused();
+    if (rejected !== undefined) throw new SimulationFailure('liveness', describe(rejected));
   }
 
   #hasConverged(): boolean {

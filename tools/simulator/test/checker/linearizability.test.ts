@@ -180,18 +180,18 @@ describe('the linearizability checker', () => {
   // A history with a corrupted read is often still linearizable, so brute force provides the
   // expected result. Both results must occur often, or the comparison would prove nothing.
   it('agrees with brute force on short histories with one corrupted read', () => {
-    const verdicts = { linearizable: 0, violation: 0, inconclusive: 0 };
+    const rejections = { linearizable: 0, violation: 0, inconclusive: 0 };
     for (let seed = 0; seed < 3_000; seed += 1) {
       const random = randomOf(seed);
       const ops = corrupted(execute({ keys: 1, clients: 3, ops: 6 }, random), random);
       const { kind } = checkLinearizability(spread(ops));
-      verdicts[kind] += 1;
+      rejections[kind] += 1;
       if ((kind === 'linearizable') !== isLinearizable(spread(ops))) {
         throw new Error(`${kind}: seed ${seed}`);
       }
     }
-    expect(Math.min(verdicts.linearizable, verdicts.violation)).toBeGreaterThan(300);
-    expect(verdicts.inconclusive).toBe(0);
+    expect(Math.min(rejections.linearizable, rejections.violation)).toBeGreaterThan(300);
+    expect(rejections.inconclusive).toBe(0);
   });
 });
 

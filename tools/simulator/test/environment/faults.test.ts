@@ -104,7 +104,7 @@ describe('the disk', () => {
     const disk = new MemoryDisk();
     disk.schedule = (_sync, run) => run();
     disk.faults = new DiskFaults(new SeededRandom(7));
-    const answers: (string | undefined)[] = [];
+    const responses: (string | undefined)[] = [];
     let file: DiskFile | undefined;
     disk.root.create('f', (_error, created) => {
       file = created;
@@ -112,9 +112,9 @@ describe('the disk', () => {
     disk.root.sync(() => undefined);
     const pages = new Uint8Array(64 * 4096).fill(1);
     disk.faults.arm('sync', 0);
-    file?.writeDurably(pages, 0, (error) => answers.push(error?.kind));
-    file?.datasync((error) => answers.push(error?.kind));
-    expect(answers).toEqual(['io', undefined]);
+    file?.writeDurably(pages, 0, (error) => responses.push(error?.kind));
+    file?.datasync((error) => responses.push(error?.kind));
+    expect(responses).toEqual(['io', undefined]);
     const [survivor] = disk.crash(() => true).files();
     const found = new Uint8Array(pages.length);
     survivor?.inode.read(found, 0);

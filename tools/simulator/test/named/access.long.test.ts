@@ -32,13 +32,13 @@ const readOnly: AccessPolicy = {
 type Call = Parameters<NonNullable<SimNode['calls']>['admin']>[0];
 type Reply = Parameters<Parameters<NonNullable<SimNode['calls']>['admin']>[3]>[0];
 
-function ask(
+function query(
   scenario: Scenario,
   node: SimNode,
   call: Call,
   principal: string = OPERATOR.principal,
 ): Promise<Reply> {
-  return scenario.answer((done) =>
+  return scenario.response((done) =>
     node.calls?.admin(call, { principal, address: '' }, WAIT_MS, done),
   );
 }
@@ -59,7 +59,7 @@ describe('a revoked write permission', () => {
     const session = await scenario.session(follower);
     const executed = { sequence: 1, ops: setBatch(1, 'before') };
     const first = await scenario.write(session, follower, executed);
-    expect(await ask(scenario, leader, setAccess(1))).toMatchObject({ result: 'accessSet' });
+    expect(await query(scenario, leader, setAccess(1))).toMatchObject({ result: 'accessSet' });
     const again = await scenario.write(session, follower, executed);
     expect(again).toMatchObject({ code: Code.OK, firstRevision: first.firstRevision });
     expect(again.exceptions).toEqual([]);
@@ -81,7 +81,7 @@ describe('a revoked write permission', () => {
     const scenario = await Scenario.start();
     const leader = await scenario.leader();
     const session = await scenario.session(leader);
-    await ask(scenario, leader, setAccess(1));
+    await query(scenario, leader, setAccess(1));
     const ops = batchOf(
       1,
       opFor.set('k', text.encode('never')),
@@ -91,7 +91,7 @@ describe('a revoked write permission', () => {
     const denied = await scenario.write(session, leader, batch);
     expect(denied).toMatchObject({ code: Code.OK, exceptions: [{ code: Code.PERMISSION_DENIED }] });
     const open = { roles: [], bindings: [], tokens: [] };
-    await ask(scenario, leader, setAccess(2, open));
+    await query(scenario, leader, setAccess(2, open));
     const again = await scenario.write(session, leader, batch);
     expect(again.exceptions).toMatchObject([{ code: Code.PERMISSION_DENIED }]);
     expect(stored(scenario)).toBeUndefined();
@@ -103,7 +103,7 @@ describe('a revoked write permission', () => {
     const leader = await scenario.leader();
     const session = await scenario.session(leader);
     await scenario.write(session, leader, { sequence: 1, ops: setBatch(1, 'before') });
-    await ask(scenario, leader, setAccess(1));
+    await query(scenario, leader, setAccess(1));
     scenario.crash(leader);
     const others = scenario.nodes.filter((node) => node !== leader);
     const { simulation } = scenario;
@@ -122,14 +122,14 @@ describe('the access policy', () => {
     const scenario = await Scenario.start();
     const [leader, follower] = [await scenario.leader(), await scenario.follower()];
     const tokens = [{ name: 'ci', sha256: 'a'.repeat(64) }];
-    await ask(scenario, follower, setAccess(1, { ...readOnly, tokens }));
-    const found = await ask(scenario, follower, { kind: 'getAccess' });
+    await query(scenario, follower, setAccess(1, { ...readOnly, tokens }));
+    const found = await query(scenario, follower, { kind: 'getAccess' });
     const bare = { ...readOnly, tokens: [{ name: 'ci', sha256: '' }] };
     expect(found).toMatchObject({ result: 'access', revision: 2, policy: bare });
-    await ask(scenario, follower, setAccess(2, { ...bare, bindings: [] }));
+    await query(scenario, follower, setAccess(2, { ...bare, bindings: [] }));
     expect(leader.replica?.store.access().tokens).toEqual(tokens);
     const unknown = { ...bare, tokens: [{ name: 'new', sha256: '' }] };
-    expect(await ask(scenario, follower, setAccess(3, unknown))).toMatchObject({
+    expect(await query(scenario, follower, setAccess(3, unknown))).toMatchObject({
       code: Code.INVALID_ARGUMENT,
       message: expect.stringContaining('token "new" has no sha256'),
     });
@@ -139,18 +139,19 @@ describe('the access policy', () => {
   it('is not overwritten if another operator changed it concurrently', async () => {
     const scenario = await Scenario.start();
     const node = await scenario.follower();
-    const answers = await Promise.all([
-      ask(scenario, node, setAccess(1)),
-      ask(scenario, node, setAccess(1, { ...readOnly, bindings: [] })),
+    const responses = await Promise.all([
+      query(scenario, node, setAccess(1)),
+      query(scenario, node, setAccess(1, { ...readOnly, bindings: [] })),
     ]);
-    expect(answers.map(({ result }) => result).sort()).toEqual(['accessSet', 'refused']);
-    expect(answers.find(({ result }) => result === 'refused')).toMatchObject({
+    expect(responses.map(({ result }) => result).sort()).toEqual(['accessSet', 'rejected']);
+    expect(responses.find(({ result }) => result === 'rejected')).toMatchObject({
       code: Code.ABORTED,
       outcome: Outcome.NOT_COMMITTED,
       message: expect.stringContaining('at revision 2, not 1'),
     });
-    const repeated = answers[0]?.result === 'accessSet' ? readOnly : { ...readOnly, bindings: [] };
-    const again = await ask(scenario, node, setAccess(1, repeated));
+    const repeated =
+      responses[0]?.result === 'accessSet' ? readOnly : { ...readOnly, bindings: [] };
+    const again = await query(scenario, node, setAccess(1, repeated));
     expect(again).toMatchObject({ result: 'accessSet', revision: 2 });
     await scenario.finish();
   });
@@ -160,18 +161,18 @@ describe('the access policy', () => {
     const node = await scenario.follower();
     const bindings = [{ principal: 'client/boss', role: 'boss' }];
     const roles = [{ name: 'boss', grants: [{ verb: 'admin', prefix: '' } as const] }];
-    await ask(scenario, node, setAccess(1, { roles, bindings, tokens: [] }));
-    const lost = await ask(scenario, node, setAccess(2), 'client/boss');
+    await query(scenario, node, setAccess(1, { roles, bindings, tokens: [] }));
+    const lost = await query(scenario, node, setAccess(2), 'client/boss');
     expect(lost).toMatchObject({
       code: Code.INVALID_ARGUMENT,
       message: expect.stringContaining('remove the admin permission from client/boss'),
     });
     const kept = { roles, bindings: [...bindings, { principal: 'client/x', role: 'boss' }] };
     const grown = setAccess(2, { ...kept, tokens: [] });
-    expect(await ask(scenario, node, grown, 'client/boss')).toMatchObject({ revision: 3 });
-    const denied = await ask(scenario, node, setAccess(3), 'client/other');
+    expect(await query(scenario, node, grown, 'client/boss')).toMatchObject({ revision: 3 });
+    const denied = await query(scenario, node, setAccess(3), 'client/other');
     expect(denied).toMatchObject({ code: Code.PERMISSION_DENIED });
-    expect(await ask(scenario, node, setAccess(3))).toMatchObject({ revision: 4 });
+    expect(await query(scenario, node, setAccess(3))).toMatchObject({ revision: 4 });
     await scenario.finish();
   });
 });
@@ -183,14 +184,14 @@ describe('settings', () => {
     const client = scenario.client();
     for (let at = 0; at < 20; at += 1) await scenario.call(client, 'set', `key-${at}`);
     const call = { kind: 'changeSettings', changes: { entriesMax: 5 } } as const;
-    expect(await ask(scenario, follower, call)).toMatchObject({
+    expect(await query(scenario, follower, call)).toMatchObject({
       result: 'settings',
       revision: 2,
       settings: { entriesMax: 5 },
     });
     const isSmall = (): boolean => leader.replica?.store.stats().entries === 5;
     await scenario.simulation.until(isSmall, WAIT_MS, 'the cache to shrink');
-    const found = await ask(scenario, follower, { kind: 'getSettings' });
+    const found = await query(scenario, follower, { kind: 'getSettings' });
     expect(found).toMatchObject({ revision: 2, settings: { entriesMax: 5 } });
     await scenario.finish();
   });
@@ -198,13 +199,13 @@ describe('settings', () => {
   it('that are out of range or empty are rejected with the allowed values', async () => {
     const scenario = await Scenario.start();
     const node = await scenario.leader();
-    const none = await ask(scenario, node, { kind: 'changeSettings', changes: {} });
+    const none = await query(scenario, node, { kind: 'changeSettings', changes: {} });
     expect(none).toMatchObject({
       code: Code.INVALID_ARGUMENT,
       message: 'no settings were provided to change',
     });
     const changes = { replicationFactor: 10 };
-    const wide = await ask(scenario, node, { kind: 'changeSettings', changes });
+    const wide = await query(scenario, node, { kind: 'changeSettings', changes });
     expect(wide).toMatchObject({ code: Code.INVALID_ARGUMENT });
     expect(wide).toMatchObject({ message: expect.stringContaining('from 1 to 9') });
     await scenario.finish();
@@ -218,7 +219,7 @@ describe('settings', () => {
     };
     const change = async (replicationFactor: number): Promise<void> => {
       const call = { kind: 'changeSettings', changes: { replicationFactor } } as const;
-      await ask(scenario, await scenario.leader(), call);
+      await query(scenario, await scenario.leader(), call);
       const { simulation } = scenario;
       await simulation.until(() => voters() === replicationFactor, 10_000, 'the voters');
     };

@@ -13,7 +13,7 @@ const [seed = 0] = bootstrapSeeds(1);
  */
 const CRASHES = 15;
 
-async function founded(): Promise<BootstrapRun> {
+async function bootstrapped(): Promise<BootstrapRun> {
   const run = new BootstrapRun(seed);
   await run.untilBootstrapped();
   await run.pass(500);
@@ -32,7 +32,7 @@ function members(run: BootstrapRun): string[] {
 
 describe('a node that was removed while partitioned', () => {
   it('causes no disruption, learns of its removal and rejoins as a new replica', async () => {
-    const run = await founded();
+    const run = await bootstrapped();
     const leader = run.leader();
     const [gone] = followers(run);
     const { network } = run.simulation;
@@ -59,7 +59,7 @@ describe('a node that was removed while partitioned', () => {
 
 describe('a node that was removed while it was down', () => {
   it('learns of its removal from peers that have rejoined as new replicas', async () => {
-    const run = await founded();
+    const run = await bootstrapped();
     const first = run.leader();
     const [gone, second] = followers(run);
     gone.crash(() => true);
@@ -74,7 +74,7 @@ describe('a node that was removed while it was down', () => {
 
 describe('a joining node that is removed before it receives the log', () => {
   it('learns of its removal from the members listed in its join response', async () => {
-    const run = await founded();
+    const run = await bootstrapped();
     // Rejoin every node first. The joining node starts from the initial member list, whose replica
     // ids then no longer exist.
     for (const node of run.nodes) {
@@ -100,7 +100,7 @@ describe('a joining node that is removed before it receives the log', () => {
 
 describe('a node that restarts with an empty disk under its old id', () => {
   it('is rejected until the old member is removed, then joins as a new replica', async () => {
-    const run = await founded();
+    const run = await bootstrapped();
     const leader = run.leader();
     const [blank] = followers(run);
     const before = blank.replicaId;
@@ -115,7 +115,7 @@ describe('a node that restarts with an empty disk under its old id', () => {
   });
 
   it('does not cost a healthy voter: the lost member is removed first', async () => {
-    const run = await founded();
+    const run = await bootstrapped();
     const leader = run.leader();
     const [lost, leaving] = followers(run);
     lost.wipe();
@@ -165,7 +165,7 @@ async function rejoin(run: BootstrapRun, node: SimNode, through: SimNode): Promi
  * count.
  */
 async function swap(at: number): Promise<number> {
-  const run = await founded();
+  const run = await bootstrapped();
   const leader = run.leader();
   const [leaving, staying] = followers(run);
   const joiner = run.join(leader);

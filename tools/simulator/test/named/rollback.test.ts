@@ -54,10 +54,10 @@ describe('a node that is rolled back', () => {
     const scenario = await Scenario.start();
     const node = await scenario.follower();
     const restore = await copy(scenario, node);
-    const handOver = async () =>
+    const transferLeaderships = async () =>
       (await scenario.leader()).replica.raft.transferLeadership(node.replicaId);
     await scenario.simulation.pass(500);
-    expect(await handOver()).toBe('started');
+    expect(await transferLeaderships()).toBe('started');
     await scenario.simulation.until(() => node.replica.leads, WAIT_MS, 'the transfer');
     await write(scenario, [node], ['a', 'b', 'c']);
     await scenario.simulation.pass(200);

@@ -1,6 +1,6 @@
 // Session and retry scenarios on a simulated cluster. Each ends by checking against the log that no
 // write took effect twice.
-import { Code, Outcome, opFor, type WriteAnswer } from '@cashe/codec';
+import { Code, Outcome, opFor, type WriteResponse } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import type { CallRecord } from '../../src/clients/call-record.js';
 import type { SimNode } from '../../src/node/sim-node.js';
@@ -114,11 +114,11 @@ describe('two clones of one session', () => {
     const scenario = await Scenario.start();
     const [leader, follower] = [await scenario.leader(), await scenario.follower()];
     const session = await scenario.session(leader);
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       scenario.write(session, leader, { sequence: 1, ops: setBatch(1, 'mine') }),
       scenario.write(session, follower, { sequence: 1, ops: setBatch(2, 'yours') }),
     ]);
-    const codes = answers.map(({ code }) => code).sort();
+    const codes = responses.map(({ code }) => code).sort();
     expect(codes).toEqual([Code.OK, Code.SESSION_CONFLICT].sort());
     expect(versionOf(scenario)).toBe(1);
     await scenario.finish();
@@ -146,12 +146,12 @@ describe('a client with a different view of the cluster', () => {
     const ops = batchOf(1, opFor.set('k', text.encode('old')), opFor.set('new', new Uint8Array(0)));
     // Give the second set an unknown field, number 15.
     const newer = withUnknownField(ops);
-    const answer = await scenario.write(session, await scenario.follower(), {
+    const response = await scenario.write(session, await scenario.follower(), {
       sequence: 1,
       ops: newer,
     });
-    expect(answer).toMatchObject({ code: Code.OK, outcome: Outcome.COMMITTED });
-    expect(answer.exceptions).toMatchObject([{ index: 1, code: Code.INVALID_ARGUMENT }]);
+    expect(response).toMatchObject({ code: Code.OK, outcome: Outcome.COMMITTED });
+    expect(response.exceptions).toMatchObject([{ index: 1, code: Code.INVALID_ARGUMENT }]);
     expect(versionOf(scenario)).toBe(1);
     await scenario.finish();
   });
@@ -190,9 +190,9 @@ describe('an entry that is overwritten on one node and committed from another', 
       scenario.separate(keeper, [node]);
     }
     const before = first.replica?.raft.status().lastIndex ?? 0;
-    const answers: WriteAnswer[] = [];
+    const responses: WriteResponse[] = [];
     const batch = { sequence: 1, ops: setBatch(1, 'once'), remainingMs: 10_000 };
-    session.write(first, batch, (answer) => answers.push(answer));
+    session.write(first, batch, (response) => responses.push(response));
     const hasEntry = (): boolean => (keeper.replica?.raft.status().lastIndex ?? 0) > before;
     await simulation.until(hasEntry, 5_000, 'the entry at the keeper');
     // A second leader is elected, but its entries do not reach the voters.
@@ -224,7 +224,7 @@ describe('an entry that is overwritten on one node and committed from another', 
     await simulation.pass(1_000);
     await scenario.finish();
     expect(versionOf(scenario)).toBe(1);
-    expect(answers).toMatchObject([{ outcome: Outcome.UNKNOWN }]);
+    expect(responses).toMatchObject([{ outcome: Outcome.UNKNOWN }]);
   });
 });
 

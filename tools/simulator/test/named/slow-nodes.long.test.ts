@@ -47,10 +47,10 @@ async function fill(scenario: Scenario): Promise<void> {
 }
 
 function transfer(from: SimNode, nodeId: string, ms: number): AdminResponse[] {
-  const answers: AdminResponse[] = [];
+  const responses: AdminResponse[] = [];
   const call = { kind: 'transferLeadership', group: 0, nodeId } as const;
-  from.calls?.admin(call, OPERATOR, ms, (answer) => answers.push(answer));
-  return answers;
+  from.calls?.admin(call, OPERATOR, ms, (response) => responses.push(response));
+  return responses;
 }
 
 /** Writes sequentially for `ms`. Each write must be acknowledged within `GAP_MS`. */
@@ -103,9 +103,9 @@ describe('a leader transfer to an unresponsive node', () => {
     if (state === 'down') scenario.crash(target);
     else if (state === 'paused') target.pause();
     else scenario.separate(target, scenario.nodes);
-    const answers = transfer(leader, target.nodeId, WAIT_MS);
+    const responses = transfer(leader, target.nodeId, WAIT_MS);
     await writesGoOn(scenario, 3_000);
-    expect(answers).toMatchObject([{ result: 'refused' }]);
+    expect(responses).toMatchObject([{ result: 'rejected' }]);
     target.resume();
     await scenario.finish();
   });
@@ -121,9 +121,9 @@ describe('a leader transfer from a node whose clock ran slow', () => {
     leader.clock.setRate(1);
     await scenario.simulation.pass(500);
     expect(await scenario.leader()).toBe(leader);
-    const answers = transfer(leader, target.nodeId, WAIT_MS);
-    await scenario.simulation.until(() => answers.length > 0, GAP_MS, 'the transfer');
-    expect(answers).toMatchObject([{ result: 'transferred' }]);
+    const responses = transfer(leader, target.nodeId, WAIT_MS);
+    await scenario.simulation.until(() => responses.length > 0, GAP_MS, 'the transfer');
+    expect(responses).toMatchObject([{ result: 'transferred' }]);
     await scenario.finish();
   });
 });
@@ -135,10 +135,10 @@ describe('a call to a leader that cannot serve it', () => {
     const { time } = scenario.simulation;
     scenario.separate(leader, scenario.nodes);
     const startMs = time.nowMs;
-    const answer = await scenario.answer<AdminResponse>((done) => {
+    const response = await scenario.response<AdminResponse>((done) => {
       leader.calls?.admin({ kind: 'listMembers' }, OPERATOR, 100, done);
     });
-    expect(answer).toMatchObject({ result: 'refused' });
+    expect(response).toMatchObject({ result: 'rejected' });
     expect(time.nowMs - startMs).toBeLessThan(150);
     await scenario.finish();
   });

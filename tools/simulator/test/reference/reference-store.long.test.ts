@@ -124,7 +124,7 @@ function payloadOf(
   if (control !== undefined) return { envelopes: [], batches: [] };
   const encoder = new OpsEncoder();
   for (const [place, op] of ops.entries()) encoder.add(opOf(op, `${at}.${place}`));
-  const rest = { session, sequence, crc, principal: 'anonymous', verdicts: [] };
+  const rest = { session, sequence, crc, principal: 'anonymous', rejections: [] };
   const firstOutstanding = Math.max(1, sequence - settled);
   const tag = Uint8Array.from([at >> 8, at & 255, 0, 0, 0, 0, 0, 0]);
   return {
@@ -147,8 +147,8 @@ function conditionOf(condition: number): ProvidedFields {
 
 function opOf(step: Step['ops'][number], value: string): Op {
   const op = plainOpOf(step, value);
-  const isTelling = ['set', 'delete'].includes(op.kind) && step.condition % 3 === 0;
-  return isTelling ? returningPrevious(op) : op;
+  const returnsPayload = ['set', 'delete'].includes(op.kind) && step.condition % 3 === 0;
+  return returnsPayload ? returningPrevious(op) : op;
 }
 
 function plainOpOf({ kind, key, ttlMs, condition }: Step['ops'][number], value: string): Op {
@@ -184,8 +184,8 @@ function transactionOf(key: number, ttlMs: number, revision: number, value: stri
   const [written, removed, read] = keys;
   const ops = [...keys.map((name) => opFor.get(name)), set(written), opFor.delete(removed)];
   const conditions = revision < 12 ? [{ key: read, revision }] : [];
-  const asked = encodeTransaction({ conditions, ops, elseOps: [set(read), opFor.get(read)] });
-  return opFor.transaction(written, asked);
+  const requested = encodeTransaction({ conditions, ops, elseOps: [set(read), opFor.get(read)] });
+  return opFor.transaction(written, requested);
 }
 
 function controlOf(step: Step, session: number): ControlOp | undefined {

@@ -65,9 +65,9 @@ describe('the minimiser', () => {
       return needs(plan);
     };
     const found = await needs(planOf(5));
-    const { report, runs: told } = await minimise(found, run, 5);
+    const { report, runs: reported } = await minimise(found, run, 5);
     expect(runs).toBe(5);
-    expect(told).toBe(5);
+    expect(reported).toBe(5);
     expect(report.failure?.kind).toBe('safety');
   });
 });

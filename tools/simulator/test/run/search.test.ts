@@ -36,16 +36,16 @@ describe('a search', () => {
   it('runs every seed once and continues after failures with keepGoing', async () => {
     const ran: number[] = [];
     const runners = [runnerOf([4, 7], ran), runnerOf([4, 7], ran)];
-    const told: string[] = [];
+    const reported: string[] = [];
     const failed = await search({
       runners,
       nextSeed: seedsOf(1, 9),
       keepGoing: true,
       keyGroups: undefined,
-      onReport: ({ line }) => told.push(line),
+      onReport: ({ line }) => reported.push(line),
     });
     expect([...ran].sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
-    expect(told).toHaveLength(9);
+    expect(reported).toHaveLength(9);
     expect(failed.map(({ plan }) => plan.seed).sort()).toEqual([4, 7]);
   });
 });

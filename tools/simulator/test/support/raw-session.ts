@@ -5,9 +5,9 @@ import {
   Code,
   type Op,
   OpsEncoder,
-  type SessionAnswer,
+  type SessionCallResponse,
   type SessionResponse,
-  type WriteAnswer,
+  type WriteResponse,
 } from '@cashe/codec';
 import { simConnector } from '../../src/clients/session-link.js';
 import type { SimNode } from '../../src/node/sim-node.js';
@@ -21,14 +21,14 @@ interface RawBatch {
   readonly group?: number;
 }
 
-type Reply = WriteAnswer | SessionAnswer;
+type Reply = WriteResponse | SessionCallResponse;
 
 export class RawSession {
   id = 0;
   readonly #world: World;
   readonly #name: string;
   readonly #links: Map<string, Link> = new Map();
-  readonly #waiting: Map<number, (answer: Reply) => void> = new Map();
+  readonly #waiting: Map<number, (response: Reply) => void> = new Map();
   #transmission = 0;
 
   constructor(world: World, name: string) {
@@ -39,24 +39,24 @@ export class RawSession {
   /** Opens the session, retrying while the session table is full. */
   open(node: SimNode, done: () => void): void {
     this.#transmission += 1;
-    this.#waiting.set(this.#transmission, (answer) => {
-      if (answer.kind !== 'session') throw new Error(`a ${answer.kind} for a session`);
-      if (answer.code === Code.BUSY) {
+    this.#waiting.set(this.#transmission, (response) => {
+      if (response.kind !== 'session') throw new Error(`a ${response.kind} for a session`);
+      if (response.code === Code.BUSY) {
         this.open(node, done);
         return;
       }
-      if (answer.code !== Code.OK) throw new Error(answer.message);
-      this.id = answer.session;
+      if (response.code !== Code.OK) throw new Error(response.message);
+      this.id = response.session;
       done();
     });
     const open = { kind: 'open', group: 0, remainingMs: 3_000 } as const;
     this.#link(node).send({ ...open, transmission: this.#transmission });
   }
 
-  write(node: SimNode, batch: RawBatch, done: (answer: WriteAnswer) => void): void {
+  write(node: SimNode, batch: RawBatch, done: (response: WriteResponse) => void): void {
     this.#transmission += 1;
-    this.#waiting.set(this.#transmission, (answer) => {
-      if (answer.kind === 'write') done(answer);
+    this.#waiting.set(this.#transmission, (response) => {
+      if (response.kind === 'write') done(response);
     });
     const defaults = { group: 0, session: this.id, firstOutstanding: 1, remainingMs: 3_000 };
     const { transmission } = { transmission: this.#transmission };

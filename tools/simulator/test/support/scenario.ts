@@ -1,5 +1,5 @@
 // A simulated cluster for scripted tests. It has no faults except those that the test injects.
-import type { WriteAnswer } from '@cashe/codec';
+import type { WriteResponse } from '@cashe/codec';
 import type { CallKind, CallRecord, CallSpec } from '../../src/clients/call-record.js';
 import { SimClient } from '../../src/clients/client.js';
 import { UnaryClient, UnaryFronts } from '../../src/clients/unary-client.js';
@@ -77,7 +77,7 @@ export class Scenario {
 
   async session(node: SimNode): Promise<RawSession> {
     const session = new RawSession(this.simulation, this.#name());
-    await this.answer<void>((done) => session.open(node, done));
+    await this.response<void>((done) => session.open(node, done));
     return session;
   }
 
@@ -85,8 +85,8 @@ export class Scenario {
     session: RawSession,
     node: SimNode,
     batch: Parameters<RawSession['write']>[1],
-  ): Promise<WriteAnswer> {
-    return this.answer((done) => session.write(node, batch, done));
+  ): Promise<WriteResponse> {
+    return this.response((done) => session.write(node, batch, done));
   }
 
   /** Makes a single-key call and runs the simulation until it settles. */
@@ -97,18 +97,18 @@ export class Scenario {
     options: Partial<CallSpec> = {},
   ): Promise<CallRecord> {
     const spec = { kind, key, ttlMs: 0, keepTtl: false, isStale: false, ...options };
-    const [record] = await this.answer<readonly CallRecord[]>((done) => {
+    const [record] = await this.response<readonly CallRecord[]>((done) => {
       client.call([spec], WAIT_MS, done);
     });
     return record as CallRecord;
   }
 
-  /** Runs the simulation until the request that `ask` sends has a response. */
-  async answer<Reply>(ask: (done: (answer: Reply) => void) => void): Promise<Reply> {
-    const answers: Reply[] = [];
-    ask((answer) => answers.push(answer));
-    await this.simulation.until(() => answers.length > 0, 2 * WAIT_MS, 'a response');
-    return answers[0] as Reply;
+  /** Runs the simulation until the request that `query` sends has a response. */
+  async response<Reply>(query: (done: (response: Reply) => void) => void): Promise<Reply> {
+    const responses: Reply[] = [];
+    query((response) => responses.push(response));
+    await this.simulation.until(() => responses.length > 0, 2 * WAIT_MS, 'a response');
+    return responses[0] as Reply;
   }
 
   /** Crashes the node as a power loss would. */

@@ -118,6 +118,6 @@ function rejectInvalid(policy: AccessPolicy): void {
   const tokens = policy.tokens.map((token) =>
     token.sha256 === '' ? { ...token, sha256: tokenSha256(token.name) } : token,
   );
-  const problem = validateAccessPolicy({ ...policy, tokens });
-  if (problem !== undefined) throw new CommandError(exitCodes.refused, problem);
+  const error = validateAccessPolicy({ ...policy, tokens });
+  if (error !== undefined) throw new CommandError(exitCodes.refused, error);
 }

@@ -170,15 +170,15 @@ class ByteSource {
 
   /** Returns undefined if the stream ends first. */
   async take(length: number): Promise<Buffer | undefined> {
-    const pieces = [this.#held];
+    const chunks = [this.#held];
     let bytes = this.#held.length;
     while (bytes < length) {
       const { done, value } = await this.#chunks.next();
       if (done === true) return undefined;
-      pieces.push(value);
+      chunks.push(value);
       bytes += value.length;
     }
-    const all = pieces.length === 1 ? this.#held : Buffer.concat(pieces);
+    const all = chunks.length === 1 ? this.#held : Buffer.concat(chunks);
     this.#held = all.subarray(length);
     this.taken += length;
     return all.subarray(0, length);

@@ -17,7 +17,7 @@ import { heldSplits, heldSplitsText } from './split-hold-text.js';
 export interface NodeReport {
   readonly nodeId: string;
   readonly clientAddress: string;
-  readonly answer: StatusResponse | { readonly error: string };
+  readonly response: StatusResponse | { readonly error: string };
 }
 
 const statusHead = [
@@ -53,7 +53,7 @@ export function statusText(
 }
 
 export function responsesOf(reports: readonly NodeReport[]): readonly StatusResponse[] {
-  return reports.flatMap(({ answer }) => ('error' in answer ? [] : [answer]));
+  return reports.flatMap(({ response }) => ('error' in response ? [] : [response]));
 }
 
 /** True for a sharded cluster, in which group 0 holds only metadata. */
@@ -97,18 +97,18 @@ function replicasTable(reports: readonly NodeReport[]): string {
   return table(statusHead, rows);
 }
 
-function groupsOf({ answer }: NodeReport): readonly GroupStatus[] {
-  return 'error' in answer ? [] : answer.groups;
+function groupsOf({ response }: NodeReport): readonly GroupStatus[] {
+  return 'error' in response ? [] : response.groups;
 }
 
 /** The STATE column for a node that reports no replica. */
-function idleState({ answer }: NodeReport): string {
-  if ('error' in answer) return 'no answer';
-  return answer.waitingFor === '' ? 'no replica' : 'waiting';
+function idleState({ response }: NodeReport): string {
+  if ('error' in response) return 'no answer';
+  return response.waitingFor === '' ? 'no replica' : 'waiting';
 }
 
-function waitingOf({ answer }: NodeReport): string {
-  return 'error' in answer ? '' : answer.waitingFor;
+function waitingOf({ response }: NodeReport): string {
+  return 'error' in response ? '' : response.waitingFor;
 }
 
 function groupCells(report: NodeReport, group: GroupStatus): string[] {
@@ -144,9 +144,9 @@ function summary(reports: readonly NodeReport[]): string {
     const cordoned = best.members.filter((member) => member.cordoned);
     for (const { nodeId } of cordoned) lines.push(`${nodeId} is cordoned`);
   }
-  for (const { nodeId, clientAddress, answer } of reports) {
-    if ('error' in answer) lines.push(`${nodeId} (${clientAddress}): ${answer.error}`);
-    else if (answer.waitingFor !== '') lines.push(`${nodeId} waits for ${answer.waitingFor}`);
+  for (const { nodeId, clientAddress, response } of reports) {
+    if ('error' in response) lines.push(`${nodeId} (${clientAddress}): ${response.error}`);
+    else if (response.waitingFor !== '') lines.push(`${nodeId} waits for ${response.waitingFor}`);
   }
   return lines.join('\n');
 }
@@ -156,7 +156,7 @@ export function leaderOf(
   responses: readonly StatusResponse[],
 ): { readonly nodeId: string; readonly clientAddress: string } | undefined {
   const known = responses
-    .flatMap((answer) => answer.groups.filter((one) => one.group === 0))
+    .flatMap((response) => response.groups.filter((one) => one.group === 0))
     .flatMap(({ leader }) => (leader === undefined || leader.nodeId === '' ? [] : [leader]));
   return known.toSorted((a, b) => b.term - a.term)[0];
 }

@@ -22,7 +22,7 @@ export interface Outage {
 
 /** Derives the layout of group 0, the meta group, from the member list in the status responses. */
 export function metaLayout(responses: readonly StatusResponse[]): Layout {
-  const members = responses.find((answer) => answer.members.length > 0)?.members ?? [];
+  const members = responses.find((response) => response.members.length > 0)?.members ?? [];
   const replicas = members.map(({ nodeId, role }) => {
     const leader = responses.some(({ groups }) => {
       return groups.some((one) => one.group === 0 && one.leader?.nodeId === nodeId);
@@ -62,8 +62,8 @@ export function findOutages(responses: readonly StatusResponse[], layout: Layout
   return slotRanges(layout).flatMap((slots, group) => {
     const places = layout.replicas.filter((place) => place.group === group);
     const roleAt = (nodeId: string): Role | undefined => {
-      const answer = responses.find((one) => one.nodeId === nodeId);
-      return answer?.groups.find((one) => one.group === group)?.role;
+      const response = responses.find((one) => one.nodeId === nodeId);
+      return response?.groups.find((one) => one.group === group)?.role;
     };
     // If the leader's node did not respond to the CLI, believe the `leader` flag in the layout: the
     // other nodes may still be able to reach it.

@@ -125,15 +125,15 @@ export async function collectStatus(
       const { nodeId, clientAddress } = member;
       const api = open(clientAddress, options);
       try {
-        const answer = await memberStatus(nodeId, first.clusterId, api, entry);
-        return { nodeId, clientAddress, answer };
+        const response = await memberStatus(nodeId, first.clusterId, api, entry);
+        return { nodeId, clientAddress, response };
       } catch (error) {
-        return { nodeId, clientAddress, answer: { error: messageOf(error) } };
+        return { nodeId, clientAddress, response: { error: messageOf(error) } };
       } finally {
         api.close();
       }
     });
-    const own = { nodeId: first.nodeId, clientAddress: first.clientAddress, answer: first };
+    const own = { nodeId: first.nodeId, clientAddress: first.clientAddress, response: first };
     const reports = [own, ...(await Promise.all(queries))];
     return reports.toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   });
@@ -216,7 +216,7 @@ async function rebalancingText(
 
 function isHealthy(reports: readonly NodeReport[]): boolean {
   const responses = responsesOf(reports);
-  const serving = responses.filter((answer) => answer.waitingFor === '');
+  const serving = responses.filter((response) => response.waitingFor === '');
   return serving.length === reports.length && leaderOf(responses) !== undefined;
 }
 
@@ -225,11 +225,11 @@ function isHealthy(reports: readonly NodeReport[]): boolean {
  * node.
  */
 function documentOf(reports: readonly NodeReport[], outages: readonly Outage[]): unknown[] {
-  return reports.map(({ nodeId, clientAddress, answer }) => {
-    if ('error' in answer) return { nodeId, clientAddress, error: answer.error };
+  return reports.map(({ nodeId, clientAddress, response }) => {
+    if ('error' in response) return { nodeId, clientAddress, error: response.error };
     return {
-      ...(StatusResponse.toJSON(answer) as object),
-      splittingHeld: heldSplits(answer, hasSeveralGroups(reports)),
+      ...(StatusResponse.toJSON(response) as object),
+      splittingHeld: heldSplits(response, hasSeveralGroups(reports)),
       unavailable: outages.length > 0 ? outages : undefined,
     };
   });

@@ -16,7 +16,7 @@ const UNKNOWN_BYTES = 4 * PAGE_BYTES;
 
 /** Returns undefined if the key no longer exists. */
 export async function describeKey(redis: RedisSource, key: Bytes): Promise<RedisKey | undefined> {
-  const askedAtMs = performance.now();
+  const requestedAtMs = performance.now();
   const [typeReply, ttlMs, usage] = await Promise.all([
     redis.call('TYPE', key),
     redis.call('PTTL', key).then(Number),
@@ -25,7 +25,7 @@ export async function describeKey(redis: RedisSource, key: Bytes): Promise<Redis
   const type = textOf(typeReply);
   if (type === 'none' || ttlMs === -2) return undefined;
   const bytes = type === 'string' ? Number(await redis.call('STRLEN', key)) : usage;
-  const expiresAtMs = ttlMs < 0 ? undefined : askedAtMs + ttlMs;
+  const expiresAtMs = ttlMs < 0 ? undefined : requestedAtMs + ttlMs;
   return { key, type, expiresAtMs, bytes: bytes ?? UNKNOWN_BYTES };
 }
 

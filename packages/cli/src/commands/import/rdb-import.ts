@@ -105,11 +105,11 @@ export class RdbImport implements ImportSource {
       const isBackup = input
         .chunks()()
         .startsWith(BACKUP_FIRST_LINE.replace(/\d*\n$/, ''));
-      const problem = isBackup
+      const reason = isBackup
         ? 'is a Cashe backup; use cashe restore'
         : `${error.message} (at byte ${reader.offset} of ${input.size})`;
       const state = verifies ? '; nothing was imported' : '';
-      throw new CommandError(exitCodes.refused, `${input.name} ${problem}${state}`);
+      throw new CommandError(exitCodes.refused, `${input.name} ${reason}${state}`);
     }
   }
 }

@@ -100,8 +100,8 @@ function checkAll<T>(
 ): readonly string[] {
   const keys = entries.map((entry) => (isObject(entry) ? entry['key'] : undefined));
   const failures = entries.flatMap((entry, at) => {
-    const problem = errorOf(entry);
-    return problem === undefined ? [] : [`${entryName(at, keys[at])}: ${problem}`];
+    const error = errorOf(entry);
+    return error === undefined ? [] : [`${entryName(at, keys[at])}: ${error}`];
   });
   if (failures.length === 0) return keys.map(String);
   list(failures, io);
@@ -111,8 +111,8 @@ function checkAll<T>(
 }
 
 function setError(entry: Fields): string | undefined {
-  const problem = fieldsError(entry, setFields);
-  if (problem !== undefined) return problem;
+  const error = fieldsError(entry, setFields);
+  if (error !== undefined) return error;
   const { value, ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision } = entry;
   if (typeof value !== 'string') return 'value must be a string in double quotes';
   if (keepTtl === true && ttlMs !== undefined) return 'ttlMs and keepTtl cannot be combined';
@@ -132,8 +132,8 @@ function fieldsError(
       const known = ['key', ...checks.keys()];
       return `unknown field ${quoted(name)}${didYouMean(name, known) || ` (${known.join(', ')})`}`;
     }
-    const problem = check(value);
-    if (problem !== undefined) return `${name} ${problem}`;
+    const error = check(value);
+    if (error !== undefined) return `${name} ${error}`;
   }
   return typeof key === 'string' ? validateKey(key)?.message : 'key must be a string';
 }
@@ -142,8 +142,8 @@ function checkTags(value: unknown): string | undefined {
   if (!Array.isArray(value) || value.some((tag) => typeof tag !== 'string')) {
     return 'must be a list of strings';
   }
-  const problem = tagsError(value);
-  return problem === undefined ? undefined : `are invalid: ${problem}`;
+  const error = tagsError(value);
+  return error === undefined ? undefined : `are invalid: ${error}`;
 }
 
 function isObject(value: unknown): value is Fields {

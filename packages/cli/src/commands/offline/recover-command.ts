@@ -105,7 +105,7 @@ async function decide(recovery: Recovery, options: RecoverOptions, io: Io): Prom
   }
   if (report.refusal !== undefined) throw new CommandError(exitCodes.refused, report.refusal);
   if (!yes) {
-    const typed = await io.ask(`\nType ${report.nodeId} to continue: `);
+    const typed = await io.prompt(`\nType ${report.nodeId} to continue: `);
     if (typed.trim() !== report.nodeId) {
       throw new CommandError(exitCodes.negative, 'not confirmed: nothing was changed');
     }
@@ -127,7 +127,7 @@ async function withExitCode<T>(
     return await doing;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    if (error.name === 'RecoveryRefusal') {
+    if (error.name === 'RecoveryRejectedError') {
       throw new CommandError(exitCodes.refused, error.message, { cause: error });
     }
     if (error.name !== 'StorageError') throw error;

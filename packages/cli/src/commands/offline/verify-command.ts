@@ -22,7 +22,7 @@ export function verifyActions(
       });
       await io.write(verificationText(found));
       const { problems } = found;
-      for (const problem of problems.slice(0, ERROR_LINES_MAX)) io.printError(`cashe: ${problem}`);
+      for (const error of problems.slice(0, ERROR_LINES_MAX)) io.printError(`cashe: ${error}`);
       const unlisted = problems.length - ERROR_LINES_MAX;
       if (unlisted > 0) io.printError(`cashe: and ${unlisted} more`);
       return problems.length === 0 ? exitCodes.ok : exitCodes.negative;

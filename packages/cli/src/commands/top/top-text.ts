@@ -39,7 +39,7 @@ function overviewLines(overview: GetOverviewResponse, size: Size): string[] {
   ];
   const head = [
     title.join('  '),
-    ...problems.map((problem) => `! ${problem}`),
+    ...problems.map((error) => `! ${error}`),
     ...moves.map((move) => `moving: ${move}`),
     '',
     ...measurements(overview, size.columns - MEASUREMENT_COLUMNS),

@@ -89,7 +89,7 @@ class Poller {
   }
 
   async first(): Promise<GetOverviewResponse> {
-    const overview = await withNode(this.#open, this.#options, (api) => this.#ask(api)).catch(
+    const overview = await withNode(this.#open, this.#options, (api) => this.#send(api)).catch(
       explainOldNode,
     );
     const members = overview.nodes.map(({ clientAddress }) => clientAddress);
@@ -109,7 +109,7 @@ class Poller {
       const [endpoint = '', ...others] = this.#endpoints;
       this.#api ??= this.#open(endpoint, { ...this.#options, timeoutMs });
       try {
-        const overview = await this.#ask(this.#api);
+        const overview = await this.#send(this.#api);
         // Behind a port mapping, a member's advertised address may lead to another cluster.
         if (this.#clusterId === '' || overview.clusterId === this.#clusterId) return overview;
         failures.push(`${endpoint}: the node belongs to another cluster`);
@@ -129,7 +129,7 @@ class Poller {
     this.#api?.close();
   }
 
-  #ask(api: ClusterApi): Promise<GetOverviewResponse> {
+  #send(api: ClusterApi): Promise<GetOverviewResponse> {
     this.#polledMs = performance.now();
     const historySeconds = this.#options.json ? 1 : SPARKLINE_SECONDS;
     return api.getOverview({ historySeconds, samples: true });

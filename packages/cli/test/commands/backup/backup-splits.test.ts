@@ -44,13 +44,13 @@ async function* keysOf(group: number): AsyncGenerator<BackupResponse> {
 
 /** A fake cluster that returns the listings in order, and then repeats the last one. */
 function fakeCluster(listings: readonly ListMembersResponse[], timeoutMs = 60_000) {
-  let asked = 0;
+  let requested = 0;
   const open: OpenCluster = () => {
     const api: Partial<ClusterApi> = {
       ready: async () => undefined,
       listMembers: async () => {
-        asked += 1;
-        return listings[Math.min(asked, listings.length) - 1]!;
+        requested += 1;
+        return listings[Math.min(requested, listings.length) - 1]!;
       },
       status: async () => StatusResponse.create({ clusterId: 'c1' }),
       backup: keysOf,

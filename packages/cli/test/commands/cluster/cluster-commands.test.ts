@@ -27,7 +27,11 @@ interface Play {
   readonly status?: () => StatusResponse;
   readonly members?: readonly Member[];
   /** If set, the fake node fails requests that change the cluster with this error. */
-  readonly refusal?: { readonly code: status; readonly details: string; readonly outcome?: string };
+  readonly rejection?: {
+    readonly code: status;
+    readonly details: string;
+    readonly outcome?: string;
+  };
   readonly removed?: string[];
   readonly readmitted?: string[];
   readonly moved?: object[];
@@ -42,15 +46,15 @@ async function play(node: Play): Promise<string> {
   const unused = (): never => {
     throw new Error('not part of this test');
   };
-  const change = (done: (error: object | null, answer?: never) => void, answer: object): void => {
-    const { refusal } = node;
-    if (refusal === undefined) {
-      done(null, answer as never);
+  const change = (done: (error: object | null, response?: never) => void, reply: object): void => {
+    const { rejection } = node;
+    if (rejection === undefined) {
+      done(null, reply as never);
       return;
     }
     const metadata = new Metadata();
-    if (refusal.outcome !== undefined) metadata.set('cashe-outcome', refusal.outcome);
-    done({ code: refusal.code, details: refusal.details, metadata });
+    if (rejection.outcome !== undefined) metadata.set('cashe-outcome', rejection.outcome);
+    done({ code: rejection.code, details: rejection.details, metadata });
   };
   const service: ClusterServer = {
     status: (_call, done) => done(null, node.status?.() ?? StatusResponse.create({})),
@@ -127,7 +131,7 @@ const cache = { entriesMax: 0, bytesMax: 268435456, eviction: 1, replicationFact
 /** Two nodes that know each other; the second may be down. */
 async function pair(secondIsUp: boolean): Promise<string> {
   const members: Member[] = [];
-  const answer = (nodeId: string, role: Role): (() => StatusResponse) => {
+  const response = (nodeId: string, role: Role): (() => StatusResponse) => {
     return () =>
       StatusResponse.create({
         clusterId: 'c1',
@@ -138,8 +142,8 @@ async function pair(secondIsUp: boolean): Promise<string> {
         cache,
       });
   };
-  const first = await play({ status: answer('a', Role.LEADER) });
-  const second = secondIsUp ? await play({ status: answer('b', Role.FOLLOWER) }) : '127.0.0.1:1';
+  const first = await play({ status: response('a', Role.LEADER) });
+  const second = secondIsUp ? await play({ status: response('b', Role.FOLLOWER) }) : '127.0.0.1:1';
   for (const [nodeId, clientAddress] of [
     ['a', first],
     ['b', second],
@@ -184,14 +188,14 @@ describe('status', () => {
   it('refreshes on a topology event, and cancels the stream at the end', async () => {
     const watches: string[] = [];
     let entries = 0;
-    const answer = (): StatusResponse => {
+    const response = (): StatusResponse => {
       entries += 1;
       return StatusResponse.create({
         nodeId: 'a',
         groups: [{ ...group(Role.LEADER, 'a'), entries }],
       });
     };
-    const endpoint = await play({ status: answer, watches });
+    const endpoint = await play({ status: response, watches });
     const io = fakeIo({ reads: 3 });
     const { status: show } = clusterActions(openCluster, io);
     expect(await show({ ...shown(endpoint), watch: true })).toBe(0);
@@ -338,8 +342,8 @@ describe('leave', () => {
   ])(
     'maps status %s "%s" with outcome %s to exit code %i',
     async (code, details, outcome, exit) => {
-      const refusal = { code, details, ...(outcome !== undefined && { outcome }) };
-      const endpoint = await play({ refusal });
+      const rejection = { code, details, ...(outcome !== undefined && { outcome }) };
+      const endpoint = await play({ rejection });
       const leaving = clusterActions(openCluster, fakeIo()).leave('a', gone(endpoint));
       await expect(leaving).rejects.toMatchObject({
         exitCode: exit,

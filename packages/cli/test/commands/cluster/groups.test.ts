@@ -39,7 +39,7 @@ const b = statusOf('b', [
   [0, Role.FOLLOWER, 0],
   [1, Role.FOLLOWER, 5],
 ]);
-const answers = new Map<string, StatusResponse>([
+const responses = new Map<string, StatusResponse>([
   ['a', a],
   ['b', b],
 ]);
@@ -63,7 +63,7 @@ function opened(listMembers: () => Promise<ListMembersResponse>): OpenCluster {
   return (endpoint) => {
     const api: Partial<ClusterApi> = {
       ready: async () => undefined,
-      status: async () => answers.get(endpoint) ?? Promise.reject(new Error('it is silent')),
+      status: async () => responses.get(endpoint) ?? Promise.reject(new Error('it is silent')),
       listMembers,
       close: () => undefined,
     };
@@ -137,9 +137,9 @@ describe('status of several groups', () => {
     const { groups: own } = b;
     const withReplica = async (more: Partial<GroupStatus>): Promise<string> => {
       const arriving = GroupStatus.create({ group: 2, role: Role.FOLLOWER, ...more });
-      answers.set('b', { ...b, groups: [...own, arriving] });
+      responses.set('b', { ...b, groups: [...own, arriving] });
       const text = await status(moving, false);
-      answers.set('b', b);
+      responses.set('b', b);
       return text;
     };
     expect(await withReplica({ arriving: { receivedBytes: 30, sizeBytes: 40 } })).toContain(

@@ -12,13 +12,13 @@ const members = ['a', 'b'].map((nodeId) => Member.create({ nodeId, clientAddress
 class FakeCluster {
   readonly silent = new Set<string>();
   /** The topology listener of each node. */
-  readonly told = new Map<string, () => void>();
+  readonly reported = new Map<string, () => void>();
   connections = 0;
   entries = 1;
 
   readonly open: OpenCluster = (endpoint) => {
     this.connections += 1;
-    const answer = async (): Promise<StatusResponse> => {
+    const response = async (): Promise<StatusResponse> => {
       if (this.silent.has(endpoint)) throw new Error(`${endpoint} is silent`);
       const group = GroupStatus.create({ role: Role.LEADER, entries: this.entries, leader });
       const uptimeMs = Math.ceil(performance.now());
@@ -26,11 +26,11 @@ class FakeCluster {
       return StatusResponse.create({ ...its, groups: [group], members });
     };
     const api: Partial<ClusterApi> = {
-      ready: async () => void (await answer()),
-      status: answer,
+      ready: async () => void (await response()),
+      status: response,
       watchTopology: (changed, _ended) => {
-        this.told.set(endpoint, changed);
-        return () => this.told.delete(endpoint);
+        this.reported.set(endpoint, changed);
+        return () => this.reported.delete(endpoint);
       },
       close: () => {
         this.connections -= 1;
@@ -39,8 +39,8 @@ class FakeCluster {
     return api as ClusterApi;
   };
 
-  tell(): void {
-    for (const changed of [...this.told.values()]) changed();
+  notify(): void {
+    for (const changed of [...this.reported.values()]) changed();
   }
 
   watch(io: FakeIo, json = false): Promise<number> {
@@ -65,7 +65,7 @@ describe('status --watch', () => {
     const nodes = new FakeCluster();
     const grow = (): void => {
       nodes.entries += 1;
-      nodes.tell();
+      nodes.notify();
     };
     const io = stepping(fakeIo({ reads: 3 }), [grow, grow]);
     expect(await nodes.watch(io)).toBe(0);
@@ -76,7 +76,7 @@ describe('status --watch', () => {
       '3',
     ]);
     expect(nodes.connections).toBe(0);
-    expect(nodes.told.size).toBe(0);
+    expect(nodes.reported.size).toBe(0);
   });
 
   it('fails over to another member, and outlasts an outage of all', async () => {
@@ -90,7 +90,7 @@ describe('status --watch', () => {
       fakeIo({ reads: 4 }),
       steps.map((step) => () => {
         step();
-        nodes.tell();
+        nodes.notify();
       }),
     );
     expect(await nodes.watch(io)).toBe(0);
@@ -111,7 +111,7 @@ describe('status --watch', () => {
     const nodes = new FakeCluster();
     const io = stepping(fakeIo({ reads: 2 }), [
       () => {
-        nodes.tell();
+        nodes.notify();
         nodes.entries = 7;
       },
     ]);

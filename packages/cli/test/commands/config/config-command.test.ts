@@ -60,9 +60,9 @@ describe('config print', () => {
         'did you mean CASHE_NODE_ID?',
     ]);
     expect(JSON.parse(warned.out)).toHaveProperty(['node.id', 'value'], 'raft0');
-    const refused = await run(['print'], { CASHE_NODE_ID: 'a b' });
-    expect([refused.code, refused.out]).toEqual([2, '']);
-    expect(refused.errorLines[0]).toMatch(/^cashe: CASHE_NODE_ID: must be 1 to 64/);
+    const rejected = await run(['print'], { CASHE_NODE_ID: 'a b' });
+    expect([rejected.code, rejected.out]).toEqual([2, '']);
+    expect(rejected.errorLines[0]).toMatch(/^cashe: CASHE_NODE_ID: must be 1 to 64/);
   });
 });
 

@@ -57,7 +57,7 @@ async function config(...argv: readonly string[]): Promise<Ran> {
 }
 
 /** The status and details of a rejected call. */
-async function refusal(call: Promise<unknown>): Promise<readonly [string | undefined, string]> {
+async function rejection(call: Promise<unknown>): Promise<readonly [string | undefined, string]> {
   const error = await call.then(
     () => undefined,
     (reason: ServiceError) => reason,
@@ -91,20 +91,20 @@ describe('ChangeSettings', () => {
   });
 
   it('names the allowed range for an invalid value', async () => {
-    expect(await refusal(change({ replicationFactor: 10 }))).toEqual([
+    expect(await rejection(change({ replicationFactor: 10 }))).toEqual([
       'INVALID_ARGUMENT',
       'replicationFactor is 10; it must be an integer from 1 to 9',
     ]);
-    expect(await refusal(change({ eviction: 9 }))).toEqual([
+    expect(await rejection(change({ eviction: 9 }))).toEqual([
       'INVALID_ARGUMENT',
       'eviction is 9; EVICTION_LRU and EVICTION_NOEVICTION and EVICTION_VOLATILE_LRU are allowed',
     ]);
-    expect(await refusal(change({}))).toEqual([
+    expect(await rejection(change({}))).toEqual([
       'INVALID_ARGUMENT',
       'no settings were provided to change',
     ]);
     const missing = answer((done) => cluster.changeSettings({ changes: undefined }, done));
-    expect(await refusal(missing)).toEqual(['INVALID_ARGUMENT', 'changes is missing']);
+    expect(await rejection(missing)).toEqual(['INVALID_ARGUMENT', 'changes is missing']);
   });
 
   it('shrinks an idle cache to a lowered limit, which Status reports', async () => {
@@ -131,19 +131,19 @@ describe('SetAccess', () => {
       const whole = policy && { ...empty, ...policy };
       return answer((done) => cluster.setAccess({ policy: whole, expectedRevision }, done));
     };
-    expect(await refusal(set(undefined, 1))).toEqual(['INVALID_ARGUMENT', 'policy is missing']);
-    expect((await refusal(set({}, 0)))[1]).toContain('expected_revision is 0');
+    expect(await rejection(set(undefined, 1))).toEqual(['INVALID_ARGUMENT', 'policy is missing']);
+    expect((await rejection(set({}, 0)))[1]).toContain('expected_revision is 0');
     const grants = [{ verb: 0, prefix: '' }];
-    expect(await refusal(set({ roles: [{ name: 'r', grants }] }, 1))).toEqual([
+    expect(await rejection(set({ roles: [{ name: 'r', grants }] }, 1))).toEqual([
       'INVALID_ARGUMENT',
       'the verb of a grant is 0; VERB_READ, VERB_WRITE and VERB_ADMIN are allowed',
     ]);
     const bindings = [{ principal: 'client/a', role: 'r' }];
-    expect(await refusal(set({ bindings }, 1))).toEqual([
+    expect(await rejection(set({ bindings }, 1))).toEqual([
       'INVALID_ARGUMENT',
       'binding of client/a: there is no role "r"',
     ]);
-    expect(await refusal(set({}, 7))).toEqual([
+    expect(await rejection(set({}, 7))).toEqual([
       'ABORTED',
       expect.stringContaining('at revision 1, not 7'),
     ]);
@@ -158,8 +158,8 @@ describe('ConfigureNode', () => {
     expect(changed).toEqual({ ...before, watchStreamsMax: 1 });
     const [first, second] = [cluster.watchTopology({}), cluster.watchTopology({})];
     first.on('error', () => undefined);
-    const refused = await new Promise<ServiceError>((resolve) => second.once('error', resolve));
-    expect([refused.code, refused.details]).toEqual([
+    const rejected = await new Promise<ServiceError>((resolve) => second.once('error', resolve));
+    expect([rejected.code, rejected.details]).toEqual([
       status.RESOURCE_EXHAUSTED,
       expect.stringMatching(/^at most 1 streams of .*WatchTopology, .*your quota is used up$/),
     ]);
@@ -170,8 +170,8 @@ describe('ConfigureNode', () => {
   it('rejects the whole request if one value is out of range', async () => {
     const before = await configure({});
     const wrong = configure({ unaryCallsMax: 5, totalBytesMax: 1 });
-    expect((await refusal(wrong))[1]).toMatch(/^total_bytes_max is 1; 16777216 to /);
-    expect((await refusal(configure({ logLevel: 9 })))[1]).toContain('LOG_LEVEL_ERROR');
+    expect((await rejection(wrong))[1]).toMatch(/^total_bytes_max is 1; 16777216 to /);
+    expect((await rejection(configure({ logLevel: 9 })))[1]).toContain('LOG_LEVEL_ERROR');
     expect(await configure({})).toEqual(before);
   });
 });

@@ -88,9 +88,9 @@ function opened(values: ReadonlyMap<string, Uint8Array | string> = new Map()): O
         yield { key, value: Buffer.from(value), revision: 7, version: 2 };
       }
     },
-    transaction: async (asked: object, { as }: { readonly as: string }) => {
-      log.push(`transaction ${JSON.stringify(asked)} as ${as}`);
-      return { succeeded: 'then' in asked, revision: 9, results: [undefined, true] };
+    transaction: async (requested: object, { as }: { readonly as: string }) => {
+      log.push(`transaction ${JSON.stringify(requested)} as ${as}`);
+      return { succeeded: 'then' in requested, revision: 9, results: [undefined, true] };
     },
     invalidateTag: async (tag: string) => void log.push(`invalidate ${tag}`),
   } as unknown as Cashe<'bytes'>;
@@ -112,8 +112,8 @@ describe('transaction', () => {
     expect(await transaction('{"then":[{"get":"k"}]}', call)).toBe(0);
     expect(io.out.join('')).toBe('{"succeeded":true,"revision":9,"results":[null,true]}\n');
     expect(await transaction(undefined, call)).toBe(1);
-    const asked = ['{"then":[{"get":"k"}]}', '{"else":[]}'];
-    expect(kv.log).toEqual(asked.flatMap((json) => [`transaction ${json} as string`, 'close']));
+    const requested = ['{"then":[{"get":"k"}]}', '{"else":[]}'];
+    expect(kv.log).toEqual(requested.flatMap((json) => [`transaction ${json} as string`, 'close']));
     await expect(transaction('{then', call)).rejects.toMatchObject({
       exitCode: 2,
       message: expect.stringContaining('the argument, line 1, is not JSON'),
@@ -275,8 +275,8 @@ describe('scan and count', () => {
     const options = { ...call, ...range, delimiter: '/', limit: 2, json: false };
     expect(await rangeActions(kv.open, io).scan('p', options)).toBe(0);
     expect(io.out.join('')).toBe('a\nb\n');
-    const asked = { prefix: 'p', ...range, delimiter: '/', keysOnly: true, timeoutMs: 5_000 };
-    expect(kv.log).toEqual([`scan ${JSON.stringify(asked)}`, 'close']);
+    const requested = { prefix: 'p', ...range, delimiter: '/', keysOnly: true, timeoutMs: 5_000 };
+    expect(kv.log).toEqual([`scan ${JSON.stringify(requested)}`, 'close']);
   });
 
   it('prints values in JSON', async () => {
@@ -292,8 +292,8 @@ describe('scan and count', () => {
     const kv = opened();
     expect(await rangeActions(kv.open, io).count('p', { ...call, ...range })).toBe(0);
     expect(io.out).toEqual(['4\n']);
-    const asked = { prefix: 'p', ...range, timeoutMs: 5_000 };
-    expect(kv.log).toEqual([`count ${JSON.stringify(asked)}`, 'close']);
+    const requested = { prefix: 'p', ...range, timeoutMs: 5_000 };
+    expect(kv.log).toEqual([`count ${JSON.stringify(requested)}`, 'close']);
   });
 });
 
@@ -315,8 +315,8 @@ describe('increment', () => {
     const text = '-9223372036854775808';
     expect(io.out).toEqual([`${text}\n`, `{"count":"${text}","applied":true,"ttl_ms":5}\n`]);
     expect(() => countWord('9223372036854775808')).toThrow('from -2^63 to 2^63 - 1');
-    const asked = { increment: 'n', by: '5', max: 9 };
-    expect(countsFromJson('', asked)).toEqual({ increment: 'n', by: 5n, max: 9n });
+    const requested = { increment: 'n', by: '5', max: 9 };
+    expect(countsFromJson('', requested)).toEqual({ increment: 'n', by: 5n, max: 9n });
     expect(countsFromJson('', { increment: 'n', max: '9' })).toMatchObject({ by: 1n, max: 9n });
     const rounded = countsFromJson('', { increment: 'n', by: 2 ** 53, max: '9' });
     expect(rounded).toMatchObject({ by: 2 ** 53, max: 9n });
@@ -348,8 +348,8 @@ describe('the commands for many keys', () => {
     const kv = opened();
     const { setMany } = manyActions(kv.open, io);
     expect([await setMany('{"a":"1"}', call), await setMany(undefined, call)]).toEqual([0, 0]);
-    const asked = ['{"a":"1"}', '[{"key":"k","value":"v","ttlMs":5}]'];
-    expect(kv.log).toEqual(asked.flatMap((json) => [`setMany ${json}`, 'close']));
+    const requested = ['{"a":"1"}', '[{"key":"k","value":"v","ttlMs":5}]'];
+    expect(kv.log).toEqual(requested.flatMap((json) => [`setMany ${json}`, 'close']));
     expect(io.out[0]).toBe('[{"revision":9,"applied":true}]\n');
     await expect(setMany('{a', call)).rejects.toMatchObject({ exitCode: exitCodes.usage });
     await manyActions(opened(kept).open, io).setMany('{"a":"2"}', call);

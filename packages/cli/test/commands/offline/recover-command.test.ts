@@ -1,7 +1,7 @@
 // `cashe recover` shows what may be lost, requires confirmation, and reports through its exit code.
 
 import type { Recovery, RecoveryReport } from '@cashe/server/process';
-import { RecoveryRefusal } from '@cashe/server/process';
+import { RecoveryRejectedError } from '@cashe/server/process';
 import { StorageError } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
 import {
@@ -131,9 +131,9 @@ describe('recover', () => {
     const { text, runs } = await recover({ json: true, yes: true }, {});
     expect(JSON.parse(text)).toMatchObject({ nodeId: 'n1', isDone: true, groups: [{ group: 0 }] });
     expect(runs).toBe(1);
-    const asked = await recover({ json: true }, { line: 'n1' });
-    expect([asked.text, asked.runs]).toEqual(['', 0]);
-    expect(asked.result).toMatchObject({ exitCode: exitCodes.usage });
+    const requested = await recover({ json: true }, { line: 'n1' });
+    expect([requested.text, requested.runs]).toEqual(['', 0]);
+    expect(requested.result).toMatchObject({ exitCode: exitCodes.usage });
   });
 
   it('is rejected while other members are running, even if confirmed', async () => {
@@ -160,7 +160,10 @@ describe('recover', () => {
       message: 'the disk is full',
       exitCode: exitCodes.unavailable,
     });
-    const other = await recover({ yes: true }, { failure: new RecoveryRefusal('it has run') });
+    const other = await recover(
+      { yes: true },
+      { failure: new RecoveryRejectedError('it has run') },
+    );
     expect(other.result).toMatchObject({ message: 'it has run', exitCode: exitCodes.refused });
     expect((await recover({ yes: true }, { failure: new TypeError('bug') })).result).toBeInstanceOf(
       TypeError,

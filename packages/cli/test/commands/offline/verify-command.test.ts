@@ -123,8 +123,8 @@ describe('verify', () => {
   });
 
   it.each(['locked', 'foreign', 'io'] as const)('exits 2 when it is %s', async (kind) => {
-    const refused = new StorageError(kind, 'why', { file: '/d' });
-    await expect(verify(refused)).rejects.toMatchObject({
+    const rejected = new StorageError(kind, 'why', { file: '/d' });
+    await expect(verify(rejected)).rejects.toMatchObject({
       name: 'CommandError',
       message: 'why',
       exitCode: exitCodes.usage,

@@ -16,9 +16,9 @@ function options(argument: string, before = ''): unknown {
   const args = ['--input-type=module', '--eval', code, argument];
   const { pid, stderr, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' });
   expect(stderr).toBe('');
-  const told = JSON.parse(stdout);
-  expect(told).toMatchObject({ args: [argument], pid });
-  return told.options;
+  const reported = JSON.parse(stdout);
+  expect(reported).toMatchObject({ args: [argument], pid });
+  return reported.options;
 }
 
 it('relaunches with the V8 options for a node', () => {

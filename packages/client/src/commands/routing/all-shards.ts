@@ -6,10 +6,10 @@ import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/co
 import { runFunctionCommand } from './functions.js';
 import { scanShards } from './shard-scan.js';
 import {
-  askShard,
   itemsOf,
   partlyApplied,
   partlyAppliedReply,
+  queryShard,
   type ShardReply,
   type Shards,
   slotsKeepMoving,
@@ -32,14 +32,14 @@ export async function runOnAllShards(
     return runFunctionCommand(args, shards, (copy) => runOnAllShards(copy, true, shards));
   }
   let hasWritten = false;
-  const ask = async (slot: number): Promise<ShardReply> => {
-    const asked = await askShard(args, slot, shards);
-    hasWritten ||= isWrite && errorTextOf(asked.reply) === undefined;
-    return asked;
+  const query = async (slot: number): Promise<ShardReply> => {
+    const reply = await queryShard(args, slot, shards);
+    hasWritten ||= isWrite && errorTextOf(reply.reply) === undefined;
+    return reply;
   };
   try {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
-      const replies = await visitShards(isWrite, ask);
+      const replies = await visitShards(isWrite, query);
       if (replies === undefined) continue;
       const reply = merged(name, replies);
       return hasWritten && errorTextOf(reply) !== undefined ? partlyAppliedReply(reply) : reply;
@@ -57,12 +57,12 @@ export async function runOnAllShards(
  */
 async function visitShards(
   isWrite: boolean,
-  ask: (slot: number) => Promise<ShardReply>,
+  query: (slot: number) => Promise<ShardReply>,
 ): Promise<readonly Reply[] | undefined> {
   const visited = new Uint8Array(SLOT_COUNT);
   const replies: Reply[] = [];
   for (let slot = 0; slot >= 0; slot = visited.indexOf(0)) {
-    const { reply, runs } = await ask(slot);
+    const { reply, runs } = await query(slot);
     if (errorTextOf(reply) !== undefined) return [reply];
     for (const { start, end } of runs) {
       if (!isWrite && visited.subarray(start, end).includes(1)) return undefined;

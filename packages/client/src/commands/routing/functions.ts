@@ -3,7 +3,7 @@
  * copied to the other shards. See docs/internals.md#functions.
  */
 import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
-import { askShard, partlyApplied, type Shards } from './shards.js';
+import { partlyApplied, queryShard, type Shards } from './shards.js';
 
 const CHANGES = /^(load|delete|flush|restore)$/i;
 
@@ -12,7 +12,7 @@ export async function runFunctionCommand(
   shards: Shards,
   runEverywhere: (args: CommandArgs) => Promise<Reply>,
 ): Promise<Reply> {
-  const { reply, runs } = await askShard(args, 0, shards);
+  const { reply, runs } = await queryShard(args, 0, shards);
   if (!CHANGES.test(args[1] ?? '') || (runs[0]?.end === SLOT_COUNT && runs[0].start === 0)) {
     return reply;
   }
@@ -20,7 +20,7 @@ export async function runFunctionCommand(
   // some shards.
   const hasFailed = errorTextOf(reply) !== undefined;
   try {
-    const table = (await askShard(['cashe.libraries'], 0, shards)).reply;
+    const table = (await queryShard(['cashe.libraries'], 0, shards)).reply;
     const copied =
       typeof table === 'string' ? await runEverywhere(['cashe.libraries', table]) : table;
     const error = errorTextOf(copied);

@@ -8,7 +8,7 @@
  * packed cursor equals the shard's own cursor.
  */
 import { type CommandArgs, type Reply, SLOT_COUNT, unitOf } from '@cashe/codec';
-import { askShard, itemsOf, type Shards, type SlotRun } from './shards.js';
+import { itemsOf, queryShard, type Shards, type SlotRun } from './shards.js';
 
 /** A shard's cursor is at most 2^32. */
 const SHARD_CURSORS = 2 ** 32 + 1;
@@ -28,7 +28,7 @@ export async function scanShards(args: CommandArgs, shards: Shards): Promise<Rep
   const place = (cursor - own) / SHARD_CURSORS;
   const slot = Math.floor(place / FINGERPRINTS);
 
-  const { reply, shard, runs } = await askShard([name, String(own), ...options], slot, shards);
+  const { reply, shard, runs } = await queryShard([name, String(own), ...options], slot, shards);
   const [next, keys] = itemsOf(reply);
   if (keys === undefined) return reply;
   const run = runs.find(({ start, end }) => start <= slot && slot < end);

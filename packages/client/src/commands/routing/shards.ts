@@ -36,7 +36,7 @@ export const GLOBAL_IN_TRANSACTION =
 const ABORTED = /^EXECABORT Transaction discarded because of: /;
 
 /** Runs a command on the owner of a slot, and atomically reads which slots that shard owns. */
-export async function askShard(
+export async function queryShard(
   args: CommandArgs,
   slot: number,
   shards: Shards,

@@ -54,7 +54,7 @@ import {
   transferCall,
 } from '../shared/admin-calls.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
-import { invalidArgument, refused, shown } from '../shared/failure.js';
+import { invalidArgument, rejectedCall, shown } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import { watchError, watchTopology } from '../shared/topology-watch.js';
 import { type BackupCall, streamBackup } from './backup-stream.js';
@@ -150,7 +150,7 @@ export class ClusterService {
     call,
   ) => {
     const { overview } = this.#options;
-    if (overview === undefined) throw refused('UNAVAILABLE', 'this node keeps no statistics');
+    if (overview === undefined) throw rejectedCall('UNAVAILABLE', 'this node keeps no statistics');
     return overview.collect(request, call);
   };
 
@@ -158,14 +158,14 @@ export class ClusterService {
     _request,
     call,
   ) => {
-    return membersMessage(await call.ask({ kind: 'listMembers' }, 'members'));
+    return membersMessage(await call.send({ kind: 'listMembers' }, 'members'));
   };
 
   readonly #addMember: UnaryHandler<AddMemberRequest, AddMemberResponse> = async (
     request,
     call,
   ) => {
-    const response = await call.ask(addMemberCall(request), 'added');
+    const response = await call.send(addMemberCall(request), 'added');
     const { clusterId, replicaId, genesisRecord } = response;
     const members = response.members.map(memberMessage);
     return { clusterId, replicaId, genesisRecord: Uint8Array.from(genesisRecord), members };
@@ -175,7 +175,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    await call.ask(removeMemberCall(request), 'removed');
+    await call.send(removeMemberCall(request), 'removed');
     return {};
   };
 
@@ -183,7 +183,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    await call.ask(readmitMemberCall(request), 'readmitted');
+    await call.send(readmitMemberCall(request), 'readmitted');
     return {};
   };
 
@@ -191,7 +191,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    await call.ask(cordonCall('cordonMember', request), 'cordonSet');
+    await call.send(cordonCall('cordonMember', request), 'cordonSet');
     return {};
   };
 
@@ -199,7 +199,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    await call.ask(cordonCall('uncordonMember', request), 'cordonSet');
+    await call.send(cordonCall('uncordonMember', request), 'cordonSet');
     return {};
   };
 
@@ -207,7 +207,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    await call.ask(moveReplicaCall(request), 'replicaMoving');
+    await call.send(moveReplicaCall(request), 'replicaMoving');
     return {};
   };
 
@@ -215,7 +215,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    const { groups } = await call.ask(splitGroupCall(request), 'splitting');
+    const { groups } = await call.send(splitGroupCall(request), 'splitting');
     return { groups: [...groups] };
   };
 
@@ -223,7 +223,7 @@ export class ClusterService {
     TransferLeadershipRequest,
     TransferLeadershipResponse
   > = async (request, call) => {
-    const leader = await call.ask(
+    const leader = await call.send(
       transferCall(request, this.#options.dispatcher.calls),
       'transferred',
     );
@@ -234,7 +234,7 @@ export class ClusterService {
     _request,
     call,
   ) => {
-    const { revision, policy } = await call.ask({ kind: 'getAccess' }, 'access');
+    const { revision, policy } = await call.send({ kind: 'getAccess' }, 'access');
     return { revision, policy: policyMessage(policy) };
   };
 
@@ -244,7 +244,7 @@ export class ClusterService {
   ) => {
     const policy = requiredField('policy', request.policy, policyOf);
     const { expectedRevision } = request;
-    const { revision } = await call.ask(setAccessCall({ policy, expectedRevision }), 'accessSet');
+    const { revision } = await call.send(setAccessCall({ policy, expectedRevision }), 'accessSet');
     return { revision };
   };
 
@@ -252,7 +252,7 @@ export class ClusterService {
     _request,
     call,
   ) => {
-    const { revision, settings } = await call.ask({ kind: 'getSettings' }, 'settings');
+    const { revision, settings } = await call.send({ kind: 'getSettings' }, 'settings');
     return { revision, settings: settingsMessage(settings) };
   };
 
@@ -261,7 +261,7 @@ export class ClusterService {
     call,
   ) => {
     const changes = requiredField('changes', request.changes, changesOf);
-    const response = await call.ask({ kind: 'changeSettings', changes }, 'settings');
+    const response = await call.send({ kind: 'changeSettings', changes }, 'settings');
     return { revision: response.revision, settings: settingsMessage(response.settings) };
   };
 
@@ -283,9 +283,9 @@ export class ClusterService {
       call.emit('error', toStatus(caller.failure));
       return;
     }
-    const problem = call.request.ok ? watchError(dispatcher, caller) : call.request.failure;
-    if (problem !== undefined) {
-      call.emit('error', toStatus(problem));
+    const error = call.request.ok ? watchError(dispatcher, caller) : call.request.failure;
+    if (error !== undefined) {
+      call.emit('error', toStatus(error));
       return;
     }
     if (!watches.take(call)) return;

@@ -63,14 +63,14 @@ function previousOf(previous: Previous | undefined): SetResponse['previous'] {
 export function setManyResults(settled: readonly SettledOp[]): SetManyResult[] {
   return resultsOf<SetManyResult>(settled, {
     onSuccess: (op) => ({ ...succeeded, ...setResponse(op) }),
-    onFailure: (failure) => ({ ...unwritten, ...refusal(failure) }),
+    onFailure: (failure) => ({ ...unwritten, ...rejection(failure) }),
   });
 }
 
 export function deleteManyResults(settled: readonly SettledOp[]): DeleteManyResult[] {
   return resultsOf<DeleteManyResult>(settled, {
     onSuccess: (op) => ({ ...succeeded, ...deleteResponse(op) }),
-    onFailure: (failure) => ({ found: false, ...unwritten, ...refusal(failure) }),
+    onFailure: (failure) => ({ found: false, ...unwritten, ...rejection(failure) }),
   });
 }
 
@@ -87,7 +87,11 @@ const missResult: GetManyResult = {
   ttlMs: undefined,
 };
 
-function refusal({ code, message, outcome }: CallFailure): Omit<SetManyResult, keyof SetResponse> {
+function rejection({
+  code,
+  message,
+  outcome,
+}: CallFailure): Omit<SetManyResult, keyof SetResponse> {
   return { code: codeNumber(code), message, outcome: outcomeNumber(outcome) };
 }
 

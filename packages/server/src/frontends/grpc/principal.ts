@@ -6,13 +6,13 @@ import { connectionOf } from '../../net/grpc-js/call-stream.js';
 import type { Authentication, Authenticator } from '../shared/authenticate.js';
 
 /** The members common to all server call objects. grpc-js does not export this type. */
-type ServerSurfaceCall = Pick<
+type AnyServerCall = Pick<
   ServerUnaryCall<unknown, unknown>,
   'getPeer' | 'getPath' | 'getAuthContext' | 'metadata'
 >;
 
 /** Authenticates a call: returns the caller or the failure. Runs once per call or stream. */
-export type PrincipalOf = (call: ServerSurfaceCall) => Authentication;
+export type PrincipalOf = (call: AnyServerCall) => Authentication;
 
 /** Returns the certificate principal and address of a call's connection, ignoring any token. */
 export type OriginOf = (call: object) => Origin;

@@ -76,7 +76,7 @@ export class SessionService {
       this.#open(http2, { connection, caller }, headers['user-agent'] ?? '');
     } else {
       reporters?.refused('streams');
-      const message = this.#quotas.refusal;
+      const message = this.#quotas.rejection;
       fail(http2, toStatus({ code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message }));
     }
     return true;

@@ -4,7 +4,7 @@ import { framed, type Scheduler, type TimerHandle } from '@cashe/client/core';
 import {
   Code,
   encodeSessionResponse,
-  type ReadAnswer,
+  type ReadResponse,
   type ReadResult,
   type SessionResponse,
 } from '@cashe/codec';
@@ -171,7 +171,7 @@ const noValue = new Uint8Array(0);
  * that served the read has already limited the response, but that may have been another node, so
  * the limit is enforced again here.
  */
-export function boundedResponse(reply: ReadAnswer, bytesMax: number): ReadAnswer {
+export function boundedResponse(reply: ReadResponse, bytesMax: number): ReadResponse {
   let bytes = resultOverheadBytes + reply.message.length * utf8BytesPerUnitMax;
   const results = reply.results.map((result) => {
     bytes += bytesOf(result);

@@ -43,7 +43,7 @@ export class StreamGuard {
   take(call: StreamingCall): boolean {
     const origin = this.#originOf(call);
     if (!this.#quotas.take(origin, 1)) {
-      const message = this.#quotas.refusal;
+      const message = this.#quotas.rejection;
       this.#rejections?.refused('streams');
       end(call, { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message });
       return false;

@@ -11,7 +11,7 @@ import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
 import type { Authenticator } from '../shared/authenticate.js';
-import { refused } from '../shared/failure.js';
+import { rejectedCall } from '../shared/failure.js';
 import { fail, responseStreamOf, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 import type { CallHead, ServeBytes } from './unary-methods.js';
@@ -158,8 +158,10 @@ class RequestBytes {
 
 const tooLarge = (bytesMax: number): StatusObject =>
   toStatus(
-    refused('RESOURCE_EXHAUSTED', `the message exceeds ${bytesMax} bytes (cache.max_request_bytes)`)
-      .failure,
+    rejectedCall(
+      'RESOURCE_EXHAUSTED',
+      `the message exceeds ${bytesMax} bytes (cache.max_request_bytes)`,
+    ).failure,
   );
 
 const notReceivedInTime: StatusObject = toStatus({

@@ -26,7 +26,7 @@ export function whenSettled(reply: Promise<Reply>): Later {
     void reply.then((one) => responder.reply(one)).catch((error) => responder.fail(error));
 }
 
-export interface ConnectionCommand<Caller = Client>
+export interface ConnectionCommand<Target = Client>
   extends Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'> {
   /** If this returns false, the command of the same name in the command table runs instead. */
   readonly applies?: (args: CommandArgs) => boolean;
@@ -45,7 +45,7 @@ export interface ConnectionCommand<Caller = Client>
    * Runs once all earlier commands have their replies, and with the arity checked. Later commands
    * wait for this one's reply. Throws a CommandError to reply with an error.
    */
-  readonly run: (client: Caller, args: CommandArgs) => Reply | Later;
+  readonly run: (client: Target, args: CommandArgs) => Reply | Later;
 }
 
 export type SubscriptionCounts = Readonly<Record<SubscriptionKind, number>>;

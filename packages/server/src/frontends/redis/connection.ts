@@ -519,7 +519,7 @@ export class Connection implements Client, PipelineOwner {
     // The input quota is exceeded, and no request is in flight whose reply would free some of it.
     // Waiting cannot help, so fail the partly received command and any open transaction.
     dispatcher.reporters?.refused('bytesInFlight');
-    const error = `TRYAGAIN ${input.refusal}`;
+    const error = `TRYAGAIN ${input.rejection}`;
     if (this.#parser.skip()) this.#reject(error, this.#parser.skipped);
     else this.transaction?.abort(error);
     this.resume();

@@ -36,7 +36,7 @@ export class FailoverEvents {
   /** The peers to which some sentinel may have sent clients. */
   readonly #named = new Set<string>();
   /** The names that clients have asked for, the most recent last. They filter events by name. */
-  readonly #askedNames = new Set<Bytes>();
+  readonly #requestedNames = new Set<Bytes>();
   readonly #timer: NodeJS.Timeout;
   readonly #unsubscribe: () => void;
   #hasMetPeers = false;
@@ -53,7 +53,7 @@ export class FailoverEvents {
 
   noteName(name: Bytes): void {
     if (!/^[!-~]{1,128}$/.test(name)) return;
-    const names = this.#askedNames;
+    const names = this.#requestedNames;
     names.delete(name);
     // A copy, because the argument is a slice of the client's input.
     names.add(detached(name));
@@ -123,7 +123,7 @@ export class FailoverEvents {
   #publish(from: RedisMember, to: RedisMember): void {
     const { pubsub, log, names } = this.#options;
     const old = `${from.host} ${from.port}`;
-    for (const name of new Set([...names, ...this.#askedNames])) {
+    for (const name of new Set([...names, ...this.#requestedNames])) {
       pubsub.publishLocally(DOWN, `master ${name} ${old} #quorum 1/1`);
       pubsub.publishLocally(SWITCH, `${name} ${old} ${to.host} ${to.port}`);
     }

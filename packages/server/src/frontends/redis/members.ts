@@ -105,7 +105,7 @@ export class RedisMembers {
   probe(nodeId: string): Promise<PeerHealth> {
     const known = this.#probes.get(nodeId);
     if (known !== undefined && realClock.nowMs() < known.expiresMs) return known.result;
-    const result = this.#ask(nodeId).then((status) => {
+    const result = this.#send(nodeId).then((status) => {
       probe.expiresMs = realClock.nowMs() + REUSE_MS;
       const health = this.#healthOf(nodeId, status);
       this.#health.set(nodeId, health);
@@ -142,7 +142,7 @@ export class RedisMembers {
     return memberAt(this.#ownAddress(), { nodeId, nodeUid, isSelf: true });
   }
 
-  #ask(nodeId: string): Promise<PeerStatus | undefined> {
+  #send(nodeId: string): Promise<PeerStatus | undefined> {
     return new Promise((resolve) => {
       // If this node was stalled itself, the response may already wait in the socket.
       const timer = setTimeout(() => setImmediate(resolve, undefined), RESPONSE_MS);

@@ -37,7 +37,7 @@ const LENGTH_CHARACTERS_MAX = 20;
  * V8 keeps a concatenated string as separate pieces, each with a memory overhead. The input buffer
  * is therefore copied into one flat string after this many appends.
  */
-const PIECES_MAX = 256;
+const CHUNKS_MAX = 256;
 
 const SKIPPED_BYTES_MAX = 256;
 /** In a command with more arguments, their overhead on the heap counts as input too. */
@@ -65,7 +65,7 @@ export class RequestParser {
   skipped: CommandArgs = [];
   #input: Bytes = '';
   #pos = 0;
-  #pieces = 0;
+  #chunks = 0;
   /** The input bytes that the current command has consumed so far. */
   #takenBytes = 0;
   #args: Bytes[] = [];
@@ -97,12 +97,12 @@ export class RequestParser {
     if (this.#pos > 0) {
       this.#input = this.#input.slice(this.#pos);
       this.#pos = 0;
-      this.#pieces = 0;
+      this.#chunks = 0;
     }
     this.#input += chunk;
-    if (++this.#pieces < PIECES_MAX) return;
+    if (++this.#chunks < CHUNKS_MAX) return;
     this.#input = detached(this.#input);
-    this.#pieces = 0;
+    this.#chunks = 0;
   }
 
   /** Returns undefined if more input is needed. Do not call it again after a ProtocolError. */
@@ -112,7 +112,7 @@ export class RequestParser {
       if (start === this.#input.length) {
         this.#input = '';
         this.#pos = 0;
-        this.#pieces = 0;
+        this.#chunks = 0;
         return undefined;
       }
       const parsed = this.#argumentsLeft > 0 ? this.#readArguments() : this.#readStart();

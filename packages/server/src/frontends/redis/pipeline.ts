@@ -533,7 +533,7 @@ export class Pipeline implements Caller {
     const { reporter, limits, slowLog } = this.#port;
     const durationMs = realClock.nowMs() - this.#startedMs;
     this.#durationMs = durationMs;
-    reporter?.answered(this.#isQuery ? 'read' : 'write', code, durationMs);
+    reporter?.responded(this.#isQuery ? 'read' : 'write', code, durationMs);
     if (durationMs < limits.slowMs) return;
     const { origin, name: clientName } = this.#owner;
     const args = this.#units[0]?.commands[0] ?? ['exec'];

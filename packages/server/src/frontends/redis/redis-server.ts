@@ -69,7 +69,7 @@ export class RedisServer {
       tls &&
       new TlsAcceptor({ ...tls, isRaw: true }, portLimits, {
         onSecure: (socket) => this.#serve(socket),
-        onRefused: (socket, { message }) => this.#refuse(socket, `NOAUTH ${message}`),
+        onRefused: (socket, { message }) => this.#reject(socket, `NOAUTH ${message}`),
         onRejected: (rejection) => this.#rejections.note(rejection),
       });
     this.#sweeper = setInterval(
@@ -103,10 +103,10 @@ export class RedisServer {
       dispatcher.reporters?.refused('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
-    const refusal = this.#acceptor ? '' : encodeError('ERR max number of clients reached');
+    const rejection = this.#acceptor ? '' : encodeError('ERR max number of clients reached');
     const reject = (socket: Socket | undefined): void => {
       this.#port.statistics.rejectedConnections += 1;
-      socket?.write(refusal);
+      socket?.write(rejection);
     };
     const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, (socket) =>
       this.#accept(socket),
@@ -169,12 +169,12 @@ export class RedisServer {
       } else {
         const detail = 'this port speaks TLS: use rediss://';
         this.#rejections.note({ reason: 'plainOnTls', remote: remoteOf(socket), detail });
-        this.#refuse(socket, `ERR ${detail}`);
+        this.#reject(socket, `ERR ${detail}`);
       }
     });
   }
 
-  #refuse(socket: Socket, error: string): void {
+  #reject(socket: Socket, error: string): void {
     const linger = setTimeout(() => socket.destroy(), this.#port.limits.lingerMs);
     socket.once('close', () => clearTimeout(linger));
     socket.resume().end(encodeError(error));

@@ -5,21 +5,21 @@ import type { ConnectionCommand } from './client.js';
 import { CommandStatistics } from './statistics.js';
 
 /** At least one of `local` and `command` is defined. */
-export interface Route<Caller> {
+export interface Route<Target> {
   readonly definition: Pick<Command, 'name' | 'group' | 'summary' | 'syntax' | 'arity'>;
-  readonly local: ConnectionCommand<Caller> | undefined;
+  readonly local: ConnectionCommand<Target> | undefined;
   readonly command: Command | undefined;
   readonly statistics: CommandStatistics;
 }
 
 const NAME_BYTES_MAX = 32;
 
-export class Routes<Caller> {
-  readonly all: readonly Route<Caller>[];
-  readonly #byName = new Map<string, Route<Caller>>();
+export class Routes<Target> {
+  readonly all: readonly Route<Target>[];
+  readonly #byName = new Map<string, Route<Target>>();
 
-  constructor(locals: readonly ConnectionCommand<Caller>[]) {
-    const routes = new Map<string, Route<Caller>>();
+  constructor(locals: readonly ConnectionCommand<Target>[]) {
+    const routes = new Map<string, Route<Target>>();
     for (const command of commands) {
       const statistics = new CommandStatistics(command.name);
       routes.set(command.name, { definition: command, local: undefined, command, statistics });
@@ -35,7 +35,7 @@ export class Routes<Caller> {
     }
   }
 
-  named(name: Bytes): Route<Caller> | undefined {
+  named(name: Bytes): Route<Target> | undefined {
     if (name.length > NAME_BYTES_MAX) return undefined;
     return this.#byName.get(name) ?? this.#byName.get(name.toLowerCase());
   }

@@ -6,7 +6,7 @@ import type { FastifyInstance } from 'fastify';
 import { BACKUP_FIRST_LINE_WITH_PARTS, backupFrame } from '../../wire/backup-frames.js';
 import { throwRejection } from '../shared/admin-calls.js';
 import type { CallContext } from '../shared/dispatcher.js';
-import { refused } from '../shared/failure.js';
+import { rejectedCall } from '../shared/failure.js';
 import type { RestNode, RouteParts } from './parts.js';
 import { otherErrors, timeoutQuery } from './schemas.js';
 
@@ -19,7 +19,7 @@ export function addBackupRoute(scope: FastifyInstance, { node, served }: RoutePa
     throwRejection(node.dispatcher.calls.checkNodeAdmin(call.origin, 'backup'));
     const groups = await shardsOf(call);
     if (backups === backupsMax) {
-      throw refused('RESOURCE_EXHAUSTED', `this node already serves ${backupsMax} backups`);
+      throw rejectedCall('RESOURCE_EXHAUSTED', `this node already serves ${backupsMax} backups`);
     }
     if (reply.raw.destroyed) return reply.hijack();
     const file = new PassThrough();
@@ -57,14 +57,17 @@ export function addBackupRoute(scope: FastifyInstance, { node, served }: RoutePa
 
 /** The groups that hold keys: all except the meta group, unless it is the only group. */
 async function shardsOf(call: CallContext): Promise<number[]> {
-  const members = await call.ask({ kind: 'listMembers' }, 'members');
+  const members = await call.send({ kind: 'listMembers' }, 'members');
   if (members.splitting !== undefined) throw splitting();
   const groups = [...new Set(members.replicas.map(({ group }) => group))];
   return groups.filter((group) => group > 0 || groups.length === 1);
 }
 
 function splitting(): Error {
-  return refused('UNAVAILABLE', 'a shard is being split; try again when the split has finished');
+  return rejectedCall(
+    'UNAVAILABLE',
+    'a shard is being split; try again when the split has finished',
+  );
 }
 
 function copy(
@@ -81,7 +84,7 @@ function copy(
       file.off('close', end);
       for (const listener of listeners.splice(0)) listener();
       if (isComplete) resolve();
-      else reject(refused('UNAVAILABLE', `the backup of group ${group} failed: ${reason}`));
+      else reject(rejectedCall('UNAVAILABLE', `the backup of group ${group} failed: ${reason}`));
     };
     if (file.destroyed) {
       end();

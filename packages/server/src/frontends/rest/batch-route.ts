@@ -94,8 +94,8 @@ export function bytesOf(
   if (value === undefined) return undefined;
   const bytes = decodeBase64(value);
   if (bytes !== undefined) return bytes;
-  const problem = 'value is not base64 (RFC 4648, section 4, with padding)';
-  throw invalidArgument(`${prefix}${problem}`, details);
+  const error = 'value is not base64 (RFC 4648, section 4, with padding)';
+  throw invalidArgument(`${prefix}${error}`, details);
 }
 
 /** Returns undefined for invalid base64. Buffer.from alone silently skips invalid characters. */

@@ -7,7 +7,7 @@ import type { Quotas } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { CHUNK_OVERHEAD_BYTES } from '../../net/message-progress.js';
-import { invalidArgument, refused } from '../shared/failure.js';
+import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { rejectedByHttp } from './status.js';
 
 /** The memory quota shared by all bodies that are still being received. */
@@ -66,7 +66,7 @@ function rejectionOf({ headers }: IncomingMessage, bytesMax: number): Error | un
 }
 
 function tooLarge(bytesMax: number): Error {
-  return refused('TOO_LARGE', `the body has more than ${bytesMax} bytes`);
+  return rejectedCall('TOO_LARGE', `the body has more than ${bytesMax} bytes`);
 }
 
 const noBody = Buffer.alloc(0);
@@ -81,9 +81,9 @@ function readBody(
   done: (failure: Error | null, body: Buffer) => void,
 ): void {
   const limit = options.bytesMax();
-  const refusal = rejectionOf(stream, limit);
-  if (refusal !== undefined) {
-    done(refusal, noBody);
+  const rejection = rejectionOf(stream, limit);
+  if (rejection !== undefined) {
+    done(rejection, noBody);
     return;
   }
   const { quotas, originOf } = options.budget;
@@ -107,7 +107,7 @@ function readBody(
     if (bytes + chunk.length > limit) {
       end(tooLarge(limit));
     } else if (!quotas.take(origin, chunk.length + CHUNK_OVERHEAD_BYTES)) {
-      end(refused('RESOURCE_EXHAUSTED', `${quotas.refusal}: wait, or use another node`));
+      end(rejectedCall('RESOURCE_EXHAUSTED', `${quotas.rejection}: wait, or use another node`));
     } else {
       bytes += chunk.length;
       chunks.push(chunk);
@@ -116,7 +116,7 @@ function readBody(
   stream.on('data', take).on('end', end);
   // 'close' without 'end' means the connection broke, so no client will see this error.
   stream.on('close', () => {
-    if (!isOver) end(refused('ABORTED', 'the client aborted the upload'));
+    if (!isOver) end(rejectedCall('ABORTED', 'the client aborted the upload'));
   });
 }
 

@@ -64,7 +64,7 @@ class ClusterRoutes {
     _reply: FastifyReply,
     call: CallContext,
   ): Promise<unknown> => {
-    const response = await call.ask({ kind: 'listMembers' }, 'members');
+    const response = await call.send({ kind: 'listMembers' }, 'members');
     return {
       members: response.members.map(memberJson),
       replicas: response.replicas.map(placeJson),
@@ -93,7 +93,7 @@ class ClusterRoutes {
   ): Promise<unknown> => {
     const { id: nodeId } = request.params as { readonly id: string };
     const { replace = false } = request.query as { readonly replace?: boolean };
-    await call.ask(removeMemberCall({ nodeId, replace }), 'removed');
+    await call.send(removeMemberCall({ nodeId, replace }), 'removed');
     reply.header('cashe-outcome', 'committed');
     return { node_id: nodeId };
   };
@@ -104,7 +104,7 @@ class ClusterRoutes {
     call: CallContext,
   ): Promise<unknown> => {
     const { id: nodeId } = request.params as { readonly id: string };
-    await call.ask(readmitMemberCall({ nodeId }), 'readmitted');
+    await call.send(readmitMemberCall({ nodeId }), 'readmitted');
     reply.header('cashe-outcome', 'committed');
     return { node_id: nodeId };
   };
@@ -113,7 +113,7 @@ class ClusterRoutes {
     (kind: 'cordonMember' | 'uncordonMember') =>
     async (request: FastifyRequest, reply: FastifyReply, call: CallContext): Promise<unknown> => {
       const { id: nodeId } = request.params as { readonly id: string };
-      await call.ask(cordonCall(kind, { nodeId }), 'cordonSet');
+      await call.send(cordonCall(kind, { nodeId }), 'cordonSet');
       reply.header('cashe-outcome', 'committed');
       return { node_id: nodeId };
     };
@@ -124,7 +124,7 @@ class ClusterRoutes {
     call: CallContext,
   ): Promise<unknown> => {
     const { group, from, to } = request.body as MoveBody;
-    await call.ask(moveReplicaCall({ group, from, to }), 'replicaMoving');
+    await call.send(moveReplicaCall({ group, from, to }), 'replicaMoving');
     reply.header('cashe-outcome', 'committed');
     return { group, from, to };
   };
@@ -135,7 +135,7 @@ class ClusterRoutes {
     call: CallContext,
   ): Promise<unknown> => {
     const { group, into = 0 } = request.body as SplitBody;
-    const { groups } = await call.ask(splitGroupCall({ group, into }), 'splitting');
+    const { groups } = await call.send(splitGroupCall({ group, into }), 'splitting');
     reply.header('cashe-outcome', 'committed');
     return { group, groups };
   };
@@ -147,7 +147,7 @@ class ClusterRoutes {
   ): Promise<unknown> => {
     const { group = 0, node_id = '' } = request.body as TransferBody;
     const order = transferCall({ group, nodeId: node_id }, this.#node.dispatcher.calls);
-    const { term, nodeId, clientAddress } = await call.ask(order, 'transferred');
+    const { term, nodeId, clientAddress } = await call.send(order, 'transferred');
     reply.header('cashe-outcome', 'committed');
     return { group, term, node_id: nodeId, client_address: clientAddress };
   };

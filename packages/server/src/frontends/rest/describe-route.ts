@@ -2,7 +2,7 @@
 import { binaryOfText, textOfBinary } from '@cashe/codec';
 import type { FastifyInstance } from 'fastify';
 import { CommandExecutor } from '../shared/commands/execute.js';
-import { refused } from '../shared/failure.js';
+import { rejectedCall } from '../shared/failure.js';
 import type { RouteParts } from './parts.js';
 import {
   errorResponse,
@@ -22,7 +22,7 @@ export function addDescribeRoute(scope: FastifyInstance, { node, served }: Route
     const { key } = request.query as { readonly key: string };
     const args = ['cashe.describe', binaryOfText(key)];
     const { reply } = await executor.run({ args, transaction: [], watches: [], database: 0 }, call);
-    if (reply === null) throw refused('NOT_FOUND', 'the key does not exist', { key });
+    if (reply === null) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
     const [type, revision, bytes, ttlMs, ...tags] = reply as Description;
     return {
       type,

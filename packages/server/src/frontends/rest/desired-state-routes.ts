@@ -40,7 +40,7 @@ async function getSettings(
   _reply: FastifyReply,
   call: CallContext,
 ): Promise<unknown> {
-  const response = await call.ask({ kind: 'getSettings' }, 'settings');
+  const response = await call.send({ kind: 'getSettings' }, 'settings');
   return { settings: settingsJson(response.settings), revision: response.revision };
 }
 
@@ -50,7 +50,7 @@ async function changeSettings(
   call: CallContext,
 ): Promise<unknown> {
   const changes = changesOf(request.body as Readonly<Record<string, unknown>>);
-  const { settings, revision } = await call.ask({ kind: 'changeSettings', changes }, 'settings');
+  const { settings, revision } = await call.send({ kind: 'changeSettings', changes }, 'settings');
   reply.header('cashe-outcome', 'committed');
   return { settings: settingsJson(settings), revision };
 }
@@ -60,7 +60,7 @@ async function getAccess(
   _reply: FastifyReply,
   call: CallContext,
 ): Promise<unknown> {
-  const response = await call.ask({ kind: 'getAccess' }, 'access');
+  const response = await call.send({ kind: 'getAccess' }, 'access');
   const { roles, bindings, tokens } = response.policy;
   // Return only the token names. A PUT keeps the hash of a token listed without one, so a client
   // can send this policy back unchanged.
@@ -75,7 +75,7 @@ async function setAccess(
 ): Promise<unknown> {
   const { policy, expected_revision: expectedRevision } = request.body as AccessBody;
   const order = setAccessCall({ policy: policyOf(policy), expectedRevision });
-  const { revision } = await call.ask(order, 'accessSet');
+  const { revision } = await call.send(order, 'accessSet');
   reply.header('cashe-outcome', 'committed');
   return { revision };
 }

@@ -2,7 +2,7 @@
 
 import type { Logger } from '@cashe/host';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { failureOf, invalidArgument, refused, shown } from '../shared/failure.js';
+import { failureOf, invalidArgument, rejectedCall, shown } from '../shared/failure.js';
 import { type HttpFailure, publicFailure, rejectedByHttp } from './status.js';
 
 /** Default for Retry-After, used when the failure does not specify a delay. */
@@ -73,7 +73,7 @@ export function badPath(error: FastifyError, request: FastifyRequest, reply: Fas
   const { failure } =
     error.code === 'FST_ERR_BAD_URL'
       ? invalidArgument(message)
-      : refused('TOO_LARGE', error.message);
+      : rejectedCall('TOO_LARGE', error.message);
   sendFailure(reply, failure, errorBody);
 }
 
@@ -82,7 +82,7 @@ function failureOfFastify(error: unknown): HttpFailure | undefined {
   const { code, message, statusCode = 500, validation } = error;
   if (validation !== undefined) return validationFailure(error);
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
-    return refused('TOO_LARGE', 'the body exceeds the size limit of this route').failure;
+    return rejectedCall('TOO_LARGE', 'the body exceeds the size limit of this route').failure;
   }
   if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') {
     const allowed = 'Content-Type must be application/json';

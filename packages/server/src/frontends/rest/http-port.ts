@@ -18,7 +18,7 @@ import { RevocationGuard, revokedText } from '../../net/revocation-guard.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
-import { invalidArgument, refused } from '../shared/failure.js';
+import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { BrowserGuard, type BrowserPolicy } from './browser-guard.js';
 import { addErrorReplies, badPath } from './error-replies.js';
 import { HttpConnections } from './http-connections.js';
@@ -135,14 +135,14 @@ export class HttpPort {
       const mayServe = connections.onRequest(request.raw, reply.raw);
       const rejection = browsers.rejection(request.raw);
       if (rejection !== undefined) {
-        done(refused('PERMISSION_DENIED', rejection));
+        done(rejectedCall('PERMISSION_DENIED', rejection));
       } else if (!mayServe) {
         const message = 'too many pipelined requests on this connection';
-        done(refused('RESOURCE_EXHAUSTED', message));
+        done(rejectedCall('RESOURCE_EXHAUSTED', message));
       } else if (request.raw.httpVersion === '1.1' && request.headers.host === undefined) {
         done(invalidArgument('the Host header is missing'));
       } else if (connections.isStopping) {
-        done(refused('UNAVAILABLE', 'this node is stopping; use another one'));
+        done(rejectedCall('UNAVAILABLE', 'this node is stopping; use another one'));
       } else {
         done();
       }
@@ -154,8 +154,8 @@ export class HttpPort {
       if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-store');
       if (this.#mayHold(payload, reply.raw)) done();
       else {
-        const message = `${this.#output.refusal}: wait, or use another node`;
-        done(refused('RESOURCE_EXHAUSTED', message));
+        const message = `${this.#output.rejection}: wait, or use another node`;
+        done(rejectedCall('RESOURCE_EXHAUSTED', message));
       }
     });
   }

@@ -2,7 +2,7 @@
 import { opFor, type Previous, type ReadResult, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { CallContext } from '../shared/dispatcher.js';
-import { invalidArgument, refused } from '../shared/failure.js';
+import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { countedOf, incrementOf, opOf, readOf, writtenOf } from '../shared/ops.js';
 import { acceptRawBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
@@ -79,7 +79,7 @@ async function getKey(
   const [settled] = await call.run([opFor.get(key)], isStale);
   const { result, ageMs } = readOf(settled);
   if (isStale) reply.header('cashe-age-ms', ageMs);
-  if (!result.found) throw refused('NOT_FOUND', 'the key does not exist', { key });
+  if (!result.found) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
   return sendHit(request, reply, result);
 }
 

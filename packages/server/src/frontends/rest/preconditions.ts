@@ -4,7 +4,7 @@
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance } from 'fastify';
-import { invalidArgument, refused } from '../shared/failure.js';
+import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { rejectedByHttp } from './status.js';
 
 /** The conditions that the store can check atomically with a write. */
@@ -66,7 +66,10 @@ export async function writeConditionally<Result extends Written>(
   let result = await write({ ifRevision: impossibleRevision });
   for (let attempt = 0; !result.isApplied && passes(headers, result.revision); attempt += 1) {
     if (attempt === attemptsMax) {
-      throw refused('UNAVAILABLE', 'the value kept changing while the precondition was checked');
+      throw rejectedCall(
+        'UNAVAILABLE',
+        'the value kept changing while the precondition was checked',
+      );
     }
     const { revision } = result;
     result = await write(revision === 0 ? { ifAbsent: true } : { ifRevision: revision });

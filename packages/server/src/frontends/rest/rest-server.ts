@@ -75,7 +75,7 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
     app.register(scope((cluster) => addClusterRoutes(cluster, parts)));
     app.register(scope((cluster) => addOverviewRoute(cluster, parts)));
     app.register(scope((cluster) => addBackupRoute(cluster, parts)));
-    app.register(scope((intended) => addDesiredStateRoutes(intended, parts)));
+    app.register(scope((desiredState) => addDesiredStateRoutes(desiredState, parts)));
     app.register(scope(addOpenApiRoute));
   });
   app.register(v1, { prefix: '/v1' });

@@ -12,10 +12,10 @@ type Handler = (request: FastifyRequest, reply: FastifyReply) => Promise<unknown
 
 /** A request as decorated by `authenticate`. */
 interface AuthenticatedRequest extends FastifyRequest {
-  caller?: Caller;
+  caller?: RequestOrigin;
 }
 
-interface Caller {
+interface RequestOrigin {
   readonly authenticated: Authenticated;
   readonly arrivedMs: number;
 }
@@ -75,7 +75,7 @@ export class RouteHandlers {
   }
 }
 
-function callerOf({ caller, url }: AuthenticatedRequest): Caller {
+function callerOf({ caller, url }: AuthenticatedRequest): RequestOrigin {
   if (caller === undefined) throw new Error(`${url} is served without being authenticated`);
   return caller;
 }

@@ -2,7 +2,7 @@
 import { opFor } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { CallContext } from '../shared/dispatcher.js';
-import { invalidArgument, refused } from '../shared/failure.js';
+import { invalidArgument, rejectedCall } from '../shared/failure.js';
 import { opOf, readOf, writtenOf } from '../shared/ops.js';
 import { etagOf } from './preconditions.js';
 import type { RouteHandlers } from './route-handlers.js';
@@ -46,7 +46,7 @@ async function ttlOfKey(
   const { consistency } = request.query as { readonly consistency?: string };
   const [settled] = await call.run([opFor.ttl(key)], consistency === 'stale');
   const { found, ttlMs } = readOf(settled).result;
-  if (!found) throw refused('NOT_FOUND', 'the key does not exist', { key });
+  if (!found) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
   return { ttl_ms: ttlMs };
 }
 
@@ -67,7 +67,7 @@ async function getAndTouchKey(
 ): Promise<unknown> {
   const { previous } = await touched('getAndTouch', request, call);
   const { key } = request.params as KeyParams;
-  if (previous === undefined) throw refused('NOT_FOUND', 'the key does not exist', { key });
+  if (previous === undefined) throw rejectedCall('NOT_FOUND', 'the key does not exist', { key });
   reply.header('cashe-outcome', 'committed').header('etag', etagOf(previous.revision));
   reply.header('cache-control', 'no-store').header('x-content-type-options', 'nosniff');
   reply.type('application/octet-stream');

@@ -13,7 +13,7 @@ import {
 import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Authenticated } from '../shared/authenticate.js';
-import { CallError, invalidArgument, refused } from '../shared/failure.js';
+import { CallError, invalidArgument, rejectedCall } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
 import { errorBody, failureOfRequest, sendFailure } from './error-replies.js';
 import type { RouteParts } from './parts.js';
@@ -44,7 +44,7 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
     const watchQuery = queryOf(request);
     if (!streams.take(caller.origin, 1)) {
       node.dispatcher.reporters?.refused('streams');
-      throw refused('RESOURCE_EXHAUSTED', `${streams.refusal}: use another node`);
+      throw rejectedCall('RESOURCE_EXHAUSTED', `${streams.rejection}: use another node`);
     }
     const events = new PassThrough();
     events.once('close', () => streams.give(caller.origin, 1));

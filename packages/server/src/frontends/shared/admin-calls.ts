@@ -107,7 +107,7 @@ export function expectResponse<Result extends AdminResponse['result']>(
   response: AdminResponse,
   expected: Result,
 ): AdminResponseOf<Result> {
-  if (response.result === 'refused') {
+  if (response.result === 'rejected') {
     throw new CallError(hostFailure(response.code, response.outcome, response.message));
   }
   if (!isResult(response, expected))

@@ -40,12 +40,12 @@ export class Authenticator {
     const { address } = connection;
     const token = bearerToken(authorization);
     if (token === undefined) {
-      return this.#refuse(address, 'the authorization is not of the form "Bearer TOKEN"');
+      return this.#reject(address, 'the authorization is not of the form "Bearer TOKEN"');
     }
     const table = this.#tokens();
     if (table === undefined) return notYet;
     const known = table.find(token);
-    if (known === undefined) return this.#refuse(address, 'the token is not known');
+    if (known === undefined) return this.#reject(address, 'the token is not known');
     const { principal, sha256 } = known;
     return { ok: true, origin: { principal, address }, tokenSha256: sha256 };
   }
@@ -65,7 +65,7 @@ export class Authenticator {
     return this.#table;
   }
 
-  #refuse(from: string, message: string): Authentication {
+  #reject(from: string, message: string): Authentication {
     const origin = { principal: 'unknown', address: from };
     const event = { origin, action: 'authenticate', target: '', ops: 0 } as const;
     this.#options.audit.record({ ...event, outcome: 'unauthenticated' });

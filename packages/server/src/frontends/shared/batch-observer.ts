@@ -30,7 +30,7 @@ export class BatchObserver {
       ended: (response) => {
         const code = codeOf(response);
         span?.end(code);
-        this.#reporter?.answered(batch.kind, code, realClock.nowMs() - sinceMs);
+        this.#reporter?.responded(batch.kind, code, realClock.nowMs() - sinceMs);
       },
     };
   }

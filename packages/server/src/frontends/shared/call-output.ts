@@ -1,7 +1,7 @@
 /** Charges the response of one unary gRPC or REST call to the output budget until it is sent. */
 import type { Origin } from '@cashe/codec';
 import { realClock, realScheduler } from '../../system/real-time.js';
-import { refused } from './failure.js';
+import { rejectedCall } from './failure.js';
 import type { SettledOp } from './ops.js';
 import type { OutputAccount, OutputBudget } from './output-budget.js';
 
@@ -52,7 +52,7 @@ export class CallOutput {
         this.#account.close();
         const limit = `the ${this.#budget.options.bytesMax()} bytes that this node has for them`;
         const message = `unread responses fill ${limit}: wait, or use another node`;
-        reject(refused('RESOURCE_EXHAUSTED', message));
+        reject(rejectedCall('RESOURCE_EXHAUSTED', message));
       });
       this.#wake = () => {
         timer.cancel();

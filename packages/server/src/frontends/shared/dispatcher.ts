@@ -21,7 +21,7 @@ import { type AdminResponseOf, expectResponse, throwRejection } from './admin-ca
 import type { Authenticator } from './authenticate.js';
 import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js';
 import { BlockingCommands } from './commands/blocking.js';
-import { CallError, type CallFailure, failureOf, notInCluster, refused } from './failure.js';
+import { CallError, type CallFailure, failureOf, notInCluster, rejectedCall } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
 import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
@@ -169,17 +169,20 @@ export class Dispatcher {
    * error to a failure for the client.
    */
   async serve<Reply>(
-    surface: Frontend,
+    frontend: Frontend,
     received: ReceivedCall,
     work: (call: CallContext) => Promise<Reply>,
   ): Promise<Reply> {
     const { verb, origin, leftMs, traceparent } = received;
     if (!this.#quotas.take(origin, 1)) {
       this.reporters?.refused('calls');
-      throw refused('RESOURCE_EXHAUSTED', `${this.#quotas.refusal}: wait, or use another node`);
+      throw rejectedCall(
+        'RESOURCE_EXHAUSTED',
+        `${this.#quotas.rejection}: wait, or use another node`,
+      );
     }
     const startedMs = realClock.nowMs();
-    const span = this.tracing?.received(`${surface}.${verb}`, traceparent, {});
+    const span = this.tracing?.received(`${frontend}.${verb}`, traceparent, {});
     const remainingMs = this.#remainingMs(
       verb in kinds ? kinds[verb as keyof typeof kinds] : 'keys',
       leftMs,
@@ -202,7 +205,7 @@ export class Dispatcher {
       if (open !== undefined) this.#open.remove(open);
       this.#quotas.give(origin, 1);
       span?.end(code);
-      this.reporters?.calls(surface).answered(verb, code, realClock.nowMs() - startedMs);
+      this.reporters?.calls(frontend).responded(verb, code, realClock.nowMs() - startedMs);
       this.#maybeIdle();
     }
   }
@@ -331,7 +334,7 @@ export class CallContext {
       for (const abort of inFlight) abort();
     });
     const run = async (op: Op): Promise<SettledOp> => {
-      if (signal.aborted) throw refused('ABORTED', 'the caller cancelled');
+      if (signal.aborted) throw rejectedCall('ABORTED', 'the caller cancelled');
       let abort = (): void => undefined;
       const onCancelled = (listener: () => void): void => {
         abort = listener;
@@ -361,7 +364,7 @@ export class CallContext {
   }
 
   /** Sends an admin call to the host, which forwards it to the leader. Throws on rejection. */
-  async ask<Result extends AdminResponse['result']>(
+  async send<Result extends AdminResponse['result']>(
     call: AdminCall,
     expected: Result,
   ): Promise<AdminResponseOf<Result>> {

@@ -32,7 +32,7 @@ export class CallError<Code extends string = FailureCode> extends Error {
 }
 
 /** Builds the error for a call that was rejected before it had any effect. */
-export function refused<Code extends string = FailureCode>(
+export function rejectedCall<Code extends string = FailureCode>(
   code: Code,
   message: string,
   details?: CallFailure['details'],
@@ -43,7 +43,7 @@ export function refused<Code extends string = FailureCode>(
 
 /** Builds the error for a request that every node would reject. */
 export function invalidArgument(message: string, details?: CallFailure['details']): CallError {
-  return refused('INVALID_ARGUMENT', message, details);
+  return rejectedCall('INVALID_ARGUMENT', message, details);
 }
 
 /** Extracts the failure from a thrown error; undefined if the error is unexpected (a bug). */

@@ -35,9 +35,9 @@ export function watchKeys(
     sink.end(notInCluster(calls));
     return () => undefined;
   }
-  const problem = errorOf(query, hello.clusterId);
-  if (problem !== undefined) {
-    sink.end(problem);
+  const violation = errorOf(query, hello.clusterId);
+  if (violation !== undefined) {
+    sink.end(violation);
     return () => undefined;
   }
   const positions = positionsInCluster(query.positions, hello.clusterId);
@@ -54,7 +54,7 @@ export function watchKeys(
     groupsWith: calls.groupsWith.bind(calls),
     lineageOf: calls.lineageOf.bind(calls),
     onTopology: calls.onTopology.bind(calls),
-    untaken: output.quotas,
+    unsent: output.quotas,
     read: calls.read.bind(calls),
     onGap: (reason: GapReason) => reporters?.missed(reason),
   };
@@ -86,6 +86,6 @@ function errorOf(query: WatchQuery, ownClusterId: string): CallFailure | undefin
   }
   // An empty string means that the field is unset.
   const provided = [prefix, start, end].filter((text) => text !== '');
-  const refusal = provided.map(validateKey).find((problem) => problem !== undefined);
-  return refusal && hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message);
+  const rejection = provided.map(validateKey).find((error) => error !== undefined);
+  return rejection && hostFailure(rejection.code, Outcome.NOT_COMMITTED, rejection.message);
 }

@@ -141,9 +141,9 @@ export function incrementOf(
   input: Pick<ProvidedFields, 'ttlMs' | 'noTtl'>,
   place: Place = {},
 ): Op {
-  const problem = stepError(step);
+  const error = stepError(step);
   const { details, prefix = '' } = place;
-  if (problem !== undefined) throw invalidArgument(`${prefix}${problem}`, details);
+  if (error !== undefined) throw invalidArgument(`${prefix}${error}`, details);
   return opOf({ kind: 'increment', key, value: encodeStep(step), ...input }, place);
 }
 

@@ -26,7 +26,7 @@ import {
 import { type Calls, Quotas } from '@cashe/host';
 import { realRandom, realScheduler } from '../../system/real-time.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
-import { CallError, notInCluster, refused } from './failure.js';
+import { CallError, notInCluster, rejectedCall } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
 import { localConnector } from './local-link.js';
 import type { SettledOp } from './ops.js';
@@ -86,7 +86,7 @@ export class ProxySessions {
   #requireServing(): void {
     const { calls } = this.#options;
     if (this.#closed !== undefined)
-      throw refused('UNAVAILABLE', 'this node is stopping; use another one');
+      throw rejectedCall('UNAVAILABLE', 'this node is stopping; use another one');
     if (calls.hello() === undefined) throw new CallError(notInCluster(calls));
   }
 
@@ -116,8 +116,8 @@ export class ProxySessions {
     );
     if (!this.#callBytes.take(origin, bytes)) {
       this.#options.rejections?.refused('bytesInFlight');
-      const message = `${this.#callBytes.refusal}: wait, or use another node`;
-      throw refused('RESOURCE_EXHAUSTED', message);
+      const message = `${this.#callBytes.rejection}: wait, or use another node`;
+      throw rejectedCall('RESOURCE_EXHAUSTED', message);
     }
     return runOps(core, ops, options).finally(() => this.#callBytes.give(origin, bytes));
   }
@@ -199,7 +199,7 @@ class CorePool {
     if (this.#cores.size >= limits.ownSessionPrincipalsMax && !this.#evictIdle()) {
       rejections?.refused('principals');
       const { ownSessionPrincipalsMax } = limits;
-      throw refused(
+      throw rejectedCall(
         'RESOURCE_EXHAUSTED',
         `this node serves at most ${ownSessionPrincipalsMax} principals at a time; ` +
           'use the Session stream, another node, or wait',

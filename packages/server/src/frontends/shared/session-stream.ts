@@ -11,15 +11,15 @@ import {
   Code,
   type Origin,
   Outcome,
-  type ReadAnswer,
   type ReadBatch,
+  type ReadResponse,
   type SessionRequest,
   type SessionResponse,
   wholeEntryLimitsMax,
   windowBytesFor,
 } from '@cashe/codec';
 import type { Calls, HelloView, Quotas } from '@cashe/host';
-import type { RefusalReason, RejectionReporter } from '../../telemetry/metrics/reporters.js';
+import type { RejectedCallReason, RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import type { BatchObserver } from './batch-observer.js';
 import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
@@ -68,7 +68,7 @@ type Batch = Exclude<SessionRequest, ClientHello>;
 /** Why the node is ending a stream, and the code with which it rejects batches until then. */
 interface Ending {
   readonly code: CallFailure['code'];
-  readonly refusal: Code;
+  readonly rejection: Code;
   readonly message: string;
 }
 
@@ -105,7 +105,7 @@ export class SessionStream {
     this.#readConcurrency = new ReadConcurrency(options.limits);
     const { helloMs } = options.limits;
     this.#helloTimer = options.scheduler.schedule(helloMs, () => {
-      this.#refused('helloTimeout');
+      this.#rejected('helloTimeout');
       this.fail('DEADLINE_EXCEEDED', `no hello within ${helloMs} ms`);
     });
   }
@@ -130,18 +130,22 @@ export class SessionStream {
 
   /** On shutdown: rejects new batches, completes the in-flight ones, then ends the stream. */
   drain(): void {
-    this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: stopping });
+    this.#endAfterResponses({
+      code: 'UNAVAILABLE',
+      rejection: Code.UNAVAILABLE,
+      message: stopping,
+    });
   }
 
   /** Like `drain`, for a connection that has reached its maximum age. */
   retire(): void {
-    this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: tooOld });
+    this.#endAfterResponses({ code: 'UNAVAILABLE', rejection: Code.UNAVAILABLE, message: tooOld });
   }
 
   /** Like `drain`, for revoked credentials; the stream ends with UNAUTHENTICATED. */
   revoke(message: string): void {
-    const refusal = Code.PERMISSION_DENIED;
-    this.#endAfterResponses({ code: 'UNAUTHENTICATED', refusal, message });
+    const rejection = Code.PERMISSION_DENIED;
+    this.#endAfterResponses({ code: 'UNAUTHENTICATED', rejection, message });
   }
 
   #endAfterResponses(ending: Ending): void {
@@ -249,7 +253,7 @@ export class SessionStream {
   /** A client learns the size limits only from a hello, so it must reconnect when they change. */
   #endIfResized(hello: HelloView): void {
     if (haveSameSizes(hello.limits, (this.#options.calls.hello() ?? hello).limits)) return;
-    this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: resized });
+    this.#endAfterResponses({ code: 'UNAVAILABLE', rejection: Code.UNAVAILABLE, message: resized });
   }
 
   #onBatch(batch: Batch): void {
@@ -259,21 +263,21 @@ export class SessionStream {
       const message =
         `the client has more than the ${limits.batchesMax} batches in flight ` +
         'that this stream allows: wait for responses before sending more';
-      this.#refused('window');
+      this.#rejected('window');
       this.fail('RESOURCE_EXHAUSTED', message);
     } else if (this.#bytesInFlight + windowBytesFor(bytes) > this.#bytesMax) {
       const message =
         `the client has more than the ${this.#bytesMax} bytes in flight ` +
         'that this stream allows: wait for responses before sending more';
-      this.#refused('window');
+      this.#rejected('window');
       this.fail('RESOURCE_EXHAUSTED', message);
     } else if (this.#ending !== undefined) {
-      this.#refused('draining');
-      this.#emit(refusal(batch, this.#ending.refusal, this.#ending.message));
+      this.#rejected('draining');
+      this.#emit(rejected(batch, this.#ending.rejection, this.#ending.message));
     } else if (bytes > 0 && !load.take(origin, loadOf(bytes))) {
-      const message = load.refusal;
-      this.#refused('bytesInFlight');
-      this.#emit(refusal(batch, Code.BUSY, message));
+      const message = load.rejection;
+      this.#rejected('bytesInFlight');
+      this.#emit(rejected(batch, Code.BUSY, message));
     } else {
       this.#batchesInFlight += 1;
       this.#bytesInFlight += bytes;
@@ -330,7 +334,7 @@ export class SessionStream {
     this.#isStartingReads = false;
   }
 
-  #serveRead(read: WaitingRead, response: ReadAnswer): void {
+  #serveRead(read: WaitingRead, response: ReadResponse): void {
     const { batch, respond } = read;
     const { limits, sink, output } = this.#options;
     const before = sink.bufferedBytes;
@@ -344,7 +348,7 @@ export class SessionStream {
       this.#waitingReads.unshift(read);
       return;
     }
-    respond(isFull ? refusal(batch, Code.RETRY, fullOutput) : response);
+    respond(isFull ? rejected(batch, Code.RETRY, fullOutput) : response);
     this.#readConcurrency.ended(bytesOf(batch), sink.bufferedBytes - before);
   }
 
@@ -377,13 +381,13 @@ export class SessionStream {
     }
     if (sink.bufferedBytes <= limits.outputBytesMax) return;
     const message = `more than ${limits.outputBytesMax} bytes of responses were left unread`;
-    this.#refused('slowReader');
+    this.#rejected('slowReader');
     const failure = this.#failure('RESOURCE_EXHAUSTED', message);
     this.closed();
     sink.reset(failure);
   }
 
-  #refused(reason: RefusalReason): void {
+  #rejected(reason: RejectedCallReason): void {
     this.#options.rejections?.refused(reason);
   }
 
@@ -413,14 +417,14 @@ function bytesOf(batch: Batch): number {
   return batch.kind === 'write' || batch.kind === 'read' ? batch.ops.length : 0;
 }
 
-function valueBytesOf({ results }: ReadAnswer): number {
+function valueBytesOf({ results }: ReadResponse): number {
   let bytes = 0;
   for (const { value } of results) bytes += value.length;
   return bytes;
 }
 
 /** Builds the response for a batch that was not executed and is safe to resend to any node. */
-function refusal(batch: Batch, code: Code, message: string): SessionResponse {
+function rejected(batch: Batch, code: Code, message: string): SessionResponse {
   const { transmission } = batch;
   switch (batch.kind) {
     case 'write': {

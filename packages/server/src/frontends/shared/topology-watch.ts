@@ -64,7 +64,7 @@ function denial(
   { calls, authenticator }: Dispatcher,
   caller: Authenticated,
 ): CallFailure | undefined {
-  const refusal = calls.checkView(caller.origin, 'watchTopology');
-  if (refusal === undefined) return authenticator.revocation(caller);
-  return hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message);
+  const rejection = calls.checkView(caller.origin, 'watchTopology');
+  if (rejection === undefined) return authenticator.revocation(caller);
+  return hostFailure(rejection.code, Outcome.NOT_COMMITTED, rejection.message);
 }

@@ -14,8 +14,8 @@ import { type SettledOp, writtenOf } from './ops.js';
 
 /** Throws INVALID_ARGUMENT if the transaction is invalid. */
 export function transactionOp(input: Transaction): Op {
-  const problem = transactionError(input);
-  if (problem !== undefined) throw invalidArgument(problem);
+  const error = transactionError(input);
+  if (error !== undefined) throw invalidArgument(error);
   const [first] = [...input.conditions, ...input.ops, ...input.elseOps];
   return opFor.transaction(first?.key ?? '', encodeTransaction(input));
 }
@@ -29,7 +29,7 @@ export function transactionResultOf(settled: SettledOp | undefined): Transaction
 
 /** Throws INVALID_ARGUMENT if the tag is invalid. */
 export function invalidationOp(tag: string): Op {
-  const problem = tagsError([tag]);
-  if (problem !== undefined) throw invalidArgument(problem);
+  const error = tagsError([tag]);
+  if (error !== undefined) throw invalidArgument(error);
   return opFor.invalidateTag(tag);
 }

@@ -33,7 +33,7 @@ export async function removeNode(
 ): Promise<void> {
   requireNodeId('id', nodeId);
   // The caches that these routes emulate let a removed node rejoin. `replace` allows the same here.
-  await call.ask({ kind: 'removeMember', nodeId, replace: true }, 'removed');
+  await call.send({ kind: 'removeMember', nodeId, replace: true }, 'removed');
   reply.header('cashe-outcome', 'committed');
 }
 

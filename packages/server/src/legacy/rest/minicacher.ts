@@ -3,7 +3,7 @@
 import type { NodeView } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { RouteParts } from '../../frontends/rest/parts.js';
-import { invalidArgument, refused } from '../../frontends/shared/failure.js';
+import { invalidArgument, rejectedCall } from '../../frontends/shared/failure.js';
 import { addNode, removeNode } from './members.js';
 import { bodyOf, has, pathField, readText, removeKey, textField, writeText } from './values.js';
 
@@ -37,14 +37,14 @@ function addStoreRoutes(scope: FastifyInstance, { served }: RouteParts): void {
   const get = served.handle('get', async (request, _reply, call) => {
     const key = pathField(request, 'key');
     const value = await readText(call, key);
-    if (value === undefined) throw refused('NOT_FOUND', 'key not found');
+    if (value === undefined) throw rejectedCall('NOT_FOUND', 'key not found');
     return { key, value };
   });
   // HEAD has its own handler: it checks only existence, so it also works for binary values.
   scope.get('/store/:key', { exposeHeadRoute: false }, get);
   const head = served.handle('has', async (request, reply, call) => {
     if (await has(call, pathField(request, 'key'))) return reply.send();
-    throw refused('NOT_FOUND', 'key not found');
+    throw rejectedCall('NOT_FOUND', 'key not found');
   });
   scope.head('/store/:key', head);
   const remove = served.handle('delete', async (request, reply, call) => {
@@ -75,7 +75,7 @@ function addMemberRoutes(scope: FastifyInstance, { node, served }: RouteParts): 
       throw invalidArgument('this node is not the leader');
     }
     const order = { kind: 'transferLeadership', group: 0, nodeId: '' } as const;
-    await call.ask(order, 'transferred');
+    await call.send(order, 'transferred');
     reply.header('cashe-outcome', 'committed');
     return { message: 'leadership transferred successfully' };
   });

@@ -1,7 +1,7 @@
 /** Compatibility routes for raft-cache: key and value are in the path; responses are plain text. */
 import type { FastifyInstance } from 'fastify';
 import type { RouteParts } from '../../frontends/rest/parts.js';
-import { refused } from '../../frontends/shared/failure.js';
+import { rejectedCall } from '../../frontends/shared/failure.js';
 import { addNode, removeNode } from './members.js';
 import { bodyOf, pathField, readText, removeKey, textField, writeText } from './values.js';
 
@@ -16,7 +16,7 @@ export function addRaftCacheRoutes(scope: FastifyInstance, { node, served }: Rou
   scope.post('/api/v1/key/:key/value/:value', set);
   const get = served.handle('get', async (request, reply, call) => {
     const value = await readText(call, pathField(request, 'key'));
-    if (value === undefined) throw refused('NOT_FOUND', 'key not found');
+    if (value === undefined) throw rejectedCall('NOT_FOUND', 'key not found');
     // A browser must not run the value as a script or style sheet.
     reply.header('x-content-type-options', 'nosniff');
     return reply.type('text/plain; charset=utf-8').send(`${value}\n`);

@@ -70,8 +70,8 @@ export async function addByAddress(
   if (typeof found === 'string') {
     return rejected(Code.UNAVAILABLE, `no node responds at ${raftAddress} (${found})`);
   }
-  const problem = rejectionOf(found, added, hello.clusterId);
-  if (problem !== undefined) return problem;
+  const error = rejectionOf(found, added, hello.clusterId);
+  if (error !== undefined) return error;
   const leftMs = Math.max(0, deadlineMs - ports.nowMs());
   const call = addMemberCall(found, hello.clusterId);
   const response = await new Promise<AdminResponse>((resolve) => {
@@ -152,12 +152,12 @@ async function resultOrMessage<T>(call: Promise<T>): Promise<T | string> {
 }
 
 function rejected(code: Code, message: string): AdminResponse {
-  return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
+  return { kind: 'admin', result: 'rejected', code, outcome: Outcome.NOT_COMMITTED, message };
 }
 
 function deliveryFailed(nodeId: string, reason: string): AdminResponse {
   const message = `the cluster admitted node ${nodeId} but could not notify it (${reason})`;
   const code = Code.UNAVAILABLE;
   const outcome = Outcome.UNKNOWN;
-  return { kind: 'admin', result: 'refused', code, outcome, message: `${message}: try again` };
+  return { kind: 'admin', result: 'rejected', code, outcome, message: `${message}: try again` };
 }

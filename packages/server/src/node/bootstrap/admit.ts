@@ -93,7 +93,7 @@ export async function admit(
     terms: ports.terms,
     randomBytes: ports.randomBytes,
     persist: (admission) => storage.admit(admission),
-    ask: (address, request, timeoutMs) => ports.queryInitialMember(address, request, timeoutMs),
+    send: (address, request, timeoutMs) => ports.queryInitialMember(address, request, timeoutMs),
   });
   ports.serveBootstrapRequests(bootstrap);
   const result = await bootstrap.run();

@@ -46,7 +46,7 @@ interface BootstrapOptions {
   readonly randomBytes: (count: number) => Uint8Array;
   /** Stores this node's membership on disk. Must finish before the genesis record is shared. */
   persist(admission: Admission): Promise<void>;
-  ask(address: string, request: FoundRequest, timeoutMs: number): Promise<BootstrapResponse>;
+  send(address: string, request: FoundRequest, timeoutMs: number): Promise<BootstrapResponse>;
 }
 
 /** A hash of the bootstrap configuration, on which all initial members must agree. */
@@ -181,7 +181,10 @@ export class Bootstrap implements BootstrapHandler {
     const { nodeId, nodeUid } = this.#context;
     const request = { nodeId, nodeUid, foundersHash: this.#hash, genesis: undefined };
     try {
-      return { founder, response: await this.#options.ask(founder.raft, request, CALL_TIMEOUT_MS) };
+      return {
+        founder,
+        response: await this.#options.send(founder.raft, request, CALL_TIMEOUT_MS),
+      };
     } catch (error) {
       return { founder, problem: (error as Error).message };
     }
@@ -189,9 +192,9 @@ export class Bootstrap implements BootstrapHandler {
 
   /** Lists the initial members in configured order, or undefined until all are ready. */
   #discoveredMembers(polls: readonly PollResult[]): DiscoveredMember[] | undefined {
-    const problem = this.#errorOf(polls);
-    if (problem !== undefined) {
-      this.#context.waitFor(problem);
+    const error = this.#errorOf(polls);
+    if (error !== undefined) {
+      this.#context.waitFor(error);
       return undefined;
     }
     const reported = new Map<string, ReportedFields>([[this.#context.nodeId, this.#context]]);
@@ -235,15 +238,15 @@ export class Bootstrap implements BootstrapHandler {
   ): Promise<BootstrapResult> {
     const { terms, randomBytes } = this.#options;
     const fitting = fittingTerms(terms, budgets);
-    const problem = memoryBudgetError(fitting.settings, budgets);
-    if (problem !== undefined) throw new AdmissionError(problem);
+    const error = memoryBudgetError(fitting.settings, budgets);
+    if (error !== undefined) throw new AdmissionError(error);
     const genesis = readGenesis(newGenesisRecord(nodes, fitting, randomBytes));
     const result = await this.#adopt(genesis);
     const { nodeId, nodeUid } = this.#context;
     const request = { nodeId, nodeUid, foundersHash: this.#hash, genesis: genesis.bytes };
     // Best effort: a node that misses this message gets the record when it next polls.
     void Promise.allSettled(
-      this.#others.map((founder) => this.#options.ask(founder.raft, request, CALL_TIMEOUT_MS)),
+      this.#others.map((founder) => this.#options.send(founder.raft, request, CALL_TIMEOUT_MS)),
     );
     return result;
   }

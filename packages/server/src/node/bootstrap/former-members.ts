@@ -57,10 +57,10 @@ export function notifyFormerMembers(admission: Admission, ports: FormerMemberPor
     for (let round = 0; round < ROUNDS_MAX && isMissing(member); round += 1) {
       if (pausing.signal.aborted) return;
       const response = await ports.notify(member).catch(() => undefined);
-      const problem = response && errorOf(member, response, genesis.clusterId);
-      if (problem !== undefined && problem !== reported && isMissing(member)) {
-        log.error(problem, { nodeId: member.nodeId, address: member.raftAddress });
-        reported = problem;
+      const error = response && errorOf(member, response, genesis.clusterId);
+      if (error !== undefined && error !== reported && isMissing(member)) {
+        log.error(error, { nodeId: member.nodeId, address: member.raftAddress });
+        reported = error;
       }
       await pause(pausing, INTERVAL_MS, pausing.signal);
     }

@@ -7,7 +7,7 @@ import { readGenesis } from './records.js';
 
 const RETRY_MS = 500;
 
-/** The calls that a joining node makes to a member. They reject with a MemberRefusal. */
+/** The calls that a joining node makes to a member. They reject with a JoinRejectedError. */
 export interface MemberClient {
   /** Returns the member's node uid, which identifies its data directory. */
   nodeUid(): Promise<string>;
@@ -22,8 +22,8 @@ interface Admitted {
   readonly members: readonly NodeRecord[];
 }
 
-export class MemberRefusal extends Error {
-  override readonly name = 'MemberRefusal';
+export class JoinRejectedError extends Error {
+  override readonly name = 'JoinRejectedError';
   /** True if retrying cannot succeed. */
   readonly isFinal: boolean;
 
@@ -69,7 +69,7 @@ async function tryJoin(
     }
     return await addMember(client, context, options.rejoin);
   } catch (error) {
-    if (!(error instanceof MemberRefusal)) throw error;
+    if (!(error instanceof JoinRejectedError)) throw error;
     if (error.isFinal) throw new AdmissionError(`${address} rejected this node: ${error.message}`);
     context.waitFor(`${address} to admit this node (${error.message})`);
     return undefined;

@@ -5,7 +5,7 @@ import { type CallOptions, Metadata, type ServiceError, status } from '@grpc/grp
 import { clientAddressBehind } from '../../legacy/rest-member.js';
 import { plainReason } from '../../net/plain-reason.js';
 import { dialCredentials, dialOptions, type PeerMaterial } from '../../rpc/index.js';
-import { type MemberClient, MemberRefusal } from './join.js';
+import { JoinRejectedError, type MemberClient } from './join.js';
 import { recordsOf } from './records.js';
 
 const CALL_MS = 10_000;
@@ -105,7 +105,7 @@ export function memberAt(address: string, material: PeerMaterial): MemberConnect
 }
 
 /** The server at the address does not speak HTTP/2. */
-class NoGrpc extends MemberRefusal {}
+class NoGrpc extends JoinRejectedError {}
 
 /** With TLS, presents this node's certificate and accepts any node's certificate. */
 function memberClient(address: string, material: PeerMaterial): MemberConnection {
@@ -146,7 +146,7 @@ type AddMemberDone = Extract<
   (error: ServiceError | null, response: never) => void
 >;
 
-/** Returns the first message of a topology watch. Rejects with a MemberRefusal. */
+/** Returns the first message of a topology watch. Rejects with a JoinRejectedError. */
 function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
   return new Promise((resolve, reject) => {
     const stream = client.watchTopology({}, new Metadata(), {
@@ -160,7 +160,7 @@ function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
   });
 }
 
-/** Promisifies a unary call. Rejects with a MemberRefusal. */
+/** Promisifies a unary call. Rejects with a JoinRejectedError. */
 function unaryCall<Reply>(
   call: (
     options: Partial<CallOptions>,
@@ -175,9 +175,9 @@ function unaryCall<Reply>(
   });
 }
 
-function rejectionOf({ details, code }: ServiceError): MemberRefusal {
+function rejectionOf({ details, code }: ServiceError): JoinRejectedError {
   if (!/Protocol error/.test(details)) {
-    return new MemberRefusal(plainReason(details), FINAL.has(code));
+    return new JoinRejectedError(plainReason(details), FINAL.has(code));
   }
   return new NoGrpc("not a member's client port: it does not speak gRPC", false);
 }

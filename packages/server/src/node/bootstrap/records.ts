@@ -120,8 +120,8 @@ export function readGenesis(bytes: Uint8Array): Genesis {
   }
   const settings = settingsOf(record.settings);
   const policy = record.access === undefined ? openPolicy : policyOf(record.access);
-  const problem = validateAccessPolicy(policy);
-  if (problem !== undefined) throw new Error(`the genesis record's access policy: ${problem}`);
+  const error = validateAccessPolicy(policy);
+  if (error !== undefined) throw new Error(`the genesis record's access policy: ${error}`);
   const { clusterId, founders, groupCount, hashSeed } = record;
   return {
     clusterId,

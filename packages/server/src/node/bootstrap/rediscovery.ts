@@ -22,7 +22,7 @@ interface RediscoveryPorts {
   readonly log: Logger;
   readonly pausing: Pausing;
   /** Resolves with undefined if the seed does not respond. */
-  ask(address: string): Promise<Contact | undefined>;
+  send(address: string): Promise<Contact | undefined>;
   /** The members as recorded in the meta group's log. */
   records(): readonly Addressed[];
   /** The disconnected peers, with the addresses that are being dialed. */
@@ -60,15 +60,15 @@ export class Rediscovery {
         intervalMs = INTERVAL_MS_MIN;
         continue;
       }
-      const responded = await Promise.all(seeds.map((seed) => this.#ask(seed)));
+      const responded = await Promise.all(seeds.map((seed) => this.#send(seed)));
       isVerified ||= responded.includes(true);
       intervalMs = Math.min(intervalMs * 1.25, INTERVAL_MS_MAX);
     }
   }
 
-  async #ask(seed: string): Promise<boolean> {
+  async #send(seed: string): Promise<boolean> {
     const { clusterId, log, pausing } = this.#ports;
-    const contact = await this.#ports.ask(seed);
+    const contact = await this.#ports.send(seed);
     if (contact === undefined || contact.clusterId === '' || pausing.signal.aborted) {
       this.#foreign.delete(seed);
       return false;

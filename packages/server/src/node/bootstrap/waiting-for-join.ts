@@ -120,10 +120,10 @@ export class Introductions implements IntroductionHandler {
     const clusterId = this.#member();
     const isWaiting = clusterId === '' && this.#waiting !== undefined;
     const isMeant = isWaiting && request.nodeId === nodeId;
-    const problem = isMeant ? (this.#waiting?.errorWith(request) ?? '') : '';
+    const error = isMeant ? (this.#waiting?.errorWith(request) ?? '') : '';
     const addresses = { clientAddress, raftAddress };
     const formatVersionMax = FORMAT_VERSION;
-    const state = { clusterId, waiting: isWaiting, problem };
+    const state = { clusterId, waiting: isWaiting, problem: error };
     return { nodeId, nodeUid, ...addresses, formatVersionMax, ...state, roomBytes, zone };
   }
 
@@ -137,8 +137,8 @@ export class Introductions implements IntroductionHandler {
       return;
     }
     const genesis = genesisOf(request.genesisRecord);
-    const asked = typeof genesis === 'string' ? '' : genesis.clusterId;
-    if (this.#clusterId === '' || this.#clusterId !== asked) {
+    const requested = typeof genesis === 'string' ? '' : genesis.clusterId;
+    if (this.#clusterId === '' || this.#clusterId !== requested) {
       throw new Error(`node ${nodeId} is not waiting to be added`);
     }
   }

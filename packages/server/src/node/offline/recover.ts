@@ -20,7 +20,7 @@ import {
   nodesOf,
   ownNode,
   placementOf,
-  RecoveryRefusal,
+  RecoveryRejectedError,
   readSurvivor,
   type SurvivingGroup,
   type Survivor,
@@ -74,8 +74,8 @@ export interface RecoveryReport {
 export interface Recovery {
   readonly report: RecoveryReport;
   /**
-   * Performs the recovery. Call it once. If it fails with a `StorageError` or `RecoveryRefusal`,
-   * call `openRecovery` again to retry.
+   * Performs the recovery. Call it once. If it fails with a `StorageError` or
+   * `RecoveryRejectedError`, call `openRecovery` again to retry.
    */
   run(): Promise<void>;
 }
@@ -93,7 +93,7 @@ interface RecoveryScope {
 
 /**
  * Plans a recovery. Throws a `StorageError` if the directory is locked or unreadable, and a
- * `RecoveryRefusal` if nothing can be recovered from it.
+ * `RecoveryRejectedError` if nothing can be recovered from it.
  */
 export async function openRecovery(
   options: RecoveryOptions,
@@ -105,7 +105,7 @@ export async function openRecovery(
   return {
     report,
     run: async () => {
-      if (report.refusal !== undefined) throw new RecoveryRefusal(report.refusal);
+      if (report.refusal !== undefined) throw new RecoveryRejectedError(report.refusal);
       await audited(options, report, () => write(options, survivor, plan));
     },
   };
@@ -136,16 +136,16 @@ async function planOf(survivor: Survivor, scope: RecoveryScope): Promise<Recover
   }
   if (wanted.includes(0)) {
     const why = 'group 0 holds the placement of all groups and cannot be recovered alone';
-    throw new RecoveryRefusal(`${why}: leave out --group`);
+    throw new RecoveryRejectedError(`${why}: leave out --group`);
   }
   if (from.length > 0 || isLossAccepted) {
     const why = '--from and --lost-groups apply only when all groups are recovered';
-    throw new RecoveryRefusal(`${why}: with --group, use a node that has the group`);
+    throw new RecoveryRejectedError(`${why}: with --group, use a node that has the group`);
   }
   const found = wanted.map((group) => {
     const own = best(group, survivor, []);
     if (own !== undefined) return own;
-    throw new RecoveryRefusal(notHere(survivor, group));
+    throw new RecoveryRejectedError(notHere(survivor, group));
   });
   return { isWhole, found, lost: [], isLossAccepted };
 }
@@ -167,7 +167,7 @@ async function othersOf(survivor: Survivor, from: readonly string[]): Promise<re
   for (const path of from) {
     const other = await readSurvivor(path);
     if (other.genesis.clusterId !== survivor.genesis.clusterId) {
-      throw new RecoveryRefusal(`${path} belongs to another cluster`);
+      throw new RecoveryRejectedError(`${path} belongs to another cluster`);
     }
     others.push(other);
   }
@@ -240,9 +240,9 @@ async function probeOthers(
   try {
     material = await loadMaterial(options, silent, undefined);
   } catch (error) {
-    const answer = `not probed: ${(error as Error).message}`;
+    const response = `not probed: ${(error as Error).message}`;
     return members.map(({ nodeId, clientAddress }) => {
-      return { nodeId, clientAddress, isAlive: false, groups: [], movedAway: [], answer };
+      return { nodeId, clientAddress, isAlive: false, groups: [], movedAway: [], answer: response };
     });
   }
   try {
@@ -361,7 +361,7 @@ async function write(
     for (const { log } of survivor.groups) {
       if (isDeepStrictEqual(ports.wal.groupLog(log.group), log)) continue;
       const what = `${survivor.identity.nodeId} has run since the report was made`;
-      throw new RecoveryRefusal(`${what}, and its log has changed: run the command again`);
+      throw new RecoveryRejectedError(`${what}, and its log has changed: run the command again`);
     }
     // Save the current member list. After restarting, this node contacts those nodes to keep them
     // from bootstrapping a second cluster.

@@ -21,7 +21,7 @@ import {
   isLive,
   ownNode,
   placementOf,
-  RecoveryRefusal,
+  RecoveryRejectedError,
   type SurvivingGroup,
   type Survivor,
 } from './survivor.js';
@@ -145,7 +145,7 @@ async function newHistory(
   const revision = store.stats().revision + HISTORY_STEP;
   if (revision > REVISION_MAX) {
     const wayOut = 'bootstrap a new cluster and restore a backup into it';
-    throw new RecoveryRefusal(`group ${group} was recovered too often: ${wayOut}`);
+    throw new RecoveryRejectedError(`group ${group} was recovered too often: ${wayOut}`);
   }
   const index = firstIndexOf(one);
   beginHistory(store, { index, revision, cluster });
@@ -197,7 +197,7 @@ export function emptyGroup(
   group: number,
 ): SurvivingGroup {
   const meta = groups.find(({ log }) => log.group === 0);
-  if (meta === undefined) throw new RecoveryRefusal('recreating a group requires group 0');
+  if (meta === undefined) throw new RecoveryRejectedError('recreating a group requires group 0');
   const [settings, access] = [meta.store.settings(), meta.store.access()];
   const store = createStore({ ...genesis.group(group), settings, access });
   const most = (of: (one: SurvivingGroup) => number): number => Math.max(...groups.map(of));

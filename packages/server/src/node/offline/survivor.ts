@@ -16,8 +16,8 @@ import { decodeIdentity, readGenesis } from '../bootstrap/records.js';
 const READ_BYTES_MAX = 1 << 20;
 
 /** Recovery from this node is impossible or unnecessary. Nothing was modified. */
-export class RecoveryRefusal extends Error {
-  override readonly name = 'RecoveryRefusal';
+export class RecoveryRejectedError extends Error {
+  override readonly name = 'RecoveryRejectedError';
 }
 
 export interface SurvivingGroup {
@@ -43,7 +43,7 @@ type ReadableStorage = Pick<
 
 /**
  * Loads the groups of the stopped node at `path`. Throws a `StorageError` if the directory is
- * unreadable or in use, and a `RecoveryRefusal` if the node cannot be used for recovery.
+ * unreadable or in use, and a `RecoveryRejectedError` if the node cannot be used for recovery.
  */
 export async function readSurvivor(path: string): Promise<Survivor> {
   const storage = await inspectStorage(path, realScheduler);
@@ -68,7 +68,7 @@ export async function survivorIn(storage: ReadableStorage): Promise<Survivor> {
   }
   if (groups[0]?.log.group !== 0) {
     const why = `${nodeId} is not a member of group 0 according to its log`;
-    throw new RecoveryRefusal(`${why}: use another surviving node`);
+    throw new RecoveryRejectedError(`${why}: use another surviving node`);
   }
   return { path: storage.path, ...admission, groups };
 }
@@ -102,26 +102,26 @@ export function ownNode(survivor: Survivor): NodeRecord {
   const { nodeId, replicaId } = survivor.identity;
   const own = nodesOf(survivor).find((node) => node.replicaId === replicaId);
   if (own !== undefined) return own;
-  throw new RecoveryRefusal(`${nodeId} has no record of itself: use another surviving node`);
+  throw new RecoveryRejectedError(`${nodeId} has no record of itself: use another surviving node`);
 }
 
 function admissionOf({ path, problems, records }: ReadableStorage): Admission {
-  const [problem] = problems;
-  if (problem !== undefined) {
+  const [error] = problems;
+  if (error !== undefined) {
     const wayOut = `cashe verify ${path} lists what is wrong; use another surviving node`;
-    throw new RecoveryRefusal(`${problem.message}: ${wayOut}`);
+    throw new RecoveryRejectedError(`${error.message}: ${wayOut}`);
   }
   const [genesis, identity, tombstone] = (['genesis', 'identity', 'tombstone'] as const).map(
     (name) => records.get(name),
   );
   if (genesis === undefined || identity === undefined) {
-    throw new RecoveryRefusal(`${path} belongs to no cluster: there is nothing to recover`);
+    throw new RecoveryRejectedError(`${path} belongs to no cluster: there is nothing to recover`);
   }
   const admission = { genesis: readGenesis(genesis), identity: decodeIdentity(identity) };
   const { nodeId, replicaId } = admission.identity;
   if (tombstone !== undefined && decodeIdentity(tombstone).replicaId === replicaId) {
     const wayOut = 'use a node that was still a member';
-    throw new RecoveryRefusal(`${nodeId} was removed from its cluster: ${wayOut}`);
+    throw new RecoveryRejectedError(`${nodeId} was removed from its cluster: ${wayOut}`);
   }
   return admission;
 }

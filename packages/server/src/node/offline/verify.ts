@@ -97,7 +97,7 @@ class Verifier {
 
   constructor(storage: InspectedStorage) {
     this.#storage = storage;
-    this.#problems = storage.problems.map((problem) => problem.message);
+    this.#problems = storage.problems.map((error) => error.message);
   }
 
   async run(): Promise<Verification> {
@@ -185,8 +185,8 @@ class Verifier {
     for (let group = 0; group < (genesis?.groupCount ?? 0); group += 1) {
       if (groupLogs.some((log) => log.group === group)) continue;
       const place = this.#storage.placeOf(group, 0);
-      const problem = corrupt(place.file, place.offset, `group ${group} is not in the log`);
-      this.#problems.push(problem.message);
+      const error = corrupt(place.file, place.offset, `group ${group} is not in the log`);
+      this.#problems.push(error.message);
     }
   }
 
@@ -296,9 +296,9 @@ async function checkEntries(
     if (entries.length === 0) throw new Error(`group ${log.group} has no entry ${next}`);
     for (const entry of entries) {
       at(next);
-      const problem = entryError(entry, next, term, log);
-      if (problem !== undefined) {
-        throw new Error(`group ${log.group}, entry ${next}: ${problem}`);
+      const error = entryError(entry, next, term, log);
+      if (error !== undefined) {
+        throw new Error(`group ${log.group}, entry ${next}: ${error}`);
       }
       term = entry.term;
       next += 1;

@@ -131,8 +131,8 @@ export class Storage {
   /** Opens a member's WAL. Throws an AdmissionError if the WAL belongs to another node. */
   async log(admission: Admission): Promise<OpenLog> {
     const wal = await this.#openWal(admission.genesis.settings.valueBytesMax, true);
-    const problem = logError(admission, wal.groupLog(0));
-    if (problem !== undefined) throw new AdmissionError(problem);
+    const error = logError(admission, wal.groupLog(0));
+    if (error !== undefined) throw new AdmissionError(error);
     const owner = (await this.#opened.claimLog?.()) ?? this.nodeUid;
     if (owner !== this.nodeUid) {
       throw new AdmissionError(

@@ -61,8 +61,8 @@ export class Observation {
 
   /** Returns a handler that traces and serves the requests that other nodes forward. */
   forwarded(calls: NodeCalls): PeerHandler['onForwarded'] {
-    return (call, from, answer) =>
-      tracedForwarded(this.tracing, call, answer, (traced, done) =>
+    return (call, from, response) =>
+      tracedForwarded(this.tracing, call, response, (traced, done) =>
         calls.forwarded(traced, from, done),
       );
   }

@@ -2,7 +2,7 @@
 import type { GapReason } from '@cashe/codec';
 import type { Counter, Histogram } from 'prom-client';
 import { countBuckets, type Instruments, secondsBuckets } from './instruments.js';
-import type { CallReporter, Frontend, RefusalReason, Reporters } from './reporters.js';
+import type { CallReporter, Frontend, RejectedCallReason, Reporters } from './reporters.js';
 
 /** Cardinality limit per label; higher than the number of public commands or error codes. */
 const labelValuesMax = 64;
@@ -11,7 +11,7 @@ const other = 'other';
 export class CallMetrics implements Reporters {
   readonly #durations: Histogram;
   readonly #failures: Counter;
-  readonly #refused: Counter;
+  readonly #rejected: Counter;
   readonly #batchOps: Histogram;
   readonly #gaps: Counter;
   readonly #byFrontend: ReadonlyMap<Frontend, FrontendCalls>;
@@ -27,7 +27,7 @@ export class CallMetrics implements Reporters {
       'Failed calls and batches, by error code',
       ['surface', 'verb', 'code'],
     );
-    this.#refused = instruments.counter(
+    this.#rejected = instruments.counter(
       'cashe_refused_total',
       'Connections, streams and requests rejected before execution, by reason',
       ['reason'],
@@ -44,19 +44,19 @@ export class CallMetrics implements Reporters {
     );
     const frontends: readonly Frontend[] = ['session', 'unary', 'rest', 'redis'];
     this.#byFrontend = new Map(
-      frontends.map((surface) => [
-        surface,
-        new FrontendCalls(surface, this.#durations, this.#failures),
+      frontends.map((frontend) => [
+        frontend,
+        new FrontendCalls(frontend, this.#durations, this.#failures),
       ]),
     );
   }
 
-  calls(surface: Frontend): CallReporter {
-    return this.#byFrontend.get(surface) as FrontendCalls;
+  calls(frontend: Frontend): CallReporter {
+    return this.#byFrontend.get(frontend) as FrontendCalls;
   }
 
-  refused(reason: RefusalReason): void {
-    this.#refused.inc({ reason });
+  refused(reason: RejectedCallReason): void {
+    this.#rejected.inc({ reason });
   }
 
   missed(reason: GapReason): void {
@@ -76,13 +76,13 @@ class FrontendCalls implements CallReporter {
   readonly #verbs = new Map<string, Verb>();
   readonly #codes = new Set<string>();
 
-  constructor(surface: Frontend, durations: Histogram, failures: Counter) {
-    this.#frontend = surface;
+  constructor(frontend: Frontend, durations: Histogram, failures: Counter) {
+    this.#frontend = frontend;
     this.#durations = durations;
     this.#failures = failures;
   }
 
-  answered(verb: string, code: string, ms: number): void {
+  responded(verb: string, code: string, ms: number): void {
     const calls = this.#verbs.get(verb) ?? this.#addVerb(verb);
     if (code === 'OK') {
       calls.ok.observe(ms / 1000);

@@ -78,8 +78,8 @@ function everyGroup(
 ): string | undefined {
   if (condition === undefined) return 'not in a cluster yet';
   const problems = condition.replicas.map((replica) => {
-    const problem = check(replica);
-    return problem && `group ${replica.group}: ${problem}`;
+    const error = check(replica);
+    return error && `group ${replica.group}: ${error}`;
   });
   return problems.includes(undefined) ? undefined : problems.join('; ');
 }

@@ -13,11 +13,11 @@ export interface CallReporter {
    * `setMany`, `addMember` …) or the batch kind (`write`, `read`, `open`, `close`). `code` is the
    * error code, or `OK`.
    */
-  answered(verb: string, code: string, ms: number): void;
+  responded(verb: string, code: string, ms: number): void;
 }
 
 /** Why a connection, stream or request was rejected before execution. */
-export type RefusalReason =
+export type RejectedCallReason =
   | 'connections'
   | 'handshakes'
   | 'handshakeTimeout'
@@ -35,12 +35,12 @@ export type RefusalReason =
   | 'draining';
 
 export interface RejectionReporter {
-  refused(reason: RefusalReason): void;
+  refused(reason: RejectedCallReason): void;
 }
 
 /** The reporters given to the frontends; implemented in `call-metrics.ts`. */
 export interface Reporters extends RejectionReporter {
-  calls(surface: Frontend): CallReporter;
+  calls(frontend: Frontend): CallReporter;
   /** Records that a watcher was sent a gap event because it missed changes. */
   missed(reason: GapReason): void;
 }

@@ -23,7 +23,7 @@ export function tracedTransport(transport: Transport, spans: Spans): Transport {
     setPeers: (peers) => transport.setPeers(peers),
     isConnected: (replica) => transport.isConnected(replica),
     send: (group, message) => {
-      appends.answered(group, message);
+      appends.responded(group, message);
       transport.send(group, replicated.withTraces(group, message));
     },
     flush: () => transport.flush(),

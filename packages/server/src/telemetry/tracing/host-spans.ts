@@ -17,7 +17,7 @@ export function hostTracer(tracing: Tracing, replicated: ReplicatedTraces): Host
     read: (group, traceparent, opCount) => {
       const attributes = { 'cashe.group': group, 'cashe.ops': opCount };
       const span = tracing.done('read', traceparent, attributes);
-      return span && { answered: (code) => span.end(nameOf(code)) };
+      return span && { responded: (code) => span.end(nameOf(code)) };
     },
   };
 }
@@ -74,7 +74,7 @@ class WriteSpans implements WriteTrace {
   }
 
   /** Ends every span that is still open with the response's code. */
-  answered(code: Code): void {
+  responded(code: Code): void {
     const name = nameOf(code);
     // The sync span may still be open: a majority can commit before the leader's own sync ends.
     for (const span of [this.#propose, this.#sync, this.#apply]) span?.end(name);

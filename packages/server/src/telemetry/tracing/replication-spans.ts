@@ -61,7 +61,7 @@ export class AppendSpans {
     for (const { index, traceparent } of message.traces) this.#start(group, index, traceparent);
   }
 
-  answered(group: number, message: PeerMessage): void {
+  responded(group: number, message: PeerMessage): void {
     if (this.#open.size === 0 || message.kind !== 'appendEntriesResponse') return;
     if (!message.success) return;
     for (const [key, open] of this.#open) {

@@ -18,17 +18,17 @@ import { HostCluster } from '../../../../host/test/support/host-cluster.js';
 import { Watcher } from '../../../../host/test/support/watcher.js';
 import { originOf } from '../../support/origins.js';
 
-type Send = (refused: (code: Code) => void) => void;
+type Send = (rejected: (code: Code) => void) => void;
 
 /** Sends until a call is rejected synchronously, before the node can process any of them. */
 function fill(send: Send): void {
-  let refusal: Code | undefined;
-  for (let sent = 0; refusal === undefined && sent < 2 * BOUND; sent += 1) {
+  let rejection: Code | undefined;
+  for (let sent = 0; rejection === undefined && sent < 2 * BOUND; sent += 1) {
     send((code) => {
-      refusal ??= code;
+      rejection ??= code;
     });
   }
-  expect(refusal).toBe(Code.BUSY);
+  expect(rejection).toBe(Code.BUSY);
 }
 
 /**
@@ -58,7 +58,7 @@ export async function writeBytes(): Promise<void> {
 
 function writing({ greedy, leader }: Place, bytes: number): Send {
   const op = set('a', 'x'.repeat(bytes));
-  return (refused) => greedy.send(leader, [op], ({ code }) => refused(code));
+  return (rejected) => greedy.send(leader, [op], ({ code }) => rejected(code));
 }
 
 export async function readBatches(): Promise<void> {
@@ -66,9 +66,9 @@ export async function readBatches(): Promise<void> {
   const here = await place({ readBatchesMax: BOUND }, undefined, 1, 3);
   const { greedy, leader } = here;
   await callsBetween(here, [
-    (refused) => greedy.sendRead(leader, ['a'], ({ code }) => refused(code)),
-    asking(here, { kind: 'listMembers' }),
-    asking(here, { kind: 'getSettings' }),
+    (rejected) => greedy.sendRead(leader, ['a'], ({ code }) => rejected(code)),
+    requester(here, { kind: 'listMembers' }),
+    requester(here, { kind: 'getSettings' }),
   ]);
 }
 
@@ -76,12 +76,12 @@ export async function readBatches(): Promise<void> {
  * Sends an admin call as if another node had forwarded it. A direct call would be retried
  * internally, which would hide the rejection.
  */
-function asking({ leader }: Place, call: AdminCall): Send {
+function requester({ leader }: Place, call: AdminCall): Send {
   const origin = originOf('client/greedy');
-  return (refused) => {
-    const asked = { kind: 'admin', call, origin, remainingMs: 5_000 } as const;
-    leader.calls?.forwarded(asked, leader, (answer) => {
-      if (answer.kind === 'admin' && answer.result === 'refused') refused(answer.code);
+  return (rejected) => {
+    const requested = { kind: 'admin', call, origin, remainingMs: 5_000 } as const;
+    leader.calls?.forwarded(requested, leader, (response) => {
+      if (response.kind === 'admin' && response.result === 'rejected') rejected(response.code);
     });
   };
 }
@@ -93,10 +93,10 @@ export async function clusterWaits(): Promise<void> {
   const [lost, needed] = sim.nodes.filter((node) => node !== leader);
   lost?.crash();
   const remove = (principal: string, nodeId = ''): AdminResponse[] => {
-    const answers: AdminResponse[] = [];
+    const responses: AdminResponse[] = [];
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
-    leader.calls?.admin(call, originOf(principal), 20_000, (answer) => answers.push(answer));
-    return answers;
+    leader.calls?.admin(call, originOf(principal), 20_000, (response) => responses.push(response));
+    return responses;
   };
   const greedy = Array.from({ length: BOUND }, () => remove('admin/greedy', needed?.nodeId));
   await sim.time.until(() => greedy.at(-1)?.length === 1, 5_000, 'the last answer');
@@ -108,7 +108,7 @@ export async function clusterWaits(): Promise<void> {
 
 export async function sessionCalls(): Promise<void> {
   const here = await place({ sessionCallsMax: BOUND });
-  fill((refused) => here.greedy.sendOpen(here.leader, ({ code }) => refused(code)));
+  fill((rejected) => here.greedy.sendOpen(here.leader, ({ code }) => rejected(code)));
   await succeeds(here);
 }
 
@@ -162,15 +162,15 @@ export async function changeBytes(): Promise<void> {
 /** The greedy watcher reads none of its events, while the honest one reads all of its own. */
 export async function untakenBytes(): Promise<void> {
   const { greedy, honest, leader, sim } = await place({});
-  const untaken = new Quotas('untakenBytes', () => BOUND * 1024);
+  const unsent = new Quotas('untakenBytes', () => BOUND * 1024);
   for (let count = 0; count < BOUND / 4; count += 1) {
     const watcher = new Watcher(sim, { prefix: 'greedy' }, originOf('client/greedy'));
-    watcher.untaken = untaken;
+    watcher.unsent = unsent;
     await watcher.at(leader);
     watcher.isHeld = true;
   }
   const watcher = new Watcher(sim, { prefix: 'honest', isKey: true }, originOf('client/honest'));
-  watcher.untaken = untaken;
+  watcher.unsent = unsent;
   await watcher.at(leader);
   await honest.open(leader);
   for (const value of ['1', '2', '3']) {
@@ -178,5 +178,5 @@ export async function untakenBytes(): Promise<void> {
     await honest.write(leader, [set('honest', value)]);
   }
   await watcher.until(3);
-  expect([watcher.gaps, untaken.total < BOUND * 1024]).toEqual([[], true]);
+  expect([watcher.gaps, unsent.total < BOUND * 1024]).toEqual([[], true]);
 }

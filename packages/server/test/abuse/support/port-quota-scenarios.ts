@@ -25,8 +25,8 @@ const TIMES = [1, 2, 3];
 const odd = (index: number): number => 2 * index + 1;
 
 /** Decreasing chunk sizes: large chunks fill most of a byte limit and smaller ones the rest. */
-const pieces = (bytes: number): readonly number[] =>
-  bytes < 1 ? [0, 0] : [bytes, bytes, ...pieces(Math.floor(bytes / 2))];
+const chunks = (bytes: number): readonly number[] =>
+  bytes < 1 ? [0, 0] : [bytes, bytes, ...chunks(Math.floor(bytes / 2))];
 
 /** A GetRequest for the key `a`. */
 const getRequest = grpcMessage(Buffer.from([0x0a, 1, 0x61]));
@@ -103,7 +103,7 @@ export function portStreams(): Promise<void> {
 export function portBytes(): Promise<void> {
   return attacked({ totalBytesMax: BOUND * KIB }, {}, async (port) => {
     const attacker = await port.attacker();
-    const sizes = [...new Array<number>(45).fill(10 * KIB), ...pieces(10 * KIB), 10 * KIB];
+    const sizes = [...new Array<number>(45).fill(10 * KIB), ...chunks(10 * KIB), 10 * KIB];
     for (const [index, size] of sizes.entries()) {
       attacker.open(odd(index), methods.set);
       attacker.data(odd(index), grpcMessage(Buffer.alloc(size), 8_000 * KIB));
@@ -147,7 +147,7 @@ export function callBytes(): Promise<void> {
       sessions.run({ principal: 'anonymous', address: `192.0.2.1:${port}` }, [op], options);
     calls.hold();
     const greedy: Promise<unknown>[] = [];
-    for (const size of pieces(KIB * KIB)) {
+    for (const size of chunks(KIB * KIB)) {
       const large = opFor.set('a', new Uint8Array(size), 0, false);
       expect(() => {
         while (greedy.length < 1_000) greedy.push(run(1, large));
@@ -185,7 +185,7 @@ export async function watchStreams(): Promise<void> {
     const greedy = await Promise.all(Array.from({ length: 30 }, () => rest.connect()));
     for (const connection of greedy) connection.send(watch);
     await until(() => rest.credentials.length === greedy.length);
-    await Promise.race(greedy.map((connection) => connection.answers(1)));
+    await Promise.race(greedy.map((connection) => connection.responses(1)));
     rest.principal = 'client/honest';
     (await rest.connect()).send(watch);
     await until(() => rest.calls.principals.has('client/honest'));
@@ -214,7 +214,7 @@ export function opBytes(): Promise<void> {
     await greedy.greet();
     await honest.greet();
     port.fixture.calls.hold();
-    const sizes = [...new Array<number>(45).fill(10 * KIB), ...pieces(10 * KIB), 10 * KIB];
+    const sizes = [...new Array<number>(45).fill(10 * KIB), ...chunks(10 * KIB), 10 * KIB];
     for (const [index, size] of sizes.entries()) {
       greedy.write(index, setOps('a', new Uint8Array(size)));
     }
@@ -250,9 +250,9 @@ async function withRest(
  */
 async function restStatus(rest: RestFixture, method: 'GET' | 'PUT'): Promise<number | undefined> {
   const options = { method, localAddress: '127.0.0.2', agent: false };
-  const asked = request(rest.url('/v1/keys/b'), options);
-  asked.end(method === 'PUT' ? 'small' : undefined);
-  const [found]: IncomingMessage[] = await once(asked, 'response');
+  const requested = request(rest.url('/v1/keys/b'), options);
+  requested.end(method === 'PUT' ? 'small' : undefined);
+  const [found]: IncomingMessage[] = await once(requested, 'response');
   found?.resume();
   return found?.statusCode;
 }
@@ -264,7 +264,7 @@ export function uploadBytes(): Promise<void> {
       connection.send('PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\n');
       connection.send('x'.repeat(10 * KIB));
     }
-    await Promise.race(greedy.map((connection) => connection.answers(1)));
+    await Promise.race(greedy.map((connection) => connection.responses(1)));
     for (const _ of TIMES) {
       expect(await restStatus(rest, 'PUT')).toBe(200);
     }
@@ -318,8 +318,8 @@ async function forwarded(limits: object, bytes: number): Promise<void> {
       two.handler.forwarded.filter(({ call }) => call.origin.principal === 'client/honest');
     await untilTrue(() => honest().length === TIMES.length, 'the honest calls');
     const done = { code: Code.OK, outcome: Outcome.COMMITTED, message: '', exceptions: [] };
-    for (const { answer } of honest()) {
-      answer({ kind: 'write', transmission: 0, firstRevision: 1, ...done });
+    for (const { response } of honest()) {
+      response({ kind: 'write', transmission: 0, firstRevision: 1, ...done });
     }
     await untilTrue(() => codes.length === 1 + TIMES.length, 'their answers');
     expect(codes.slice(1)).toEqual(TIMES.map(() => Code.OK));

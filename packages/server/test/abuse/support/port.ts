@@ -2,7 +2,7 @@
 
 import type { GrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { defaultTrafficLimits, type TrafficLimits } from '../../../src/net/traffic-guard.js';
-import { ApiFixture, answer } from '../../support/api-fixture.js';
+import { ApiFixture, responseOf } from '../../support/api-fixture.js';
 import { Attacker } from './attacker.js';
 
 export const methods = {
@@ -38,7 +38,7 @@ export class AttackedPort {
   /** Whether the well-behaved client still gets a response. */
   async serves(): Promise<boolean> {
     const kv = this.fixture.cluster();
-    const { nodeId } = await answer<{ nodeId: string }>((done) => kv.status({}, done));
+    const { nodeId } = await responseOf<{ nodeId: string }>((done) => kv.status({}, done));
     return nodeId !== '';
   }
 

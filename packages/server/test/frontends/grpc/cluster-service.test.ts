@@ -14,9 +14,9 @@ import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import {
   ApiFixture,
-  answer,
   failure,
   Messages,
+  responseOf,
   trailer,
   until,
 } from '../../support/api-fixture.js';
@@ -74,7 +74,7 @@ const memberMessage = {
 
 describe('Status', () => {
   it('describes the node, its groups, limits and settings', async () => {
-    const response = await answer<StatusResponse>((done) => cluster.status({}, done));
+    const response = await responseOf<StatusResponse>((done) => cluster.status({}, done));
     expect(response).toMatchObject({
       clusterId,
       nodeId: 'raft0',
@@ -115,7 +115,7 @@ describe('Status', () => {
 
   it('of a node without a cluster says what it waits for', async () => {
     fixture.calls.helloView = undefined;
-    const response = await answer<StatusResponse>((done) => cluster.status({}, done));
+    const response = await responseOf<StatusResponse>((done) => cluster.status({}, done));
     expect(response).toMatchObject({ clusterId: '', waitingFor: 'founder raft1', groups: [] });
     expect(response.cache).toBeUndefined();
   });
@@ -123,7 +123,7 @@ describe('Status', () => {
 
 describe('members', () => {
   it('are listed', async () => {
-    const response = await answer((done) => cluster.listMembers({}, done));
+    const response = await responseOf((done) => cluster.listMembers({}, done));
     const waitsFor = ['raft1 is taking in a replica'];
     const groups = { replicas: [placeMessage], slots: [] };
     const progress = { replicasInPlace: 5, replicasWanted: 6, slotsMoved: 0, slotsToMove: 0 };
@@ -140,7 +140,9 @@ describe('members', () => {
       members: [],
     };
     const deadline = { deadline: Date.now() + 20_000 };
-    const added = await answer((done) => cluster.addMember(joiner, new Metadata(), deadline, done));
+    const added = await responseOf((done) =>
+      cluster.addMember(joiner, new Metadata(), deadline, done),
+    );
     expect(added).toEqual({
       clusterId,
       replicaId: 9,
@@ -148,12 +150,12 @@ describe('members', () => {
       members: [],
     });
     fixture.calls.adminResponse = { kind: 'admin', result: 'removed' };
-    await answer((done) => cluster.removeMember({ nodeId: 'raft1', replace: true }, done));
+    await responseOf((done) => cluster.removeMember({ nodeId: 'raft1', replace: true }, done));
     fixture.calls.adminResponse = { kind: 'admin', result: 'readmitted' };
-    await answer((done) => cluster.readmitMember({ nodeId: 'raft1' }, done));
+    await responseOf((done) => cluster.readmitMember({ nodeId: 'raft1' }, done));
     fixture.calls.adminResponse = { kind: 'admin', result: 'cordonSet' };
-    await answer((done) => cluster.cordonMember({ nodeId: 'raft1' }, done));
-    await answer((done) => cluster.uncordonMember({ nodeId: 'raft1' }, done));
+    await responseOf((done) => cluster.cordonMember({ nodeId: 'raft1' }, done));
+    await responseOf((done) => cluster.uncordonMember({ nodeId: 'raft1' }, done));
     const [add, remove, readmit, ...cordons] = fixture.calls.adminCalls;
     expect(cordons.map(({ call }) => call)).toEqual([
       { kind: 'cordonMember', nodeId: 'raft1' },
@@ -184,7 +186,7 @@ describe('members', () => {
   it('changes fail with the reason given by the host', async () => {
     fixture.calls.adminResponse = {
       kind: 'admin',
-      result: 'refused',
+      result: 'rejected',
       code: Code.ABORTED,
       outcome: Outcome.NOT_COMMITTED,
       message: 'the last voter cannot leave; stop it instead',
@@ -227,7 +229,7 @@ describe('TransferLeadership', () => {
     const { group, term, nodeId, clientAddress } = leader;
     const reached = { group, term, nodeId, clientAddress };
     fixture.calls.adminResponse = { kind: 'admin', result: 'transferred', ...reached };
-    const response = await answer((done) =>
+    const response = await responseOf((done) =>
       cluster.transferLeadership({ group: 0, nodeId: '' }, done),
     );
     expect(response).toEqual({ leader: reached });

@@ -10,11 +10,11 @@ import type { GrpcServer } from '../../../src/frontends/grpc/grpc-server.js';
 import { AddressInUseError, BindError } from '../../../src/net/errors.js';
 import {
   ApiFixture,
-  answer,
   failure,
   grpcServerOf,
   Messages,
   recordingLog,
+  responseOf,
   trailer,
   until,
 } from '../../support/api-fixture.js';
@@ -59,8 +59,8 @@ describe('bind', () => {
     expect(error).toBeInstanceOf(AddressInUseError);
     expect(String(error)).toContain(`127.0.0.2:${port} is in use`);
     const socket = connect(port, '127.0.0.1');
-    const [refused] = await once(socket, 'error').catch((reason: unknown) => [reason]);
-    expect(refused).toMatchObject({ code: 'ECONNREFUSED' });
+    const [rejected] = await once(socket, 'error').catch((reason: unknown) => [reason]);
+    expect(rejected).toMatchObject({ code: 'ECONNREFUSED' });
     other.close();
     api.forceClose();
   });
@@ -79,7 +79,7 @@ describe('drain', () => {
     const { calls, server, port, kv } = bound(await start());
     const client = kv();
     calls.hold();
-    const call = answer<{ revision: number }>((done) => client.set(entry, done));
+    const call = responseOf<{ revision: number }>((done) => client.set(entry, done));
     await calls.held();
     const drained = server.drain(10_000);
     const [error] = await once(connect(port, '127.0.0.1'), 'error').catch((e: unknown) => [e]);
@@ -184,7 +184,7 @@ describe('connections', () => {
     await once(socket, 'close');
     const client = kv();
     const written = { revision: 1, conditionFailed: false };
-    expect(await answer((done) => client.set(entry, done))).toEqual(written);
+    expect(await responseOf((done) => client.set(entry, done))).toEqual(written);
   });
 
   it('over the limit are rejected, with a single log line', async () => {

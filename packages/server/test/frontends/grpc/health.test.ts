@@ -7,7 +7,7 @@ import {
 } from '@cashe/proto';
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ApiFixture, answer, failure, Messages } from '../../support/api-fixture.js';
+import { ApiFixture, failure, Messages, responseOf } from '../../support/api-fixture.js';
 
 let fixture: ApiFixture;
 let health: HealthClient;
@@ -19,7 +19,7 @@ beforeEach(async () => {
 afterEach(() => fixture.close());
 
 const check = (service: string) =>
-  answer<HealthCheckResponse>((done) => health.check({ service }, done));
+  responseOf<HealthCheckResponse>((done) => health.check({ service }, done));
 
 describe('health', () => {
   it('is SERVING for the process, and follows the node for the KV service', async () => {

@@ -4,7 +4,7 @@ import { Code, Consistency, Outcome } from '@cashe/codec';
 import { type KVClient, KVService } from '@cashe/proto';
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ApiFixture, answer, failure, trailer } from '../../support/api-fixture.js';
+import { ApiFixture, failure, responseOf, trailer } from '../../support/api-fixture.js';
 
 const text = (value: string): Uint8Array<ArrayBuffer> => Uint8Array.from(Buffer.from(value));
 const set = (key: string, value: Uint8Array<ArrayBuffer> = text('v')) => ({
@@ -35,22 +35,22 @@ function expectError(error: ServiceError, code: status, casheCode: string, outco
 }
 
 const getOf = (key: string) =>
-  answer<Awaited<ReturnType<typeof KVService.get.responseDeserialize>>>((done) =>
+  responseOf<Awaited<ReturnType<typeof KVService.get.responseDeserialize>>>((done) =>
     kv.get({ key, consistency: Consistency.UNSPECIFIED }, done),
   );
 
 describe('one key', () => {
   it('does not expire with no_ttl, regardless of the default TTL', async () => {
     fixture.calls.defaultTtlMs = 7000;
-    await answer((done) => kv.set(set('k'), done));
+    await responseOf((done) => kv.set(set('k'), done));
     expect(await getOf('k')).toMatchObject({ ttlMs: 7000 });
-    await answer((done) => kv.set({ ...set('k'), noTtl: true }, done));
+    await responseOf((done) => kv.set({ ...set('k'), noTtl: true }, done));
     expect(await getOf('k')).toMatchObject({ ttlMs: undefined });
   });
 
   it('is set, read with revision, version and ttl, and deleted', async () => {
-    const first = await answer<{ revision: number }>((done) => kv.set(set('k'), done));
-    const second = await answer<{ revision: number }>((done) =>
+    const first = await responseOf<{ revision: number }>((done) => kv.set(set('k'), done));
+    const second = await responseOf<{ revision: number }>((done) =>
       kv.set({ ...set('k', text('two')), ttlMs: 5000 }, done),
     );
     expect(second.revision).toBe(first.revision + 1);
@@ -62,24 +62,24 @@ describe('one key', () => {
       ttlMs: 5000,
     });
     const has = { key: 'k', consistency: Consistency.LINEARIZABLE };
-    expect(await answer((done) => kv.has(has, done))).toEqual({ found: true });
-    expect(await answer((done) => kv.delete({ key: 'k' }, done))).toEqual({
+    expect(await responseOf((done) => kv.has(has, done))).toEqual({ found: true });
+    expect(await responseOf((done) => kv.delete({ key: 'k' }, done))).toEqual({
       found: true,
       revision: second.revision + 1,
       conditionFailed: false,
     });
-    expect(await answer((done) => kv.has(has, done))).toEqual({ found: false });
+    expect(await responseOf((done) => kv.has(has, done))).toEqual({ found: false });
   });
 
   it('gets a new TTL or none from touch, and keeps its value', async () => {
     fixture.calls.defaultTtlMs = 7000;
-    const { revision } = await answer<{ revision: number }>((done) => kv.set(set('k'), done));
-    const touched = await answer((done) => kv.touch({ key: 'k', ttlMs: 5000 }, done));
+    const { revision } = await responseOf<{ revision: number }>((done) => kv.set(set('k'), done));
+    const touched = await responseOf((done) => kv.touch({ key: 'k', ttlMs: 5000 }, done));
     expect(touched).toEqual({ found: true, revision: revision + 1 });
     expect(await getOf('k')).toMatchObject({ revision, version: 1, ttlMs: 5000 });
-    await answer((done) => kv.touch({ key: 'k', noTtl: true }, done));
+    await responseOf((done) => kv.touch({ key: 'k', noTtl: true }, done));
     expect(await getOf('k')).toMatchObject({ value: Buffer.from('v'), ttlMs: undefined });
-    const absent = await answer((done) => kv.touch({ key: 'nobody', noTtl: true }, done));
+    const absent = await responseOf((done) => kv.touch({ key: 'nobody', noTtl: true }, done));
     expect(absent).toEqual({ found: false, revision: 0 });
     const error = await failure((done) => kv.touch({ key: 'k' }, done));
     expectError(error, status.INVALID_ARGUMENT, 'INVALID_ARGUMENT', 'not_committed');
@@ -89,12 +89,12 @@ describe('one key', () => {
   it('that is absent is a miss, not an error', async () => {
     const miss = { found: false, value: Buffer.alloc(0), revision: 0, version: 0 };
     expect(await getOf('nobody')).toEqual({ ...miss, ttlMs: undefined });
-    const deleted = await answer((done) => kv.delete({ key: 'nobody' }, done));
+    const deleted = await responseOf((done) => kv.delete({ key: 'nobody' }, done));
     expect(deleted).toEqual({ found: false, revision: 0, conditionFailed: false });
   });
 
   it('is read as anonymous without TLS, and STALE is passed to the host', async () => {
-    await answer((done) => kv.get({ key: 'k', consistency: Consistency.STALE }, done));
+    await responseOf((done) => kv.get({ key: 'k', consistency: Consistency.STALE }, done));
     expect([...fixture.calls.principals]).toEqual(['anonymous']);
     expect(fixture.calls.reads[0]?.consistency).toBe(Consistency.STALE);
   });
@@ -103,7 +103,7 @@ describe('one key', () => {
 describe('many keys', () => {
   it('are set, read and deleted with one status each, in order', async () => {
     const entries = [set('a', text('1')), set('b', text('2')), set('', text('3'))];
-    const { results } = await answer<{ results: object[] }>((done) =>
+    const { results } = await responseOf<{ results: object[] }>((done) =>
       kv.setMany({ entries }, done),
     );
     expect(results).toMatchObject([
@@ -112,7 +112,7 @@ describe('many keys', () => {
       { code: Code.INVALID_ARGUMENT, outcome: Outcome.NOT_COMMITTED, revision: 0 },
     ]);
     const read = { keys: ['b', 'x', 'a', 'b'], consistency: Consistency.UNSPECIFIED };
-    const many = await answer<{ results: { found: boolean; value: Uint8Array }[] }>((done) =>
+    const many = await responseOf<{ results: { found: boolean; value: Uint8Array }[] }>((done) =>
       kv.getMany(read, done),
     );
     expect(many.results.map(({ found, value }) => [found, String(value)])).toEqual([
@@ -121,7 +121,7 @@ describe('many keys', () => {
       [true, '1'],
       [true, '2'],
     ]);
-    const gone = await answer<{ results: object[] }>((done) =>
+    const gone = await responseOf<{ results: object[] }>((done) =>
       kv.deleteMany({ keys: ['a', 'x'], entries: [] }, done),
     );
     expect(gone.results).toMatchObject([
@@ -131,14 +131,14 @@ describe('many keys', () => {
   });
 
   it('return no results for an empty list', async () => {
-    expect(await answer((done) => kv.setMany({ entries: [] }, done))).toEqual({ results: [] });
+    expect(await responseOf((done) => kv.setMany({ entries: [] }, done))).toEqual({ results: [] });
   });
 
   it('fail individually when their values do not fit into the response', async () => {
     const value = new Uint8Array(1024 * 1024);
     const keys = ['1', '2', '3', '4', '5', '6'];
-    for (const key of keys) await answer((done) => kv.set(set(key, value), done));
-    const many = await answer<{ results: { code: Code; message: string }[] }>((done) =>
+    for (const key of keys) await responseOf((done) => kv.set(set(key, value), done));
+    const many = await responseOf<{ results: { code: Code; message: string }[] }>((done) =>
       kv.getMany({ keys, consistency: Consistency.UNSPECIFIED }, done),
     );
     const { OK, RESOURCE_EXHAUSTED: full } = Code;
@@ -185,7 +185,7 @@ describe('bad arguments', () => {
       Buffer.from([0xfa, 0x07, 1, 0]),
     ]);
     const same = (value: Buffer): Buffer => value;
-    await answer((done) => kv.makeUnaryRequest(KVService.set.path, same, same, bytes, done));
+    await responseOf((done) => kv.makeUnaryRequest(KVService.set.path, same, same, bytes, done));
     expect(fixture.calls.stored.has('newer')).toBe(true);
   });
 });
@@ -226,7 +226,7 @@ describe('failures', () => {
   it('caused by a leader change are retried and deduplicated', async () => {
     const outcome = Outcome.UNKNOWN;
     fixture.calls.hold();
-    const done = answer<{ revision: number }>((callback) => kv.set(set('once'), callback));
+    const done = responseOf<{ revision: number }>((callback) => kv.set(set('once'), callback));
     await fixture.calls.held();
     fixture.calls.writeRejection = { code: Code.UNKNOWN_OUTCOME, outcome, message: 'stepped down' };
     fixture.calls.release();
@@ -245,7 +245,7 @@ describe('failures', () => {
     try {
       small.calls.hold();
       const client = small.kv();
-      const first = answer((done) => client.set(set('k'), done));
+      const first = responseOf((done) => client.set(set('k'), done));
       await small.calls.held();
       const error = await failure((done) => client.set(set('l'), done));
       expectError(error, status.RESOURCE_EXHAUSTED, 'RESOURCE_EXHAUSTED', 'not_committed');

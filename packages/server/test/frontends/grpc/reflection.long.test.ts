@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type Client, credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ApiFixture, answer } from '../../support/api-fixture.js';
+import { ApiFixture, responseOf } from '../../support/api-fixture.js';
 import { clusterId } from '../../support/fake-calls.js';
 
 const root = join(__dirname, '../../../../..');
@@ -181,7 +181,7 @@ describe('a dynamic proto-loader client', () => {
     fixture.calls.reset();
     const kv = clientOf('cashe/v1/kv.proto', 'KV');
     const call = (name: string, request: object): Promise<object> =>
-      answer((done) => kv[name]?.(request, done));
+      responseOf((done) => kv[name]?.(request, done));
     expect(await call('Set', { key: 'a', value: Buffer.from('1') })).toEqual({ revision: 1 });
     expect(await call('Get', { key: 'a' })).toMatchObject({ found: true, value: Buffer.from('1') });
     expect(await call('Has', { key: 'b' })).toMatchObject({});
@@ -195,7 +195,7 @@ describe('a dynamic proto-loader client', () => {
 
   it('reads the status', async () => {
     const cluster = clientOf('cashe/v1/cluster.proto', 'Cluster');
-    const response = await answer<object>((done) => cluster['Status']?.({}, done));
+    const response = await responseOf<object>((done) => cluster['Status']?.({}, done));
     expect(response).toMatchObject({ clusterId, groups: [{ role: 'ROLE_LEADER' }] });
   });
 });

@@ -115,9 +115,9 @@ describe('batches', () => {
       firstRevision: 1,
     });
     client.read(3, getOps('k', 'x'));
-    const answer = await client.messages.next();
-    expect(answer).toMatchObject({ kind: 'read', transmission: 3 });
-    expect(answer.kind === 'read' && answer.results.map(({ found }) => found)).toEqual([
+    const response = await client.messages.next();
+    expect(response).toMatchObject({ kind: 'read', transmission: 3 });
+    expect(response.kind === 'read' && response.results.map(({ found }) => found)).toEqual([
       true,
       false,
     ]);
@@ -267,9 +267,9 @@ describe('a client that does not read', () => {
     }
     expect(fixture.calls.reads.length).toBeLessThan(50);
     client.stream.resume();
-    const answers: SessionResponse[] = [];
-    while (answers.length < 60) answers.push(await client.messages.next());
-    expect(answers.map((answer) => answer.kind === 'read' && answer.transmission)).toEqual(
+    const responses: SessionResponse[] = [];
+    while (responses.length < 60) responses.push(await client.messages.next());
+    expect(responses.map((response) => response.kind === 'read' && response.transmission)).toEqual(
       Array.from({ length: 60 }, (_, index) => index + 2),
     );
   });

@@ -52,7 +52,7 @@ async function responseOf(stream: ClientHttp2Stream): Promise<Reply> {
   return { code: Number(code), body: Buffer.concat(chunks) };
 }
 
-function ask(method: string, body: Buffer, headers: object = {}): Promise<Reply> {
+function query(method: string, body: Buffer, headers: object = {}): Promise<Reply> {
   const stream = open(method, headers);
   stream.end(body);
   return responseOf(stream);
@@ -64,7 +64,7 @@ describe('a unary call', () => {
     for (const byte of framed(set)) stream.write(Buffer.of(byte));
     stream.end();
     expect((await responseOf(stream)).code).toBe(status.OK);
-    const { code, body } = await ask(
+    const { code, body } = await query(
       'Get',
       framed(GetRequest.encode({ key: 'k', consistency: 0 }).finish()),
     );
@@ -104,7 +104,7 @@ describe('a unary call', () => {
       Buffer.concat([framed(set), framed(set)]),
     ];
     for (const body of [...bodies, framed(set, 1)]) {
-      expect((await ask('Set', body)).code).toBe(status.UNIMPLEMENTED);
+      expect((await query('Set', body)).code).toBe(status.UNIMPLEMENTED);
     }
     expect(fixture.calls.stored.size).toBe(0);
   });
@@ -116,7 +116,9 @@ describe('a unary call', () => {
   });
 
   it('with a malformed timeout fails instead of running without a deadline', async () => {
-    expect((await ask('Set', framed(set), { 'grpc-timeout': 'soon' })).code).toBe(status.INTERNAL);
+    expect((await query('Set', framed(set), { 'grpc-timeout': 'soon' })).code).toBe(
+      status.INTERNAL,
+    );
   });
 
   it('is cancelled when its stream closes', async () => {

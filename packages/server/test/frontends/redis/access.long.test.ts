@@ -99,8 +99,8 @@ it('identifies a client by its certificate, and hides other principals from it',
     expect.stringMatching(/^[^\n]* user=client\/app [^\n]*\n$/),
     0,
   ]);
-  const stranger = cluster.connect(undefined, { ...tls, ...new TestCa().client('app') });
-  expect(await stranger.call('PING')).toMatch(/^-NOAUTH the certificate .* does not verify/);
+  const outsider = cluster.connect(undefined, { ...tls, ...new TestCa().client('app') });
+  expect(await outsider.call('PING')).toMatch(/^-NOAUTH the certificate .* does not verify/);
 });
 
 it('denies MONITOR to an ordinary user, and allows it the events of Sentinel', async () => {

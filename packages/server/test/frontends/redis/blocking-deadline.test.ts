@@ -29,14 +29,14 @@ it('gives only the pop of a woken client the longest deadline', async () => {
     const client = leader.connect();
     const replies = client.pipeline('blpop queue 0', 'del queue');
     const first = await leader.next();
-    first.answer(['*-1\r\n']);
+    first.response(['*-1\r\n']);
     await until(() => polls.length > 0, 'a poll');
     const ready = { code: Code.UNSPECIFIED, found: true, value: new Uint8Array(0) };
     polls[0]({ code: Code.OK, results: [ready] });
     const pop = await leader.next();
-    pop.answer(['*2\r\n$5\r\nqueue\r\n$3\r\njob\r\n']);
+    pop.response(['*2\r\n$5\r\nqueue\r\n$3\r\njob\r\n']);
     const after = await leader.next();
-    after.answer([':0\r\n']);
+    after.response([':0\r\n']);
     expect(await replies).toEqual([['queue', 'job'], 0]);
     expect([first, pop, after].map(isLong)).toEqual([false, true, false]);
   } finally {

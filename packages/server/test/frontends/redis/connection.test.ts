@@ -27,7 +27,7 @@ describe('a pipeline', () => {
     const replies = client.pipeline('SET a 1', 'PING', 'NOPE', 'GET', 'MULTI', 'GET a', 'EXEC');
     const request = await leader.next();
     expect([request.kind, request.lines]).toEqual(['execute', ['SET a 1', 'GET a']]);
-    request.answer([OK, '*1\r\n:1\r\n']);
+    request.response([OK, '*1\r\n:1\r\n']);
     expect(await replies).toEqual([
       '+OK',
       '+PONG',
@@ -42,13 +42,13 @@ describe('a pipeline', () => {
   it('resends what a result left undone, with its first reads as a query', async () => {
     const client = await start();
     const replies = client.pipeline('SET a 1', 'GET a', 'GET b', 'DEL a');
-    (await leader.next()).answer([OK]);
+    (await leader.next()).response([OK]);
     const reads = await leader.next();
     expect([reads.kind, reads.lines]).toEqual(['query', ['GET a', 'GET b']]);
-    reads.answer([':1\r\n', ':2\r\n']);
+    reads.response([':1\r\n', ':2\r\n']);
     const rest = await leader.next();
     expect([rest.kind, rest.lines]).toEqual(['execute', ['DEL a']]);
-    rest.answer([':3\r\n']);
+    rest.response([':3\r\n']);
     expect(await replies).toEqual(['+OK', 1, 2, 3]);
   });
 
@@ -57,11 +57,11 @@ describe('a pipeline', () => {
     const long = await leader.next();
     const reply = leader.connect().call('INCR', 'short');
     const short = await leader.next();
-    long.answer([':1\r\n']);
-    short.answer([]);
+    long.response([':1\r\n']);
+    short.response([]);
     const resent = [await leader.next(), await leader.next()];
     expect(resent.map(({ lines }) => lines)).toEqual([['INCR short'], ['INCR long']]);
-    for (const request of resent) request.answer([':2\r\n']);
+    for (const request of resent) request.response([':2\r\n']);
     expect(await reply).toBe(2);
   });
 
@@ -71,15 +71,15 @@ describe('a pipeline', () => {
   ])('sends PUBLISH through the leader once %s has published', async (_name, commands) => {
     const client = await start({ commands: [{ name: 'publish', arity: 3, run: () => 0 }] });
     const direct = client.pipeline(['EVAL', 'return 1', 0], 'PUBLISH c 0');
-    (await leader.next()).answer([':1\r\n']);
+    (await leader.next()).response([':1\r\n']);
     expect(await direct).toEqual([1, 0]);
     const published = client.pipeline(...commands);
-    (await leader.next()).answer([':1\r\n']);
+    (await leader.next()).response([':1\r\n']);
     await published;
     const reply = client.call('PUBLISH', 'c', 2);
     const request = await leader.next();
     expect(request.lines).toEqual(['PUBLISH c 2']);
-    request.answer([':7\r\n']);
+    request.response([':7\r\n']);
     expect(await reply).toBe(7);
   });
 
@@ -88,10 +88,10 @@ describe('a pipeline', () => {
     const replies = client.pipeline('GET a', 'SELECT 3', 'HELLO 3', 'GET b');
     const before = await leader.next();
     expect(before).toMatchObject({ database: 0, protocol: 2, lines: ['GET a'] });
-    before.answer(['$-1\r\n']);
+    before.response(['$-1\r\n']);
     const after = await leader.next();
     expect(after).toMatchObject({ database: 3, protocol: 3, lines: ['GET b'] });
-    after.answer(['_\r\n']);
+    after.response(['_\r\n']);
     expect(await replies).toEqual([null, '+OK', expect.arrayContaining(['proto', 3]), null]);
   });
 
@@ -114,7 +114,7 @@ describe('a pipeline', () => {
     for (let count = 0; count < 3; count++) {
       const request = await leader.next();
       expect(request.units).toHaveLength(1);
-      request.answer([OK]);
+      request.response([OK]);
     }
     expect(await replies).toEqual(['+OK', '+OK', '+OK']);
   });
@@ -122,8 +122,8 @@ describe('a pipeline', () => {
   it('is answered after the client has closed its side', async () => {
     const client = await start();
     client.socket.end('SET a 1\r\nSELECT 1\r\nSET b 2\r\n');
-    (await leader.next()).answer([OK]);
-    (await leader.next()).answer([':2\r\n']);
+    (await leader.next()).response([OK]);
+    (await leader.next()).response([':2\r\n']);
     await client.closed;
     expect([await client.read(), await client.read(), await client.read()]).toEqual([
       '+OK',
@@ -135,7 +135,7 @@ describe('a pipeline', () => {
   it('gets its earlier replies before a protocol error closes it', async () => {
     const client = await start();
     client.write('SET a 1\r\n*1\r\n\n\r\nSET b 2\r\n');
-    (await leader.next()).answer([OK]);
+    (await leader.next()).response([OK]);
     await client.closed;
     expect(await client.read()).toBe('+OK');
     expect(await client.read()).toBe("-ERR Protocol error: expected '$', got ' '");
@@ -165,10 +165,10 @@ describe('a transaction', () => {
   it('is sent once, with the tokens of a WATCH in the same pipeline', async () => {
     const client = await start();
     const replies = client.pipeline('WATCH a', 'MULTI', 'INCR a', 'EXEC');
-    (await leader.next()).answer(['*1\r\n$5\r\ntoken\r\n']);
+    (await leader.next()).response(['*1\r\n$5\r\ntoken\r\n']);
     const request = await leader.next();
     expect([request.units[0].watches, leader.requests]).toEqual([['token'], []]);
-    request.answer(['*1\r\n:1\r\n']);
+    request.response(['*1\r\n:1\r\n']);
     expect(await replies).toEqual(['+OK', '+OK', '+QUEUED', [1]]);
   });
 
@@ -188,20 +188,20 @@ describe('scripts', () => {
     const reply = client.call('EVAL', 'return 1', 0);
     const first = await leader.next();
     expect(first).toMatchObject({ lines: [`evalsha ${digest} 0`], scripts: [] });
-    first.answer([], [digest]);
+    first.response([], [digest]);
     const second = await leader.next();
     expect(second.scripts).toEqual(['return 1']);
-    second.answer([':1\r\n']);
+    second.response([':1\r\n']);
     expect(await reply).toBe(1);
   });
 
   it('are left to the leader to reject if this node lacks them too', async () => {
     const client = await start();
     const reply = client.call('EVALSHA', digest, 0);
-    (await leader.next()).answer([], [digest]);
+    (await leader.next()).response([], [digest]);
     const second = await leader.next();
     expect(second.suppliesScripts).toBe(false);
-    second.answer(['-NOSCRIPT\r\n']);
+    second.response(['-NOSCRIPT\r\n']);
     expect(await reply).toBe('-NOSCRIPT');
   });
 });
@@ -218,7 +218,7 @@ describe('limits', () => {
   it('are logged, whether this node or the leader enforces them', async () => {
     const client = await start();
     const replies = client.pipeline(['SET', 'a', 'v'.repeat(3_000_000)], 'HGETALL a');
-    (await leader.next()).answer(['-ERR the command exceeds its work budget\r\n']);
+    (await leader.next()).response(['-ERR the command exceeds its work budget\r\n']);
     await replies;
     expect(leader.log.lines.filter((line) => line.includes('exceeded a limit'))).toEqual([
       expect.stringContaining('"limit":"request size","command":"set","key":"a"'),
@@ -231,9 +231,9 @@ describe('limits', () => {
     const value = 'v'.repeat(1000);
     client.write(encodeCommand(['SET', 'a', value]).repeat(2000));
     for (let count = 0; count < 3; count++) {
-      const { units, answer } = await leader.next();
+      const { units, response: reply } = await leader.next();
       expect(units.length).toBeLessThanOrEqual(10);
-      answer(units.map(() => OK));
+      reply(units.map(() => OK));
     }
     const [, held] = /qbuf=(\d+)/.exec(await leader.connect().call('CLIENT', 'LIST'))!;
     expect(Number(held)).toBeLessThan(200_000);
@@ -252,20 +252,20 @@ describe('limits', () => {
     const client = await start({ limits, portLimits: { outputStallMs: 20 } });
     client.socket.pause();
     client.write('GET a\r\n');
-    (await leader.next()).answer([`$16000000\r\n${'v'.repeat(16_000_000)}\r\n`]);
-    expect(leader.untaken.total).toBeGreaterThan(100_000);
+    (await leader.next()).response([`$16000000\r\n${'v'.repeat(16_000_000)}\r\n`]);
+    expect(leader.unsent.total).toBeGreaterThan(100_000);
     await until(() => leader.server.connectionCount === 0, 'the disconnect');
-    expect([leader.refusals, leader.untaken.total]).toEqual([['slowReader'], 0]);
+    expect([leader.rejections, leader.unsent.total]).toEqual([['slowReader'], 0]);
   });
 
   it('repeat the reads whose replies have no room, but never a write', async () => {
     const client = await start({ portLimits: { untakenBytesMax: 100_000 } });
     const big = `$50000\r\n${'v'.repeat(50_000)}\r\n`;
     const replies = client.pipeline('GET a', 'GETDEL b', 'GET c');
-    (await leader.next()).answer([big, big, big]);
+    (await leader.next()).response([big, big, big]);
     const again = await leader.next();
     expect(again.lines).toEqual(['GET c']);
-    again.answer([':3\r\n']);
+    again.response([':3\r\n']);
     expect((await replies).map((reply) => reply.length ?? reply)).toEqual([50_000, 50_000, 3]);
   });
 
@@ -276,7 +276,7 @@ describe('limits', () => {
     const client = await start({ limits, commands: [{ name: 'listen', arity: 1, run }] });
     await client.call('LISTEN');
     const reply = client.call('GET', 'a');
-    (await leader.next()).answer([`$16000000\r\n${'v'.repeat(16_000_000)}\r\n`]);
+    (await leader.next()).response([`$16000000\r\n${'v'.repeat(16_000_000)}\r\n`]);
     expect(receivers[0].outputBytes).toBeGreaterThan(100_000);
     receivers[0].push('+message\r\n');
     expect([(await reply).length, await client.read()]).toEqual([16_000_000, '+message']);
@@ -293,7 +293,7 @@ describe('limits', () => {
     const client = await start({ limits: { pushBytesMax: 1000 }, commands });
     await expect(client.call('FLOOD')).rejects.toThrow('closed');
     await until(() => hookCalls === 1, 'the close hook');
-    expect(leader.refusals).toEqual(['slowReader']);
+    expect(leader.rejections).toEqual(['slowReader']);
   });
 });
 
@@ -311,10 +311,10 @@ describe('a transaction loses no invalidation if it contains', () => {
     const client = await start({ commands: [{ name: 'change', arity: 1, run: changeAll }] });
     await client.pipeline('HELLO 3', `CLIENT TRACKING ${before}`, 'MULTI', queued, 'GET in');
     const executed = client.call('EXEC');
-    (await leader.next()).answer(['*1\r\n:1\r\n']);
+    (await leader.next()).response(['*1\r\n:1\r\n']);
     expect(await executed).toEqual(['+OK', 1]);
     client.write('GET after\r\nCHANGE\r\nPING\r\n');
-    (await leader.next()).answer([':1\r\n']);
+    (await leader.next()).response([':1\r\n']);
     const received = [];
     while (received.at(-1) !== '+PONG') received.push(await client.read());
     expect(received.filter(Array.isArray)).toEqual(keys.map((key) => ['invalidate', [key]]));
@@ -335,7 +335,7 @@ describe('an exception', () => {
   it('after a commit closes only its connection', async () => {
     const client = await start({ commands: [{ name: 'bug', arity: 1, run: afterCommit }] });
     const reply = client.call('BUG');
-    (await leader.next()).answer([':1\r\n']);
+    (await leader.next()).response([':1\r\n']);
     await expect(reply).rejects.toThrow('closed');
     expect(await leader.connect().call('PING')).toBe('+PONG');
     expect(leader.log.lines.join()).toContain('a bug');
@@ -354,7 +354,7 @@ describe('an exception', () => {
       commands: [{ name: 'bug', arity: 1, inTransaction: 'queue', run }],
     });
     const replies = client.pipeline('MULTI', 'BUG', 'INCR a', 'EXEC');
-    (await leader.next()).answer(['*1\r\n:1\r\n']);
+    (await leader.next()).response(['*1\r\n:1\r\n']);
     expect((await replies).at(-1)).toEqual([expect.stringMatching(/^-ERR internal error/), 1]);
   });
 });
@@ -385,7 +385,7 @@ describe('a graceful stop', () => {
     const request = await leader.next();
     const drained = leader.server.drain(60_000);
     client.write('INCR b\r\n');
-    request.answer([':1\r\n']);
+    request.response([':1\r\n']);
     await Promise.all([drained, client.closed]);
     expect([await client.read(), leader.requests]).toEqual([1, []]);
   });

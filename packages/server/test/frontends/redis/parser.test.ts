@@ -9,8 +9,8 @@ const seeded = { seed: 30, numRuns: 300 };
 /** Feeds the input in pieces of the given sizes, and returns all that the parser produces. */
 function parse(input: string, sizes = [input.length], parser = new RequestParser(LIMIT)) {
   const results: unknown[] = [];
-  for (let [at, piece] = [0, 0]; at < input.length; piece++) {
-    const end = at + sizes[piece % sizes.length]!;
+  for (let [at, chunk] = [0, 0]; at < input.length; chunk++) {
+    const end = at + sizes[chunk % sizes.length]!;
     parser.push(input.slice(at, end));
     at = end;
     for (let parsed = parser.next(); parsed !== undefined; parsed = parser.next()) {

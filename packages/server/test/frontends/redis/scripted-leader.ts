@@ -23,7 +23,7 @@ export async function scriptedLeader({
   valueBytesMax = 1024 * 1024,
 } = {}) {
   const requests = [];
-  const refusals = [];
+  const rejections = [];
   const clients = [];
   const core = {
     hasRoom: () => true,
@@ -36,7 +36,7 @@ export async function scriptedLeader({
         lines: request.units.map((unit) => unit.commands.map((args) => args.join(' ')).join('; ')),
         deadlineMs: caller.deadlineMs,
         isSettled: false,
-        answer: (replies, missingScripts = []) => {
+        response: (replies, missingScripts = []) => {
           const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts }));
           if (op.kind === 'query') caller.onRead(0, { value: result }, 0);
           else caller.onWritten(0, 1, true, true, { result });
@@ -55,7 +55,7 @@ export async function scriptedLeader({
     core: () => core,
     output,
     contain: (_where, callback) => callback(),
-    reporters: { calls: () => undefined, refused: (reason) => refusals.push(reason) },
+    reporters: { calls: () => undefined, refused: (reason) => rejections.push(reason) },
     calls: {
       hello: () => ({ limits: deriveLimits(valueBytesMax), groupCount: 1, slots: [] }),
       serving: () => true,
@@ -85,9 +85,9 @@ export async function scriptedLeader({
   return {
     server,
     requests,
-    refusals,
+    rejections,
     log,
-    untaken: output.quotas,
+    unsent: output.quotas,
     connect: () => clients[clients.push(new RespClient(`127.0.0.1:${port}`)) - 1],
     next: async () => {
       await until(() => requests.length > 0, 'a request');

@@ -2,7 +2,7 @@
 // Sends real requests to a single-node cluster.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
-import { ask, post, RestNodes } from './support/rest-nodes.js';
+import { post, RestNodes, sendRequest } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let node: RunningNode;
@@ -77,7 +77,7 @@ describe('a batch', () => {
   it('returns the values that fit and fails the others individually', async () => {
     const value = Buffer.alloc(1024 * 1024, 1);
     for (const key of ['x', 'y', 'z']) {
-      await ask(node, 'PUT', `/v1/keys/${key}`, { body: value });
+      await sendRequest(node, 'PUT', `/v1/keys/${key}`, { body: value });
     }
     const keys = ['x', 'y', 'z', 'missing'];
     const response = await batch(keys.map((key) => ({ op: 'get', key })));
@@ -142,7 +142,7 @@ describe('an invalid batch', () => {
     [`{"ops":[],"x":"${'x'.repeat(2 * 1024 * 1024)}"}`, 'application/json', 413, 'more than'],
   ])('%.30p as %s: %d', async (body, type, status, message) => {
     const init = { body, headers: { 'content-type': type } };
-    const response = await ask(node, 'POST', '/v1/batch', init);
+    const response = await sendRequest(node, 'POST', '/v1/batch', init);
     expect(response.status).toBe(status);
     expect(response.json).toMatchObject({ message: expect.stringContaining(message) });
   });
@@ -150,7 +150,7 @@ describe('an invalid batch', () => {
   it('a lone surrogate in a key fails only that op', async () => {
     const body = '{"ops":[{"op":"get","key":"\\ud800"}]}';
     const init = { body, headers: { 'content-type': 'application/json' } };
-    const response = await ask(node, 'POST', '/v1/batch', init);
+    const response = await sendRequest(node, 'POST', '/v1/batch', init);
     expect(resultsOf(response.json)).toMatchObject([{ code: 'INVALID_ARGUMENT' }]);
   });
 });

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import { BrowserGuard } from '../../../src/frontends/rest/browser-guard.js';
 import type { RunningNode } from '../../../src/index.js';
 import { RestFixture } from './support/rest-fixture.js';
-import { ask, RestNodes, requestUrl } from './support/rest-nodes.js';
+import { RestNodes, requestUrl, sendRequest } from './support/rest-nodes.js';
 
 /** fetch does not let a caller set Host. */
 function statusOf(address, method, path, headers) {
@@ -31,12 +31,12 @@ describe('a node on loopback', () => {
       allowedHosts: ['Cache.Example'],
       trustedOrigins: ['https://App.example:443/'],
     });
-    await ask(node, 'PUT', '/v1/keys/k', { body: '1' });
+    await sendRequest(node, 'PUT', '/v1/keys/k', { body: '1' });
   });
   afterAll(() => nodes.stopAll());
 
   it('rejects a cross-site request to every route that changes state', async () => {
-    const { paths } = (await ask(node, 'GET', '/v1/openapi.json')).json;
+    const { paths } = (await sendRequest(node, 'GET', '/v1/openapi.json')).json;
     const documented = Object.entries(paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) => [method.toUpperCase(), path.replace(/{\w+}/g, 'k')]),
     );
@@ -55,7 +55,7 @@ describe('a node on loopback', () => {
       const status = await statusOf(node.restAddress, method, path, crossSite);
       expect([method, path, status]).toEqual([method, path, 403]);
     }
-    expect((await ask(node, 'GET', '/v1/keys/k')).text).toBe('1');
+    expect((await sendRequest(node, 'GET', '/v1/keys/k')).text).toBe('1');
   });
 
   it('checks the Host header only where a page could gain something', async () => {
@@ -90,7 +90,7 @@ describe('a node on loopback', () => {
     '/get/k',
     '/health',
   ])('forbids caching the response of %s', async (path) => {
-    expect((await ask(node, 'GET', path)).headers.get('cache-control')).toBe('no-store');
+    expect((await sendRequest(node, 'GET', path)).headers.get('cache-control')).toBe('no-store');
   });
 });
 

@@ -3,7 +3,7 @@
 import { waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
-import { ask, post, RestNodes } from './support/rest-nodes.js';
+import { post, RestNodes, sendRequest } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let all: readonly RunningNode[];
@@ -21,7 +21,7 @@ interface StatusJson {
 }
 
 async function statusOf(node: RunningNode): Promise<StatusJson> {
-  return (await ask(node, 'GET', '/v1/cluster')).json as StatusJson;
+  return (await sendRequest(node, 'GET', '/v1/cluster')).json as StatusJson;
 }
 
 async function leaderAndFollower(): Promise<readonly [RunningNode, RunningNode]> {
@@ -31,7 +31,7 @@ async function leaderAndFollower(): Promise<readonly [RunningNode, RunningNode]>
 }
 
 /** Retries a leader transfer, because a single attempt can time out when a disk is slow. */
-function untilMoved(attempt: () => ReturnType<typeof ask>): ReturnType<typeof ask> {
+function untilMoved(attempt: () => ReturnType<typeof sendRequest>): ReturnType<typeof sendRequest> {
   return waitUntil('leadership to move', 100_000, async () => {
     const response = await attempt();
     return response.status === 409 ? undefined : response;
@@ -41,10 +41,10 @@ function untilMoved(attempt: () => ReturnType<typeof ask>): ReturnType<typeof as
 describe('any node', () => {
   it('writes and reads what the others wrote', async () => {
     for (const [i, writer] of all.entries()) {
-      const put = await ask(writer, 'PUT', `/v1/keys/from-${i}`, { body: `value ${i}` });
+      const put = await sendRequest(writer, 'PUT', `/v1/keys/from-${i}`, { body: `value ${i}` });
       expect(put.status).toBe(200);
       for (const reader of all) {
-        expect((await ask(reader, 'GET', `/v1/keys/from-${i}`)).text).toBe(`value ${i}`);
+        expect((await sendRequest(reader, 'GET', `/v1/keys/from-${i}`)).text).toBe(`value ${i}`);
       }
     }
   });
@@ -53,7 +53,7 @@ describe('any node', () => {
     const status = await statusOf(all[1] as RunningNode);
     expect(status.node_id).toBe('r1');
     expect(status.members.map((member) => member.node_id).sort()).toEqual(['r0', 'r1', 'r2']);
-    const response = await ask(all[2] as RunningNode, 'GET', '/v1/cluster/members');
+    const response = await sendRequest(all[2] as RunningNode, 'GET', '/v1/cluster/members');
     const { members } = response.json as { members: readonly { leader: boolean }[] };
     expect(members.filter((member) => member.leader)).toHaveLength(1);
   });
@@ -66,7 +66,7 @@ describe('any node', () => {
   ])('rejects numbers that are too large to forward: %s %s', async (method, path, body) => {
     const init = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
     for (const node of all) {
-      const { json, status } = await ask(node, method, path, init);
+      const { json, status } = await sendRequest(node, method, path, init);
       expect([status, json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
     }
   });
@@ -80,7 +80,7 @@ describe('any node', () => {
     expect(moved.headers.get('cashe-outcome')).toBe('committed');
     expect((await statusOf(follower)).groups[0]?.role).toBe('leader');
     // Without a node id the most up-to-date voter is chosen. The request goes to a follower.
-    const back = await untilMoved(() => ask(leader, 'POST', '/v1/cluster/transfer'));
+    const back = await untilMoved(() => sendRequest(leader, 'POST', '/v1/cluster/transfer'));
     expect(back.status).toBe(200);
     const { node_id } = back.json as { node_id: string };
     const next = all.find(({ id }) => id === node_id) as RunningNode;
@@ -107,7 +107,7 @@ describe('members', () => {
     // A new leader does not know its followers' positions until they respond.
     const members = await waitUntil('positions of all', 100_000, async () => {
       const [leader] = await leaderAndFollower();
-      const list = await ask(leader, 'GET', '/v1/cluster/members');
+      const list = await sendRequest(leader, 'GET', '/v1/cluster/members');
       const { members } = list.json as { members: { match_index: number }[] };
       return members.every(({ match_index }) => match_index > 0) ? members : undefined;
     });
@@ -116,7 +116,7 @@ describe('members', () => {
 
   it('are listed with their replicas and leaders', async () => {
     const [leader, follower] = await leaderAndFollower();
-    const { json } = await ask(follower, 'GET', '/v1/cluster/members');
+    const { json } = await sendRequest(follower, 'GET', '/v1/cluster/members');
     const { replicas, waits_for: waitsFor } = json as { replicas: object[]; waits_for: string[] };
     const replica = { group: 0, replica_id: expect.any(Number), role: 'voter', leaving: false };
     const leaders = replicas.filter((one) => (one as { leader: boolean }).leader);
@@ -129,7 +129,7 @@ describe('members', () => {
     const joiner = await nodes.start({ id: 'r3', waitForJoin: true });
     const blank = await statusOf(joiner);
     expect([blank.cluster_id, blank.members]).toEqual(['', []]);
-    const early = await ask(joiner, 'GET', '/v1/keys/from-0');
+    const early = await sendRequest(joiner, 'GET', '/v1/keys/from-0');
     expect([early.status, early.json]).toMatchObject([503, { code: 'UNAVAILABLE' }]);
     expect(early.headers.get('retry-after')).toBe('1');
     const [, follower] = await leaderAndFollower();
@@ -139,19 +139,23 @@ describe('members', () => {
       { replica_id: expect.any(Number) },
     ]);
     await joiner.ready;
-    expect((await ask(joiner, 'GET', '/v1/keys/from-0')).text).toBe('value 0');
+    expect((await sendRequest(joiner, 'GET', '/v1/keys/from-0')).text).toBe('value 0');
     const again = await add(follower, 'r3', joiner.raftAddress);
     expect([again.status, again.json]).toMatchObject([
       200,
       { replica_id: (response.json as { replica_id: number }).replica_id },
     ]);
-    const removed = await ask(follower, 'DELETE', '/v1/cluster/members/r3');
+    const removed = await sendRequest(follower, 'DELETE', '/v1/cluster/members/r3');
     expect([removed.status, removed.json]).toEqual([200, { node_id: 'r3' }]);
     expect((await joiner.closed).kind).toBe('removed');
   });
 
   it('that do not exist cannot be removed', async () => {
-    const response = await ask(all[0] as RunningNode, 'DELETE', '/v1/cluster/members/nobody');
+    const response = await sendRequest(
+      all[0] as RunningNode,
+      'DELETE',
+      '/v1/cluster/members/nobody',
+    );
     expect([response.status, response.json]).toMatchObject([404, { code: 'NOT_FOUND' }]);
   });
 

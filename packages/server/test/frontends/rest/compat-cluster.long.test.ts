@@ -2,7 +2,7 @@
 // bootstraps a cluster, and others with empty data directories wait to be added.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
-import { ask, post, type Reply, RestNodes } from './support/rest-nodes.js';
+import { post, type Reply, RestNodes, sendRequest } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 afterEach(() => nodes.stopAll());
@@ -12,7 +12,7 @@ interface Health {
   readonly leader_addr: string;
 }
 const healthOf = async (node: RunningNode): Promise<Health> =>
-  (await ask(node, 'GET', '/health')).json as Health;
+  (await sendRequest(node, 'GET', '/health')).json as Health;
 
 const waiting = (id: string): Promise<RunningNode> =>
   nodes.start({ id, compat: true, waitForJoin: true });
@@ -22,7 +22,7 @@ describe('a cluster grown by raft addresses', () => {
     const first = await nodes.one({ id: 'n1', compat: true });
     const second = await waiting('n2');
     const third = await waiting('n3');
-    const blank = await ask(second, 'GET', '/health');
+    const blank = await sendRequest(second, 'GET', '/health');
     expect([blank.status, blank.json]).toMatchObject([503, { status: 'unhealthy' }]);
     const joined = await post(first, '/join', { id: 'n2', addr: second.raftAddress });
     expect([joined.status, joined.json]).toEqual([
@@ -35,7 +35,7 @@ describe('a cluster grown by raft addresses', () => {
     await third.ready;
     await post(third, '/store', { key: 'k', value: 'v' });
     for (const node of [first, second, third]) {
-      expect((await ask(node, 'GET', '/store/k')).json).toEqual({ key: 'k', value: 'v' });
+      expect((await sendRequest(node, 'GET', '/store/k')).json).toEqual({ key: 'k', value: 'v' });
     }
     await stepDown(first, [second, third]);
     const left = await post(first, '/leave', { id: 'n3' });
@@ -44,7 +44,7 @@ describe('a cluster grown by raft addresses', () => {
       { message: 'node left successfully', id: 'n3' },
     ]);
     expect((await third.closed).kind).toBe('removed');
-    expect((await ask(first, 'DELETE', '/api/v1/node/n2')).status).toBe(200);
+    expect((await sendRequest(first, 'DELETE', '/api/v1/node/n2')).status).toBe(200);
     expect((await second.closed).kind).toBe('removed');
   });
 });
@@ -52,8 +52,11 @@ describe('a cluster grown by raft addresses', () => {
 /** The leader steps down once there is another voter; followers reject the request. */
 async function stepDown(leader: RunningNode, others: readonly RunningNode[]): Promise<void> {
   for (const other of others) {
-    const refused = await post(other, '/stepdown', {});
-    expect([refused.status, refused.json]).toEqual([400, { error: 'this node is not the leader' }]);
+    const rejected = await post(other, '/stepdown', {});
+    expect([rejected.status, rejected.json]).toEqual([
+      400,
+      { error: 'this node is not the leader' },
+    ]);
   }
   let stepped: Reply;
   do stepped = await post(leader, '/stepdown', {});

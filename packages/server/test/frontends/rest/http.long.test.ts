@@ -38,7 +38,7 @@ describe('a connection', () => {
     await rest.start();
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a'));
-    expect((await raw.answers(1))[0]).toMatch(/^HTTP\/1\.1 200 .*keep-alive.*\r\n\r\nvalue$/s);
+    expect((await raw.responses(1))[0]).toMatch(/^HTTP\/1\.1 200 .*keep-alive.*\r\n\r\nvalue$/s);
     const first = gate();
     rest.run = async (ops) => {
       if (ops[0]?.key === 'slow') await first.passed;
@@ -46,18 +46,18 @@ describe('a connection', () => {
       return ops.map(outcomeOf);
     };
     raw.send(get('/v1/keys/slow') + put('/v1/keys/b', 'x') + get('/v1/keys/%FF'));
-    const answers = (await raw.answers(4)).slice(1);
-    expect(answers.map((response) => response.slice(9, 12))).toEqual(['200', '200', '400']);
-    expect(answers[1]).toContain('{"revision":8}');
+    const responses = (await raw.responses(4)).slice(1);
+    expect(responses.map((response) => response.slice(9, 12))).toEqual(['200', '200', '400']);
+    expect(responses[1]).toContain('{"revision":8}');
   });
 
   it('closes after the maximum number of requests', async () => {
     await rest.start({ requestsPerConnectionMax: 2 });
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a'));
-    expect((await raw.answers(1))[0]).toMatch(/connection: keep-alive/i);
+    expect((await raw.responses(1))[0]).toMatch(/connection: keep-alive/i);
     raw.send(get('/v1/keys/a'));
-    expect((await raw.answers(2))[1]).toMatch(/connection: close/i);
+    expect((await raw.responses(2))[1]).toMatch(/connection: close/i);
     await raw.closed();
   });
 
@@ -65,8 +65,8 @@ describe('a connection', () => {
     await rest.start({ requestsPerConnectionMax: 2 });
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a') + get('/v1/keys/b') + get('/v1/keys/c'));
-    const answers = await raw.answers(3);
-    expect(answers.map((response) => /connection: close/i.test(response))).toEqual([
+    const responses = await raw.responses(3);
+    expect(responses.map((response) => /connection: close/i.test(response))).toEqual([
       false,
       false,
       true,
@@ -86,8 +86,8 @@ describe('a connection', () => {
     raw.send(get('/v1/keys/a').repeat(3));
     await until(() => rest.ran.length === 2);
     held.open();
-    const answers = await raw.answers(3);
-    expect(answers.map((response) => response.slice(9, 12))).toEqual(['200', '200', '429']);
+    const responses = await raw.responses(3);
+    expect(responses.map((response) => response.slice(9, 12))).toEqual(['200', '200', '429']);
   });
 
   it('is limited in unsent output, without delaying other clients', async () => {
@@ -112,7 +112,7 @@ describe('a connection', () => {
     await rest.start({ connectionAgeMsMax: 0 });
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a'));
-    expect((await raw.answers(1))[0]).toMatch(/connection: close/i);
+    expect((await raw.responses(1))[0]).toMatch(/connection: close/i);
   });
 
   it('over the limit is rejected and logged', async () => {
@@ -137,38 +137,38 @@ describe('malformed input', () => {
     await rest.start();
     const raw = await rest.connect();
     raw.send(text);
-    const [response] = await raw.answers(1);
+    const [response] = await raw.responses(1);
     expect(errorOf(response)).toEqual([status, code, 'not_committed']);
   });
 
   it('does not suppress the response to the preceding request', async () => {
     await rest.start();
     const raw = await rest.connect();
-    const answered = gate();
+    const responded = gate();
     rest.run = async (ops) => {
-      await answered.passed;
+      await responded.passed;
       return ops.map(outcomeOf);
     };
     raw.send(`${put('/v1/keys/a', 'x')}no request\r\n\r\n`);
-    answered.open();
-    const [response] = await raw.answers(1);
+    responded.open();
+    const [response] = await raw.responses(1);
     expect(response).toContain('{"revision":8}');
     await raw.closed();
-    expect(await raw.answers(1)).toHaveLength(1);
+    expect(await raw.responses(1)).toHaveLength(1);
   });
 
   it('an unknown Expect header is ignored, and a known one is honoured', async () => {
     await rest.start();
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a', 'Expect: more\r\n'));
-    expect((await raw.answers(1))[0]).toMatch(/^HTTP\/1\.1 200/);
+    expect((await raw.responses(1))[0]).toMatch(/^HTTP\/1\.1 200/);
     const head = 'Expect: 100-continue\r\nContent-Length: 1\r\n';
     raw.send(`PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\n${head}\r\n`);
-    expect((await raw.answers(2))[1]).toBe('HTTP/1.1 100 Continue\r\n\r\n');
+    expect((await raw.responses(2))[1]).toBe('HTTP/1.1 100 Continue\r\n\r\n');
     raw.send('x');
-    expect((await raw.answers(3))[2]).toContain('{"revision":8}');
+    expect((await raw.responses(3))[2]).toContain('{"revision":8}');
     raw.send(get('/v1/keys/a', 'Connection: Upgrade\r\nUpgrade: websocket\r\n'));
-    expect((await raw.answers(4))[3]).toMatch(/^HTTP\/1\.1 200/);
+    expect((await raw.responses(4))[3]).toMatch(/^HTTP\/1\.1 200/);
   });
 });
 
@@ -179,7 +179,7 @@ describe('an upload', () => {
     await rest.start({ headTimeoutMs: 200, requestTimeoutMs: 200 });
     const raw = await rest.connect();
     raw.send(slow);
-    const [response] = await raw.answers(1);
+    const [response] = await raw.responses(1);
     expect(errorOf(response)).toEqual([408, 'REQUEST_TIMEOUT', 'not_committed']);
     await raw.closed();
     expect(rest.ran).toEqual([]);
@@ -231,7 +231,7 @@ describe('an upload', () => {
     const raw = await rest.connect();
     const head = 'PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n';
     raw.send(head + '1\r\nx\r\n'.repeat(1_000));
-    const [response] = await raw.answers(1);
+    const [response] = await raw.responses(1);
     expect(errorOf(response)).toEqual([429, 'RESOURCE_EXHAUSTED', 'not_committed']);
   });
 });
@@ -291,7 +291,7 @@ describe('a call', () => {
     const raw = await rest.connect();
     const head = 'Host: x\r\nAuthorization: Bearer t\r\nContent-Length: 100';
     raw.send(`PUT /v1/keys/a HTTP/1.1\r\n${head}\r\n\r\n`);
-    const [response] = await raw.answers(1);
+    const [response] = await raw.responses(1);
     expect(errorOf(response)).toEqual([401, 'UNAUTHENTICATED', 'not_committed']);
     expect(response).toMatch(/www-authenticate: Bearer/i);
     expect(rest.credentials[0]).toMatchObject({
@@ -337,7 +337,7 @@ describe('a port that stops', () => {
     await rest.start();
     const idle = await rest.connect();
     idle.send(get('/v1/keys/a'));
-    await idle.answers(1);
+    await idle.responses(1);
     const held = gate();
     rest.run = async (ops) => {
       await held.passed;
@@ -349,7 +349,7 @@ describe('a port that stops', () => {
     rest.server.stopAccepting();
     await idle.closed();
     held.open();
-    const [response] = await raw.answers(1);
+    const [response] = await raw.responses(1);
     expect(response).toMatch(/^HTTP\/1\.1 200 .*connection: close/is);
     await raw.closed();
     await rest.server.close();
@@ -363,7 +363,7 @@ describe('a port that stops', () => {
     await until(() => rest.dispatcher.openCount === 1);
     const message = 'this node stopped before the call completed';
     rest.dispatcher.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message });
-    expect(errorOf((await raw.answers(1))[0])).toEqual([503, 'UNAVAILABLE', 'unknown']);
+    expect(errorOf((await raw.responses(1))[0])).toEqual([503, 'UNAVAILABLE', 'unknown']);
     expect(rest.dispatcher.openCount).toBe(0);
   });
 

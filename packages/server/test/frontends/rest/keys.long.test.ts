@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { RunningNode } from '../../../src/index.js';
-import { ask, post, RestNodes } from './support/rest-nodes.js';
+import { post, RestNodes, sendRequest } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let node: RunningNode;
@@ -14,8 +14,12 @@ beforeAll(async () => {
 afterAll(() => nodes.stopAll());
 
 const put = (path: string, body: string | Uint8Array = 'v', headers = {}) =>
-  ask(node, 'PUT', `/v1/keys/${path}`, { body: body as NonNullable<RequestInit['body']>, headers });
-const get = (path: string, headers = {}) => ask(node, 'GET', `/v1/keys/${path}`, { headers });
+  sendRequest(node, 'PUT', `/v1/keys/${path}`, {
+    body: body as NonNullable<RequestInit['body']>,
+    headers,
+  });
+const get = (path: string, headers = {}) =>
+  sendRequest(node, 'GET', `/v1/keys/${path}`, { headers });
 
 describe('PUT and GET of a key', () => {
   it('keep bytes as they are, whatever the Content-Type says', async () => {
@@ -31,12 +35,12 @@ describe('PUT and GET of a key', () => {
   });
 
   it('accept an empty value and a body without Content-Length', async () => {
-    expect((await ask(node, 'PUT', '/v1/keys/empty')).status).toBe(200);
+    expect((await sendRequest(node, 'PUT', '/v1/keys/empty')).status).toBe(200);
     const empty = await get('empty');
     expect([empty.status, empty.bytes.length]).toEqual([200, 0]);
     const body = new Blob(['ab', 'cd']).stream();
     const init = { body, duplex: 'half' } as RequestInit;
-    expect((await ask(node, 'PUT', '/v1/keys/chunked', init)).status).toBe(200);
+    expect((await sendRequest(node, 'PUT', '/v1/keys/chunked', init)).status).toBe(200);
     expect((await get('chunked')).text).toBe('abcd');
   });
 
@@ -90,7 +94,7 @@ describe('PUT and GET of a key', () => {
     const headers = { 'content-type': 'application/json' };
     const change = (ms: number) => {
       const body = JSON.stringify({ default_ttl_ms: ms });
-      return ask(node, 'PATCH', '/v1/cluster/settings', { headers, body });
+      return sendRequest(node, 'PATCH', '/v1/cluster/settings', { headers, body });
     };
     expect((await change(60_000)).json).toMatchObject({ settings: { default_ttl_ms: 60_000 } });
     await put('mortal');
@@ -113,11 +117,11 @@ describe('PUT and GET of a key', () => {
 
   it('give HEAD the headers of GET without the body', async () => {
     await put('head', 'value');
-    const head = await ask(node, 'HEAD', '/v1/keys/head');
+    const head = await sendRequest(node, 'HEAD', '/v1/keys/head');
     expect([head.status, head.bytes.length]).toEqual([200, 0]);
     expect(head.headers.get('content-length')).toBe('5');
     expect(head.headers.get('etag')).toBe((await get('head')).headers.get('etag'));
-    const miss = await ask(node, 'HEAD', '/v1/keys/no-such-key');
+    const miss = await sendRequest(node, 'HEAD', '/v1/keys/no-such-key');
     expect([miss.status, miss.bytes.length]).toEqual([404, 0]);
   });
 });
@@ -125,10 +129,10 @@ describe('PUT and GET of a key', () => {
 describe('DELETE of a key', () => {
   it('reports whether the key existed, and succeeds either way', async () => {
     await put('gone');
-    const first = await ask(node, 'DELETE', '/v1/keys/gone');
+    const first = await sendRequest(node, 'DELETE', '/v1/keys/gone');
     expect([first.status, first.json]).toEqual([200, { found: true, revision: expect.anything() }]);
     expect(first.headers.get('cashe-outcome')).toBe('committed');
-    const second = await ask(node, 'DELETE', '/v1/keys/gone');
+    const second = await sendRequest(node, 'DELETE', '/v1/keys/gone');
     expect([second.status, second.json]).toEqual([200, { found: false, revision: 0 }]);
     const miss = await get('gone');
     expect(miss.status).toBe(404);
@@ -142,7 +146,7 @@ describe('DELETE of a key', () => {
 });
 
 describe('POST of a touch', () => {
-  const touch = (path: string) => ask(node, 'POST', `/v1/keys/${path}`);
+  const touch = (path: string) => sendRequest(node, 'POST', `/v1/keys/${path}`);
 
   it('sets or removes the TTL and keeps the value', async () => {
     const etag = (await put('touched', 'v')).headers.get('etag');
@@ -195,7 +199,7 @@ describe('conditions', () => {
     expect((await put('guarded', 'three', { 'if-match': first })).status).toBe(412);
     expect((await get('guarded')).text).toBe('two');
     const remove = (headers: Record<string, string>) =>
-      ask(node, 'DELETE', '/v1/keys/guarded', { headers });
+      sendRequest(node, 'DELETE', '/v1/keys/guarded', { headers });
     expect((await remove({ 'if-match': first })).status).toBe(412);
     expect((await remove({ 'if-match': second })).status).toBe(200);
     expect((await remove({ 'if-match': '*' })).status).toBe(412);
@@ -223,12 +227,15 @@ describe('conditions', () => {
     for (const method of ['PUT', 'DELETE']) {
       for (const exists of [true, false]) {
         const etag = (await put('rfc', 'old')).headers.get('etag');
-        if (!exists) await ask(node, 'DELETE', '/v1/keys/rfc');
+        if (!exists) await sendRequest(node, 'DELETE', '/v1/keys/rfc');
         const headers = Object.entries(template).map(([name, text]) => [
           name,
           text.replace('TAG', etag),
         ]);
-        const { status } = await ask(node, method, '/v1/keys/rfc', { headers, body: 'new' });
+        const { status } = await sendRequest(node, method, '/v1/keys/rfc', {
+          headers,
+          body: 'new',
+        });
         const read = await get('rfc');
         const [before, after] = [exists ? 'old' : 404, method === 'PUT' ? 'new' : 404];
         const expected = exists ? present : absent;
@@ -254,9 +261,9 @@ describe('conditions', () => {
     ['POST', '/v1/keys/kept/touch?ttl=1', { 'if-none-match': '*' }],
   ])('that %s %s cannot evaluate are rejected, not ignored', async (method, path, headers) => {
     await put('kept', 'old');
-    const refused = await ask(node, method, path, { headers });
-    expect([refused.status, refused.json]).toMatchObject([501, { code: 'UNIMPLEMENTED' }]);
-    expect(refused.headers.get('cashe-outcome')).toBe('not_committed');
+    const rejected = await sendRequest(node, method, path, { headers });
+    expect([rejected.status, rejected.json]).toMatchObject([501, { code: 'UNIMPLEMENTED' }]);
+    expect(rejected.headers.get('cashe-outcome')).toBe('not_committed');
     expect((await get('kept')).text).toBe('old');
   });
 });
@@ -281,7 +288,7 @@ describe('an invalid key request', () => {
     ['PUT', long, 413, 'TOO_LARGE', '16385 bytes'],
   ])('%s %p: %d %s', async (method, path, status, code, message) => {
     const body = method === 'PUT' ? { body: 'v' } : {};
-    const response = await ask(node, method, `/v1/keys/${path}`, body);
+    const response = await sendRequest(node, method, `/v1/keys/${path}`, body);
     expect(response.status).toBe(status);
     expect(response.json).toEqual({
       code,
@@ -292,7 +299,7 @@ describe('an invalid key request', () => {
   });
 
   it('an unsupported method gets the list of allowed ones', async () => {
-    const response = await ask(node, 'POST', '/v1/keys/k', { body: 'v' });
+    const response = await sendRequest(node, 'POST', '/v1/keys/k', { body: 'v' });
     expect([response.status, response.json]).toMatchObject([405, { code: 'METHOD_NOT_ALLOWED' }]);
     expect(response.headers.get('allow')?.split(', ').sort()).toEqual([
       'DELETE',
@@ -322,10 +329,10 @@ describe('values', () => {
     expect((await put('full', full)).status).toBe(200);
     expect((await get('full')).bytes.equals(full)).toBe(true);
     const over = Buffer.alloc(1024 * 1024 + 1, 8);
-    const stated = await put('full', over);
-    expect([stated.status, stated.json]).toMatchObject([413, { code: 'TOO_LARGE' }]);
+    const specified = await put('full', over);
+    expect([specified.status, specified.json]).toMatchObject([413, { code: 'TOO_LARGE' }]);
     const init = { body: new Blob([over]).stream(), duplex: 'half' } as RequestInit;
-    const chunked = await ask(node, 'PUT', '/v1/keys/full', init);
+    const chunked = await sendRequest(node, 'PUT', '/v1/keys/full', init);
     expect([chunked.status, chunked.json]).toMatchObject([413, { code: 'TOO_LARGE' }]);
     expect((await get('full')).bytes.equals(full)).toBe(true);
   });
@@ -337,6 +344,6 @@ describe('a port that is in use', () => {
     await expect(nodes.start({ id: 'other', rest })).rejects.toThrow(`${rest} is in use`);
     // The failed node's directory and other ports are free again.
     const other = await nodes.one({ id: 'other' });
-    expect((await ask(other, 'GET', '/v1/cluster')).status).toBe(200);
+    expect((await sendRequest(other, 'GET', '/v1/cluster')).status).toBe(200);
   });
 });

@@ -114,7 +114,7 @@ describe('the OpenAPI document', () => {
 
   it('documents the statuses that each operation returns', async () => {
     const { paths } = await served();
-    const stated = Object.entries(paths).flatMap(([path, operations]) =>
+    const specified = Object.entries(paths).flatMap(([path, operations]) =>
       Object.entries(operations).flatMap(([method, { responses }]) =>
         Object.keys(responses)
           .filter((status) => status !== 'default')
@@ -128,7 +128,7 @@ describe('the OpenAPI document', () => {
       const { status } = await requestUrl(rest.url(path), method.toUpperCase(), init);
       met.add(`${route} ${status}`);
     }
-    expect([...met].sort()).toEqual(stated.sort());
+    expect([...met].sort()).toEqual(specified.sort());
   });
 });
 
@@ -168,7 +168,7 @@ const counts: Prepare = (fixture) => {
     return ops.map(() => ({ kind: 'written', revision: 7, found: true, isApplied: true, counted }));
   };
 };
-const tells: Prepare = (fixture) => {
+const reports: Prepare = (fixture) => {
   const { run } = fixture;
   fixture.run = async (ops) => {
     fixture.run = run;
@@ -190,7 +190,7 @@ const transacts: Prepare = (fixture) => {
     return ops.map(() => ({ kind: 'written', revision: 7, found: true, isApplied: true, result }));
   };
 };
-const refusesSum: Prepare = (fixture) => {
+const rejectsSum: Prepare = (fixture) => {
   const { run } = fixture;
   const error = new CasheError('CONDITION_FAILED', 'op 0', { outcome: 'notCommitted' });
   fixture.run = async (ops) => {
@@ -207,7 +207,7 @@ const notAsWanted: Prepare = (fixture) => {
 };
 const noMember: Prepare = (fixture) => {
   const message = 'no member has the id x';
-  fixture.calls.adminResponse = { kind: 'admin', result: 'refused', code: 2, outcome: 2, message };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'rejected', code: 2, outcome: 2, message };
 };
 const settingsAre: Prepare = ({ calls }) => {
   const { settings } = calls.status();
@@ -223,7 +223,7 @@ const accessSet: Prepare = ({ calls }) => {
 };
 const accessMoved: Prepare = ({ calls }) => {
   const message = 'the policy was replaced';
-  calls.adminResponse = { kind: 'admin', result: 'refused', code: 17, outcome: 2, message };
+  calls.adminResponse = { kind: 'admin', result: 'rejected', code: 17, outcome: 2, message };
 };
 const readmitted: Prepare = (fixture) => {
   fixture.calls.adminResponse = { kind: 'admin', result: 'readmitted' };
@@ -275,7 +275,7 @@ const requests: readonly Request[] = [
   [`put ${key}`, '/v1/keys/k', { headers: { 'if-match': '"8"' } }, notAsWanted],
   [`post ${key}/increment`, '/v1/keys/k/increment', {}, counts],
   [`post ${key}/touch`, '/v1/keys/k/touch?no_ttl'],
-  [`post ${key}/get-and-touch`, '/v1/keys/k/get-and-touch?no_ttl', {}, tells],
+  [`post ${key}/get-and-touch`, '/v1/keys/k/get-and-touch?no_ttl', {}, reports],
   [`post ${key}/get-and-touch`, '/v1/keys/k/get-and-touch?no_ttl'],
   [`get ${key}/ttl`, '/v1/keys/k/ttl'],
   [`get ${key}/ttl`, '/v1/keys/k/ttl', {}, misses],
@@ -288,7 +288,7 @@ const requests: readonly Request[] = [
   ['get /v1/watch', '/v1/watch'],
   ['post /v1/batch', '/v1/batch', json({ ops: [] })],
   ['post /v1/transaction', '/v1/transaction', json(someTransaction), transacts],
-  ['post /v1/transaction', '/v1/transaction', json(someTransaction), refusesSum],
+  ['post /v1/transaction', '/v1/transaction', json(someTransaction), rejectsSum],
   ['post /v1/execute', '/v1/execute', json({ args: ['INCR', 'k'] }), repliesOne],
   ['post /v1/execute', '/v1/execute', json({})],
   ['post /v1/tags/{tag}/invalidate', '/v1/tags/t/invalidate'],
@@ -346,26 +346,26 @@ describe('every error code', () => {
     expect(response.headers.has('cashe-outcome')).toBe(true);
   });
 
-  const ask = (method: string, path: string, init: RequestInit = {}): Promise<Reply> =>
+  const query = (method: string, path: string, init: RequestInit = {}): Promise<Reply> =>
     requestUrl(rest.url(path), method, init);
   const failing = (code: Parameters<typeof failed>[0]) => (): Promise<Reply> => {
     rest.run = async () => [failed(code, code === 'UNKNOWN_OUTCOME' ? 'unknown' : undefined)];
-    return ask('DELETE', '/v1/keys/k');
+    return query('DELETE', '/v1/keys/k');
   };
 
   const provoke: Readonly<Record<PublicCode, () => Promise<Reply>>> = {
-    INVALID_ARGUMENT: () => ask('GET', '/v1/keys/k?timeout=0'),
+    INVALID_ARGUMENT: () => query('GET', '/v1/keys/k?timeout=0'),
     UNAUTHENTICATED: () => {
       rest.principal = { code: 'UNAUTHENTICATED', outcome: 'notCommitted', message: 'who?' };
-      return ask('GET', '/v1/keys/k');
+      return query('GET', '/v1/keys/k');
     },
     PERMISSION_DENIED: failing('PERMISSION_DENIED'),
     NOT_FOUND: () => {
       misses(rest);
-      return ask('GET', '/v1/keys/k');
+      return query('GET', '/v1/keys/k');
     },
-    UNKNOWN_ROUTE: () => ask('GET', '/v2'),
-    METHOD_NOT_ALLOWED: () => ask('POST', '/v1/keys/k'),
+    UNKNOWN_ROUTE: () => query('GET', '/v2'),
+    METHOD_NOT_ALLOWED: () => query('POST', '/v1/keys/k'),
     NOT_ACCEPTABLE: () => {
       const { run } = rest;
       rest.run = async (ops, options) => {
@@ -375,22 +375,23 @@ describe('every error code', () => {
           one.kind === 'read' ? { ...one, result: { ...one.result, value } } : one,
         );
       };
-      return ask('GET', '/get/k');
+      return query('GET', '/get/k');
     },
     REQUEST_TIMEOUT: () => rawResponse('GET /v1/keys/k HTTP/1.1\r\nHost: x\r\n', 100),
     ABORTED: failing('ABORTED'),
     CLUSTER_MISMATCH: failing('CLUSTER_MISMATCH'),
-    PRECONDITION_FAILED: () => ask('GET', '/v1/keys/k', { headers: { 'if-match': '"0"' } }),
+    PRECONDITION_FAILED: () => query('GET', '/v1/keys/k', { headers: { 'if-match': '"0"' } }),
     TOO_LARGE: failing('TOO_LARGE'),
-    UNSUPPORTED_MEDIA_TYPE: () => ask('POST', '/v1/batch', { body: '{}' }),
+    UNSUPPORTED_MEDIA_TYPE: () => query('POST', '/v1/batch', { body: '{}' }),
     RESOURCE_EXHAUSTED: failing('RESOURCE_EXHAUSTED'),
-    HEAD_TOO_LARGE: () => ask('GET', `/v1/keys/${'k'.repeat(120_000)}`),
+    HEAD_TOO_LARGE: () => query('GET', `/v1/keys/${'k'.repeat(120_000)}`),
     INTERNAL: () => {
       rest.run = () => Promise.reject(new Error('a bug'));
-      return ask('GET', '/v1/keys/k');
+      return query('GET', '/v1/keys/k');
     },
     UNKNOWN_OUTCOME: failing('UNKNOWN_OUTCOME'),
-    UNIMPLEMENTED: () => ask('PUT', '/v1/keys/k', { headers: { 'content-range': 'bytes 0-1/2' } }),
+    UNIMPLEMENTED: () =>
+      query('PUT', '/v1/keys/k', { headers: { 'content-range': 'bytes 0-1/2' } }),
     UNAVAILABLE: failing('UNAVAILABLE'),
     DEADLINE_EXCEEDED: failing('DEADLINE_EXCEEDED'),
   };
@@ -401,7 +402,7 @@ describe('every error code', () => {
     await rest.start({ headTimeoutMs, requestTimeoutMs: headTimeoutMs });
     const raw = await rest.connect();
     raw.send(request);
-    const [text = ''] = await raw.answers(1);
+    const [text = ''] = await raw.responses(1);
     const [head = '', body = ''] = text.split('\r\n\r\n');
     const [first = '', ...lines] = head.split('\r\n');
     const headers = new Headers(lines.map((line) => line.split(': ') as [string, string]));

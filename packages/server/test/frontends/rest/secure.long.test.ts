@@ -57,7 +57,7 @@ afterAll(async () => {
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
-interface Asked {
+interface Requested {
   readonly method?: string;
   readonly path: string;
   readonly body?: string;
@@ -73,7 +73,7 @@ interface OpPayload {
   readonly serial: string;
 }
 
-function ask({ method = 'GET', path, body, pair, headers = {} }: Asked): Promise<OpPayload> {
+function query({ method = 'GET', path, body, pair, headers = {} }: Requested): Promise<OpPayload> {
   const url = `https://${node.restAddress}${path}`;
   return new Promise((resolve, reject) => {
     const options = { ...pair, ca: ca.cert, method, headers, agent: false as const };
@@ -91,8 +91,8 @@ function ask({ method = 'GET', path, body, pair, headers = {} }: Asked): Promise
   });
 }
 
-const put = (path: string, more: Partial<Asked> = {}): Promise<OpPayload> =>
-  ask({ method: 'PUT', path: `/v1/keys/${path}`, body: 'v', ...more });
+const put = (path: string, more: Partial<Requested> = {}): Promise<OpPayload> =>
+  query({ method: 'PUT', path: `/v1/keys/${path}`, body: 'v', ...more });
 
 describe('REST with TLS', () => {
   it('identifies callers by their certificate', async () => {
@@ -115,16 +115,16 @@ describe('REST with TLS', () => {
 
   it('rejects an unknown token on every route, naming the auth scheme', async () => {
     for (const path of ['/v1/keys/k', '/v1/openapi.json', '/v1/cluster', '/get/k']) {
-      const answer = await ask({ path, headers: { authorization: 'Bearer unknown' } });
-      expect(answer.status).toBe(401);
-      expect(answer.headers['www-authenticate']).toBe('Bearer realm="cashe"');
+      const response = await query({ path, headers: { authorization: 'Bearer unknown' } });
+      expect(response.status).toBe(401);
+      expect(response.headers['www-authenticate']).toBe('Bearer realm="cashe"');
     }
   });
 
   it('gives anonymous callers no permissions, even on compatibility routes', async () => {
     expect((await put('app%2F3')).status).toBe(403);
-    const answer = await ask({ path: '/get/app%2F1' });
-    expect([answer.status, JSON.parse(answer.text)]).toEqual([
+    const response = await query({ path: '/get/app%2F1' });
+    expect([response.status, JSON.parse(response.text)]).toEqual([
       403,
       { error: expect.stringContaining('read') },
     ]);
@@ -136,20 +136,20 @@ describe('REST with TLS', () => {
       { op: 'set', key: 'other', value: '' },
       { op: 'get', key: 'other' },
     ];
-    const answer = await ask({
+    const response = await query({
       method: 'POST',
       path: '/v1/batch',
       pair: ca.client('app'),
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ ops }),
     });
-    const { results } = JSON.parse(answer.text) as { results: readonly { code: string }[] };
+    const { results } = JSON.parse(response.text) as { results: readonly { code: string }[] };
     expect(results.map(({ code }) => code)).toEqual(['OK', 'PERMISSION_DENIED', 'OK']);
   });
 
   it('lets only admins change members, and makes no connection for others', async () => {
     const add = (pair: TestPair): Promise<OpPayload> =>
-      ask({
+      query({
         method: 'POST',
         path: '/v1/cluster/members',
         pair,
@@ -169,7 +169,7 @@ describe('REST with TLS', () => {
       tls: { cert, key, ca: caFile, clientAuth: 'request' },
     });
     const add = (pair: TestPair): Promise<OpPayload> =>
-      ask({
+      query({
         method: 'POST',
         path: '/join',
         pair,
@@ -181,17 +181,17 @@ describe('REST with TLS', () => {
   });
 
   it('never returns token hashes', async () => {
-    const answer = await ask({ path: '/v1/cluster/access', pair: ca.admin('root') });
-    expect(JSON.parse(answer.text)).toMatchObject({ policy: { tokens: [{ name: 'ci' }] } });
-    expect(answer.text).not.toContain('sha256');
+    const response = await query({ path: '/v1/cluster/access', pair: ca.admin('root') });
+    expect(JSON.parse(response.text)).toMatchObject({ policy: { tokens: [{ name: 'ci' }] } });
+    expect(response.text).not.toContain('sha256');
   });
 
   it('replaces the policy only if the expected revision matches', async () => {
     const pair = ca.admin('root');
-    const read = await ask({ path: '/v1/cluster/access', pair });
+    const read = await query({ path: '/v1/cluster/access', pair });
     const { policy, revision } = JSON.parse(read.text) as { policy: unknown; revision: number };
     const write = (expected: number): Promise<OpPayload> =>
-      ask({
+      query({
         method: 'PUT',
         path: '/v1/cluster/access',
         pair,
@@ -231,11 +231,11 @@ describe('REST with TLS', () => {
   });
 
   it('uses new certificate files for new connections', async () => {
-    const { serial } = await ask({ path: '/v1/cluster', pair: ca.admin('root') });
+    const { serial } = await query({ path: '/v1/cluster', pair: ca.admin('root') });
     files.replace(ca.node('s0'));
     let now = serial;
     while (now === serial)
-      now = (await ask({ path: '/v1/cluster', pair: ca.admin('root') })).serial;
+      now = (await query({ path: '/v1/cluster', pair: ca.admin('root') })).serial;
     expect(now).not.toBe(serial);
   });
 });

@@ -2,7 +2,7 @@
 // ends by its deadline. Uses three real nodes, two of which stop.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
-import { ask, RestNodes } from './support/rest-nodes.js';
+import { RestNodes, sendRequest } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let last: RunningNode;
@@ -16,7 +16,7 @@ afterEach(() => nodes.stopAll());
 
 /** Whether the node's in-flight call count is above zero. */
 async function isInFlight(): Promise<boolean> {
-  const { text } = await ask(last, 'GET', '/metrics');
+  const { text } = await sendRequest(last, 'GET', '/metrics');
   return /^cashe_unary_calls_in_flight [1-9]/m.test(text);
 }
 
@@ -24,10 +24,10 @@ describe('without a majority', () => {
   it('calls end by their deadline, each with its outcome', async () => {
     const timeout = { 'cashe-timeout-ms': '300' };
     const [read, write, members, health] = await Promise.all([
-      ask(last, 'GET', '/v1/keys/k', { headers: timeout }),
-      ask(last, 'PUT', '/v1/keys/k', { body: 'v', headers: timeout }),
-      ask(last, 'GET', '/v1/cluster/members', { headers: timeout }),
-      ask(last, 'GET', '/v1/cluster'),
+      sendRequest(last, 'GET', '/v1/keys/k', { headers: timeout }),
+      sendRequest(last, 'PUT', '/v1/keys/k', { body: 'v', headers: timeout }),
+      sendRequest(last, 'GET', '/v1/cluster/members', { headers: timeout }),
+      sendRequest(last, 'GET', '/v1/cluster'),
     ]);
     expect([read.status, read.json]).toMatchObject([504, { code: 'DEADLINE_EXCEEDED' }]);
     expect(read.headers.get('cashe-outcome')).toBe('not_committed');
@@ -40,13 +40,13 @@ describe('without a majority', () => {
   });
 
   it('a stopping node responds to the calls that are waiting', async () => {
-    const waiting = ask(last, 'PUT', '/v1/keys/k?timeout=60000', { body: 'v' });
+    const waiting = sendRequest(last, 'PUT', '/v1/keys/k?timeout=60000', { body: 'v' });
     while (!(await isInFlight()));
     await last.stop();
     const response = await waiting;
     expect([response.status, response.json]).toMatchObject([503, { code: 'UNAVAILABLE' }]);
     expect(response.headers.get('cashe-outcome')).toBe('unknown');
     expect(response.headers.get('connection')).toBe('close');
-    await expect(ask(last, 'GET', '/v1/cluster')).rejects.toThrow();
+    await expect(sendRequest(last, 'GET', '/v1/cluster')).rejects.toThrow();
   });
 });

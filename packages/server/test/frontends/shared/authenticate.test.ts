@@ -45,7 +45,7 @@ function authenticated(found: Authentication): Authenticated {
   return found;
 }
 
-const refused = (code: string) => ({ ok: false, failure: { code, outcome: 'notCommitted' } });
+const rejected = (code: string) => ({ ok: false, failure: { code, outcome: 'notCommitted' } });
 
 describe('a caller', () => {
   it('without a token is identified by its certificate, or is anonymous', () => {
@@ -68,8 +68,8 @@ describe('a caller', () => {
 
   it('with an unknown token is rejected and audited, despite a certificate', () => {
     const { of, events } = setup();
-    expect(of(`Bearer ${newToken()}`)).toMatchObject(refused('UNAUTHENTICATED'));
-    expect(of(`Bearer ${newToken()}`, 'admin/root')).toMatchObject(refused('UNAUTHENTICATED'));
+    expect(of(`Bearer ${newToken()}`)).toMatchObject(rejected('UNAUTHENTICATED'));
+    expect(of(`Bearer ${newToken()}`, 'admin/root')).toMatchObject(rejected('UNAUTHENTICATED'));
     expect(events.map(({ outcome, origin }) => [outcome, origin.address])).toEqual([
       ['unauthenticated', '127.0.0.1:9'],
       ['unauthenticated', '127.0.0.1:9'],
@@ -86,7 +86,7 @@ describe('a caller', () => {
     ['more than a header may have', `Bearer ${'a'.repeat(600)}`],
     ['nothing', ''],
   ])('that presents %s is rejected', (_what, authorization) => {
-    expect(setup().of(authorization)).toMatchObject(refused('UNAUTHENTICATED'));
+    expect(setup().of(authorization)).toMatchObject(rejected('UNAUTHENTICATED'));
   });
 
   it('with a token gets UNAVAILABLE until the node has joined a cluster', () => {
@@ -107,7 +107,7 @@ describe('a caller', () => {
     ];
     expect(made.authenticator.revocation(ciCaller)).toBeUndefined();
     made.policy = { ...openPolicy, tokens: tokens.slice(1) };
-    expect(made.of(`Bearer ${ci}`)).toMatchObject(refused('UNAUTHENTICATED'));
+    expect(made.of(`Bearer ${ci}`)).toMatchObject(rejected('UNAUTHENTICATED'));
     expect(made.authenticator.revocation(ciCaller)).toMatchObject({ code: 'UNAUTHENTICATED' });
     expect(made.authenticator.revocation(appCaller)).toBeUndefined();
     expect(made.authenticator.revocation(client)).toBeUndefined();
@@ -118,7 +118,7 @@ describe('a caller', () => {
     const next = newToken();
     const before = authenticated(made.of(`Bearer ${ci}`));
     made.policy = { ...openPolicy, tokens: [{ name: 'ci', sha256: tokenSha256(next) }] };
-    expect(made.of(`Bearer ${ci}`)).toMatchObject(refused('UNAUTHENTICATED'));
+    expect(made.of(`Bearer ${ci}`)).toMatchObject(rejected('UNAUTHENTICATED'));
     expect(made.of(`Bearer ${next}`)).toMatchObject({
       ok: true,
       origin: { principal: 'token/ci' },

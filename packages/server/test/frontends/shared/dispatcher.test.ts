@@ -40,7 +40,7 @@ afterEach(() => {
 });
 
 /** The frontend. Accepts `get KEY`, `set KEY VALUE` and `removeMember ID`. */
-async function ask(line: string): Promise<string> {
+async function query(line: string): Promise<string> {
   const [verb = '', key = '', value = ''] = line.split(' ');
   const verbs: Readonly<Record<string, (call: CallContext) => Promise<string>>> = {
     get: async (call) => {
@@ -52,7 +52,7 @@ async function ask(line: string): Promise<string> {
       return `revision ${writtenOf((await call.run([op]))[0]).revision}`;
     },
     removeMember: async (call) => {
-      await call.ask(removeMemberCall({ nodeId: key, replace: false }), 'removed');
+      await call.send(removeMemberCall({ nodeId: key, replace: false }), 'removed');
       return 'removed';
     },
   };
@@ -80,16 +80,16 @@ async function ask(line: string): Promise<string> {
 
 describe('a minimal line-based frontend', () => {
   it('serves keys in one session shared by all calls of a principal', async () => {
-    expect(await ask('get a')).toBe('nothing');
-    expect(await ask('set a 1')).toBe('revision 1');
-    expect(await ask('get a')).toBe('1');
+    expect(await query('get a')).toBe('nothing');
+    expect(await query('set a 1')).toBe('revision 1');
+    expect(await query('get a')).toBe('1');
     expect([...calls.principals]).toEqual(['client/lines']);
   });
 
   it('reports what is wrong with a request', async () => {
-    expect(await ask('get')).toBe('INVALID_ARGUMENT not_committed: the key is empty');
-    const refused = await ask('removeMember a/b');
-    expect(refused).toMatch(/^INVALID_ARGUMENT not_committed: node_id is "a\/b"; 1 to 64 of/);
+    expect(await query('get')).toBe('INVALID_ARGUMENT not_committed: the key is empty');
+    const rejected = await query('removeMember a/b');
+    expect(rejected).toMatch(/^INVALID_ARGUMENT not_committed: node_id is "a\/b"; 1 to 64 of/);
     expect(calls.adminCalls).toEqual([]);
   });
 
@@ -114,9 +114,9 @@ describe('a minimal line-based frontend', () => {
     await dispatcher.close();
     start(1);
     calls.hold();
-    const held = ask('get a');
+    const held = query('get a');
     await calls.held();
-    expect(await ask('get b')).toMatch(/^RESOURCE_EXHAUSTED not_committed: at most 1 /);
+    expect(await query('get b')).toMatch(/^RESOURCE_EXHAUSTED not_committed: at most 1 /);
     expect(dispatcher.openCount).toBe(1);
     const idle = new Promise<void>((resolve) => dispatcher.onIdle(resolve));
     dispatcher.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message: 'over' });
@@ -126,7 +126,7 @@ describe('a minimal line-based frontend', () => {
 
   it('only needs to report that its caller has disconnected', async () => {
     calls.hold();
-    const held = ask('removeMember raft1');
+    const held = query('removeMember raft1');
     await calls.held();
     expect(calls.adminSignals[0]?.aborted).toBe(false);
     leave();

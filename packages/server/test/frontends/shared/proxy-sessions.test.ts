@@ -109,16 +109,16 @@ describe('proxy sessions', () => {
     await set(core, 'a');
     await sessions.close();
     expect(rejectionOf(() => sessions.core('client/a'))).toBe('UNAVAILABLE');
-    const refused: string[] = [];
+    const rejected: string[] = [];
     const caller: Caller = {
       deadlineMs: performance.now() + 1000,
       isStale: false,
-      onWritten: () => refused.push('written'),
-      onRead: () => refused.push('read'),
-      onFailed: (_index, { code }) => refused.push(code),
+      onWritten: () => rejected.push('written'),
+      onRead: () => rejected.push('read'),
+      onFailed: (_index, { code }) => rejected.push(code),
     };
     core.submit(caller, opFor.get('a'), 0);
-    expect(refused).toEqual(['CLOSED']);
+    expect(rejected).toEqual(['CLOSED']);
   });
 });
 

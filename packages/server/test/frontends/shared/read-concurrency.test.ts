@@ -10,7 +10,7 @@ function begin(reads: ReadConcurrency, bytes: number): number {
   return count;
 }
 
-function answered(reads: ReadConcurrency, count: number, answerBytes: number): void {
+function responded(reads: ReadConcurrency, count: number, answerBytes: number): void {
   for (let index = 0; index < count; index += 1) {
     reads.begun(1);
     reads.ended(1, answerBytes);
@@ -24,17 +24,17 @@ describe('read concurrency', () => {
 
   it('is limited only by op bytes once responses have been small', () => {
     const reads = new ReadConcurrency(limits);
-    answered(reads, 50, 10);
+    responded(reads, 50, 10);
     expect(begin(reads, 10)).toBe(100);
   });
 
   it('drops after one large response, but never to zero', () => {
     const reads = new ReadConcurrency(limits);
-    answered(reads, 50, 10);
-    answered(reads, 1, 500);
+    responded(reads, 50, 10);
+    responded(reads, 1, 500);
     expect(begin(reads, 10)).toBe(8);
     const large = new ReadConcurrency(limits);
-    answered(large, 1, 100_000);
+    responded(large, 1, 100_000);
     expect(begin(large, 100_000)).toBe(1);
   });
 });

@@ -33,15 +33,15 @@ afterEach(() => {
 
 /** An initial member whose polls the test completes with a response, an error, or never. */
 class Lone {
-  readonly asked: string[] = [];
+  readonly requested: string[] = [];
   readonly handedOver: string[] = [];
   readonly waits: string[] = [];
   readonly persisted: string[] = [];
   readonly stop: AbortController = new AbortController();
-  answers = new Map<string, BootstrapResponse | string>();
+  responses = new Map<string, BootstrapResponse | string>();
   /** The delay of each response. */
   slowMs = 0;
-  readonly founding: Bootstrap;
+  readonly bootstrapping: Bootstrap;
 
   constructor(nodeId: string, own = terms) {
     const context: AdmissionContext = {
@@ -56,27 +56,29 @@ class Lone {
       scheduler: realScheduler,
       random: Math.random,
     };
-    this.founding = new Bootstrap(context, {
+    this.bootstrapping = new Bootstrap(context, {
       founders,
       terms: own,
       randomBytes,
       persist: async ({ genesis }) => {
         this.persisted.push(genesis.clusterId);
       },
-      ask: async (address, request, timeoutMs) => {
-        const answer = await this.#ask(address, request);
+      send: async (address, request, timeoutMs) => {
+        const response = await this.#send(address, request);
         if (this.slowMs > timeoutMs) throw new Error('timed out');
-        return answer;
+        return response;
       },
     });
   }
 
-  #ask(address: string, request: FoundRequest): Promise<BootstrapResponse> {
+  #send(address: string, request: FoundRequest): Promise<BootstrapResponse> {
     const id = founders.find((founder) => founder.raft === address)?.id ?? '';
-    (request.genesis === undefined ? this.asked : this.handedOver).push(id);
-    const answer = this.answers.get(id);
-    if (answer === undefined) return new Promise(() => undefined);
-    return typeof answer === 'string' ? Promise.reject(new Error(answer)) : Promise.resolve(answer);
+    (request.genesis === undefined ? this.requested : this.handedOver).push(id);
+    const response = this.responses.get(id);
+    if (response === undefined) return new Promise(() => undefined);
+    return typeof response === 'string'
+      ? Promise.reject(new Error(response))
+      : Promise.resolve(response);
   }
 }
 
@@ -91,7 +93,7 @@ function blank(id: string): BootstrapResponse {
   return { nodeId: id, nodeUid: `uid-${id}`, genesis: undefined, ...rest };
 }
 
-function question(id: string, genesis?: Uint8Array): FoundRequest {
+function query(id: string, genesis?: Uint8Array): FoundRequest {
   const foundersOf = foundersHash(founders, terms);
   return { nodeId: id, nodeUid: `uid-${id}`, foundersHash: foundersOf, genesis };
 }
@@ -99,11 +101,11 @@ function question(id: string, genesis?: Uint8Array): FoundRequest {
 describe('an initial member', () => {
   it('reports in one line which nodes it waits for, and why', async () => {
     const one = new Lone('n1');
-    one.answers = new Map([
+    one.responses = new Map([
       ['n2', 'connection refused'],
       ['n3', 'timed out'],
     ]);
-    const end = one.founding.run();
+    const end = one.bootstrapping.run();
     await jest.advanceTimersByTimeAsync(1000);
     expect(new Set(one.waits)).toEqual(
       new Set([
@@ -117,9 +119,9 @@ describe('an initial member', () => {
 
   it('accepts responses that take seconds', async () => {
     const one = new Lone('n1');
-    for (const id of ['n2', 'n3']) one.answers.set(id, blank(id));
+    for (const id of ['n2', 'n3']) one.responses.set(id, blank(id));
     one.slowMs = 4_000;
-    const run = one.founding.run();
+    const run = one.bootstrapping.run();
     await jest.advanceTimersByTimeAsync(30_000);
     expect(one.persisted).toHaveLength(1);
     expect(await run).toMatchObject({ kind: 'founded' });
@@ -127,14 +129,14 @@ describe('an initial member', () => {
 
   it('polls again at once when an unreachable node contacts it', async () => {
     const one = new Lone('n1');
-    one.answers = new Map<string, BootstrapResponse | string>([
+    one.responses = new Map<string, BootstrapResponse | string>([
       ['n2', blank('n2')],
       ['n3', 'connection refused'],
     ]);
-    const end = one.founding.run();
+    const end = one.bootstrapping.run();
     await jest.advanceTimersByTimeAsync(1);
-    one.answers.set('n3', blank('n3'));
-    one.founding.onFound(question('n3'));
+    one.responses.set('n3', blank('n3'));
+    one.bootstrapping.onFound(query('n3'));
     await jest.advanceTimersByTimeAsync(30);
     expect(await end).toMatchObject({ kind: 'founded' });
     expect(one.persisted).toHaveLength(1);
@@ -146,15 +148,15 @@ describe('an initial member', () => {
       const own = genesisTerms({ settings: given, access: openPolicy, keyGroups: 1 }, 2 ** 30);
       const hash = foundersHash(founders, own);
       const one = new Lone('n1', own);
-      one.answers = new Map([
+      one.responses = new Map([
         ['n2', { ...blank('n2'), foundersHash: hash, roomBytes: 5_000_000 }],
         ['n3', { ...blank('n3'), foundersHash: hash }],
       ]);
-      const [end] = await Promise.all([one.founding.run(), jest.advanceTimersByTimeAsync(30)]);
+      const [end] = await Promise.all([one.bootstrapping.run(), jest.advanceTimersByTimeAsync(30)]);
       return end;
     };
-    const founded = { admission: { genesis: { settings: { bytesMax: 5_000_000 } } } };
-    expect(await found({})).toMatchObject(founded);
+    const bootstrapped = { admission: { genesis: { settings: { bytesMax: 5_000_000 } } } };
+    expect(await found({})).toMatchObject(bootstrapped);
     await expect(found({ bytesMax: 2 ** 30 })).rejects.toThrow(
       'the memory budget of node n2 is only 5000000',
     );
@@ -162,59 +164,59 @@ describe('an initial member', () => {
 
   it('does not poll faster because of requests from reachable nodes', async () => {
     const two = new Lone('n2');
-    two.answers = new Map([
+    two.responses = new Map([
       ['n1', blank('n1')],
       ['n3', blank('n3')],
     ]);
-    const end = two.founding.run();
+    const end = two.bootstrapping.run();
     await jest.advanceTimersByTimeAsync(1);
     for (let i = 0; i < 100; i++) {
-      two.founding.onFound(question('n3'));
+      two.bootstrapping.onFound(query('n3'));
       await jest.advanceTimersByTimeAsync(1);
     }
-    expect(two.asked).toEqual(['n1', 'n3']);
+    expect(two.requested).toEqual(['n1', 'n3']);
     two.stop.abort();
     await end;
   });
 
   it('rate-limits the extra rounds that other requests trigger', async () => {
     const two = new Lone('n2');
-    two.answers = new Map([
+    two.responses = new Map([
       ['n1', 'connection refused'],
       ['n3', 'connection refused'],
     ]);
-    const end = two.founding.run();
+    const end = two.bootstrapping.run();
     for (let ms = 0; ms < 200; ms++) {
-      two.founding.onFound(question('n3'));
+      two.bootstrapping.onFound(query('n3'));
       await jest.advanceTimersByTimeAsync(1);
     }
     // Two requests per round, and at least 15 ms between rounds.
-    expect(two.asked.length).toBeLessThanOrEqual(2 * 15);
+    expect(two.requested.length).toBeLessThanOrEqual(2 * 15);
     two.stop.abort();
     await end;
   });
 
   it('adopts an offered genesis record while its own polls are pending', async () => {
     const two = new Lone('n2');
-    const end = two.founding.run();
+    const end = two.bootstrapping.run();
     await jest.advanceTimersByTimeAsync(1);
-    expect(two.asked).toEqual(['n1', 'n3']);
-    two.founding.onFound(question('n1', record));
+    expect(two.requested).toEqual(['n1', 'n3']);
+    two.bootstrapping.onFound(query('n1', record));
     expect(await end).toMatchObject({ kind: 'founded', admission: { identity: { replicaId: 2 } } });
     expect(two.persisted).toHaveLength(1);
   });
 
   it('adopts an offered genesis record at once between rounds', async () => {
     const two = new Lone('n2');
-    two.answers = new Map<string, BootstrapResponse | string>([
+    two.responses = new Map<string, BootstrapResponse | string>([
       ['n1', blank('n1')],
       ['n3', 'connection refused'],
     ]);
-    const end = two.founding.run();
+    const end = two.bootstrapping.run();
     await jest.advanceTimersByTimeAsync(1);
-    two.founding.onFound(question('n1', record));
+    two.bootstrapping.onFound(query('n1', record));
     await jest.advanceTimersByTimeAsync(30);
     expect(await end).toMatchObject({ kind: 'founded' });
-    expect(two.asked).toEqual(['n1', 'n3']);
+    expect(two.requested).toEqual(['n1', 'n3']);
   });
 });

@@ -13,9 +13,9 @@ const settings: AdminResponse = {
   revision: 1,
   settings: { ...initialSettings, entriesMax: 500 },
 };
-const refused: AdminResponse = {
+const rejected: AdminResponse = {
   kind: 'admin',
-  result: 'refused',
+  result: 'rejected',
   code: Code.UNAVAILABLE,
   outcome: Outcome.NOT_COMMITTED,
   message: 'node n2 is not reachable',
@@ -25,10 +25,10 @@ const refused: AdminResponse = {
 const different = expect.stringMatching(/^--capacity .* is 7, but the cluster has 500/);
 
 class Check {
-  readonly told: string[] = [];
+  readonly reported: string[] = [];
   /** Responses that the fake leader returns immediately, in order. */
-  answers: AdminResponse[] = [];
-  asked = 0;
+  responses: AdminResponse[] = [];
+  requested = 0;
   readonly pauses: HeldPauses = new HeldPauses();
   #isServing = false;
   readonly #listeners: Set<(serving: boolean) => void> = new Set();
@@ -37,8 +37,8 @@ class Check {
     checkSettings(
       {
         admin: (_call, _principal, _ms, done) => {
-          this.asked += 1;
-          done(this.answers.shift() ?? refused);
+          this.requested += 1;
+          done(this.responses.shift() ?? rejected);
         },
         serving: () => this.#isServing,
         onServing: (listener) => {
@@ -48,7 +48,7 @@ class Check {
       },
       { id: 'n0', settings: given },
       this.pauses,
-      { warn: (_, fields) => this.told.push(String(fields?.['difference'])) },
+      { warn: (_, fields) => this.reported.push(String(fields?.['difference'])) },
     );
   }
 
@@ -63,7 +63,7 @@ describe('the settings check', () => {
   it('is skipped when no settings are configured', async () => {
     const check = new Check({});
     await check.serving(true);
-    expect(check).toMatchObject({ told: [], asked: 0 });
+    expect(check).toMatchObject({ reported: [], requested: 0 });
   });
 
   it.each([
@@ -77,24 +77,24 @@ describe('the settings check', () => {
         expect.stringMatching(/^--eviction .* is noeviction, but the cluster has lru/),
       ],
     ],
-  ])("%j: reports each difference from the leader's settings", async (given, told) => {
+  ])("%j: reports each difference from the leader's settings", async (given, reported) => {
     const check = new Check(given);
-    check.answers = [settings];
-    expect(check.asked).toBe(0);
+    check.responses = [settings];
+    expect(check.requested).toBe(0);
     await check.serving(true);
     await check.serving(true);
-    expect(check).toMatchObject({ told, asked: 1 });
+    expect(check).toMatchObject({ reported, requested: 1 });
   });
 
   it('retries after a delay while the leader is known but unreachable', async () => {
     const check = new Check({ entriesMax: 7 });
     await check.serving(true);
-    expect(check).toMatchObject({ told: [], asked: 1 });
+    expect(check).toMatchObject({ reported: [], requested: 1 });
     await check.pauses.goOn();
-    expect(check).toMatchObject({ told: [], asked: 2 });
-    check.answers = [settings];
+    expect(check).toMatchObject({ reported: [], requested: 2 });
+    check.responses = [settings];
     await check.pauses.goOn();
-    expect(check).toMatchObject({ told: [different], asked: 3 });
+    expect(check).toMatchObject({ reported: [different], requested: 3 });
     expect(check.pauses.waiting).toEqual([]);
   });
 
@@ -103,11 +103,11 @@ describe('the settings check', () => {
     await check.serving(true);
     await check.serving(false);
     await check.pauses.goOn();
-    expect(check).toMatchObject({ told: [], asked: 1 });
+    expect(check).toMatchObject({ reported: [], requested: 1 });
     expect(check.pauses.waiting).toEqual([]);
-    check.answers = [settings];
+    check.responses = [settings];
     await check.serving(true);
-    expect(check).toMatchObject({ told: [different], asked: 2 });
+    expect(check).toMatchObject({ reported: [different], requested: 2 });
   });
 
   it('has one query in flight, however often serving changes', async () => {
@@ -115,10 +115,10 @@ describe('the settings check', () => {
     await check.serving(true);
     await check.serving(false);
     await check.serving(true);
-    expect(check.asked).toBe(1);
+    expect(check.requested).toBe(1);
     expect(check.pauses.waiting).toHaveLength(1);
     await check.pauses.goOn();
-    expect(check).toMatchObject({ told: [], asked: 2 });
+    expect(check).toMatchObject({ reported: [], requested: 2 });
   });
 
   it('stops when the node stops', async () => {
@@ -126,6 +126,6 @@ describe('the settings check', () => {
     await check.serving(true);
     check.pauses.stopping.abort();
     await settled();
-    expect(check).toMatchObject({ told: [], asked: 1 });
+    expect(check).toMatchObject({ reported: [], requested: 1 });
   });
 });

@@ -10,7 +10,7 @@ import { newGenesisRecord } from '../../../src/node/bootstrap/records.js';
 import { Introductions, WaitingForJoin } from '../../../src/node/bootstrap/waiting-for-join.js';
 import { type Introduced, IntroductionError } from '../../../src/rpc/index.js';
 import { realScheduler } from '../../../src/system/real-time.js';
-import { ask, post, RestNodes } from '../../frontends/rest/support/rest-nodes.js';
+import { post, RestNodes, sendRequest } from '../../frontends/rest/support/rest-nodes.js';
 import { clusterId, FakeCalls, member } from '../../support/fake-calls.js';
 import { anonymous } from '../../support/origins.js';
 
@@ -20,7 +20,7 @@ let first: RunningNode;
 const add = (nodeId: string, address: string, to = first) =>
   post(to, '/v1/cluster/members', { node_id: nodeId, raft_address: address });
 const memberIds = async (): Promise<readonly string[]> => {
-  const { json } = await ask(first, 'GET', '/v1/cluster/members');
+  const { json } = await sendRequest(first, 'GET', '/v1/cluster/members');
   const { members } = json as { members: readonly { node_id: string }[] };
   return members.map((one) => one.node_id);
 };
@@ -34,7 +34,7 @@ describe('a node that waits to be added', () => {
   it('keeps its identity across a restart while it waits', async () => {
     const before = await nodes.start({ id: 'w1', waitForJoin: true });
     const uidOf = async (node: RunningNode): Promise<unknown> =>
-      ((await ask(node, 'GET', '/v1/cluster')).json as { node_uid: string }).node_uid;
+      ((await sendRequest(node, 'GET', '/v1/cluster')).json as { node_uid: string }).node_uid;
     const uid = await uidOf(before);
     await before.stop();
     expect((await before.closed).kind).toBe('stopped');
@@ -45,15 +45,17 @@ describe('a node that waits to be added', () => {
     // The directory now has an identity, so the flag is ignored at the next start.
     await after.stop();
     const again = await nodes.one({ id: 'w1', waitForJoin: true });
-    expect((await ask(again, 'GET', '/v1/cluster')).json).toMatchObject({ waiting_for: '' });
+    expect((await sendRequest(again, 'GET', '/v1/cluster')).json).toMatchObject({
+      waiting_for: '',
+    });
   });
 
   it('is added once despite many concurrent requests', async () => {
     const joiner = await nodes.start({ id: 'w1', waitForJoin: true });
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 8 }, () => add('w1', joiner.raftAddress)),
     );
-    const ids = answers.map(({ status, json }) => [
+    const ids = responses.map(({ status, json }) => [
       status,
       (json as { replica_id: number }).replica_id,
     ]);
@@ -65,9 +67,9 @@ describe('a node that waits to be added', () => {
 
   it('with another id is not added, and leaves no trace', async () => {
     const joiner = await nodes.start({ id: 'w1', waitForJoin: true });
-    const answer = await add('w9', joiner.raftAddress);
-    expect(answer.status).toBe(400);
-    expect(answer.json).toMatchObject({ message: expect.stringContaining('is node w1, not w9') });
+    const response = await add('w9', joiner.raftAddress);
+    expect(response.status).toBe(400);
+    expect(response.json).toMatchObject({ message: expect.stringContaining('is node w1, not w9') });
     expect(await memberIds()).toEqual(['w0']);
   });
 
@@ -79,8 +81,8 @@ describe('a node that waits to be added', () => {
 
   it('is distinguished from a node that is not waiting or has a cluster', async () => {
     const joining = await nodes.start({ id: 'w1', join: '127.0.0.1:1' });
-    const refused = await add('w1', joining.raftAddress);
-    expect(refused.json).toMatchObject({
+    const rejected = await add('w1', joining.raftAddress);
+    expect(rejected.json).toMatchObject({
       code: 'INVALID_ARGUMENT',
       message: 'node w1 is not waiting to be added: start it with --wait-for-join',
     });
@@ -126,8 +128,8 @@ describe('adding a node by its address', () => {
 
   beforeEach(() => {
     calls = new FakeCalls();
-    const answer = { clusterId, replicaId: 2, genesisRecord, members: [member] };
-    calls.adminResponse = { kind: 'admin', result: 'added', ...answer };
+    const response = { clusterId, replicaId: 2, genesisRecord, members: [member] };
+    calls.adminResponse = { kind: 'admin', result: 'added', ...response };
     found = waits;
     admit = () => Promise.resolve();
   });
@@ -161,7 +163,7 @@ describe('adding a node by its address', () => {
   it('has an unknown outcome if the node is not notified, and can be retried', async () => {
     admit = () => Promise.reject(new IntroductionError('connection refused'));
     expect(await run(0)).toMatchObject({
-      result: 'refused',
+      result: 'rejected',
       code: Code.UNAVAILABLE,
       outcome: Outcome.UNKNOWN,
       message: expect.stringContaining('could not notify it (connection refused): try again'),
@@ -193,10 +195,10 @@ describe('adding a node by its address', () => {
     [{ nodeUid: 'x' }, 'has no nodeUid'],
     [{ clientAddress: 'nowhere' }, 'node w1 advertises an invalid address'],
     [{ problem: 'settings differ' }, 'node w1: settings differ'],
-  ])("validates the node's response: %j", async (told, message) => {
-    found = { ...waits, ...told };
+  ])("validates the node's response: %j", async (reported, message) => {
+    found = { ...waits, ...reported };
     expect(await run(1_000)).toMatchObject({
-      result: 'refused',
+      result: 'rejected',
       code: Code.INVALID_ARGUMENT,
       message: expect.stringContaining(message),
     });

@@ -131,7 +131,7 @@ it.each<[string, readonly number[], string | undefined]>([
     'was moved away',
   ],
   ['is still to be on its node is recovered', [1, 58, 59], undefined],
-])('a group that %s', async (_, replicaIds, refusal) => {
+])('a group that %s', async (_, replicaIds, rejection) => {
   const [server, port] = await playMember('n2'.repeat(16), replicaIds);
   const clientAddress = `127.0.0.1:${port}`;
   const nodes = founders.map((one) => (one.nodeId === 'n2' ? { ...one, clientAddress } : one));
@@ -141,7 +141,7 @@ it.each<[string, readonly number[], string | undefined]>([
   await withStorage((storage) => storage.admit(admission), name);
   const { report } = await open([1], name);
   expect(report.members[0]).toMatchObject({ nodeId: 'n2', isAlive: true, groups: [0] });
-  if (refusal === undefined) expect(report.refusal).toBeUndefined();
-  else expect(report.refusal).toContain(refusal);
+  if (rejection === undefined) expect(report.refusal).toBeUndefined();
+  else expect(report.refusal).toContain(rejection);
   server.forceShutdown();
 });

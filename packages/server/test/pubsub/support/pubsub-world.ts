@@ -19,7 +19,7 @@ import { anonymous } from '../../support/origins.js';
 
 export class Listener implements Subscriber {
   readonly origin: Origin;
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   expelled: Bytes | undefined;
 
   constructor(origin: Origin = anonymous) {
@@ -27,7 +27,7 @@ export class Listener implements Subscriber {
   }
 
   deliver(kind: SubscriptionKind, name: Bytes, { channel, message }: ChannelMessage): void {
-    this.heard.push(`${kind === 'pattern' ? `${name} ` : ''}${channel} ${message}`);
+    this.received.push(`${kind === 'pattern' ? `${name} ` : ''}${channel} ${message}`);
   }
 
   expel(error: Bytes): void {

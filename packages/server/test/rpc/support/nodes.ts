@@ -78,7 +78,7 @@ export class RecordingHandler implements PeerHandler {
   readonly forwarded: {
     readonly call: ForwardedCall;
     readonly from: ForwardingNode;
-    readonly answer: (answer: ForwardedResponse) => void;
+    readonly response: (response: ForwardedResponse) => void;
   }[] = [];
   takeSnapshot: (group: number, message: InstallSnapshotRequest) => SnapshotSink | undefined = () =>
     undefined;
@@ -102,9 +102,9 @@ export class RecordingHandler implements PeerHandler {
   onForwarded(
     call: ForwardedCall,
     from: ForwardingNode,
-    answer: (answer: ForwardedResponse) => void,
+    response: (response: ForwardedResponse) => void,
   ): void {
-    this.forwarded.push({ call, from, answer });
+    this.forwarded.push({ call, from, response });
   }
   onPeerHello(peer: PeerIntroduction): void {
     this.hellos.push(peer);

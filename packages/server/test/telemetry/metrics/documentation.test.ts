@@ -163,7 +163,7 @@ describe('docs/monitoring.md', () => {
   it('lists every rejection reason, and no other', () => {
     const file = join(root, 'packages/server/src/telemetry/metrics/reporters.ts');
     const source = readFileSync(file, 'utf8');
-    const union = /export type RefusalReason =([^;]+);/.exec(source)?.[1] ?? '';
+    const union = /export type RejectedCallReason =([^;]+);/.exec(source)?.[1] ?? '';
     const reasons = [...union.matchAll(/'(\w+)'/g)].map(([, reason]) => reason);
     const part = docs.slice(docs.indexOf('### Rejections'), docs.indexOf('\n## Alerts'));
     const rows = [...part.matchAll(/^\| `(\w+)` \|/gm)].map(([, reason]) => reason);

@@ -101,8 +101,8 @@ describe('readiness', () => {
       'certificate: expired',
       { ...fine, certificate: () => ({ notAfterMs: 999, problem: undefined }) },
     ],
-  ])('fails: %s', (problem, given) => {
-    expect(failing(given)).toEqual([problem]);
+  ])('fails: %s', (error, given) => {
+    expect(failing(given)).toEqual([error]);
   });
 
   it('checks the certificate only with TLS', () => {

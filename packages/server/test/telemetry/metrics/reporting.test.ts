@@ -16,7 +16,7 @@ describe('labels', () => {
   it('for commands and codes are bounded, with the excess counted as other', async () => {
     const { registry, calls } = callMetrics();
     const reporter = calls.calls('rest');
-    for (let i = 0; i < 1000; i++) reporter.answered(`verb${i}`, `CODE${i}`, 1);
+    for (let i = 0; i < 1000; i++) reporter.responded(`verb${i}`, `CODE${i}`, 1);
     const names = [...seriesOf(await registry.metrics()).keys()];
     const counts = names.filter((name) => name.startsWith('cashe_call_duration_seconds_count'));
     expect(counts.length).toBeLessThan(150);

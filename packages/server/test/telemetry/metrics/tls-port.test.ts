@@ -60,8 +60,8 @@ describe('the metrics port of a node with TLS', () => {
   });
 
   it('responds to plaintext only with an error that says to use TLS', async () => {
-    const answer = await get(node, '/livez');
-    expect(answer.status).toBe(400);
-    expect(answer.body).toContain('TLS');
+    const response = await get(node, '/livez');
+    expect(response.status).toBe(400);
+    expect(response.body).toContain('TLS');
   });
 });

@@ -190,8 +190,8 @@ describe('a sampled call that fails', () => {
     expect(span?.status).toEqual({ code: SpanStatusCode.ERROR });
     expect(span?.attributes).toMatchObject({ 'cashe.outcome': 'notCommitted' });
     const all = exporter.getFinishedSpans();
-    const told = all.map(({ attributes, status, events }) => [attributes, status, events]);
-    expect(JSON.stringify(told)).not.toMatch(/secret|value/);
+    const reported = all.map(({ attributes, status, events }) => [attributes, status, events]);
+    expect(JSON.stringify(reported)).not.toMatch(/secret|value/);
   });
 });
 

@@ -21,12 +21,12 @@ export interface InfoParts {
 }
 
 /** What INFO takes from the connection, or for a script, from the server. */
-export interface InfoCaller {
+export interface InfoClient {
   readonly routes: Connection['routes'];
   readonly tcpPort: number;
 }
 
-interface InfoSource extends InfoParts, InfoCaller {
+interface InfoSource extends InfoParts, InfoClient {
   readonly node: NodeView;
 }
 

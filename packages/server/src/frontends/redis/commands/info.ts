@@ -2,7 +2,7 @@
 import type { Bytes, CommandArgs, Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
 import { textReply } from './clients.js';
-import { type InfoCaller, type InfoParts, infoSections, type Section } from './info-sections.js';
+import { type InfoClient, type InfoParts, infoSections, type Section } from './info-sections.js';
 import type { PortCommand } from './subcommands.js';
 
 export function infoCommands(parts: InfoParts): readonly PortCommand[] {
@@ -48,7 +48,7 @@ export function infoCommands(parts: InfoParts): readonly PortCommand[] {
   ];
 }
 
-export function infoReply(parts: InfoParts, caller: InfoCaller, args: CommandArgs): Reply {
+export function infoReply(parts: InfoParts, caller: InfoClient, args: CommandArgs): Reply {
   const names = new Set(args.slice(1).map((name) => name.toLowerCase()));
   const isAll = names.has('all') || names.has('everything');
   const isDefault = names.size === 0 || names.has('default');

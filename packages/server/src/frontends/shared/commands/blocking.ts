@@ -20,7 +20,7 @@ import {
   type Origin,
   opFor,
   type Protocol,
-  type ReadAnswer,
+  type ReadResponse,
   RoutingKeys,
   unitOf,
   type ValueType,
@@ -209,7 +209,7 @@ class Call implements BlockedCall {
       return;
     }
     if (!quotas.take(origin, 1)) {
-      this.#fail(quotas.refusal, 'TRYAGAIN');
+      this.#fail(quotas.rejection, 'TRYAGAIN');
       return;
     }
     waiting.add(this);
@@ -278,7 +278,7 @@ class Call implements BlockedCall {
     });
   }
 
-  #onResponse(response: ReadAnswer): void {
+  #onResponse(response: ReadResponse): void {
     const [result] = response.results;
     const { code, message } = response.code === Code.OK && result !== undefined ? result : response;
     if (code === Code.UNSPECIFIED || code === Code.OK) {
@@ -306,7 +306,7 @@ class Call implements BlockedCall {
     this.#retry = scheduler.after(delayMs, () => this.#poll());
   }
 
-  #send(group: number, wait: CommandWait, done: (response: ReadAnswer) => void): void {
+  #send(group: number, wait: CommandWait, done: (response: ReadResponse) => void): void {
     const { calls, routingKeys } = this.#shared;
     const encoder = new OpsEncoder();
     encoder.add(opFor.query(routingKeys.ofKey(this.#wait!.keys[0]!), encodeCommandWait(wait)));

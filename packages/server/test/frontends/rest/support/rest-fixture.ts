@@ -44,7 +44,7 @@ export class RestFixture {
   #server: HttpPort | undefined;
   #port = 0;
 
-  readonly dispatcher: Dispatcher = this.#newFront();
+  readonly dispatcher: Dispatcher = this.#newDispatcher();
 
   async start(limits: Partial<HttpLimits & RestLimits> = {}, compat = false): Promise<void> {
     const log = (message: string): void => {
@@ -93,7 +93,7 @@ export class RestFixture {
     this.#server = undefined;
   }
 
-  #newFront(): Dispatcher {
+  #newDispatcher(): Dispatcher {
     const { calls } = this;
     const unaryCallsMax = (): number => this.unaryCallsMax;
     return new Dispatcher({
@@ -190,7 +190,7 @@ export class RawConnection {
   }
 
   /** Waits for at least `count` complete responses, and returns all complete responses so far. */
-  async answers(count: number): Promise<readonly string[]> {
+  async responses(count: number): Promise<readonly string[]> {
     await this.#until(() => wholeResponses(this.received).length >= count);
     return wholeResponses(this.received);
   }
@@ -210,15 +210,15 @@ export class RawConnection {
 }
 
 function wholeResponses(text: string): readonly string[] {
-  const answers: string[] = [];
+  const responses: string[] = [];
   for (let at = 0; at < text.length; ) {
     const headEnd = text.indexOf('\r\n\r\n', at);
     if (headEnd < 0) break;
     const length = Number(/content-length: (\d+)/i.exec(text.slice(at, headEnd))?.[1] ?? 0);
     const end = headEnd + 4 + length;
     if (end > text.length) break;
-    answers.push(text.slice(at, end));
+    responses.push(text.slice(at, end));
     at = end;
   }
-  return answers;
+  return responses;
 }

@@ -83,7 +83,7 @@ export interface Reply {
 }
 
 /** Sends one request and reads the whole response. */
-export async function ask(
+export async function sendRequest(
   node: RunningNode,
   method: string,
   path: string,
@@ -107,5 +107,5 @@ export async function requestUrl(
 
 export async function post(node: RunningNode, path: string, body: unknown): Promise<Reply> {
   const headers = { 'content-type': 'application/json' };
-  return await ask(node, 'POST', path, { headers, body: JSON.stringify(body) });
+  return await sendRequest(node, 'POST', path, { headers, body: JSON.stringify(body) });
 }

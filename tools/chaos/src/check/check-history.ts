@@ -1,14 +1,14 @@
 /** Runs the linearizability and exactly-once checkers on the client history. */
 import { checkExactlyOnce, checkLinearizability, type HistoryOp } from '@cashe/simulator';
 
-export interface Verdict {
+export interface CheckResult {
   readonly kind: 'survived' | 'violation' | 'inconclusive';
   readonly violations: readonly string[];
   /** Keys for which the linearizability search hit its limit. */
   readonly unchecked: readonly string[];
 }
 
-export function judge(ops: readonly HistoryOp[], others: readonly string[]): Verdict {
+export function checkHistory(ops: readonly HistoryOp[], others: readonly string[]): CheckResult {
   const violations = [...others];
   const linearizable = checkLinearizability(ops);
   if (linearizable.kind === 'violation') violations.push(linearizable.text);

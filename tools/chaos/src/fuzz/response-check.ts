@@ -47,10 +47,10 @@ const typedStatuses: readonly string[] = ['501', '503', '505'];
  * in a REST or Redis response is unacceptable, and so is an unexpected HTTP/1 5xx status.
  */
 export function errorOfBytes(end: BytesEnd): string | undefined {
-  if (end.isInternal) return `a response was INTERNAL: ${end.answer}`;
-  const status = /HTTP\/1\.[01] (5[0-9]{2})/.exec(end.answer)?.[1];
+  if (end.isInternal) return `a response was INTERNAL: ${end.response}`;
+  const status = /HTTP\/1\.[01] (5[0-9]{2})/.exec(end.response)?.[1];
   if (status === undefined || typedStatuses.includes(status)) return undefined;
-  return `HTTP status ${status}: ${end.answer}`;
+  return `HTTP status ${status}: ${end.response}`;
 }
 
 export function nameOfEnd(end: CallEnd): string {
