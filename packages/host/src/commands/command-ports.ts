@@ -27,6 +27,8 @@ export interface PubSubPort {
   subscribers(channel: Bytes, isSharded: boolean): number;
   /** Receives the messages and keyspace events of the Redis commands in one applied log entry. */
   publish(publications: readonly Publication[]): void;
+  /** Called when a former leader cannot publish for entries that the next leader may commit. */
+  reportGap(): void;
   /**
    * Called, while `wantsEvents` is true, for each key change that no Redis command made: key-value
    * API ops, expiry and eviction. `key` is in the store's encoding, which includes the database

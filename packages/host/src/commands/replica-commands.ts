@@ -163,6 +163,9 @@ export class ReplicaCommands {
     this.#context.commands.pubsub?.publish(publications);
   }
 
+  /** Reports that entries with messages or keyspace events may commit without being published. */
+  readonly reportGap = (): void => this.#context.commands.pubsub?.reportGap();
+
   tick(nowMs: number): void {
     const { pubsub } = this.#context.commands;
     this.staleStepsLeft = STALE_STEPS_PER_TICK;
@@ -175,6 +178,7 @@ export class ReplicaCommands {
   stepDown(): void {
     this.#watches.clear();
     this.keyFeed.end();
+    if (this.#context.commands.pubsub?.wantsEvents === true) this.reportGap();
     this.keyChanges.listen(this.#notify, false);
   }
 

@@ -155,6 +155,7 @@ export class Round {
       writes: this.#writes,
       control: undefined,
       onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
+      onAbandoned: publications.length === 0 ? undefined : commands.reportGap,
       unlogged: this.#unlogged.length === 0 ? undefined : this.#unlogged,
     };
   }

@@ -92,6 +92,8 @@ export interface BuiltEntry {
    * it because it does not directly follow the state that they were evaluated against.
    */
   readonly onAccepted?: (() => void) | undefined;
+  /** Called instead if leadership is lost first. The entry may still commit. */
+  readonly onAbandoned?: (() => void) | undefined;
   /** The results of those commands that the entry does not hold, because they are too large. */
   readonly unlogged?: readonly UnloggedResult[] | undefined;
 }
@@ -344,8 +346,9 @@ export class Writes {
    * to be applied.
    */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
-    for (const [i, { data, decoded, writes, control, onAccepted, unlogged }] of built.entries()) {
-      const waiter = { data, decoded, writes, control, onAccepted, unlogged, term };
+    for (const [i, entry] of built.entries()) {
+      const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged } = entry;
+      const waiter = { data, decoded, writes, control, onAccepted, onAbandoned, unlogged, term };
       this.#waiters.set(firstIndex + i, waiter);
       this.proposedCount += writes.length;
     }
@@ -415,6 +418,7 @@ export class Writes {
     this.proposedCount = 0;
     const message = 'leadership was lost after the batch was proposed';
     for (const waiter of waiters) {
+      waiter.onAbandoned?.();
       for (const write of waiter.writes) {
         const response = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
         this.#completeWrite(write, response);

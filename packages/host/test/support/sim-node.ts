@@ -74,6 +74,7 @@ export class SimNode {
   blockedUntilMs = 0;
   /** The messages that commands have published on this node. */
   readonly published: Publication[] = [];
+  publishGaps = 0;
   freeBytes: () => number = () => Number.POSITIVE_INFINITY;
   calls: NodeCalls | undefined;
   cluster: Cluster | undefined;
@@ -142,6 +143,7 @@ export class SimNode {
           subscribers: () => 0,
           publish: (publications) => void this.published.push(...publications),
           keyChanged: ignore,
+          reportGap: () => void this.publishGaps++,
         },
       },
       random: this.sim.random,

@@ -21,6 +21,8 @@ import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
 import type { RedisLimits } from '../frontends/redis/limits.js';
 import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
 import type { Overview } from '../frontends/shared/overview/overview.js';
+import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
+import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import {
@@ -115,6 +117,7 @@ export class NodeRuntime implements RunningNode {
   readonly #grpc: GrpcServer;
   readonly #transport: PeerTransport;
   readonly #pubsub: PubSub;
+  readonly #subscriptions: Subscriptions;
   readonly #scripts: LuaEngine;
   readonly #addresses: AddressBook;
   readonly #genesisTerms: GenesisTerms;
@@ -210,7 +213,6 @@ export class NodeRuntime implements RunningNode {
     this.#activity = activity;
     this.#overview = overview;
     const dispatcher = this.#dispatcher;
-    this.#grpc = new GrpcServer({ dispatcher, configuration, log, tls, relay, overview });
     this.#transport = createTransport({
       identity: this.#addresses,
       scheduler: realScheduler,
@@ -228,6 +230,16 @@ export class NodeRuntime implements RunningNode {
       log,
       eventFlags: () => this.#cluster?.settings().notifyKeyspaceEvents ?? 0,
     });
+    const subscriptions = new Subscriptions({
+      dispatcher,
+      pubsub: this.#pubsub,
+      clock: realClock,
+      scheduler: realScheduler,
+      limits: defaultSubscriptionLimits,
+    });
+    this.#subscriptions = subscriptions;
+    const served = { dispatcher, subscriptions, relay, overview };
+    this.#grpc = new GrpcServer({ ...served, configuration, log, tls });
     this.#scripts = createScriptEngine(log, memory.bytes, this.#pubsub, () => this.#redis);
     const scripts = new ScriptReadiness({ calls: this.#calls, relay, log, engine: this.#scripts });
     this.#transport.serveRelayed(scripts.serving(this.#grpc.serveRelayed));
@@ -292,6 +304,7 @@ export class NodeRuntime implements RunningNode {
       options: this.#options,
       log: this.#log,
       dispatcher: this.#dispatcher,
+      subscriptions: this.#subscriptions,
       transport: this.#transport,
       overview: this.#overview,
       observation: this.#observation,
@@ -599,6 +612,7 @@ export class NodeRuntime implements RunningNode {
     }
     // Every step runs even if an earlier step fails, so `closed` always resolves.
     this.#http?.stopAccepting();
+    this.#subscriptions.close();
     const leftMs = (): number => Math.max(0, deadlineMs - realClock.nowMs());
     await this.#attempt('could not finish the calls in flight', async () => {
       // Drain Redis connections first. Their commands run in sessions that the node keeps on behalf
@@ -642,6 +656,7 @@ export class NodeRuntime implements RunningNode {
   async #closePorts(graceMs: number): Promise<void> {
     this.#grpc.forceClose();
     this.#redis?.close();
+    this.#subscriptions.close();
     this.#pubsub.close();
     await this.#transport.stop(graceMs);
     await this.#http?.close();

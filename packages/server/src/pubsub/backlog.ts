@@ -30,6 +30,13 @@ export class Backlog {
     return true;
   }
 
+  /** Adds work even if the backlog is full, unless the same function is already last in it. */
+  addMarker(work: () => void): void {
+    if (this.#queue.last === work) return;
+    this.#queue.push(work, 0);
+    this.resume();
+  }
+
   /** The work done since the last yield to the event loop, in steps of about 0.2 µs. */
   get steps(): number {
     return this.#steps;

@@ -29,9 +29,11 @@ export class MessageStream<Local> implements SubscriptionReceiver {
   sender: MessageSender | undefined;
   /** Whether all of the peer's subscriptions have arrived. */
   isSynchronized = false;
+  /** Whether there was a gap after the stream's last frame, so that the next stream must report it. */
+  hasUnsentGap = false;
   readonly #options: MessageStreamOptions<Local>;
   readonly #subscribed = new Set<Topic<Local, MessageStream<Local>>>();
-  readonly #queue = new ByteQueue<ChannelMessage>();
+  readonly #queue = new ByteQueue<ChannelMessage | 'gap'>();
   #unacknowledgedVersion = 0;
   /** A frame is scheduled or being written. */
   #isBusy = false;
@@ -41,13 +43,22 @@ export class MessageStream<Local> implements SubscriptionReceiver {
     this.#options = options;
   }
 
-  /** Returns false if the queue is full or the stream has ended. */
+  /** Returns false, and reports a gap instead, if the queue is full or the stream has ended. */
   push(message: ChannelMessage): boolean {
-    if (this.#state === 'ended') return false;
-    if (this.#queue.bytes >= this.#options.limits.peerBytesMax) return false;
+    if (this.#state === 'ended' || this.#queue.bytes >= this.#options.limits.peerBytesMax) {
+      this.pushGap();
+      return false;
+    }
     this.#queue.push(message, messageBytes(message));
     this.#schedule();
     return true;
+  }
+
+  /** Tells the peer, after the queued messages, that its subscribers may have missed some. */
+  pushGap(): void {
+    if (this.#state === 'ended') this.hasUnsentGap = true;
+    else if (this.#queue.last !== 'gap') this.#queue.push('gap', 0);
+    this.#schedule();
   }
 
   onFrame({ subscriptions, version }: SubscriptionFrame): void {
@@ -75,6 +86,7 @@ export class MessageStream<Local> implements SubscriptionReceiver {
   }
 
   onAged(): void {
+    if (this.#state !== 'open') return;
     this.#state = 'retiring';
     this.#options.onRetiring();
     this.#schedule();
@@ -106,19 +118,21 @@ export class MessageStream<Local> implements SubscriptionReceiver {
   #flush(): void {
     const messages: ChannelMessage[] = [];
     const bytesLeft = this.#queue.bytes - this.#options.limits.frameBytes;
-    while (!this.#queue.isEmpty && this.#queue.bytes > bytesLeft) {
-      messages.push(this.#queue.shift());
+    let hasGap = false;
+    while (!this.#queue.isEmpty && this.#queue.bytes > bytesLeft && !hasGap) {
+      const item = this.#queue.shift();
+      if (item === 'gap') hasGap = true;
+      else messages.push(item);
     }
+    const isLast = this.#state === 'retiring' && this.#queue.isEmpty;
+    if (isLast) this.#state = 'ended';
     const acknowledgedVersion = this.#unacknowledgedVersion;
     this.#unacknowledgedVersion = 0;
-    this.sender?.send({ messages, acknowledgedVersion }, () => {
+    this.sender?.send({ messages, acknowledgedVersion, hasGap, isLast }, () => {
       this.#isBusy = false;
-      if (this.#state === 'retiring' && this.#queue.isEmpty) {
-        this.#state = 'ended';
-        this.sender?.end();
-      } else if (!this.#queue.isEmpty || this.#unacknowledgedVersion !== 0) {
-        this.#schedule();
-      }
+      const hasMore = !this.#queue.isEmpty || this.#unacknowledgedVersion !== 0;
+      if (isLast) this.sender?.end();
+      else if (hasMore || this.#state === 'retiring') this.#schedule();
     });
   }
 }

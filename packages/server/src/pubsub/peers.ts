@@ -27,6 +27,8 @@ interface PeersOptions<Local> {
   readonly scheduler: Scheduler;
   readonly limits: PubSubLimits;
   onMessage(message: ChannelMessage): void;
+  /** Messages from a peer may have been lost. */
+  onGap(): void;
   /** Called when `isSynchronized` may have become true. */
   onSynchronized(): void;
 }
@@ -43,7 +45,7 @@ interface Peer<Local> {
 interface Confirmation {
   readonly version: number;
   readonly timer: TimerHandle;
-  readonly done: () => void;
+  onAcknowledged: () => void;
 }
 
 export class Peers<Local> implements PubSubHandler {
@@ -52,6 +54,9 @@ export class Peers<Local> implements PubSubHandler {
   readonly #incoming = new Map<string, SubscriptionStream>();
   /** Pending `confirm` calls, ordered by the version of the subscriptions that they wait for. */
   readonly #confirmations = new Set<Confirmation>();
+  #hasPublished = false;
+  /** The peers whose stream has closed since the last message, and which therefore missed none. */
+  readonly #upToDate = new Set<string>();
   #version = 1;
   #state: 'unused' | 'running' | 'closed' = 'unused';
 
@@ -86,24 +91,46 @@ export class Peers<Local> implements PubSubHandler {
     for (const stream of this.#incoming.values()) stream.changed(kind, name);
   }
 
-  /** Calls `done` once every peer has applied all changes so far, or after `peerWaitMs`. */
-  confirm(done: () => void): void {
+  /** Records a message. Peers whose subscriptions are unknown now will be told of a gap. */
+  published(): void {
+    this.#hasPublished = true;
+    if (this.#upToDate.size > 0) this.#upToDate.clear();
+  }
+
+  /** Tells all peers that their subscribers may have missed messages. */
+  reportGap(): void {
+    this.published();
+    for (const { stream } of this.#connected.values()) {
+      if (stream?.isSynchronized) stream.pushGap();
+    }
+  }
+
+  /**
+   * Calls `done` once every peer has applied all changes so far, or after `peerWaitMs`. In that
+   * case `onLate` follows when they have, unless the returned function is called first.
+   */
+  confirm(done: () => void, onLate?: () => void): () => void {
     const version = this.#version;
     if (this.#acknowledgedVersion() >= version) {
       done();
-      return;
+      return () => undefined;
     }
     const { scheduler, limits } = this.#options;
     const timer = scheduler.after(limits.peerWaitMs, () => {
-      this.#confirmations.delete(confirmation);
+      if (onLate === undefined) this.#confirmations.delete(confirmation);
+      else confirmation.onAcknowledged = onLate;
       done();
     });
-    const confirmation = { version, timer, done };
+    const confirmation = { version, timer, onAcknowledged: done };
     this.#confirmations.add(confirmation);
+    return () => {
+      timer.cancel();
+      this.#confirmations.delete(confirmation);
+    };
   }
 
   accept(uid: string, sender: FrameSender<SubscriptionFrame>): FrameReceiver<MessageFrame> {
-    const { topics, scheduler, limits, onMessage } = this.#options;
+    const { topics, scheduler, limits, onMessage, onGap } = this.#options;
     // Closing the previous stream keeps its late messages from following newer ones.
     this.#incoming.get(uid)?.close();
     const stream = new SubscriptionStream({
@@ -113,6 +140,7 @@ export class Peers<Local> implements PubSubHandler {
       version: () => this.#version,
       countOf: (kind, name) => topics.of(kind).get(name)?.local.size ?? 0,
       onMessage,
+      onGap,
       onAcknowledged: () => this.#progress(),
       onClosed: () => {
         if (this.#incoming.get(uid) === stream) this.#incoming.delete(uid);
@@ -155,9 +183,15 @@ export class Peers<Local> implements PubSubHandler {
 
   #drop(uid: string, peer: Peer<Local>): void {
     this.#connected.delete(uid);
+    this.#noteClosed(uid, peer.stream);
     peer.stream?.close();
     peer.redial?.cancel();
     peer.timeout?.cancel();
+  }
+
+  /** The peer itself reports a gap for the messages that a broken stream loses. */
+  #noteClosed(uid: string, stream: MessageStream<Local> | undefined): void {
+    if (stream?.isSynchronized && !stream.hasUnsentGap) this.#upToDate.add(uid);
   }
 
   #awaitSubscriptions(peer: Peer<Local>): void {
@@ -176,6 +210,7 @@ export class Peers<Local> implements PubSubHandler {
     const { network, topics, scheduler, limits } = this.#options;
     peer.redial?.cancel();
     const onClosed = (isUnsupported: boolean): void => {
+      this.#noteClosed(uid, stream);
       peer.stream = undefined;
       peer.isUnsupported = isUnsupported;
       const failedMs = stream.isSynchronized ? 0 : limits.redialMs;
@@ -186,6 +221,7 @@ export class Peers<Local> implements PubSubHandler {
     };
     const onSynchronized = (): void => {
       peer.isUnsupported = false;
+      if (!this.#upToDate.delete(uid) && this.#hasPublished) stream.pushGap();
       this.#stopWaiting(peer);
     };
     const onRetiring = (): void => this.#awaitSubscriptions(peer);
@@ -220,7 +256,7 @@ export class Peers<Local> implements PubSubHandler {
       if (confirmation.version > this.#acknowledgedVersion()) break;
       this.#confirmations.delete(confirmation);
       confirmation.timer.cancel();
-      confirmation.done();
+      confirmation.onAcknowledged();
     }
     this.#options.onSynchronized();
   }

@@ -19,12 +19,16 @@ import { type MessageStream, messageBytes } from './message-stream.js';
 import { Peers } from './peers.js';
 import { literalPrefix, subscriberCount, type Topic, Topics } from './topics.js';
 
-/** A client connection. */
+/** A Redis connection, or a stream of gRPC or REST. */
 export interface Subscriber {
   /** Must not change while the subscriber has subscriptions. */
   readonly origin: Origin;
+  /** Redis connections may subscribe to Sentinel's events without a permission. */
+  readonly mayUseSentinel: boolean;
   /** `name` is the subscription's channel or pattern. */
   deliver(kind: SubscriptionKind, name: Bytes, message: ChannelMessage): void;
+  /** Messages may have been lost on their way to this node. */
+  onGap?(): void;
   /** The subscriber has lost a permission, and with it all its subscriptions. */
   expel(error: Bytes): void;
 }
@@ -81,12 +85,20 @@ export class PubSub {
       scheduler,
       limits,
       onMessage: (message) => this.#receive(message),
+      onGap: () => this.#incoming.addMarker(this.#deliverGap),
       onSynchronized: () => this.#outgoing.resume(),
     });
   }
 
   close(): void {
     this.#peers.close();
+  }
+
+  /** Returns the text of an error reply if the channel or pattern is too long. */
+  lengthError(name: Bytes): Bytes | undefined {
+    const { nameBytesMax } = this.#options.limits;
+    if (name.length <= nameBytesMax) return undefined;
+    return `ERR the channel or pattern has ${name.length} bytes, more than ${nameBytesMax}`;
   }
 
   // ---- Subscribers ----
@@ -110,7 +122,8 @@ export class PubSub {
     if (added.size === 0) return undefined;
     const quota = this.#quotaOf(kind);
     for (const name of added) {
-      const error = this.#lengthError(name) ?? this.#checkRead(origin, kind, name);
+      if (subscriber.mayUseSentinel && isSentinelTopic(name)) continue;
+      const error = this.lengthError(name) ?? this.#checkRead(origin, kind, name);
       if (error !== undefined) return error;
     }
     // Take quota per name, because a client's first `take` succeeds whatever its size.
@@ -150,9 +163,12 @@ export class PubSub {
     }
   }
 
-  /** Calls `done` once every connected node knows this node's current subscriptions. */
-  confirm(done: () => void): void {
-    this.#peers.confirm(done);
+  /**
+   * Calls `done` once every connected node knows this node's current subscriptions. If a node takes
+   * too long, `done` is called early and `onLate` later. Returns a function that cancels both.
+   */
+  confirm(done: () => void, onLate?: () => void): () => void {
+    return this.#peers.confirm(done, onLate);
   }
 
   /** Expels the subscribers that a new access policy no longer permits. Cheap without a change. */
@@ -165,7 +181,7 @@ export class PubSub {
       const mayRead = (kind: SubscriptionKind): boolean =>
         [...subscriptions[kind]].every(
           (name) =>
-            isSentinelTopic(name) ||
+            (subscriber.mayUseSentinel && isSentinelTopic(name)) ||
             access.allows(
               subscriber.origin,
               'read',
@@ -183,8 +199,7 @@ export class PubSub {
   /** Publishes a client's message. `done` gets the number of receivers, or an error text. */
   publishAs(origin: Origin, message: ChannelMessage, done: (result: number | Bytes) => void): void {
     const { channel } = message;
-    const error =
-      this.#lengthError(channel) ?? this.#options.access.check(origin, 'write', channel);
+    const error = this.lengthError(channel) ?? this.#options.access.check(origin, 'write', channel);
     if (error !== undefined) done(error);
     else if (!this.#whenSynchronized(messageBytes(message), () => done(this.#send(message)))) {
       done(BUSY);
@@ -218,9 +233,17 @@ export class PubSub {
     for (const publication of publications) {
       for (const message of messagesOf(publication, flags)) {
         const isQueued = this.#whenSynchronized(messageBytes(message), () => this.#send(message));
-        if (!isQueued) this.#drop();
+        if (isQueued) continue;
+        this.#drop();
+        this.reportGap();
       }
     }
+  }
+
+  /** Tells the subscribers of all nodes that this node may have failed to send some messages. */
+  reportGap(): void {
+    this.#outgoing.yield();
+    this.#outgoing.addMarker(this.#sendGap);
   }
 
   /** Publishes the keyspace event for a change that no Redis command made, such as an expiry. */
@@ -290,7 +313,7 @@ export class PubSub {
       this.#charge(names.length);
       const counts: number[] = [];
       for (const name of names) {
-        const error = this.#checkRead(origin, kind, name);
+        const error = isSentinelTopic(name) ? undefined : this.#checkRead(origin, kind, name);
         if (error !== undefined) return error;
         const topic = this.#topics.of(kind).get(name);
         counts.push(topic === undefined ? 0 : subscriberCount(topic));
@@ -316,6 +339,7 @@ export class PubSub {
   /** Returns the number of receivers. */
   #send(message: ChannelMessage): number {
     const topics = this.#topics.matching(message.channel, message.isSharded);
+    this.#peers.published();
     const streams = new Map<Stream, number>();
     for (const { remote } of topics) {
       for (const [stream, count] of remote) streams.set(stream, (streams.get(stream) ?? 0) + count);
@@ -332,8 +356,20 @@ export class PubSub {
     const deliver = (): void => {
       this.#deliver(message, this.#topics.matching(message.channel, message.isSharded));
     };
-    if (!this.#incoming.add(messageBytes(message), deliver)) this.#drop();
+    if (this.#incoming.add(messageBytes(message), deliver)) return;
+    this.#drop();
+    this.#incoming.addMarker(this.#deliverGap);
   }
+
+  readonly #sendGap = (): void => {
+    this.#peers.reportGap();
+    this.#deliverGap();
+  };
+
+  readonly #deliverGap = (): void => {
+    for (const subscriber of this.#subscribers.keys()) subscriber.onGap?.();
+    this.#charge(this.#subscribers.size);
+  };
 
   #deliver(message: ChannelMessage, topics: readonly Topic<Subscriber, Stream>[]): number {
     this.checkPolicy();
@@ -370,16 +406,9 @@ export class PubSub {
     return kind === 'pattern' ? this.#patternQuota : this.#channelQuota;
   }
 
-  #lengthError(name: Bytes): Bytes | undefined {
-    const { nameBytesMax } = this.#options.limits;
-    if (name.length <= nameBytesMax) return undefined;
-    return `ERR the channel or pattern has ${name.length} bytes, more than ${nameBytesMax}`;
-  }
-
   /** A pattern needs permission for every channel that it could match. */
   #checkRead(origin: Origin, kind: SubscriptionKind, name: Bytes): Bytes | undefined {
     const { access } = this.#options;
-    if (isSentinelTopic(name)) return undefined;
     if (kind !== 'pattern') return access.check(origin, 'read', name);
     return access.check(origin, 'read', literalPrefix(name), 'prefix');
   }

@@ -13,6 +13,16 @@ export class ByteQueue<Item> {
     return this.#head === this.#items.length;
   }
 
+  /** The item that `shift` would return. */
+  get first(): Item | undefined {
+    return this.#items[this.#head];
+  }
+
+  /** The item that was pushed last, unless it has left the queue. */
+  get last(): Item | undefined {
+    return this.#items.at(-1);
+  }
+
   push(item: Item, bytes: number): void {
     this.#items.push(item);
     this.#sizes.push(bytes);

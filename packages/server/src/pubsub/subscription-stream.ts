@@ -21,6 +21,8 @@ interface SubscriptionStreamOptions {
   version(): number;
   countOf(kind: SubscriptionKind, name: Bytes): number;
   onMessage(message: ChannelMessage): void;
+  /** Messages from the peer may have been lost. */
+  onGap(): void;
   onAcknowledged(): void;
   onClosed(): void;
 }
@@ -39,6 +41,8 @@ export class SubscriptionStream implements FrameReceiver<MessageFrame> {
   /** A frame is scheduled or being written. */
   #isBusy = false;
   #isClosed = false;
+  /** The peer's last frame has arrived, so closing the stream loses nothing. */
+  #isComplete = false;
 
   constructor(options: SubscriptionStreamOptions) {
     this.#options = options;
@@ -54,8 +58,10 @@ export class SubscriptionStream implements FrameReceiver<MessageFrame> {
     }
   }
 
-  onFrame({ messages, acknowledgedVersion }: MessageFrame): void {
+  onFrame({ messages, acknowledgedVersion, hasGap, isLast }: MessageFrame): void {
     for (const message of messages) this.#options.onMessage(message);
+    if (hasGap) this.#options.onGap();
+    this.#isComplete = isLast;
     if (acknowledgedVersion <= this.acknowledgedVersion) return;
     this.acknowledgedVersion = acknowledgedVersion;
     this.#options.onAcknowledged();
@@ -69,6 +75,7 @@ export class SubscriptionStream implements FrameReceiver<MessageFrame> {
   close(): void {
     this.#isClosed = true;
     this.#options.sender.close();
+    if (!this.#isComplete) this.#options.onGap();
   }
 
   #schedule(): void {

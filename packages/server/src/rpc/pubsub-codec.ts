@@ -20,19 +20,22 @@ export function encodeMessageFrame(frame: MessageFrame, hello?: PeerHello): Buff
     sharded: isSharded,
     key: key === undefined ? undefined : bufferOf(key),
   }));
-  const { acknowledgedVersion } = frame;
-  return asBuffer(PublishRequest.encode({ hello, messages, acknowledgedVersion }).finish());
+  const { acknowledgedVersion, hasGap, isLast } = frame;
+  const flags = { gap: hasGap || undefined, last: isLast || undefined };
+  const request = { hello, messages, acknowledgedVersion, ...flags };
+  return asBuffer(PublishRequest.encode(request).finish());
 }
 
 export function decodeMessageFrame(bytes: Buffer): Decoded<MessageFrame> {
-  const { hello, messages: encoded, acknowledgedVersion } = PublishRequest.decode(bytes);
+  const { hello, messages: encoded, acknowledgedVersion, gap, last } = PublishRequest.decode(bytes);
   const messages = encoded.map(({ channel, message, sharded, key }) => ({
     channel: binaryOf(channel),
     message: binaryOf(message),
     isSharded: sharded,
     key: key === undefined ? undefined : binaryOf(key),
   }));
-  return { hello, frame: { messages, acknowledgedVersion } };
+  const flags = { hasGap: gap === true, isLast: last === true };
+  return { hello, frame: { messages, acknowledgedVersion, ...flags } };
 }
 
 export function encodeSubscriptionFrame(frame: SubscriptionFrame, hello?: PeerHello): Buffer {

@@ -116,7 +116,7 @@ export class PubSubStreams implements PubSubNetwork {
     });
     stream.on('error', () => undefined); // The 'status' event reports the same error.
     stream.on('status', ({ code }: StatusObject) => fail(code === status.UNIMPLEMENTED));
-    const empty = { messages: [], acknowledgedVersion: 0 };
+    const empty = { messages: [], acknowledgedVersion: 0, hasGap: false, isLast: false };
     stream.write(encodeMessageFrame(empty, this.#hellos.hello(peer.nodeId)));
     return {
       send: (frame, written) => stream.write(encodeMessageFrame(frame), written),

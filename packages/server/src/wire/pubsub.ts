@@ -23,6 +23,10 @@ export interface SubscriptionCount {
 export interface MessageFrame {
   readonly messages: readonly ChannelMessage[];
   readonly acknowledgedVersion: number;
+  /** After these messages, the sender has dropped some that the receiver may have needed. */
+  readonly hasGap: boolean;
+  /** The sender ends the stream in order to replace it, and loses no message. */
+  readonly isLast: boolean;
 }
 
 /** A node's subscriptions, sent to the stream's opener (`PublishResponse` in raft.proto). */

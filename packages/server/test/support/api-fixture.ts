@@ -13,6 +13,7 @@ import { NodeConfiguration } from '../../src/frontends/grpc/node-configuration.j
 import { Authenticator } from '../../src/frontends/shared/authenticate.js';
 import { createDispatcher, type Dispatcher } from '../../src/frontends/shared/dispatcher.js';
 import { FakeCalls } from './fake-calls.js';
+import { LocalChannels } from './local-channels.js';
 
 export interface LogLine {
   readonly level: string;
@@ -33,17 +34,20 @@ export function grpcServerOf(
   calls: FakeCalls,
   log: Logger,
   limits: Partial<GrpcLimits> = {},
-): { readonly server: GrpcServer; readonly dispatcher: Dispatcher } {
+): {
+  readonly server: GrpcServer;
+  readonly dispatcher: Dispatcher;
+  readonly channels: LocalChannels;
+} {
   const configuration = new NodeConfiguration(
     { ...defaultGrpcLimits, ...limits },
     { level: 'info', set: undefined },
   );
   const authenticator = authenticatorOf(calls);
   const dispatcher = createDispatcher({ calls, limits: configuration.limits, authenticator });
-  return {
-    server: new GrpcServer({ dispatcher, configuration, log, version: '1.2.3' }),
-    dispatcher,
-  };
+  const channels = new LocalChannels(dispatcher);
+  const options = { dispatcher, subscriptions: channels, configuration, log, version: '1.2.3' };
+  return { server: new GrpcServer(options), dispatcher, channels };
 }
 
 /** A gRPC server on a free port, backed by a fake host, with clients. `close` stops all of them. */
@@ -51,6 +55,7 @@ export class ApiFixture {
   readonly calls: FakeCalls;
   readonly server: GrpcServer;
   readonly dispatcher: Dispatcher;
+  readonly channels: LocalChannels;
   readonly lines: LogLine[] = [];
   port = 0;
   readonly #clients: Client[] = [];
@@ -60,6 +65,7 @@ export class ApiFixture {
     const made = grpcServerOf(this.calls, recordingLog(this.lines), limits);
     this.server = made.server;
     this.dispatcher = made.dispatcher;
+    this.channels = made.channels;
   }
 
   static async start(limits: Partial<GrpcLimits> = {}): Promise<ApiFixture> {
@@ -92,6 +98,7 @@ export class ApiFixture {
   close(): void {
     for (const client of this.#clients) client.close();
     this.calls.release();
+    this.channels.close();
     this.server.forceClose();
   }
 }

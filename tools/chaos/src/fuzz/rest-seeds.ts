@@ -78,6 +78,7 @@ const keySeeds: readonly HttpSeed[] = [
     target: '/v1/watch?prefix=fuzz/&start=fuzz/a&previous_values',
     headers: ['Last-Event-ID: 1.7.1'],
   },
+  { method: 'GET', target: '/v1/subscribe?channel=a&channel_base64=%2Fw%3D%3D&pattern=fuzz/*' },
   { method: 'POST', target: '/v1/batch', body: batch },
   { method: 'POST', target: '/v1/transaction', body: transaction },
   { method: 'POST', target: '/v1/execute', body: commands },

@@ -13,6 +13,7 @@ import {
   type SessionRequest,
   SetAccessRequest,
   SetRequest,
+  SubscribeRequest,
   Verb,
   WatchRequest,
 } from '@cashe/proto';
@@ -80,9 +81,15 @@ function keySeeds({ clusterId }: SeedFacts): readonly MethodSeed[] {
     clear: ClearRequest.fromPartial({ prefix: 'fuzz/clear/' }),
     execute: ExecuteRequest.fromPartial({ args: ['HSET', 'fuzz/hash', 'f', 'v'], database: 1 }),
     watch,
+    subscribe: SubscribeRequest.fromPartial({
+      channels: [key],
+      patterns: ['fuzz/[a-k]*'],
+      binaryShardChannels: [Buffer.from([0xff])],
+      clusterId,
+    }),
     session: sessionMessages(clusterId),
   };
-  return seedsOf(KVService, requests, ['watch']);
+  return seedsOf(KVService, requests, ['watch', 'subscribe']);
 }
 
 type SessionKind = NonNullable<SessionRequest['kind']>;

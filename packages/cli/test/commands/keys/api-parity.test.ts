@@ -10,11 +10,11 @@ import type { Actions } from '../../../src/program/actions.js';
 import { runProgram } from '../../../src/program/program.js';
 import { fakeIo } from '../../support/io.js';
 
-type Verb = Exclude<keyof typeof KVService, 'session' | 'execute'>;
+type Verb = Exclude<keyof typeof KVService, 'session' | 'execute' | 'subscribe'>;
 
-/** Execute is left out: its names and options come from the command table. */
+/** Execute and Subscribe are left out: they follow Redis's commands, and are not about keys. */
 const verbs = Object.keys(KVService).filter(
-  (name) => !['session', 'execute'].includes(name),
+  (name) => !['session', 'execute', 'subscribe'].includes(name),
 ) as Verb[];
 /** Options that exist only in the SDK. */
 const local = ['as', 'failOpen', 'onProgress', 'signal', 'timeoutMs'];

@@ -17,6 +17,7 @@ import { CommandExecutor } from '../shared/commands/execute.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
+import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import { ClusterService } from './cluster-service.js';
 import { Health } from './health.js';
 import { KvService } from './kv-service.js';
@@ -27,12 +28,14 @@ import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
 import { SessionService, sessionPath } from './session-service.js';
 import { StreamGuard } from './stream-guard.js';
+import { SubscribeService, subscribeMethod } from './subscribe-service.js';
 import { UnaryMethods } from './unary-methods.js';
 import { UnaryStreams } from './unary-streams.js';
 import { WatchService, watchMethod } from './watch-service.js';
 
 interface GrpcServerOptions {
   readonly dispatcher: Dispatcher;
+  readonly subscriptions: Subscriptions;
   /** The node's runtime settings. The dispatcher reads the same limits object. */
   readonly configuration: NodeConfiguration;
   readonly log: Logger;
@@ -109,12 +112,15 @@ export class GrpcServer {
       guard('health'),
       guard('reflection'),
     ];
-    this.#guards = [watches, topology, backups, health, reflection];
+    // The quotas on channels and on the port's streams already limit subscriptions.
+    const subscribers = new StreamGuard('subscribe', () => Number.POSITIVE_INFINITY, originOf);
+    this.#guards = [watches, subscribers, topology, backups, health, reflection];
     const kv = new KvService({
       limits,
       unary,
       commands: new CommandExecutor(dispatcher),
       watches: new WatchService({ dispatcher, watches, principalOf }),
+      subscriptions: new SubscribeService(options.subscriptions, subscribers, principalOf),
     });
     kv.addToServer(this.#server);
     this.#unaryStreams = new UnaryStreams({
@@ -180,6 +186,7 @@ export class GrpcServer {
       streamingPaths: new Set([sessionPath, ...reflectionPaths]),
       watchPaths: [
         watchMethod.path,
+        subscribeMethod.path,
         clusterDefinition.watchTopology.path,
         HealthService.watch.path,
       ],

@@ -80,6 +80,7 @@ import {
 } from './kv-results.js';
 import type { GrpcLimits } from './limits.js';
 import { receiving, receivingBytes } from './received.js';
+import { type SubscribeCall, type SubscribeService, subscribeMethod } from './subscribe-service.js';
 import type { ServeBytes, UnaryHandler, UnaryMethods } from './unary-methods.js';
 import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
 
@@ -106,6 +107,7 @@ const definition = {
   invalidateTag: receiving(KVService.invalidateTag, decodeInvalidateTag),
   scan: receiving(KVService.scan, decodeScan),
   watch: watchMethod,
+  subscribe: subscribeMethod,
   clear: receiving(KVService.clear, decodeClear),
   count: receiving(KVService.count, decodeScan),
 };
@@ -114,6 +116,7 @@ interface KvServiceOptions {
   readonly limits: Pick<GrpcLimits, 'answerBytesMax'>;
   readonly unary: UnaryMethods;
   readonly watches: WatchService;
+  readonly subscriptions: SubscribeService;
   readonly commands: CommandExecutor;
 }
 
@@ -125,7 +128,7 @@ export class KvService {
   }
 
   addToServer(server: Server): void {
-    const { unary, watches } = this.#options;
+    const { unary, watches, subscriptions } = this.#options;
     server.addService(definition, {
       get: unary.handle('get', this.#get),
       set: unary.handle('set', this.#set),
@@ -143,6 +146,7 @@ export class KvService {
       invalidateTag: unary.handle('invalidateTag', this.#invalidateTag),
       scan: unary.handle('scan', this.#scan),
       watch: (call: WatchCall) => watches.handle(call),
+      subscribe: (call: SubscribeCall) => subscriptions.handle(call),
       clear: unary.handle('clear', this.#clear),
       count: unary.handle('count', this.#count),
     });

@@ -45,6 +45,7 @@ const HELP: readonly string[] = [
 
 /** The subscriptions of one connection, from its first SUBSCRIBE until it closes or resets. */
 class ClientSubscriber implements Subscriber {
+  readonly mayUseSentinel = true;
   readonly #client: Client;
   readonly #pubsub: PubSub;
   origin: Origin;

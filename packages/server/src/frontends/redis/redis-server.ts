@@ -13,6 +13,7 @@ import { principalOfSocket } from '../../net/peer-identity.js';
 import { RejectionLog } from '../../net/rejections.js';
 import { type PortTls, TlsAcceptor } from '../../net/tls-acceptor.js';
 import { realClock } from '../../system/real-time.js';
+import { Isolation } from '../shared/isolation.js';
 import { type CommandParts, connectionCommands } from './commands/index.js';
 import { infoReply } from './commands/info.js';
 import { usedBytesOf } from './commands/info-sections.js';
@@ -53,13 +54,13 @@ export class RedisServer {
   #tcpPort = 0;
   #isStopping = false;
   #isShedding = false;
-  /** When this node last had contact with a leader, or was not in a cluster yet. */
-  #servedMs = realClock.nowMs();
+  readonly #isolation: Isolation;
 
   constructor(options: RedisServerOptions) {
     const { dispatcher, log, tls, portLimits } = options;
     const port = new PortState({ ...options, isTls: tls !== undefined });
     this.#port = port;
+    this.#isolation = new Isolation(dispatcher.calls, realClock);
     const connections = this.#connections;
     const parts = { ...options, port, connections };
     this.#routes = new Routes(connectionCommands(parts));
@@ -80,10 +81,8 @@ export class RedisServer {
     // The topology listener also fires when the access policy changes.
     const stops = [
       dispatcher.calls.onTopology(refresh),
-      dispatcher.calls.onServing(() => {
-        this.#servedMs = realClock.nowMs();
-        refresh();
-      }),
+      dispatcher.calls.onServing(refresh),
+      () => this.#isolation.close(),
       dispatcher.calls.onPaused((pause) => this.#port.slowLog.addPause(pause)),
     ];
     this.#unsubscribe = () => {
@@ -225,12 +224,9 @@ export class RedisServer {
    * another node only then. A new connection gets the same time, so that tools still work.
    */
   #shedIfIsolated(nowMs: number): void {
-    const { dispatcher, limits, log } = this.#port;
-    const { calls } = dispatcher;
+    const { limits, log } = this.#port;
     const wasShedding = this.#isShedding;
-    if (calls.serving() || calls.hello() === undefined) this.#servedMs = nowMs;
-    // A member's pause can delay an election, or the news of its result.
-    this.#isShedding = calls.deadlineClockMs() - this.#servedMs > limits.isolationMs;
+    this.#isShedding = this.#isolation.durationMs() > limits.isolationMs;
     if (!this.#isShedding) return;
     const connections = this.#connections.size;
     if (!wasShedding) log.warn('closing Redis connections: no leader', { connections });

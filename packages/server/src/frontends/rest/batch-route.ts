@@ -99,7 +99,7 @@ export function bytesOf(
 }
 
 /** Returns undefined for invalid base64. Buffer.from alone silently skips invalid characters. */
-function decodeBase64(text: string): Buffer | undefined {
+export function decodeBase64(text: string): Buffer | undefined {
   const bytes = Buffer.from(text, 'base64');
   const padding = text.endsWith('==') ? 2 : Number(text.endsWith('='));
   const isWhole = text.length % 4 === 0 && bytes.length === (text.length / 4) * 3 - padding;

@@ -289,14 +289,16 @@ const integerPattern = /^(0|-?[1-9][0-9]{0,15})$/;
 /**
  * Parses the query string into typed values, leaving invalid ones for the schemas to reject. An
  * integer must be plain digits. A flag is true as `?keep_ttl` or `?keep_ttl=true`. A repeated
- * parameter becomes an array, which no schema accepts.
+ * parameter becomes an array, which only the schemas of lists accept.
  */
 function parseQuery(text: string): Record<string, unknown> {
   if (text === '') return {};
   const values = new Map<string, unknown>();
   for (const [name, value] of new URLSearchParams(text)) {
     const parsed = parsedValue(name, value);
-    values.set(name, values.has(name) ? [values.get(name), parsed] : parsed);
+    const known = values.get(name);
+    if (Array.isArray(known)) known.push(parsed);
+    else values.set(name, known === undefined ? parsed : [known, parsed]);
   }
   return Object.fromEntries(values);
 }

@@ -3,6 +3,7 @@ import type { AdminResponse, Logger, Requester } from '@cashe/host';
 import type { RelaySink } from '../../wire/relay.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { Overview } from '../shared/overview/overview.js';
+import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import type { BodyBudget } from './body.js';
 import type { RestLimits } from './limits.js';
 import type { RouteHandlers } from './route-handlers.js';
@@ -10,6 +11,7 @@ import type { RouteHandlers } from './route-handlers.js';
 /** What the REST frontend needs from the node; see `node/wiring/rest.ts`. */
 export interface RestNode {
   readonly dispatcher: Dispatcher;
+  readonly subscriptions: Subscriptions;
   readonly log: Logger;
   /** Software version. */
   readonly version: string;

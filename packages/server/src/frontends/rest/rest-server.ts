@@ -20,6 +20,7 @@ import type { RestNode } from './parts.js';
 import { rejectUnsupportedPreconditions } from './preconditions.js';
 import { RouteHandlers } from './route-handlers.js';
 import { addScanRoute } from './scan-route.js';
+import { addSubscribeRoute } from './subscribe-route.js';
 import { addTransactionRoutes } from './transaction-route.js';
 import { addWatchRoute } from './watch-route.js';
 
@@ -69,6 +70,7 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
     app.register(scope((keys) => addScanRoute(keys, parts)));
     app.register(scope((keys) => addDescribeRoute(keys, parts)));
     app.register(scope((watches) => addWatchRoute(watches, parts)));
+    app.register(scope((channels) => addSubscribeRoute(channels, parts)));
     app.register(scope((batch) => addBatchRoute(batch, parts)));
     app.register(scope((atomic) => addTransactionRoutes(atomic, parts)));
     app.register(scope((commands) => addExecuteRoute(commands, parts)));

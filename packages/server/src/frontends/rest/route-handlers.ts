@@ -85,7 +85,7 @@ function onCancelled({ raw }: FastifyReply, listener: () => void): void {
   else raw.on('close', () => (raw.writableFinished ? undefined : listener()));
 }
 
-function responseStreamOf({ raw }: FastifyReply): ResponseStream {
+export function responseStreamOf({ raw }: FastifyReply): ResponseStream {
   const { socket } = raw.req;
   return {
     drop: () => socket.destroy(),

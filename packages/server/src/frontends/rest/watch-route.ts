@@ -15,10 +15,9 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Authenticated } from '../shared/authenticate.js';
 import { CallError, invalidArgument, rejectedCall } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
-import { errorBody, failureOfRequest, sendFailure } from './error-replies.js';
+import { retryMs, retryTemporaryErrors } from './event-stream.js';
 import type { RouteParts } from './parts.js';
 import { otherErrors, query } from './schemas.js';
-import { type HttpFailure, publicFailure } from './status.js';
 
 interface WatchParameters {
   readonly key?: string;
@@ -29,16 +28,9 @@ interface WatchParameters {
   readonly after?: string;
 }
 
-/** The reconnection delay sent to EventSource clients. */
-const retryMs = 1_000;
-
 export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: RouteParts): void {
   const streams = new Quotas('watchStreams', () => limits.watchesMax);
-  scope.setErrorHandler((error, request, reply) => {
-    const failure = failureOfRequest(error, request, node.log);
-    if (isEventSource(request) && isTemporary(failure)) sendRetry(request, reply, failure);
-    else sendFailure(reply, failure, errorBody);
-  });
+  retryTemporaryErrors(scope, node.log, lastPosition);
   scope.get('/watch', { schema: watchSchema }, async (request, reply) => {
     const caller = served.callerOf(request);
     const watchQuery = queryOf(request);
@@ -59,31 +51,8 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
   });
 }
 
-function isEventSource({ headers }: FastifyRequest): boolean {
-  return /text\/event-stream/i.test(headers.accept ?? '') || headers['last-event-id'] !== undefined;
-}
-
-function isTemporary(failure: HttpFailure): boolean {
-  return [429, 503, 504].includes(publicFailure(failure).status);
-}
-
-/**
- * An EventSource gives up permanently on any status other than 200, but reconnects when a stream
- * ends. So a temporary failure is sent as an empty stream, with the reason in an SSE comment.
- */
-function sendRetry(request: FastifyRequest, reply: FastifyReply, failure: HttpFailure): void {
-  // Echo the client's Last-Event-ID. Otherwise the blank line that ends this response would reset
-  // it, and the client would lose its position.
-  const positions = positionsIn(String(request.headers['last-event-id'] ?? '')) ?? [];
-  const lines = [
-    `: ${JSON.stringify(errorBody(failure))}`,
-    `retry: ${Math.ceil(Math.max(retryMs, failure.retryAfterMs ?? 0))}`,
-    ...(positions.length > 0 ? [`id: ${positionsText(positions)}`] : []),
-  ];
-  reply
-    .code(200)
-    .type('text/event-stream')
-    .send(`${lines.join('\n')}\n\n`);
+function lastPosition(lastEventId: string): string {
+  return positionsText(positionsIn(lastEventId) ?? []);
 }
 
 interface WatchStart {

@@ -5,6 +5,7 @@ import type { NodeOptions } from '../../config/options.js';
 import { serveBackup } from '../../frontends/grpc/backup-stream.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import type { Overview } from '../../frontends/shared/overview/overview.js';
+import type { Subscriptions } from '../../frontends/shared/subscriptions/subscriptions.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import type { PeerTransport } from '../../rpc/index.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
@@ -18,6 +19,7 @@ interface HttpPortsOptions {
   readonly options: Pick<NodeOptions, 'http' | 'insecure' | 'limits' | 'peerRoutes'>;
   readonly log: Logger;
   readonly dispatcher: Dispatcher;
+  readonly subscriptions: Subscriptions;
   readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt' | 'relay'>;
   readonly overview: Overview;
   readonly observation: Observation;
@@ -108,6 +110,7 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     http,
     log,
     dispatcher,
+    subscriptions: ports.subscriptions,
     observation,
     listen: http.rest,
     open: insecure || material !== undefined,

@@ -104,6 +104,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
       'cashe.v1.KV/Session',
       'cashe.v1.KV/Set',
       'cashe.v1.KV/SetMany',
+      'cashe.v1.KV/Subscribe',
       'cashe.v1.KV/Touch',
       'cashe.v1.KV/Transaction',
       'cashe.v1.KV/Ttl',

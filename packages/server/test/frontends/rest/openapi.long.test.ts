@@ -81,6 +81,7 @@ describe('the OpenAPI document', () => {
       'get /v1/keys',
       'get /v1/keys/{key}',
       'get /v1/keys/{key}/ttl',
+      'get /v1/subscribe',
       'get /v1/watch',
       'head /v1/keys/{key}',
       'patch /v1/cluster/settings',
@@ -286,6 +287,7 @@ const requests: readonly Request[] = [
   [`delete ${key}`, '/v1/keys/k'],
   ['get /v1/keys', '/v1/keys'],
   ['get /v1/watch', '/v1/watch'],
+  ['get /v1/subscribe', '/v1/subscribe?channel=a', {}, endsSubscription],
   ['post /v1/batch', '/v1/batch', json({ ops: [] })],
   ['post /v1/transaction', '/v1/transaction', json(someTransaction), transacts],
   ['post /v1/transaction', '/v1/transaction', json(someTransaction), rejectsSum],
@@ -322,6 +324,14 @@ const requests: readonly Request[] = [
     ];
   }),
 ];
+
+function endsSubscription({ channels }: RestFixture): void {
+  const open = channels.open.bind(channels);
+  channels.open = (caller, query, sink) => {
+    const send = (response) => sink.send(response, () => channels.close());
+    return open(caller, query, { ...sink, send });
+  };
+}
 
 function somePolicy(): unknown {
   const policy = { roles: [], bindings: [], tokens: [{ name: 't' }] };

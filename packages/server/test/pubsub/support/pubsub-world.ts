@@ -19,7 +19,10 @@ import { anonymous } from '../../support/origins.js';
 
 export class Listener implements Subscriber {
   readonly origin: Origin;
+  readonly mayUseSentinel = true;
   readonly received: string[] = [];
+  /** For each gap, how many messages came before it. */
+  readonly gaps: number[] = [];
   expelled: Bytes | undefined;
 
   constructor(origin: Origin = anonymous) {
@@ -28,6 +31,10 @@ export class Listener implements Subscriber {
 
   deliver(kind: SubscriptionKind, name: Bytes, { channel, message }: ChannelMessage): void {
     this.received.push(`${kind === 'pattern' ? `${name} ` : ''}${channel} ${message}`);
+  }
+
+  onGap(): void {
+    this.gaps.push(this.received.length);
   }
 
   expel(error: Bytes): void {

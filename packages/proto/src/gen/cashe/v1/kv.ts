@@ -443,6 +443,53 @@ export function gapReasonToJSON(object: GapReason): string {
   }
 }
 
+/** SubscriptionGap says why messages may have been missed. */
+export const SubscriptionGap = {
+  /** UNSPECIFIED - There is no gap. */
+  UNSPECIFIED: 0,
+  /** OVERFLOW - The client read the stream too slowly. */
+  OVERFLOW: 1,
+  /** INTERRUPTED - Another node failed, was unreachable or was overloaded. */
+  INTERRUPTED: 2,
+} as const;
+
+export type SubscriptionGap = typeof SubscriptionGap[keyof typeof SubscriptionGap];
+
+export namespace SubscriptionGap {
+  export type UNSPECIFIED = typeof SubscriptionGap.UNSPECIFIED;
+  export type OVERFLOW = typeof SubscriptionGap.OVERFLOW;
+  export type INTERRUPTED = typeof SubscriptionGap.INTERRUPTED;
+}
+
+export function subscriptionGapFromJSON(object: any): SubscriptionGap {
+  switch (object) {
+    case 0:
+    case "SUBSCRIPTION_GAP_UNSPECIFIED":
+      return SubscriptionGap.UNSPECIFIED;
+    case 1:
+    case "SUBSCRIPTION_GAP_OVERFLOW":
+      return SubscriptionGap.OVERFLOW;
+    case 2:
+    case "SUBSCRIPTION_GAP_INTERRUPTED":
+      return SubscriptionGap.INTERRUPTED;
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum SubscriptionGap");
+  }
+}
+
+export function subscriptionGapToJSON(object: SubscriptionGap): string {
+  switch (object) {
+    case SubscriptionGap.UNSPECIFIED:
+      return "SUBSCRIPTION_GAP_UNSPECIFIED";
+    case SubscriptionGap.OVERFLOW:
+      return "SUBSCRIPTION_GAP_OVERFLOW";
+    case SubscriptionGap.INTERRUPTED:
+      return "SUBSCRIPTION_GAP_INTERRUPTED";
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum SubscriptionGap");
+  }
+}
+
 /** GetRequest names one key. */
 export interface GetRequest {
   /** 1 to 16,384 bytes of UTF-8. */
@@ -1114,6 +1161,56 @@ export interface Change {
 export interface WatchGap {
   group: number;
   reason: GapReason;
+}
+
+/**
+ * SubscribeRequest names at least one channel or pattern, each of up to 1,088 bytes. A channel
+ * requires read permission on a key of that name. A pattern requires it on the text before its first
+ * special character.
+ */
+export interface SubscribeRequest {
+  channels: string[];
+  /** Glob patterns, such as `news.*`. */
+  patterns: string[];
+  /** The channels of SPUBLISH, which are a separate namespace. */
+  shardChannels: string[];
+  /** Further names, which may be binary. */
+  binaryChannels: Uint8Array[];
+  binaryPatterns: Uint8Array[];
+  binaryShardChannels: Uint8Array[];
+  /** As ClientHello.cluster_id. */
+  clusterId: string;
+}
+
+/** SubscribeResponse carries messages, or is an empty heartbeat, which an idle stream gets every 15 s. */
+export interface SubscribeResponse {
+  /**
+   * Set in the first response. Every message that is published from now on is delivered, or else
+   * covered by a gap.
+   */
+  subscribed: boolean;
+  /** Set if messages may have been missed before the ones in this response. */
+  gap: SubscriptionGap;
+  messages: PublishedMessage[];
+}
+
+/**
+ * PublishedMessage is sent once for each channel and pattern of the request that matches it. A string
+ * that is not valid UTF-8 is in the `binary_` field.
+ */
+export interface PublishedMessage {
+  channelName:
+    | { $case: "channel"; value: string }
+    | { $case: "binaryChannel"; value: Uint8Array }
+    | undefined;
+  /** The pattern that matched, if any. */
+  matched: { $case: "pattern"; value: string } | { $case: "binaryPattern"; value: Uint8Array } | undefined;
+  payload:
+    | { $case: "message"; value: string }
+    | { $case: "binaryMessage"; value: Uint8Array }
+    | undefined;
+  /** Sent by SPUBLISH. */
+  shard: boolean;
 }
 
 /**
@@ -7332,6 +7429,521 @@ export const WatchGap: MessageFns<WatchGap> = {
     const message = createBaseWatchGap();
     message.group = object.group ?? 0;
     message.reason = object.reason ?? 0;
+    return message;
+  },
+};
+
+function createBaseSubscribeRequest(): SubscribeRequest {
+  return {
+    channels: [],
+    patterns: [],
+    shardChannels: [],
+    binaryChannels: [],
+    binaryPatterns: [],
+    binaryShardChannels: [],
+    clusterId: "",
+  };
+}
+
+export const SubscribeRequest: MessageFns<SubscribeRequest> = {
+  encode(message: SubscribeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.channels) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.patterns) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.shardChannels) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.binaryChannels) {
+      writer.uint32(34).bytes(v!);
+    }
+    for (const v of message.binaryPatterns) {
+      writer.uint32(42).bytes(v!);
+    }
+    for (const v of message.binaryShardChannels) {
+      writer.uint32(50).bytes(v!);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(58).string(message.clusterId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SubscribeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSubscribeRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.channels.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.patterns.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.shardChannels.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.binaryChannels.push(reader.bytes());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.binaryPatterns.push(reader.bytes());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.binaryShardChannels.push(reader.bytes());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SubscribeRequest {
+    return {
+      channels: globalThis.Array.isArray(object?.channels) ? object.channels.map((e: any) => globalThis.String(e)) : [],
+      patterns: globalThis.Array.isArray(object?.patterns) ? object.patterns.map((e: any) => globalThis.String(e)) : [],
+      shardChannels: globalThis.Array.isArray(object?.shardChannels)
+        ? object.shardChannels.map((e: any) => globalThis.String(e))
+        : globalThis.Array.isArray(object?.shard_channels)
+        ? object.shard_channels.map((e: any) => globalThis.String(e))
+        : [],
+      binaryChannels: globalThis.Array.isArray(object?.binaryChannels)
+        ? object.binaryChannels.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.binary_channels)
+        ? object.binary_channels.map((e: any) => bytesFromBase64(e))
+        : [],
+      binaryPatterns: globalThis.Array.isArray(object?.binaryPatterns)
+        ? object.binaryPatterns.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.binary_patterns)
+        ? object.binary_patterns.map((e: any) => bytesFromBase64(e))
+        : [],
+      binaryShardChannels: globalThis.Array.isArray(object?.binaryShardChannels)
+        ? object.binaryShardChannels.map((e: any) => bytesFromBase64(e))
+        : globalThis.Array.isArray(object?.binary_shard_channels)
+        ? object.binary_shard_channels.map((e: any) => bytesFromBase64(e))
+        : [],
+      clusterId: isSet(object.clusterId)
+        ? globalThis.String(object.clusterId)
+        : isSet(object.cluster_id)
+        ? globalThis.String(object.cluster_id)
+        : "",
+    };
+  },
+
+  toJSON(message: SubscribeRequest): unknown {
+    const obj: any = {};
+    if (message.channels?.length) {
+      obj.channels = message.channels;
+    }
+    if (message.patterns?.length) {
+      obj.patterns = message.patterns;
+    }
+    if (message.shardChannels?.length) {
+      obj.shardChannels = message.shardChannels;
+    }
+    if (message.binaryChannels?.length) {
+      obj.binaryChannels = message.binaryChannels.map((e) => base64FromBytes(e));
+    }
+    if (message.binaryPatterns?.length) {
+      obj.binaryPatterns = message.binaryPatterns.map((e) => base64FromBytes(e));
+    }
+    if (message.binaryShardChannels?.length) {
+      obj.binaryShardChannels = message.binaryShardChannels.map((e) => base64FromBytes(e));
+    }
+    if (message.clusterId !== "") {
+      obj.clusterId = message.clusterId;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SubscribeRequest>): SubscribeRequest {
+    return SubscribeRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SubscribeRequest>): SubscribeRequest {
+    const message = createBaseSubscribeRequest();
+    message.channels = object.channels?.map((e) => e) || [];
+    message.patterns = object.patterns?.map((e) => e) || [];
+    message.shardChannels = object.shardChannels?.map((e) => e) || [];
+    message.binaryChannels = object.binaryChannels?.map((e) => e) || [];
+    message.binaryPatterns = object.binaryPatterns?.map((e) => e) || [];
+    message.binaryShardChannels = object.binaryShardChannels?.map((e) => e) || [];
+    message.clusterId = object.clusterId ?? "";
+    return message;
+  },
+};
+
+function createBaseSubscribeResponse(): SubscribeResponse {
+  return { subscribed: false, gap: 0, messages: [] };
+}
+
+export const SubscribeResponse: MessageFns<SubscribeResponse> = {
+  encode(message: SubscribeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.subscribed !== false) {
+      writer.uint32(8).bool(message.subscribed);
+    }
+    if (message.gap !== 0) {
+      writer.uint32(16).int32(message.gap);
+    }
+    for (const v of message.messages) {
+      PublishedMessage.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SubscribeResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSubscribeResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.subscribed = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.gap = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.messages.push(PublishedMessage.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SubscribeResponse {
+    return {
+      subscribed: isSet(object.subscribed) ? globalThis.Boolean(object.subscribed) : false,
+      gap: isSet(object.gap) ? subscriptionGapFromJSON(object.gap) : 0,
+      messages: globalThis.Array.isArray(object?.messages)
+        ? object.messages.map((e: any) => PublishedMessage.fromJSON(e))
+        : [],
+    };
+  },
+
+  toJSON(message: SubscribeResponse): unknown {
+    const obj: any = {};
+    if (message.subscribed !== false) {
+      obj.subscribed = message.subscribed;
+    }
+    if (message.gap !== 0) {
+      obj.gap = subscriptionGapToJSON(message.gap);
+    }
+    if (message.messages?.length) {
+      obj.messages = message.messages.map((e) => PublishedMessage.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SubscribeResponse>): SubscribeResponse {
+    return SubscribeResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SubscribeResponse>): SubscribeResponse {
+    const message = createBaseSubscribeResponse();
+    message.subscribed = object.subscribed ?? false;
+    message.gap = object.gap ?? 0;
+    message.messages = object.messages?.map((e) => PublishedMessage.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBasePublishedMessage(): PublishedMessage {
+  return { channelName: undefined, matched: undefined, payload: undefined, shard: false };
+}
+
+export const PublishedMessage: MessageFns<PublishedMessage> = {
+  encode(message: PublishedMessage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.channelName?.$case) {
+      case "channel":
+        writer.uint32(10).string(message.channelName.value);
+        break;
+      case "binaryChannel":
+        writer.uint32(18).bytes(message.channelName.value);
+        break;
+    }
+    switch (message.matched?.$case) {
+      case "pattern":
+        writer.uint32(26).string(message.matched.value);
+        break;
+      case "binaryPattern":
+        writer.uint32(34).bytes(message.matched.value);
+        break;
+    }
+    switch (message.payload?.$case) {
+      case "message":
+        writer.uint32(42).string(message.payload.value);
+        break;
+      case "binaryMessage":
+        writer.uint32(50).bytes(message.payload.value);
+        break;
+    }
+    if (message.shard !== false) {
+      writer.uint32(56).bool(message.shard);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PublishedMessage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePublishedMessage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.channelName = { $case: "channel", value: reader.string() };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.channelName = { $case: "binaryChannel", value: reader.bytes() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.matched = { $case: "pattern", value: reader.string() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.matched = { $case: "binaryPattern", value: reader.bytes() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.payload = { $case: "message", value: reader.string() };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.payload = { $case: "binaryMessage", value: reader.bytes() };
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.shard = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PublishedMessage {
+    return {
+      channelName: isSet(object.channel)
+        ? { $case: "channel", value: globalThis.String(object.channel) }
+        : isSet(object.binaryChannel)
+        ? { $case: "binaryChannel", value: bytesFromBase64(object.binaryChannel) }
+        : isSet(object.binary_channel)
+        ? { $case: "binaryChannel", value: bytesFromBase64(object.binary_channel) }
+        : undefined,
+      matched: isSet(object.pattern)
+        ? { $case: "pattern", value: globalThis.String(object.pattern) }
+        : isSet(object.binaryPattern)
+        ? { $case: "binaryPattern", value: bytesFromBase64(object.binaryPattern) }
+        : isSet(object.binary_pattern)
+        ? { $case: "binaryPattern", value: bytesFromBase64(object.binary_pattern) }
+        : undefined,
+      payload: isSet(object.message)
+        ? { $case: "message", value: globalThis.String(object.message) }
+        : isSet(object.binaryMessage)
+        ? { $case: "binaryMessage", value: bytesFromBase64(object.binaryMessage) }
+        : isSet(object.binary_message)
+        ? { $case: "binaryMessage", value: bytesFromBase64(object.binary_message) }
+        : undefined,
+      shard: isSet(object.shard) ? globalThis.Boolean(object.shard) : false,
+    };
+  },
+
+  toJSON(message: PublishedMessage): unknown {
+    const obj: any = {};
+    if (message.channelName?.$case === "channel") {
+      obj.channel = message.channelName.value;
+    } else if (message.channelName?.$case === "binaryChannel") {
+      obj.binaryChannel = base64FromBytes(message.channelName.value);
+    }
+    if (message.matched?.$case === "pattern") {
+      obj.pattern = message.matched.value;
+    } else if (message.matched?.$case === "binaryPattern") {
+      obj.binaryPattern = base64FromBytes(message.matched.value);
+    }
+    if (message.payload?.$case === "message") {
+      obj.message = message.payload.value;
+    } else if (message.payload?.$case === "binaryMessage") {
+      obj.binaryMessage = base64FromBytes(message.payload.value);
+    }
+    if (message.shard !== false) {
+      obj.shard = message.shard;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PublishedMessage>): PublishedMessage {
+    return PublishedMessage.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PublishedMessage>): PublishedMessage {
+    const message = createBasePublishedMessage();
+    switch (object.channelName?.$case) {
+      case "channel": {
+        if (object.channelName?.value !== undefined && object.channelName?.value !== null) {
+          message.channelName = { $case: "channel", value: object.channelName.value };
+        }
+        break;
+      }
+      case "binaryChannel": {
+        if (object.channelName?.value !== undefined && object.channelName?.value !== null) {
+          message.channelName = { $case: "binaryChannel", value: object.channelName.value };
+        }
+        break;
+      }
+    }
+    switch (object.matched?.$case) {
+      case "pattern": {
+        if (object.matched?.value !== undefined && object.matched?.value !== null) {
+          message.matched = { $case: "pattern", value: object.matched.value };
+        }
+        break;
+      }
+      case "binaryPattern": {
+        if (object.matched?.value !== undefined && object.matched?.value !== null) {
+          message.matched = { $case: "binaryPattern", value: object.matched.value };
+        }
+        break;
+      }
+    }
+    switch (object.payload?.$case) {
+      case "message": {
+        if (object.payload?.value !== undefined && object.payload?.value !== null) {
+          message.payload = { $case: "message", value: object.payload.value };
+        }
+        break;
+      }
+      case "binaryMessage": {
+        if (object.payload?.value !== undefined && object.payload?.value !== null) {
+          message.payload = { $case: "binaryMessage", value: object.payload.value };
+        }
+        break;
+      }
+    }
+    message.shard = object.shard ?? false;
     return message;
   },
 };

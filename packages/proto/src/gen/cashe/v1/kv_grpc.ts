@@ -49,6 +49,8 @@ import {
   SetManyResponse,
   SetRequest,
   SetResponse,
+  SubscribeRequest,
+  SubscribeResponse,
   TouchRequest,
   TouchResponse,
   TransactionRequest,
@@ -274,6 +276,20 @@ export const KVService = {
     responseDeserialize: (value: Buffer): WatchResponse => WatchResponse.decode(value),
   },
   /**
+   * Subscribe streams the messages that are published to channels, through any node and protocol.
+   * To publish, call Execute with PUBLISH. Messages are not stored: a gap reports that some may have
+   * been missed. A node that stops or loses its majority ends the stream with UNAVAILABLE.
+   */
+  subscribe: {
+    path: "/cashe.v1.KV/Subscribe" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: SubscribeRequest): Buffer => Buffer.from(SubscribeRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SubscribeRequest => SubscribeRequest.decode(value),
+    responseSerialize: (value: SubscribeResponse): Buffer => Buffer.from(SubscribeResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SubscribeResponse => SubscribeResponse.decode(value),
+  },
+  /**
    * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
    * hello. The client must stay within the window that the server's hello grants.
    */
@@ -349,6 +365,12 @@ export interface KVServer extends UntypedServiceImplementation {
    * call Watch on any node with the last position of each group.
    */
   watch: handleServerStreamingCall<WatchRequest, WatchResponse>;
+  /**
+   * Subscribe streams the messages that are published to channels, through any node and protocol.
+   * To publish, call Execute with PUBLISH. Messages are not stored: a gap reports that some may have
+   * been missed. A node that stops or loses its majority ends the stream with UNAVAILABLE.
+   */
+  subscribe: handleServerStreamingCall<SubscribeRequest, SubscribeResponse>;
   /**
    * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
    * hello. The client must stay within the window that the server's hello grants.
@@ -645,6 +667,17 @@ export interface KVClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchResponse>;
+  /**
+   * Subscribe streams the messages that are published to channels, through any node and protocol.
+   * To publish, call Execute with PUBLISH. Messages are not stored: a gap reports that some may have
+   * been missed. A node that stops or loses its majority ends the stream with UNAVAILABLE.
+   */
+  subscribe(request: SubscribeRequest, options?: Partial<CallOptions>): ClientReadableStream<SubscribeResponse>;
+  subscribe(
+    request: SubscribeRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<SubscribeResponse>;
   /**
    * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
    * hello. The client must stay within the window that the server's hello grants.

@@ -22,6 +22,7 @@ import { defaultCallLimits } from '../../../../src/frontends/shared/limits.js';
 import type { SettledOp } from '../../../../src/frontends/shared/ops.js';
 import type { OpRunOptions } from '../../../../src/frontends/shared/proxy-sessions.js';
 import { clusterId, FakeCalls, member } from '../../../support/fake-calls.js';
+import { LocalChannels } from '../../../support/local-channels.js';
 
 type Run = (ops: readonly Op[], options: OpRunOptions) => Promise<readonly SettledOp[]>;
 
@@ -45,6 +46,7 @@ export class RestFixture {
   #port = 0;
 
   readonly dispatcher: Dispatcher = this.#newDispatcher();
+  readonly channels: LocalChannels = new LocalChannels(this.dispatcher);
 
   async start(limits: Partial<HttpLimits & RestLimits> = {}, compat = false): Promise<void> {
     const log = (message: string): void => {
@@ -53,6 +55,7 @@ export class RestFixture {
     this.#server = await createRestServer({
       node: {
         dispatcher: this.dispatcher,
+        subscriptions: this.channels,
         log: { error: log, warn: log, info: log, debug: log },
         version: '1.2.3',
         overview: { collect: async () => GetOverviewResponse.create() },
@@ -89,6 +92,7 @@ export class RestFixture {
 
   async stop(): Promise<void> {
     for (const socket of this.#sockets.splice(0)) socket.destroy();
+    this.channels.close();
     await this.#server?.close();
     this.#server = undefined;
   }

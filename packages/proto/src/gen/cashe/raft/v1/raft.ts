@@ -887,6 +887,12 @@ export interface PublishRequest {
   messages: ChannelMessage[];
   /** The latest PublishResponse.version that the sender has applied; 0: unchanged. */
   acknowledgedVersion: number;
+  /** After these messages, the sender has dropped some that the receiver may have needed. */
+  gap?:
+    | boolean
+    | undefined;
+  /** The sender ends the stream in order to replace it, and loses no message. */
+  last?: boolean | undefined;
 }
 
 /** ChannelMessage is one published message. */
@@ -8761,7 +8767,7 @@ export const ReplicaReport: MessageFns<ReplicaReport> = {
 };
 
 function createBasePublishRequest(): PublishRequest {
-  return { hello: undefined, messages: [], acknowledgedVersion: 0 };
+  return { hello: undefined, messages: [], acknowledgedVersion: 0, gap: undefined, last: undefined };
 }
 
 export const PublishRequest: MessageFns<PublishRequest> = {
@@ -8774,6 +8780,12 @@ export const PublishRequest: MessageFns<PublishRequest> = {
     }
     if (message.acknowledgedVersion !== 0) {
       writer.uint32(24).uint64(message.acknowledgedVersion);
+    }
+    if (message.gap !== undefined) {
+      writer.uint32(32).bool(message.gap);
+    }
+    if (message.last !== undefined) {
+      writer.uint32(40).bool(message.last);
     }
     return writer;
   },
@@ -8815,6 +8827,22 @@ export const PublishRequest: MessageFns<PublishRequest> = {
             message.acknowledgedVersion = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.gap = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.last = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8838,6 +8866,8 @@ export const PublishRequest: MessageFns<PublishRequest> = {
         : isSet(object.acknowledged_version)
         ? globalThis.Number(object.acknowledged_version)
         : 0,
+      gap: isSet(object.gap) ? globalThis.Boolean(object.gap) : undefined,
+      last: isSet(object.last) ? globalThis.Boolean(object.last) : undefined,
     };
   },
 
@@ -8852,6 +8882,12 @@ export const PublishRequest: MessageFns<PublishRequest> = {
     if (message.acknowledgedVersion !== 0) {
       obj.acknowledgedVersion = Math.round(message.acknowledgedVersion);
     }
+    if (message.gap !== undefined) {
+      obj.gap = message.gap;
+    }
+    if (message.last !== undefined) {
+      obj.last = message.last;
+    }
     return obj;
   },
 
@@ -8865,6 +8901,8 @@ export const PublishRequest: MessageFns<PublishRequest> = {
       : undefined;
     message.messages = object.messages?.map((e) => ChannelMessage.fromPartial(e)) || [];
     message.acknowledgedVersion = object.acknowledgedVersion ?? 0;
+    message.gap = object.gap ?? undefined;
+    message.last = object.last ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,74 @@
+// Subscribers are told whenever they may have missed a message.
+import { describe, expect, it } from '@jest/globals';
+import { randomNumbers } from '../../../wal/test/support/wal.js';
+import { anonymous } from '../support/origins.js';
+import { Listener, PubSubWorld } from './support/pubsub-world.js';
+
+const messageOf = (message: string) => ({ channel: 'x', message, isSharded: false });
+
+describe('a gap', () => {
+  it('is not reported for first use, a joining node or the replacement of aged streams', () => {
+    const world = new PubSubWorld(3);
+    const [a, b] = world.nodes;
+    const listener = world.subscribe(b, 'channel', 'x');
+    world.publish(a, 'x', '1');
+    world.ageStreams();
+    world.publish(a, 'x', '2');
+    world.publish(world.add('n3'), 'x', '3');
+    world.run(100);
+    expect([listener.received.length, listener.gaps]).toEqual([3, []]);
+  });
+
+  it('is reported when a peer fails', () => {
+    const world = new PubSubWorld(3);
+    const listener = world.subscribe(world.nodes[1], 'channel', 'x');
+    world.remove(world.nodes[0]);
+    expect(listener.gaps).toEqual([0]);
+  });
+
+  it('follows a confirmation that a stalled peer had not acknowledged', () => {
+    const world = new PubSubWorld(2);
+    const [a, b] = world.nodes;
+    const events = [];
+    a.isStalled = true;
+    b.pubsub.subscribe(new Listener(), 'channel', ['x']);
+    b.pubsub.confirm(
+      () => events.push('confirmed'),
+      () => events.push('late'),
+    );
+    world.run(2000);
+    expect(events).toEqual(['confirmed']);
+    a.isStalled = false;
+    world.run(200);
+    expect(events).toEqual(['confirmed', 'late']);
+  });
+
+  it.each([1, 2, 3, 4, 5, 6, 7, 8])('stands at every loss under random faults, seed %i', (seed) => {
+    const random = randomNumbers(seed);
+    const limits = { peerBytesMax: 1500, backlogBytesMax: 1000, peerWaitMs: 20, turnStepsMax: 20 };
+    const world = new PubSubWorld(2, limits);
+    const [a, b] = world.nodes;
+    const listeners = [a, b].map((node) => world.subscribe(node, 'channel', 'x'));
+    let count = 0;
+    const publish = () => a.pubsub.publish([{ kind: 'message', ...messageOf(`${count++}`) }]);
+    for (let step = 0; step < 300; step++) {
+      const choice = random();
+      if (choice < 0.03) world.breakStreams(a);
+      else if (choice < 0.06) world.ageStreams();
+      else if (choice < 0.12) b.isStalled = !b.isStalled;
+      else if (choice < 0.2) for (let at = 0; at < 12; at++) publish();
+      else publish();
+      world.run(random() * 20);
+    }
+    b.isStalled = false;
+    world.run(2000);
+    a.pubsub.publishAs(anonymous, messageOf(`${count}`), () => undefined);
+    world.run(100);
+    for (const { received, gaps } of listeners) {
+      const numbers = received.map((text) => Number(text.slice(2)));
+      const holes = [...numbers.keys()].filter((at) => numbers[at] !== (numbers[at - 1] ?? -1) + 1);
+      expect([numbers.at(-1), holes.length > 0]).toEqual([count, true]);
+      expect(holes.filter((at) => !gaps.includes(at))).toEqual([]);
+    }
+  });
+});
