@@ -7,7 +7,7 @@ cd "$(dirname "$0")"
 usage() {
   cat <<'TEXT'
 usage: ./gen.sh                  proto, then certs
-       ./gen.sh proto            packages/proto/src and the SDK's admin client, from proto/
+       ./gen.sh proto            all code that is generated from proto/
        ./gen.sh certs [--renew]  a development CA and certificates in certs/
        ./gen.sh certs --revoke FILE  put a certificate on the list certs/ca.crl
        ./gen.sh baseline         accept the present proto/ as what must not be broken
@@ -36,6 +36,7 @@ generate_proto() { # $1: directory that stands for the repository root
   node scripts/generate-proto.mjs "$scratch/descriptor.binpb" "$1/packages/proto/src"
   buf build proto --as-file-descriptor-set -o "$scratch/descriptor.json"
   node scripts/generate-admin.mjs "$scratch/descriptor.json" "$1/packages/client/src/admin/gen"
+  node scripts/generate-rest.mjs "$scratch/descriptor.json" "$1/packages/server/src/frontends/rest/gen"
 }
 
 build_baseline() { # $1: image file
@@ -46,7 +47,7 @@ check_proto() {
   buf lint
   buf breaking proto --against proto/baseline.binpb
   generate_proto "$scratch/check"
-  for part in proto/src client/src/admin/gen; do
+  for part in proto/src client/src/admin/gen server/src/frontends/rest/gen; do
     diff -rq "$scratch/check/packages/$part" "packages/$part" >&2 ||
       fail "packages/$part is not what proto/ generates; run ./gen.sh proto"
   done

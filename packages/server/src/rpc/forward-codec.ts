@@ -16,7 +16,7 @@ import {
   settingsMessage,
   settingsOf,
 } from '../wire/cluster-settings.js';
-import { memberMessage, memberOf, membersMessage, membersOf } from '../wire/members.js';
+import { addedMessage, memberOf, membersMessage, membersOf } from '../wire/members.js';
 import { tryDecode } from './errors.js';
 import { asBuffer } from './raft-codec.js';
 
@@ -225,11 +225,8 @@ function adminResponseKind(reply: AdminResponse): AdminResponseKind | undefined 
       return undefined;
     case 'members':
       return { $case: 'listMembers', value: membersMessage(reply) };
-    case 'added': {
-      const { clusterId, replicaId, genesisRecord } = reply;
-      const members = reply.members.map(memberMessage);
-      return { $case: 'addMember', value: { clusterId, replicaId, genesisRecord, members } };
-    }
+    case 'added':
+      return { $case: 'addMember', value: addedMessage(reply) };
     case 'removed':
       return { $case: 'removeMember', value: {} };
     case 'readmitted':

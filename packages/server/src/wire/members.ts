@@ -2,6 +2,7 @@
 
 import type { AdminResponse, MemberPart, MemberView, ReplicaPlace } from '@cashe/host';
 import {
+  type AddMemberResponse,
   type ListMembersResponse,
   type Member,
   MemberRole,
@@ -44,6 +45,13 @@ export function membersMessage(response: MembersResponse): ListMembersResponse {
     splitting,
     progress,
   };
+}
+
+export function addedMessage(
+  added: Extract<AdminResponse, { result: 'added' }>,
+): AddMemberResponse {
+  const { clusterId, replicaId, genesisRecord } = added;
+  return { clusterId, replicaId, genesisRecord, members: added.members.map(memberMessage) };
 }
 
 export function membersOf(message: ListMembersResponse): MembersResponse {

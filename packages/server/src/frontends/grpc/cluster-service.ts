@@ -40,7 +40,8 @@ import {
 import type { Server, ServerWritableStream } from '@grpc/grpc-js';
 import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { changesOf, settingsMessage } from '../../wire/cluster-settings.js';
-import { memberMessage, membersMessage } from '../../wire/members.js';
+import { leaderMessage, statusResponse, topologyResponse } from '../../wire/cluster-views.js';
+import { addedMessage, membersMessage } from '../../wire/members.js';
 import type { Relay } from '../../wire/relay.js';
 import {
   addMemberCall,
@@ -58,7 +59,6 @@ import { invalidArgument, rejectedCall, shown } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import { watchError, watchTopology } from '../shared/topology-watch.js';
 import { type BackupCall, streamBackup } from './backup-stream.js';
-import { leaderMessage, statusResponse, topologyResponse } from './cluster-views.js';
 import type { NodeConfiguration } from './node-configuration.js';
 import type { PrincipalOf } from './principal.js';
 import { type Received, receiving } from './received.js';
@@ -165,10 +165,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    const response = await call.send(addMemberCall(request), 'added');
-    const { clusterId, replicaId, genesisRecord } = response;
-    const members = response.members.map(memberMessage);
-    return { clusterId, replicaId, genesisRecord: Uint8Array.from(genesisRecord), members };
+    return addedMessage(await call.send(addMemberCall(request), 'added'));
   };
 
   readonly #removeMember: UnaryHandler<RemoveMemberRequest, RemoveMemberResponse> = async (

@@ -1,6 +1,7 @@
 /** Relays Status to another member, and serves the calls that other members relay to this node. */
 import type { Origin } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
+import { statusResponse } from '../../wire/cluster-views.js';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
 import { throwRejection } from '../shared/admin-calls.js';
 import { serveChangedKeys } from '../shared/changed-keys/poll.js';
@@ -8,7 +9,6 @@ import type { Dispatcher } from '../shared/dispatcher.js';
 import { CallError, failureOf } from '../shared/failure.js';
 import type { Overview } from '../shared/overview/overview.js';
 import { serveBackup } from './backup-stream.js';
-import { statusResponse } from './cluster-views.js';
 import { toInternalStatus, toStatus } from './status.js';
 
 export function relayedStatus(

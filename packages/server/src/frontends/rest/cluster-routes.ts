@@ -1,5 +1,7 @@
 /** `/v1/cluster`: node status, membership, replica moves, splits and leader transfer. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { statusResponse } from '../../wire/cluster-views.js';
+import { addedMessage, membersMessage } from '../../wire/members.js';
 import {
   cordonCall,
   expectResponse,
@@ -12,9 +14,10 @@ import {
 } from '../shared/admin-calls.js';
 import type { CallContext } from '../shared/dispatcher.js';
 import { acceptJsonBodies } from './body.js';
-import { memberJson, placeJson, progressJson, statusJson } from './cluster-json.js';
 import { clusterSchemas } from './cluster-schemas.js';
 import type { RestNode, RouteParts } from './parts.js';
+import { jsonOf, messageOf } from './proto-json.js';
+import { cacheSettings, settingsJson } from './settings-json.js';
 
 export function addClusterRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { node, served, limits, budget } = options;
@@ -57,7 +60,12 @@ class ClusterRoutes {
     _request: FastifyRequest,
     _reply: FastifyReply,
     call: CallContext,
-  ): Promise<unknown> => statusJson(call.status(), this.#node.version);
+  ): Promise<unknown> => {
+    const node = call.status();
+    const status = statusResponse({ node, limits: undefined, version: this.#node.version });
+    const cache = node.settings && settingsJson(node.settings, cacheSettings);
+    return { ...jsonOf('StatusResponse', status), cache };
+  };
 
   readonly list = async (
     _request: FastifyRequest,
@@ -65,12 +73,7 @@ class ClusterRoutes {
     call: CallContext,
   ): Promise<unknown> => {
     const response = await call.send({ kind: 'listMembers' }, 'members');
-    return {
-      members: response.members.map(memberJson),
-      replicas: response.replicas.map(placeJson),
-      waits_for: response.waitsFor,
-      progress: response.progress && progressJson(response.progress),
-    };
+    return jsonOf('ListMembersResponse', membersMessage(response));
   };
 
   readonly add = async (
@@ -81,9 +84,9 @@ class ClusterRoutes {
     const { node_id: nodeId, raft_address: raftAddress } = request.body as AddBody;
     requireAddress('raft_address', raftAddress);
     const response = await this.#node.addByAddress({ nodeId, raftAddress }, call.requester());
-    const { clusterId, replicaId, members } = expectResponse(response, 'added');
+    const added = expectResponse(response, 'added');
     reply.header('cashe-outcome', 'committed');
-    return { cluster_id: clusterId, replica_id: replicaId, members: members.map(memberJson) };
+    return jsonOf('AddMemberResponse', addedMessage(added));
   };
 
   readonly remove = async (
@@ -123,10 +126,10 @@ class ClusterRoutes {
     reply: FastifyReply,
     call: CallContext,
   ): Promise<unknown> => {
-    const { group, from, to } = request.body as MoveBody;
-    await call.send(moveReplicaCall({ group, from, to }), 'replicaMoving');
+    const move = messageOf('MoveReplicaRequest', request.body);
+    await call.send(moveReplicaCall(move), 'replicaMoving');
     reply.header('cashe-outcome', 'committed');
-    return { group, from, to };
+    return { group: move.group, from: move.from, to: move.to };
   };
 
   readonly split = async (
@@ -134,10 +137,10 @@ class ClusterRoutes {
     reply: FastifyReply,
     call: CallContext,
   ): Promise<unknown> => {
-    const { group, into = 0 } = request.body as SplitBody;
-    const { groups } = await call.send(splitGroupCall({ group, into }), 'splitting');
+    const split = messageOf('SplitGroupRequest', request.body);
+    const { groups } = await call.send(splitGroupCall(split), 'splitting');
     reply.header('cashe-outcome', 'committed');
-    return { group, groups };
+    return { group: split.group, ...jsonOf('SplitGroupResponse', { groups: [...groups] }) };
   };
 
   readonly transfer = async (
@@ -145,31 +148,15 @@ class ClusterRoutes {
     reply: FastifyReply,
     call: CallContext,
   ): Promise<unknown> => {
-    const { group = 0, node_id = '' } = request.body as TransferBody;
-    const order = transferCall({ group, nodeId: node_id }, this.#node.dispatcher.calls);
-    const { term, nodeId, clientAddress } = await call.send(order, 'transferred');
+    const transfer = messageOf('TransferLeadershipRequest', request.body);
+    const order = transferCall(transfer, this.#node.dispatcher.calls);
+    const leader = await call.send(order, 'transferred');
     reply.header('cashe-outcome', 'committed');
-    return { group, term, node_id: nodeId, client_address: clientAddress };
+    return { group: transfer.group, ...jsonOf('GroupLeader', leader) };
   };
 }
 
 interface AddBody {
   readonly node_id: string;
   readonly raft_address: string;
-}
-
-interface SplitBody {
-  readonly group: number;
-  readonly into?: number;
-}
-
-interface MoveBody {
-  readonly group: number;
-  readonly from: string;
-  readonly to: string;
-}
-
-interface TransferBody {
-  readonly group?: number;
-  readonly node_id?: string;
 }

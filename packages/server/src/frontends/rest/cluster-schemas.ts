@@ -1,10 +1,10 @@
 /** JSON schemas and OpenAPI descriptions of the cluster routes. */
 import { ADDRESS_BYTES_MAX, SLOT_COUNT } from '@cashe/codec';
+import { requestSchema, responseSchema } from './proto-json.js';
 import {
   body,
   errorResponse,
   jsonResponse,
-  named,
   nodeId,
   objectOf,
   otherErrors,
@@ -17,97 +17,12 @@ import { cacheSettings, settingSchemas } from './settings-json.js';
 
 const text: Schema = { type: 'string' };
 const integer: Schema = { type: 'integer' };
-const flag: Schema = { type: 'boolean' };
 /** Schema for a group number or count. Each shard needs a hash slot, so SLOT_COUNT is the limit. */
 const groupFrom = (minimum: number): Schema => {
   return { type: 'integer', minimum, maximum: SLOT_COUNT };
 };
 
-const part = { type: 'string', enum: ['voter', 'learner', 'none'] };
-const memberParts: Schema = {
-  node_id: text,
-  node_uid: text,
-  client_address: text,
-  raft_address: text,
-  replica_id: integer,
-  role: { ...part, description: 'The role in the committed configuration.' },
-  leaving: flag,
-  cordoned: { ...flag, description: 'The node gets no leaders and no new voters.' },
-  zone: { ...text, description: 'The failure zone (`node.zone`); empty if not set.' },
-  leader: flag,
-  match_index: integer,
-};
-const becomes = { ...part, description: 'The role after the change that is in progress.' };
-const member = named('Member', objectOf({ ...memberParts, becomes }, Object.keys(memberParts)));
-
-const members: Schema = { type: 'array', items: member };
-
-const replicaPlace = named(
-  'ReplicaPlace',
-  objectOf({
-    group: integer,
-    node_id: text,
-    replica_id: integer,
-    role: { ...part, description: 'Committed role in its group; `none` if not added yet.' },
-    leaving: { ...flag, description: 'The replica is removed as soon as that is safe.' },
-    leader: flag,
-  }),
-);
-const waitsFor: Schema = {
-  type: 'array',
-  items: text,
-  description:
-    'Pending rebalancing steps, one human-readable sentence each; empty if there are none.',
-};
-const replicas: Schema = { type: 'array', items: replicaPlace };
-const places = { members, replicas, waits_for: waitsFor };
-const progress = named('MoveProgress', {
-  ...objectOf({
-    replicas_in_place: integer,
-    replicas_wanted: integer,
-    slots_moved: integer,
-    slots_to_move: integer,
-  }),
-  description: 'Rebalancing progress; absent if nothing is pending or progress is not known yet.',
-});
-
-const group = named(
-  'Group',
-  objectOf({
-    group: integer,
-    replica_id: integer,
-    role: { type: 'string', enum: ['follower', 'preCandidate', 'candidate', 'leader'] },
-    term: integer,
-    leader: objectOf({ node_id: text, term: integer, client_address: text }),
-    commit_index: integer,
-    last_index: integer,
-    snapshot_index: integer,
-    revision: integer,
-    entries: integer,
-    bytes: integer,
-    evictions: integer,
-    expiries: integer,
-    sessions: integer,
-    cluster_time_ms: integer,
-    hits: integer,
-    misses: integer,
-  }),
-);
-
 const cache = objectOf(settingSchemas(cacheSettings));
-
-const statusParts: Schema = {
-  cluster_id: { type: 'string', description: 'Empty until the node belongs to a cluster.' },
-  node_id: text,
-  node_uid: text,
-  client_address: text,
-  raft_address: text,
-  version: { type: 'string', description: 'The software version.' },
-  waiting_for: { type: 'string', description: 'Why the node is not serving; empty if it is.' },
-  uptime_ms: integer,
-  groups: { type: 'array', items: group },
-  members,
-};
 
 function cordonParts(done: string): Schema {
   return {
@@ -143,7 +58,7 @@ export const clusterSchemas: ClusterSchemas = {
     response: {
       200: jsonResponse(
         'The status. `cache` is present once the node belongs to a cluster.',
-        objectOf({ ...statusParts, cache }, Object.keys(statusParts)),
+        responseSchema('StatusResponse', { cache }),
       ),
       ...otherErrors,
     },
@@ -153,7 +68,7 @@ export const clusterSchemas: ClusterSchemas = {
     summary: 'Lists the members and the replica placement, as known to the leader',
     querystring: timeoutQuery,
     response: {
-      200: jsonResponse('Members.', objectOf({ ...places, progress }, Object.keys(places))),
+      200: jsonResponse('Members.', responseSchema('ListMembersResponse')),
       ...otherErrors,
     },
   },
@@ -178,7 +93,7 @@ export const clusterSchemas: ClusterSchemas = {
     response: {
       200: jsonResponse(
         'The node is a member.',
-        objectOf({ cluster_id: text, replica_id: integer, members }),
+        responseSchema('AddMemberResponse'),
         outcomeHeader,
       ),
       ...otherErrors,
@@ -230,7 +145,7 @@ export const clusterSchemas: ClusterSchemas = {
       'Responds once the move is recorded; the member list reports its progress. A move that ' +
       'the rebalancer would immediately undo is rejected.',
     querystring: timeoutQuery,
-    body: body({ group: groupFrom(1), from: nodeId, to: nodeId }, ['group', 'from', 'to']),
+    body: requestSchema('MoveReplicaRequest', { group: groupFrom(1), from: nodeId, to: nodeId }),
     response: {
       200: jsonResponse(
         'The move has started.',
@@ -248,11 +163,11 @@ export const clusterSchemas: ClusterSchemas = {
       'Responds once the split is recorded; the member list reports its progress. One split runs ' +
       'at a time and cannot be undone. Splitting group 0 moves all of its keys to the new groups.',
     querystring: timeoutQuery,
-    body: body({ group: groupFrom(0), into: groupFrom(2) }, ['group']),
+    body: requestSchema('SplitGroupRequest', { group: groupFrom(0), into: groupFrom(2) }),
     response: {
       200: jsonResponse(
         'The new groups.',
-        objectOf({ group: integer, groups: { type: 'array', items: integer } }),
+        responseSchema('SplitGroupResponse', { group: integer }),
         outcomeHeader,
       ),
       ...otherErrors,
@@ -262,11 +177,11 @@ export const clusterSchemas: ClusterSchemas = {
     operationId: 'transferLeadership',
     summary: 'Transfers leadership to `node_id`, or by default to the best reachable voter',
     querystring: timeoutQuery,
-    body: body({ group: groupFrom(0), node_id: nodeId }, []),
+    body: requestSchema('TransferLeadershipRequest', { group: groupFrom(0), node_id: nodeId }),
     response: {
       200: jsonResponse(
         'The new leader.',
-        objectOf({ group: integer, term: integer, node_id: text, client_address: text }),
+        responseSchema('GroupLeader', { group: integer }),
         outcomeHeader,
       ),
       409: errorResponse('The transfer failed and the leader is unchanged (ABORTED).'),

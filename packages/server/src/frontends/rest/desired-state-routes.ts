@@ -1,21 +1,15 @@
 /** `/v1/cluster/settings` and `/v1/cluster/access`: the replicated settings and access policy. */
-import type { AccessPolicy, AccessVerb } from '@cashe/codec';
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { setAccessCall } from '../shared/admin-calls.js';
 import type { CallContext } from '../shared/dispatcher.js';
+import { invalidArgument } from '../shared/failure.js';
 import { acceptJsonBodies } from './body.js';
 import { desiredStateSchemas } from './desired-state-schemas.js';
 import type { RouteParts } from './parts.js';
+import { jsonOf, messageOf } from './proto-json.js';
 import { changesOf, settingsJson } from './settings-json.js';
-
-interface PolicyJson {
-  readonly roles: readonly {
-    readonly name: string;
-    readonly grants: readonly { readonly verb: AccessVerb; readonly prefix: string }[];
-  }[];
-  readonly bindings: readonly { readonly principal: string; readonly role: string }[];
-  readonly tokens: readonly { readonly name: string; readonly sha256?: string }[];
-}
 
 export function addDesiredStateRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { served, limits, budget } = options;
@@ -60,12 +54,10 @@ async function getAccess(
   _reply: FastifyReply,
   call: CallContext,
 ): Promise<unknown> {
-  const response = await call.send({ kind: 'getAccess' }, 'access');
-  const { roles, bindings, tokens } = response.policy;
-  // Return only the token names. A PUT keeps the hash of a token listed without one, so a client
-  // can send this policy back unchanged.
-  const names = tokens.map(({ name }) => ({ name }));
-  return { policy: { roles, bindings, tokens: names }, revision: response.revision };
+  const { policy, revision } = await call.send({ kind: 'getAccess' }, 'access');
+  // The JSON has only the names of tokens. A PUT keeps the hash of a token listed without one, so a
+  // client can send this policy back unchanged.
+  return jsonOf('GetAccessResponse', { revision, policy: policyMessage(policy) });
 }
 
 async function setAccess(
@@ -73,20 +65,10 @@ async function setAccess(
   reply: FastifyReply,
   call: CallContext,
 ): Promise<unknown> {
-  const { policy, expected_revision: expectedRevision } = request.body as AccessBody;
+  const { policy, expectedRevision } = messageOf('SetAccessRequest', request.body);
+  if (policy === undefined) throw invalidArgument('policy is missing');
   const order = setAccessCall({ policy: policyOf(policy), expectedRevision });
   const { revision } = await call.send(order, 'accessSet');
   reply.header('cashe-outcome', 'committed');
-  return { revision };
-}
-
-interface AccessBody {
-  readonly policy: PolicyJson;
-  readonly expected_revision: number;
-}
-
-/** Converts a JSON policy. A missing token hash becomes '', which means "keep the current hash". */
-function policyOf({ roles, bindings, tokens }: PolicyJson): AccessPolicy {
-  const hashed = tokens.map(({ name, sha256 = '' }) => ({ name, sha256 }));
-  return { roles, bindings, tokens: hashed };
+  return jsonOf('SetAccessResponse', { revision });
 }

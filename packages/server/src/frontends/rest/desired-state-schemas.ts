@@ -1,5 +1,6 @@
 /** JSON schemas and OpenAPI descriptions of the settings and access routes. */
 import { changeableSettings, settingNames } from '@cashe/codec';
+import { requestSchema, responseSchema } from './proto-json.js';
 import {
   body,
   errorResponse,
@@ -13,7 +14,6 @@ import {
 } from './schemas.js';
 import { settingSchemas } from './settings-json.js';
 
-const text: Schema = { type: 'string' };
 const revision: Schema = {
   type: 'integer',
   minimum: 0,
@@ -24,30 +24,6 @@ const settings = objectOf({
   settings: named('Settings', objectOf(settingSchemas(settingNames))),
   revision,
 });
-
-const list = (items: Schema): Schema => ({ type: 'array', items });
-const grant = body(
-  {
-    verb: { type: 'string', enum: ['read', 'write', 'admin'] },
-    prefix: { type: 'string', description: 'The key prefix; empty matches every key.' },
-  },
-  ['verb', 'prefix'],
-);
-const role = body({ name: text, grants: list(grant) }, ['name', 'grants']);
-const binding = body({ principal: text, role: text }, ['principal', 'role']);
-const token = body(
-  {
-    name: text,
-    sha256: { type: 'string', description: 'Hex hash of the token; omit to keep the current one.' },
-  },
-  ['name'],
-);
-const policyOf = (tokens: Schema): Schema =>
-  body({ roles: list(role), bindings: list(binding), tokens: list(tokens) }, [
-    'roles',
-    'bindings',
-    'tokens',
-  ]);
 
 interface DesiredStateSchemas {
   readonly getSettings: Schema;
@@ -78,10 +54,7 @@ export const desiredStateSchemas: DesiredStateSchemas = {
     summary: 'Returns the access policy, without token hashes',
     querystring: timeoutQuery,
     response: {
-      200: jsonResponse(
-        'Policy.',
-        objectOf({ policy: policyOf(body({ name: text }, ['name'])), revision }),
-      ),
+      200: jsonResponse('Policy.', responseSchema('GetAccessResponse', { revision })),
       ...otherErrors,
     },
   },
@@ -89,15 +62,15 @@ export const desiredStateSchemas: DesiredStateSchemas = {
     operationId: 'setAccess',
     summary: 'Replaces the access policy; each node enforces it as soon as it applies the change',
     querystring: timeoutQuery,
-    body: body(
-      {
-        policy: policyOf(token),
-        expected_revision: { ...revision, description: 'The current policy revision.' },
-      },
-      ['policy', 'expected_revision'],
-    ),
+    body: requestSchema('SetAccessRequest', {
+      expected_revision: { ...revision, description: 'The current policy revision.' },
+    }),
     response: {
-      200: jsonResponse('The policy is in effect.', objectOf({ revision }), outcomeHeader),
+      200: jsonResponse(
+        'The policy is in effect.',
+        responseSchema('SetAccessResponse', { revision }),
+        outcomeHeader,
+      ),
       409: errorResponse('The policy has changed since `expected_revision` (ABORTED).'),
       ...otherErrors,
     },

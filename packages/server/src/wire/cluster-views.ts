@@ -10,8 +10,8 @@ import {
   type WatchTopologyResponse,
 } from '@cashe/proto';
 import type { Role as RaftRole } from '@cashe/raft';
-import { cacheSettings } from '../../wire/cluster-settings.js';
-import { memberMessage, placeMessage } from '../../wire/members.js';
+import { cacheSettings } from './cluster-settings.js';
+import { memberMessage, placeMessage } from './members.js';
 
 interface StatusParts {
   readonly node: NodeView;
