@@ -95,7 +95,7 @@ describe('the limits table', () => {
         ],
         recencyHints: [],
         digest: { index: INTEGER_MAX, high: 0xffffffff, low: 0xffffffff },
-        command: undefined,
+        control: undefined,
       },
       batches: [new Uint8Array(batchBytesMax)],
     };

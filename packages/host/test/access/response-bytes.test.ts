@@ -29,8 +29,8 @@ const header = {
 
 /** The bytes that a session grows by after running the op on a key with a non-numeric value. */
 function cachedBytes(store: StateMachine, op: Op): number {
-  const command = { kind: 'openSession', owner: 'o' } as const;
-  const open = { header: { ...header, envelopes: [], digest: undefined, command }, batches: [] };
+  const control = { kind: 'openSession', owner: 'o' } as const;
+  const open = { header: { ...header, envelopes: [], digest: undefined, control }, batches: [] };
   store.apply(1, encodeEntry(open), undefined);
   const sizes = [word, op].map((one, at) => {
     const encoder = new OpsEncoder();
@@ -38,8 +38,8 @@ function cachedBytes(store: StateMachine, op: Op): number {
     const numbers = { session: 1, sequence: at + 1, firstOutstanding: 1, crc: at };
     const envelope = { ...numbers, principal: 'o', opCount: 1, rejections: [] };
     const batches = [encoder.finish(new Uint8Array(8))];
-    const specified = { ...header, envelopes: [envelope], digest: undefined, command: undefined };
-    store.apply(at + 2, encodeEntry({ header: specified, batches }), undefined);
+    const batchHeader = { ...header, envelopes: [envelope], digest: undefined, control: undefined };
+    store.apply(at + 2, encodeEntry({ header: batchHeader, batches }), undefined);
     return store.stats().sessionBytes;
   });
   return (sizes[1] ?? 0) - (sizes[0] ?? 0);

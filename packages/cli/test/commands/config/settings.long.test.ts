@@ -17,7 +17,7 @@ import { startNode } from '@cashe/server';
 import type { RunningNode } from '@cashe/server/config';
 import { credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { answer } from '../../../../server/test/support/api-fixture.js';
+import { responseOf } from '../../../../server/test/support/api-fixture.js';
 import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
 import { configSetActions } from '../../../src/commands/config/config-set-actions.js';
 import { type ClusterApi, openCluster } from '../../../src/connection/cluster-client.js';
@@ -68,24 +68,24 @@ async function rejection(call: Promise<unknown>): Promise<readonly [string | und
 function change(changes: object): Promise<ChangeSettingsResponse> {
   const unchanged = { eviction: Eviction.UNSPECIFIED, reads: Reads.UNSPECIFIED };
   const request = { changes: { ...unchanged, ...changes } };
-  return answer((done) => cluster.changeSettings(request, done));
+  return responseOf((done) => cluster.changeSettings(request, done));
 }
 
 function configure(request: object): Promise<ConfigureNodeResponse> {
   const unchanged = { logLevel: LogLevel.UNSPECIFIED };
-  return answer((done) => cluster.configureNode({ ...unchanged, ...request }, done));
+  return responseOf((done) => cluster.configureNode({ ...unchanged, ...request }, done));
 }
 
 describe('ChangeSettings', () => {
   it('changes the given settings and returns all, like GetSettings', async () => {
-    const before = await answer<GetSettingsResponse>((done) => cluster.getSettings({}, done));
+    const before = await responseOf<GetSettingsResponse>((done) => cluster.getSettings({}, done));
     const changed = await change({ sessionsMax: 77, eviction: Eviction.NOEVICTION });
     expect(changed.revision).toBe(before.revision + 1);
     expect(changed.settings).toMatchObject({
       sessionsMax: 77,
       cache: { entriesMax: 100, eviction: Eviction.NOEVICTION },
     });
-    const after = await answer<GetSettingsResponse>((done) => cluster.getSettings({}, done));
+    const after = await responseOf<GetSettingsResponse>((done) => cluster.getSettings({}, done));
     expect(after).toEqual(changed);
     await change({ eviction: Eviction.LRU });
   });
@@ -103,7 +103,7 @@ describe('ChangeSettings', () => {
       'INVALID_ARGUMENT',
       'no settings were provided to change',
     ]);
-    const missing = answer((done) => cluster.changeSettings({ changes: undefined }, done));
+    const missing = responseOf((done) => cluster.changeSettings({ changes: undefined }, done));
     expect(await rejection(missing)).toEqual(['INVALID_ARGUMENT', 'changes is missing']);
   });
 
@@ -112,7 +112,9 @@ describe('ChangeSettings', () => {
     for (let at = 0; at < 50; at++) await client.set(`k${at}`, 'v');
     await change({ entriesMax: 10 });
     const entries = async (): Promise<number | undefined> => {
-      const { groups, cache } = await answer<StatusResponse>((done) => cluster.status({}, done));
+      const { groups, cache } = await responseOf<StatusResponse>((done) =>
+        cluster.status({}, done),
+      );
       expect(cache?.entriesMax).toBe(10);
       return groups[0]?.entries;
     };
@@ -129,7 +131,7 @@ describe('SetAccess', () => {
     const set = (policy: object | undefined, expectedRevision: number): Promise<unknown> => {
       const empty = { roles: [], bindings: [], tokens: [] };
       const whole = policy && { ...empty, ...policy };
-      return answer((done) => cluster.setAccess({ policy: whole, expectedRevision }, done));
+      return responseOf((done) => cluster.setAccess({ policy: whole, expectedRevision }, done));
     };
     expect(await rejection(set(undefined, 1))).toEqual(['INVALID_ARGUMENT', 'policy is missing']);
     expect((await rejection(set({}, 0)))[1]).toContain('expected_revision is 0');
@@ -280,7 +282,9 @@ describe('a restart with settings that differ from the stored ones', () => {
     await node.ready;
     cluster.close();
     cluster = new ClusterClient(node.clientAddress, credentials.createInsecure());
-    const { settings } = await answer<GetSettingsResponse>((done) => cluster.getSettings({}, done));
+    const { settings } = await responseOf<GetSettingsResponse>((done) =>
+      cluster.getSettings({}, done),
+    );
     expect(settings?.cache?.entriesMax).toBe(123);
   });
 });
