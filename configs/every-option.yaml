@@ -73,14 +73,14 @@ cluster:
   # to 9; rounded down to an odd number that the members can provide. Further members are spares;
   # replicated.
   replication_factor: 3
-  # --auto-split, CASHE_CLUSTER_AUTO_SPLIT: whether shards split when there are more nodes than
-  # the replication factor: on, off, or auto, which holds the first split if it could break Redis
-  # clients or old SDKs; replicated.
-  auto_split: auto
   # CASHE_CLUSTER_REPAIR_AFTER_MS: permanently remove a node that is unreachable for this long, as
   # cashe leave does, and move its replicas; only while most nodes are reachable and enough
   # remain. At least 60000; replicated.
   repair_after_ms: none
+  # --auto-split, CASHE_CLUSTER_AUTO_SPLIT: whether shards split when there are more nodes than
+  # the replication factor: on, off, or auto, which holds the first split if it could break Redis
+  # clients or old SDKs; replicated.
+  auto_split: auto
 
 cache:
   # --capacity, CASHE_CACHE_CAPACITY: maximum number of entries on one node, so nodes beyond the
@@ -93,6 +93,25 @@ cache:
   # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 64MiB;
   # the default is lower if a member has little memory; replicated.
   max_value_bytes: 16MiB
+  # --eviction, CASHE_CACHE_EVICTION: when full: lru or allkeys-lru (evict the least recently used
+  # keys), volatile-lru (only those with a TTL) or noeviction (reject writes); replicated.
+  eviction: lru
+  # --default-ttl, CASHE_CACHE_DEFAULT_TTL_MS: time to live of entries that are set without one; 0
+  # or none: they do not expire; replicated.
+  default_ttl_ms: none
+  # CASHE_CACHE_ENTRY_BYTES: bytes charged per entry in addition to its key and value; 28 more
+  # with a TTL; replicated.
+  entry_bytes: 72
+  # --reads, CASHE_CACHE_READS: lease (fastest; it relies on clocks) or quorum (a majority
+  # confirms each read); replicated.
+  reads: lease
+  # --ttl-after-restart, CASHE_CACHE_TTL_AFTER_RESTART: after a restart of all nodes: continue
+  # (TTLs count the downtime, by the wall clock) or reset (TTLs restart at full length, as lock
+  # TTLs always do); replicated.
+  ttl_after_restart: continue
+  # --notify-keyspace-events, CASHE_CACHE_NOTIFY_KEYSPACE_EVENTS: keyspace events to publish to
+  # Redis subscribers, in the letters of Redis, such as KEA; replicated.
+  notify_keyspace_events: none
   # CASHE_CACHE_MAX_REQUEST_BYTES: size limit of the arguments of one command or transaction, up
   # to 256MiB and never below max_value_bytes; 0: 128MiB, or less on a node with under 3.3GiB of
   # memory; replicated.
@@ -103,25 +122,6 @@ cache:
   # CASHE_CACHE_MAX_COMMAND_MS: time limit of one command, transaction or script, from 100 to
   # 60000; its node serves nothing else meanwhile; 0: 3000; replicated.
   max_command_ms: 0
-  # --eviction, CASHE_CACHE_EVICTION: when full: lru or allkeys-lru (evict the least recently used
-  # keys), volatile-lru (only those with a TTL) or noeviction (reject writes); replicated.
-  eviction: lru
-  # --default-ttl, CASHE_CACHE_DEFAULT_TTL_MS: time to live of entries that are set without one; 0
-  # or none: they do not expire; replicated.
-  default_ttl_ms: none
-  # --ttl-after-restart, CASHE_CACHE_TTL_AFTER_RESTART: after a restart of all nodes: continue
-  # (TTLs count the downtime, by the wall clock) or reset (TTLs restart at full length, as lock
-  # TTLs always do); replicated.
-  ttl_after_restart: continue
-  # CASHE_CACHE_ENTRY_BYTES: bytes charged per entry in addition to its key and value; 28 more
-  # with a TTL; replicated.
-  entry_bytes: 72
-  # --reads, CASHE_CACHE_READS: lease (fastest; it relies on clocks) or quorum (a majority
-  # confirms each read); replicated.
-  reads: lease
-  # --notify-keyspace-events, CASHE_CACHE_NOTIFY_KEYSPACE_EVENTS: keyspace events to publish to
-  # Redis subscribers, in the letters of Redis, such as KEA; replicated.
-  notify_keyspace_events: none
 
 tls:
   # --tls-cert, CASHE_TLS_CERT: PEM certificate of this node, with its chain; turns TLS on, on

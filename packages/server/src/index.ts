@@ -12,11 +12,11 @@ export type {
 export {
   type EmbeddedClusterOptions,
   type EmbeddedNodeOptions,
-  type EmbeddedSettings,
   type EmbeddedTls,
   type RunningCluster,
   startCluster,
   startNode,
 } from './embedding/embedding.js';
+export type { EmbeddedSettings } from './embedding/gen/options.js';
 export type { ClientAuth } from './net/tls-acceptor.js';
 export type { NodeTuning } from './node/runtime.js';

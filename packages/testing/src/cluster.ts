@@ -15,6 +15,7 @@ import {
   oneOf,
   timeoutRule,
 } from '@cashe/client/core';
+import { settingRules } from '@cashe/codec';
 import { deferTask, TestClock } from './clock.js';
 import { TestNode } from './node.js';
 
@@ -42,8 +43,9 @@ interface TestClientOptions<F extends ValueFormat> {
 }
 
 const atLeastZero = numberRule('a number of at least 0', (value) => value >= 0);
-const commandMs = numberRule('an integer from 0 to 60000', (value) => {
-  return Number.isInteger(value) && value >= 0 && value <= 60_000;
+const { max: commandMsMax } = settingRules.commandMsMax;
+const commandMs = numberRule(`an integer from 0 to ${commandMsMax}`, (value) => {
+  return Number.isInteger(value) && value >= 0 && value <= commandMsMax;
 });
 const clusterTable: OptionTable = {
   name: 'TestCluster',

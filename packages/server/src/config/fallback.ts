@@ -1,30 +1,11 @@
 import type { OptionSpec } from './option.js';
-import { type OptionKey, type OptionValues, optionSpecs } from './schema.js';
+import { type Declarations, type OptionKey, type OptionValues, optionSpecs } from './schema.js';
 import type { SpecifiedOptions } from './source.js';
 
 /** The options that have a constant default. */
-type FallbackKey =
-  | 'node.id'
-  | 'node.zone'
-  | 'node.leave_on_exit'
-  | 'node.rejoin'
-  | 'node.drain_ms'
-  | 'listen.insecure'
-  | 'cluster.wait_for_join'
-  | 'cluster.groups'
-  | 'access.roles'
-  | 'access.bindings'
-  | 'access.tokens'
-  | 'access.audit'
-  | 'http.compat'
-  | 'http.allowed_hosts'
-  | 'http.trusted_origins'
-  | 'redis.sentinel_name'
-  | 'redis.cluster_mode'
-  | 'logging.level'
-  | 'logging.file_bytes_max'
-  | 'logging.files_max'
-  | Extract<OptionKey, `raft.${string}` | `limits.${string}`>;
+type FallbackKey = {
+  readonly [K in OptionKey]: Declarations[K] extends { readonly fallback: unknown } ? K : never;
+}[OptionKey];
 
 /** Returns the option's configured value, or its default. */
 export function withFallback<K extends FallbackKey>(

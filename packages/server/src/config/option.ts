@@ -18,6 +18,16 @@ export interface OptionSpec<T> {
   readonly emptyIsUnset?: true;
   /** A cluster-wide setting. The configured value is used only when bootstrapping a cluster. */
   readonly replicated?: true;
+  /**
+   * The option's name in `startNode`, if programs may set it; `tls.cert` is a nested property. A
+   * replicated setting needs none, because it is always available under its `camelName`.
+   */
+  readonly embedded?: string;
+  /**
+   * The option's property in its part of `NodeOptions`, if that is not its `camelName`. With false
+   * it has none, and `resolve.ts` combines it with other options.
+   */
+  readonly field?: string | false;
   readonly help: string;
   /** The default value. If absent, the option is unset by default or `defaultText` describes it. */
   readonly fallback?: T;
@@ -37,8 +47,26 @@ export interface OptionAlias {
   read?(value: unknown): unknown;
 }
 
-/** The option declarations of one section, keyed by `section.name`. */
-export type OptionSpecs<V> = { readonly [K in keyof V]: OptionSpec<V[K]> };
+/** An option with a constant default, whose resolved value is therefore never undefined. */
+export type Defaulted<T> = OptionSpec<T> & { readonly fallback: T };
+
+/** Makes an option's `field` known to the compiler. */
+export interface Field<Name extends string | false> {
+  readonly field: Name;
+}
+
+/** The type of an option's parsed value. */
+export type ValueOf<Spec> = Spec extends { readonly schema: z.ZodType<infer T> } ? T : never;
+
+/** An option's key without its section, in camel case: `cache.max_bytes` becomes `maxBytes`. */
+export function camelName(key: string): string {
+  return key.slice(key.indexOf('.') + 1).replace(/_(.)/g, (_, next: string) => next.toUpperCase());
+}
+
+export type CamelName<Key> = Key extends `${string}.${infer Name}` ? Camel<Name> : never;
+type Camel<Name extends string> = Name extends `${infer Head}_${infer Rest}`
+  ? `${Head}${Capitalize<Camel<Rest>>}`
+  : Name;
 
 /** The option's default, as shown in help text and the reference. */
 export function defaultText({ defaultText, fallback, format }: OptionSpec<unknown>): string {

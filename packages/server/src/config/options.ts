@@ -1,11 +1,13 @@
 /**
- * The types of a node's validated, resolved options. `schema.ts` declares the options themselves.
+ * The types of a node's validated, resolved options. `Fields` has one property per declared option,
+ * so these interfaces list only the properties that `resolve.ts` computes.
  */
 
 import type { AccessPolicy, Settings } from '@cashe/codec';
 import type { HostPort } from '../net/address.js';
 import type { ClientAuth } from '../net/tls-acceptor.js';
 import type { TrafficLimits } from '../net/traffic-guard.js';
+import type { Fields } from './fields.js';
 
 /** An initial member in `cluster.genesis`. Both addresses are the advertised HOST:PORT. */
 export interface Founder {
@@ -28,26 +30,15 @@ export type GivenSettings = Partial<Settings>;
 export type AuditLevel = 'none' | 'denials' | 'all';
 
 /** Paths of PEM files, which are reloaded when they change. */
-export interface TlsOptions {
+export interface TlsOptions extends Fields<'tls'> {
   readonly certFile: string;
   readonly keyFile: string;
-  /** The CA that signs all node, client and admin certificates. */
   readonly caFile: string;
-  /** Revocation lists of the CA. */
-  readonly crlFile?: string | undefined;
-  /** Applies to the gRPC client port. The peer port always requires a node certificate. */
   readonly clientAuth: ClientAuth;
 }
 
-export interface HttpOptions {
-  /** The REST listen address. Undefined disables REST. */
-  readonly rest: HostPort | undefined;
-  /** Whether the REST port asks for client certificates when TLS is on. */
+export interface HttpOptions extends Fields<'http'> {
   readonly clientAuth: ClientAuth;
-  /** Also serve the REST routes of raft-cache, minicache and minicacher. */
-  readonly compat: boolean;
-  /** The address for health checks and metrics. If undefined, the REST port serves them. */
-  readonly metrics: HostPort | undefined;
   /** Exceptions to the Host and Origin header checks, on both HTTP ports. */
   readonly browsers: {
     readonly allowedHosts: readonly string[];
@@ -55,119 +46,46 @@ export interface HttpOptions {
   };
 }
 
-interface RedisOptions {
-  /** The listen address. Undefined disables the Redis port. */
-  readonly listen: HostPort | undefined;
-  /** The HOST:PORT that SENTINEL reports. If undefined, it is derived once the port is bound. */
-  readonly advertise: string | undefined;
-  /** Whether the port asks for client certificates when TLS is on. */
+interface RedisOptions extends Fields<'redis'> {
   readonly clientAuth: ClientAuth;
-  /** One name, or several separated by commas. */
-  readonly sentinelName: string;
-  readonly clusterMode: ClusterMode;
 }
 
 /** Which clients see the Redis port as a Redis Cluster. */
 export type ClusterMode = 'auto' | 'on' | 'off';
 
-/** Raft timing and log size limits. The timing must be the same on every node. */
-export interface RaftOptions {
-  readonly tickMs: number;
-  /** This and the next three fields are multiples of `tickMs`. */
-  readonly heartbeatMs: number;
-  readonly stickinessMs: number;
-  readonly electionMsMin: number;
-  readonly electionMsMax: number;
-  /** The upper limit for the adaptive election timeout, which can grow beyond `electionMsMax`. */
-  readonly electionMsLimit: number;
-  readonly slowSyncMs: number;
-  readonly spareMessagesMax: number;
-  readonly proposalBytesMax: number;
-  readonly tailBytesMax: number;
-  /** Take a snapshot after this many bytes of log, or after the last snapshot's size if larger. */
-  readonly snapshotBytes: number;
-  readonly followerLogBytesMax: number;
+export interface RaftOptions extends Fields<'raft'> {
   /** The size limit of the change history that watches read. */
   readonly changeBytesMax: number;
   /** The limit on a command's arguments, and on its reply and changes, where the setting is 0. */
   readonly payloadBytesDefault?: number;
-  readonly segmentBytes: number;
-  readonly walBytesMax: number;
 }
 
-/** The configurable limits of the client-facing services. `GrpcLimits` documents each field. */
-export interface LimitOptions {
-  readonly connectionsMax: number;
-  readonly callsPerConnectionMax: number;
-  readonly unaryCallsMax: number;
-  readonly sessionStreamsMax: number;
-  readonly watchStreamsMax: number;
-  readonly ownSessionPrincipalsMax: number;
-  readonly batchesMax: number;
-  readonly bytesMax: number;
-  readonly totalBytesMax: number;
+export interface LimitOptions extends Fields<'limits'> {
   readonly untakenBytesMax: number;
-  readonly outputStallMs: number;
-  readonly connectionIdleMs: number;
-  readonly callDeadlineMs: number;
-  readonly callDeadlineMsMax: number;
-  readonly handshakesInFlightMax: number;
-  readonly handshakesPerSecondMax: number;
-  readonly handshakeTimeoutMs: number;
-  readonly connectionAgeMs: number;
   readonly traffic: TrafficLimits;
 }
 
-export interface LogOptions {
-  readonly level: LogLevel;
+export interface LogOptions extends Fields<'logging'> {
   readonly format: LogFormat;
-  /** The log file. If undefined, the log goes to standard error. */
-  readonly file: string | undefined;
-  /** An additional file that receives only errors. */
-  readonly errorFile: string | undefined;
   /** A separate file for the audit log. If undefined, audit records go to the main log. */
   readonly auditFile: string | undefined;
-  /** Log files are rotated at this size. `filesMax` files are kept, including the current file. */
-  readonly fileBytesMax: number;
-  readonly filesMax: number;
 }
 
-export interface NodeOptions {
-  readonly id: string;
+export interface NodeOptions extends Fields<'node' | 'listen' | 'cluster' | 'access'> {
   readonly listen: HostPort;
   readonly raftListen: HostPort;
-  /** HOST:PORT. If undefined, `advertisedAddress` derives it once the port is bound. */
-  readonly advertiseClient: string | undefined;
-  readonly advertiseRaft: string | undefined;
-  /** The client address, as HOST:PORT, of a member to join through. */
-  readonly join: string | undefined;
-  /** The initial members. A node that is not in the list joins through any of them. */
-  readonly founders: readonly Founder[] | undefined;
   /** Maps a node id to the HOST:PORT to dial instead of that node's advertised Raft address. */
   readonly peerRoutes: ReadonlyMap<string, string>;
   readonly dataDir: string;
-  /** The node's availability zone, or an empty string if it is not set. */
-  readonly zone: string;
-  /** The initial number of shards, used only when bootstrapping a cluster. */
-  readonly keyGroups: number;
   readonly settings: GivenSettings;
+  /** The initial access policy, used only when bootstrapping a cluster. */
+  readonly access: AccessPolicy;
   readonly tls: TlsOptions | undefined;
   readonly http: HttpOptions;
   readonly redis: RedisOptions;
-  /** The initial access policy, used only when bootstrapping a cluster. */
-  readonly access: AccessPolicy;
-  readonly audit: AuditLevel;
-  /** Instead of bootstrapping or joining, wait until a member adds this node. */
-  readonly waitForJoin: boolean;
-  /** Allow non-loopback addresses without TLS. */
-  readonly insecure: boolean;
-  readonly leaveOnExit: boolean;
-  readonly rejoin: boolean;
   readonly raft: RaftOptions;
   readonly limits: LimitOptions;
   readonly log: LogOptions;
-  /** The time limit for a graceful shutdown. */
-  readonly drainMs: number;
 }
 
 /** Why a node shut down. */

@@ -81,7 +81,8 @@ function exampleLines(key: OptionKey): readonly string[] {
 
 const columnsMax = 98;
 
-function wrapped(text: string, prefix: string): readonly string[] {
+/** Breaks a text into lines that each start with `prefix`. */
+export function wrapped(text: string, prefix: string): readonly string[] {
   const lines: string[] = [];
   let line = '';
   for (const word of text.split(' ')) {

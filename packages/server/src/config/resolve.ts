@@ -6,6 +6,7 @@ import { defaultCallLimits } from '../frontends/shared/limits.js';
 import { defaultTrafficLimits } from '../net/traffic-guard.js';
 import { ConfigError, type ConfigPlace } from './errors.js';
 import { withFallback } from './fallback.js';
+import { fieldsOf } from './fields.js';
 import { clientBytesIn, payloadBytesIn } from './memory.js';
 import type { OptionSpec } from './option.js';
 import type {
@@ -185,41 +186,32 @@ function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOpt
   const tls = tlsOptions(specified);
   const { 'listen.host': host = '' } = specified;
   return {
-    id,
+    ...fieldsOf(specified, 'node'),
+    ...fieldsOf(specified, 'listen'),
+    ...fieldsOf(specified, 'cluster'),
+    ...fieldsOf(specified, 'access'),
     listen: listenAddress(specified, 'listen.client') ?? { host, port: 3000 },
     raftListen: listenAddress(specified, 'listen.raft') ?? { host, port: 4000 },
     advertiseClient: specified['listen.advertise_client'] ?? founder?.client,
     advertiseRaft: specified['listen.advertise_raft'] ?? founder?.raft,
-    join: specified['cluster.join_addr'],
     founders,
     peerRoutes: specified['cluster.peer_routes'] ?? new Map(),
     dataDir: specified['node.data_dir'] ?? `./data/${id}`,
-    zone: withFallback(specified, 'node.zone'),
     settings: givenSettings(specified),
     tls,
     http: httpOptions(specified, tls),
     redis: {
-      listen: specified['redis.listen'],
-      advertise: specified['redis.advertise'],
+      ...fieldsOf(specified, 'redis'),
       clientAuth: specified['redis.client_auth'] ?? tls?.clientAuth ?? 'none',
-      clusterMode: withFallback(specified, 'redis.cluster_mode'),
-      sentinelName: withFallback(specified, 'redis.sentinel_name'),
     },
     access: {
       roles: withFallback(specified, 'access.roles'),
       bindings: withFallback(specified, 'access.bindings'),
       tokens: withFallback(specified, 'access.tokens'),
     },
-    audit: withFallback(specified, 'access.audit'),
-    waitForJoin: withFallback(specified, 'cluster.wait_for_join'),
-    keyGroups: withFallback(specified, 'cluster.groups'),
-    insecure: withFallback(specified, 'listen.insecure'),
-    leaveOnExit: withFallback(specified, 'node.leave_on_exit'),
-    rejoin: withFallback(specified, 'node.rejoin'),
     raft: raftOptions(specified, around),
     limits: limitOptions(specified, around),
     log: logOptions(specified, around),
-    drainMs: withFallback(specified, 'node.drain_ms'),
   };
 }
 
@@ -235,14 +227,13 @@ function tlsOptions(specified: SpecifiedOptions): TlsOptions | undefined {
   if (!hasTls(specified) || certFile === undefined) return undefined;
   if (keyFile === undefined || caFile === undefined) return undefined;
   const clientAuth = specified['tls.client_auth'] ?? 'require';
-  return { certFile, keyFile, caFile, crlFile: specified['tls.crl'], clientAuth };
+  return { ...fieldsOf(specified, 'tls'), certFile, keyFile, caFile, clientAuth };
 }
 
 function httpOptions(specified: SpecifiedOptions, tls: TlsOptions | undefined): HttpOptions {
   return {
+    ...fieldsOf(specified, 'http'),
     rest: listenAddress(specified, 'http.rest'),
-    metrics: specified['http.metrics'],
-    compat: withFallback(specified, 'http.compat'),
     browsers: {
       allowedHosts: withFallback(specified, 'http.allowed_hosts'),
       trustedOrigins: withFallback(specified, 'http.trusted_origins'),
@@ -263,13 +254,11 @@ function logOptions(specified: SpecifiedOptions, { terminal }: Surroundings): Lo
   const file = specified['logging.file']?.replaceAll('<id>', id);
   const json = specified['logging.json'] ?? (file !== undefined || !terminal);
   return {
-    level: withFallback(specified, 'logging.level'),
+    ...fieldsOf(specified, 'logging'),
     format: json ? 'json' : 'pretty',
     file,
     errorFile: specified['logging.error_file']?.replaceAll('<id>', id),
     auditFile: specified['access.audit_file']?.replaceAll('<id>', id),
-    fileBytesMax: withFallback(specified, 'logging.file_bytes_max'),
-    filesMax: withFallback(specified, 'logging.files_max'),
   };
 }
 
@@ -278,22 +267,9 @@ function raftOptions(
   { memoryBytes = Infinity }: Surroundings,
 ): RaftOptions {
   return {
-    tickMs: withFallback(options, 'raft.tick_ms'),
-    heartbeatMs: withFallback(options, 'raft.heartbeat_ms'),
-    stickinessMs: withFallback(options, 'raft.stickiness_ms'),
-    electionMsMin: withFallback(options, 'raft.election_ms_min'),
-    electionMsMax: withFallback(options, 'raft.election_ms_max'),
-    electionMsLimit: withFallback(options, 'raft.election_ms_limit'),
-    spareMessagesMax: withFallback(options, 'raft.spare_messages_max'),
-    slowSyncMs: withFallback(options, 'raft.slow_sync_ms'),
-    proposalBytesMax: withFallback(options, 'raft.proposal_bytes_max'),
-    tailBytesMax: withFallback(options, 'raft.tail_bytes_max'),
-    snapshotBytes: withFallback(options, 'raft.snapshot_bytes'),
-    followerLogBytesMax: withFallback(options, 'raft.follower_log_bytes_max'),
+    ...fieldsOf(options, 'raft'),
     changeBytesMax: Math.min(hostConfig().changeBytesMax, clientBytesIn(memoryBytes)),
     payloadBytesDefault: payloadBytesIn(memoryBytes),
-    segmentBytes: withFallback(options, 'raft.segment_bytes'),
-    walBytesMax: withFallback(options, 'raft.wal_bytes_max'),
   };
 }
 
@@ -307,24 +283,9 @@ function limitOptions(
   const held = (key: HeldKey): number =>
     options[key] ?? Math.min(withFallback(options, key), clientBytes);
   return {
-    connectionsMax: withFallback(options, 'limits.connections_max'),
-    callsPerConnectionMax: withFallback(options, 'limits.calls_per_connection_max'),
-    unaryCallsMax: withFallback(options, 'limits.unary_calls_max'),
-    sessionStreamsMax: withFallback(options, 'limits.session_streams_max'),
-    watchStreamsMax: withFallback(options, 'limits.watch_streams_max'),
-    ownSessionPrincipalsMax: withFallback(options, 'limits.principals_max'),
-    batchesMax: withFallback(options, 'limits.stream_batches_max'),
-    bytesMax: withFallback(options, 'limits.stream_bytes_max'),
+    ...fieldsOf(options, 'limits'),
     totalBytesMax: held('limits.total_bytes_max'),
     untakenBytesMax: Math.min(defaultCallLimits.untakenBytesMax, clientBytes),
-    outputStallMs: withFallback(options, 'limits.output_stall_ms'),
-    connectionIdleMs: withFallback(options, 'limits.connection_idle_ms'),
-    callDeadlineMs: withFallback(options, 'limits.call_deadline_ms'),
-    callDeadlineMsMax: withFallback(options, 'limits.call_deadline_ms_max'),
-    handshakesInFlightMax: withFallback(options, 'limits.handshakes_in_flight_max'),
-    handshakesPerSecondMax: withFallback(options, 'limits.handshakes_per_second_max'),
-    handshakeTimeoutMs: withFallback(options, 'limits.handshake_ms_max'),
-    connectionAgeMs: withFallback(options, 'limits.connection_age_ms'),
     traffic: {
       ...defaultTrafficLimits,
       streamsMax: withFallback(options, 'limits.streams_max'),

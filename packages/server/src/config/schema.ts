@@ -1,48 +1,51 @@
 /**
- * The table of all options, with each option's name, flag, schema, default and help text. Flags,
- * environment variables, file keys, `--help`, the reference and the example file are all derived
- * from it. To add an option, add an entry to its file in `sections/`.
+ * The table of all options. Each is declared once, in its file in `sections/` or as a replicated
+ * setting. Its flag, environment variable, file key, help, reference entry, embedding option and
+ * property in `NodeOptions` are derived from that. A section is a class, so that each option's type
+ * stands with its declaration.
  */
-import type { OptionAlias, OptionSpec, OptionSpecs } from './option.js';
-import { type AccessValues, accessOptions } from './sections/access.js';
-import { type CacheValues, cacheOptions } from './sections/cache.js';
-import { type ClusterValues, clusterOptions } from './sections/cluster.js';
-import { type HttpValues, httpOptions } from './sections/http.js';
-import { type LimitsValues, limitsOptions } from './sections/limits.js';
-import { type ListenValues, listenOptions } from './sections/listen.js';
-import { type LoggingValues, loggingOptions } from './sections/logging.js';
-import { type NodeValues, nodeOptions } from './sections/node.js';
-import { type RaftValues, raftOptions } from './sections/raft.js';
-import { type RedisValues, redisOptions } from './sections/redis.js';
-import { type TlsValues, tlsOptions } from './sections/tls.js';
+import type { OptionAlias, OptionSpec, ValueOf } from './option.js';
+import { AccessSection } from './sections/access.js';
+import { ClusterSection } from './sections/cluster.js';
+import { HttpSection } from './sections/http.js';
+import { LimitsSection } from './sections/limits.js';
+import { ListenSection } from './sections/listen.js';
+import { LoggingSection } from './sections/logging.js';
+import { NodeSection } from './sections/node.js';
+import { RaftSection } from './sections/raft.js';
+import { RedisSection } from './sections/redis.js';
+import { TlsSection } from './sections/tls.js';
+import { type SettingOptions, settingOptions } from './setting-option.js';
 
-export interface OptionValues
-  extends NodeValues,
-    ListenValues,
-    ClusterValues,
-    CacheValues,
-    TlsValues,
-    AccessValues,
-    HttpValues,
-    RedisValues,
-    RaftValues,
-    LimitsValues,
-    LoggingValues {}
+export interface Declarations
+  extends NodeSection,
+    ListenSection,
+    ClusterSection,
+    TlsSection,
+    AccessSection,
+    HttpSection,
+    RedisSection,
+    RaftSection,
+    LimitsSection,
+    LoggingSection,
+    SettingOptions<'cluster' | 'cache'> {}
 
-export type OptionKey = keyof OptionValues;
+export type OptionKey = keyof Declarations;
+export type OptionValues = { readonly [K in OptionKey]: ValueOf<Declarations[K]> };
 
-export const optionSpecs: OptionSpecs<OptionValues> = {
-  ...nodeOptions,
-  ...listenOptions,
-  ...clusterOptions,
-  ...cacheOptions,
-  ...tlsOptions,
-  ...accessOptions,
-  ...httpOptions,
-  ...redisOptions,
-  ...raftOptions,
-  ...limitsOptions,
-  ...loggingOptions,
+export const optionSpecs: { readonly [K in OptionKey]: OptionSpec<OptionValues[K]> } = {
+  ...new NodeSection(),
+  ...new ListenSection(),
+  ...new ClusterSection(),
+  ...settingOptions('cluster'),
+  ...settingOptions('cache'),
+  ...new TlsSection(),
+  ...new AccessSection(),
+  ...new HttpSection(),
+  ...new RedisSection(),
+  ...new RaftSection(),
+  ...new LimitsSection(),
+  ...new LoggingSection(),
 };
 
 export const optionKeys: readonly OptionKey[] = Object.keys(optionSpecs) as OptionKey[];

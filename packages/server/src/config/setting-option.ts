@@ -1,8 +1,5 @@
-/**
- * Builds the config option for a cluster-wide setting from its range and default in `settingRules`.
- */
+/** Derives the config options of the replicated settings from their declarations. */
 import {
-  type ChangeableSetting,
   type ChoiceRule,
   type NumberRule,
   resolveAlias,
@@ -10,52 +7,64 @@ import {
   type SettingRule,
   type SettingRules,
   type Settings,
+  settingNames,
   settingRules,
 } from '@cashe/codec';
 import { z } from 'zod';
 import type { OptionSpec } from './option.js';
 import { bytes, bytesText, integer, keyspaceEvents, keyspaceEventsText, oneOf } from './values.js';
 
-/** The value types of the replicated settings in one config section, by option key. */
+/** The options of the replicated settings in one config section, by option key. */
 export type SettingOptions<Section extends string> = {
-  readonly [Name in UserSetting as SettingRules[Name]['key'] &
-    `${Section}.${string}`]: Settings[Name];
+  readonly [Name in UserSetting as SettingRules[Name]['key'] & `${Section}.${string}`]: OptionSpec<
+    Settings[Name]
+  >;
 };
 
 /** The settings that users can set, as opposed to those that the cluster manages itself. */
 type UserSetting = {
-  readonly [Name in ChangeableSetting]: SettingRules[Name] extends { readonly isOwn: true }
+  readonly [Name in SettingName]: SettingRules[Name] extends { readonly isOwn: true }
     ? never
     : Name;
-}[ChangeableSetting];
+}[SettingName];
 
-type SettingOption<Value> = Pick<OptionSpec<Value>, 'schema' | 'format' | 'fallback'> & {
-  readonly replicated: true;
-};
-
-export function settingOption<Name extends SettingName>(name: Name): SettingOption<Settings[Name]> {
-  const rule: SettingRule = settingRules[name];
-  const option = rule.kind === 'choice' ? choiceOption(rule) : numberOption(rule);
-  return option as SettingOption<Settings[Name]>;
+export function settingOptions<Section extends string>(section: Section): SettingOptions<Section> {
+  const entries = settingNames.flatMap((name) => {
+    const rule: SettingRule = settingRules[name];
+    const isOwn = rule.kind !== 'choice' && rule.isOwn === true;
+    return isOwn || !rule.key.startsWith(`${section}.`) ? [] : [[rule.key, settingOption(name)]];
+  });
+  return Object.fromEntries(entries);
 }
 
-function choiceOption(rule: ChoiceRule): SettingOption<string> {
+export function settingOption<Name extends SettingName>(name: Name): OptionSpec<Settings[Name]> {
+  const rule: SettingRule = settingRules[name];
+  const { about, initial, option } = rule;
+  const spec: OptionSpec<unknown> = {
+    ...(rule.kind === 'choice' ? choiceSyntax(rule) : numberSyntax(rule)),
+    help: about.charAt(0).toLowerCase() + about.slice(1).replace(/\.$/, ''),
+    ...(option?.defaultText === undefined && { fallback: initial }),
+    ...option,
+    replicated: true,
+  };
+  return spec as OptionSpec<Settings[Name]>;
+}
+
+type Syntax<Value> = Pick<OptionSpec<Value>, 'schema' | 'format'>;
+
+function choiceSyntax(rule: ChoiceRule): Syntax<string> {
   const schema = z.preprocess(
     (word) => (typeof word === 'string' ? resolveAlias(rule, word) : word),
     oneOf(rule.choices),
   );
-  return { schema, fallback: rule.initial, replicated: true };
+  return { schema };
 }
 
-function numberOption({ kind, initial, none, ...range }: NumberRule): SettingOption<number> {
+function numberSyntax({ kind, none, isKeyspaceEvents, ...range }: NumberRule): Syntax<number> {
   const { requestMin = range.min, requestMax = range.max } = range;
-  const common = { fallback: initial, replicated: true } as const;
-  if (range.key === settingRules.notifyKeyspaceEvents.key) {
-    return { ...common, schema: keyspaceEvents(requestMax), format: keyspaceEventsText };
-  }
-  if (kind === 'bytes')
-    return { ...common, schema: bytes(requestMin, requestMax), format: bytesText };
-  if (none !== true) return { ...common, schema: integer(requestMin, requestMax) };
+  if (isKeyspaceEvents) return { schema: keyspaceEvents(requestMax), format: keyspaceEventsText };
+  if (kind === 'bytes') return { schema: bytes(requestMin, requestMax), format: bytesText };
+  if (none !== true) return { schema: integer(requestMin, requestMax) };
   const schema = integer(requestMin, requestMax, new Map([['none', 0]]));
-  return { ...common, schema, format: (value) => (value === 0 ? 'none' : value) };
+  return { schema, format: (value) => (value === 0 ? 'none' : value) };
 }

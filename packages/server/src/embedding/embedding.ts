@@ -6,141 +6,30 @@ import type { Logger } from '@cashe/host';
 import { ConfigError } from '../config/errors.js';
 import { readConfigFile } from '../config/file.js';
 import { nodeMemory } from '../config/memory.js';
-import type { AuditLevel, Founder, RunningNode } from '../config/options.js';
+import type { Founder, RunningNode } from '../config/options.js';
 import { resolveOptions } from '../config/resolve.js';
-import { type OptionKey, optionKeys, optionSpecs, sectionOf } from '../config/schema.js';
-import type { CacheValues } from '../config/sections/cache.js';
-import type { SettingOptions } from '../config/setting-option.js';
-import type { Given, Source } from '../config/source.js';
-import type { ClientAuth } from '../net/tls-acceptor.js';
 import type { NodeTuning } from '../node/runtime.js';
 import { startNode as startResolved } from '../node/start-node.js';
-import { rejectMisspelled } from './option-names.js';
-
-type Camel<Name extends string> = Name extends `${infer Head}_${infer Rest}`
-  ? `${Head}${Capitalize<Camel<Rest>>}`
-  : Name;
-type Replicated = CacheValues & SettingOptions<'cluster'>;
-
-/**
- * The cluster-wide settings used at bootstrap, such as `capacity` and `maxBytes`. Each name is the
- * config key without its section, in camel case.
- */
-export type EmbeddedSettings = {
-  readonly [Key in keyof Replicated as Key extends `${string}.${infer Name}`
-    ? Camel<Name>
-    : never]?: Replicated[Key];
-};
+import type { DeclaredOptions, DeclaredTlsOptions, EmbeddedSettings } from './gen/options.js';
+import { checkNames, sourceOf } from './option-source.js';
 
 /** Options of an embedded node. Omitted options have the same defaults as on the command line. */
-export interface EmbeddedNodeOptions extends EmbeddedSettings {
-  /** The node id. Default: raft0. */
-  readonly id?: string;
-  /** The client address, HOST:PORT. Port 0 picks a free port. Default: :3000 on loopback. */
-  readonly listen?: string;
-  /** The Raft address, HOST:PORT. Default: :4000 on loopback. */
-  readonly raftListen?: string;
-  readonly advertise?: string;
-  readonly advertiseRaft?: string;
-  /** The client address of any member to join through. */
-  readonly join?: string;
-  /** The cluster's initial members. They can also be listed in the `config` file. */
-  readonly founders?: readonly Founder[];
+export interface EmbeddedNodeOptions extends DeclaredOptions, EmbeddedSettings {
+  /** The path of a config file, for the options that are not given here. */
   readonly config?: string;
-  /** Default: ./data/<id>. */
-  readonly dataDir?: string;
-  /** Overrides of the addresses that this node dials for peers, each as `ID=HOST:PORT`. */
-  readonly peerRoutes?: readonly string[];
-  readonly rejoin?: boolean;
-  readonly leaveOnExit?: boolean;
-  /** The time limit for a graceful shutdown. Default: 10,000 ms. */
-  readonly drainMs?: number;
   /** Paths of the PEM files for TLS. Default: no TLS. */
   readonly tls?: EmbeddedTls;
-  /** The REST address, HOST:PORT. Default: no REST. */
-  readonly rest?: string;
-  /** The address for health checks and metrics, HOST:PORT. Default: the REST port. */
-  readonly metrics?: string;
-  readonly restClientAuth?: ClientAuth;
-  /** The address for Redis clients, HOST:PORT. Default: no Redis port. */
-  readonly redis?: string;
-  readonly advertiseRedis?: string;
-  readonly redisClientAuth?: ClientAuth;
-  /** Further names accepted in the Host header of HTTP requests. */
-  readonly allowedHosts?: readonly string[];
-  /** Web origins whose pages may send HTTP requests. Default: none. */
-  readonly trustedOrigins?: readonly string[];
-  /** Also serve the REST routes of raft-cache, minicache and minicacher. */
-  readonly compat?: boolean;
   /** The initial access policy, used if this node bootstraps a cluster. */
   readonly access?: Partial<AccessPolicy>;
-  /** Which events are audited. They are logged with the field `audit: true`. Default: denials. */
-  readonly audit?: AuditLevel;
-  /** Instead of bootstrapping or joining, wait until a member adds this node. */
-  readonly waitForJoin?: boolean;
-  /** Allow non-loopback addresses without TLS. */
-  readonly insecure?: boolean;
-  /** The logger. Default: no logging. */
+  /** The logger. Audit records have the field `audit: true`. Default: no logging. */
   readonly log?: Logger;
   readonly tuning?: NodeTuning;
 }
 
-export interface EmbeddedTls {
+export interface EmbeddedTls extends DeclaredTlsOptions {
   readonly cert: string;
   readonly key: string;
   readonly ca: string;
-  /** Revocation lists of the CA. Default: none. */
-  readonly crl?: string;
-  /** Whether the client port asks for or requires client certificates. Default: require. */
-  readonly clientAuth?: ClientAuth;
-}
-
-type ValueKey = Exclude<
-  keyof EmbeddedNodeOptions,
-  'config' | 'tls' | 'access' | 'log' | 'tuning' | keyof EmbeddedSettings
->;
-
-const KEYS: { readonly [K in ValueKey]: OptionKey } = {
-  id: 'node.id',
-  listen: 'listen.client',
-  raftListen: 'listen.raft',
-  advertise: 'listen.advertise_client',
-  advertiseRaft: 'listen.advertise_raft',
-  join: 'cluster.join_addr',
-  founders: 'cluster.genesis',
-  dataDir: 'node.data_dir',
-  peerRoutes: 'cluster.peer_routes',
-  rejoin: 'node.rejoin',
-  leaveOnExit: 'node.leave_on_exit',
-  drainMs: 'node.drain_ms',
-  rest: 'http.rest',
-  metrics: 'http.metrics',
-  restClientAuth: 'http.client_auth',
-  redis: 'redis.listen',
-  advertiseRedis: 'redis.advertise',
-  redisClientAuth: 'redis.client_auth',
-  allowedHosts: 'http.allowed_hosts',
-  trustedOrigins: 'http.trusted_origins',
-  compat: 'http.compat',
-  waitForJoin: 'cluster.wait_for_join',
-  audit: 'access.audit',
-  insecure: 'listen.insecure',
-};
-
-const replicatedKeys: readonly OptionKey[] = optionKeys.filter(
-  (key) => optionSpecs[key].replicated === true,
-);
-
-/** Converts a config key to its embedding name: `cache.max_bytes` becomes `maxBytes`. */
-function settingName(key: OptionKey): string {
-  return key.slice(sectionOf(key).length + 1).replace(/_[a-z]/g, (at) => at[1]!.toUpperCase());
-}
-
-function checkNames(options: EmbeddedNodeOptions): void {
-  const others = ['config', 'tls', 'access', 'log', 'tuning'];
-  rejectMisspelled(options, [...Object.keys(KEYS), ...replicatedKeys.map(settingName), ...others]);
-  rejectMisspelled(options.tls, ['cert', 'key', 'ca', 'crl', 'clientAuth'], 'tls.');
-  rejectMisspelled(options.access, ['roles', 'bindings', 'tokens'], 'access.');
 }
 
 /**
@@ -155,39 +44,6 @@ export function startNode(options: EmbeddedNodeOptions): Promise<RunningNode> {
   const around = { terminal: false, memoryBytes: nodeMemory().bytes };
   const resolved = resolveOptions([sourceOf(options), ...file], around);
   return startResolved(resolved.options, options.log ?? SILENT, options.tuning);
-}
-
-function sourceOf(options: EmbeddedNodeOptions): Source {
-  const { tls, access } = options;
-  const flat = (Object.keys(KEYS) as ValueKey[]).map((name): SpecifiedOptions => {
-    return [KEYS[name], name, options[name]];
-  });
-  const values: Readonly<Record<string, unknown>> = { ...options };
-  const settings = replicatedKeys.map((key): SpecifiedOptions => {
-    const name = settingName(key);
-    return [key, name, values[name]];
-  });
-  const nested: SpecifiedOptions[] = [
-    ['tls.cert', 'tls.cert', tls?.cert],
-    ['tls.key', 'tls.key', tls?.key],
-    ['tls.ca', 'tls.ca', tls?.ca],
-    ['tls.crl', 'tls.crl', tls?.crl],
-    ['tls.client_auth', 'tls.clientAuth', tls?.clientAuth],
-    ['access.roles', 'access.roles', access?.roles],
-    ['access.bindings', 'access.bindings', access?.bindings],
-    ['access.tokens', 'access.tokens', access?.tokens],
-  ];
-  return new Map(
-    [...flat, ...settings, ...nested]
-      .filter(([, , value]) => value !== undefined)
-      .map(([key, name, value]) => [key, specified(name, value)]),
-  );
-}
-
-type SpecifiedOptions = readonly [key: OptionKey, name: string, value: unknown];
-
-function specified(name: string, value: unknown): Given {
-  return { value, key: name, from: 'flag', place: () => ({}) };
 }
 
 const ignore = (): void => undefined;

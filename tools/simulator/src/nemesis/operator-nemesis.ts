@@ -5,7 +5,6 @@
 import {
   type AccessGrant,
   type AccessPolicy,
-  type ChangeableSetting,
   initialSettings,
   openPolicy,
   type SettingsChanges,
@@ -104,7 +103,7 @@ export class OperatorNemesis {
     const roomBytes =
       room * recordBytes(initialSettings, KEY_BYTES + Math.max(valueBytes, KEY_BYTES * 4), false);
     const some = <T>(value: T): T | undefined => (random.chance(0.4) ? value : undefined);
-    const changes: { readonly [Name in ChangeableSetting]: SettingsChanges[Name] } = {
+    const changes: SettingsChanges = {
       entriesMax: some(random.pick([0, room])),
       bytesMax: some(random.pick([256 * 1024 * 1024, roomBytes])),
       defaultTtlMs: random.chance(0.2) ? random.pick([0, 50, 2000]) : undefined,
@@ -114,20 +113,8 @@ export class OperatorNemesis {
       replicationFactor: membershipFaults.length > 0 ? some(random.pick([1, 3, 5])) : undefined,
       sessionsMax: random.chance(0.2) ? random.pick([2, 5, 16_384]) : undefined,
       sessionWindow: random.chance(0.2) ? random.pick([1, 4, 64]) : undefined,
-      sessionBytesMax: undefined,
       sessionIdleMs: random.chance(0.2) ? random.pick([20, 300, 600_000]) : undefined,
       entryBytes: random.chance(0.2) ? random.pick([0, 72, 200]) : undefined,
-      groupsPerNode: undefined,
-      repairAfterMs: undefined,
-      slotsPerNode: undefined,
-      autoSplit: undefined,
-      splitHolds: undefined,
-      ttlAfterRestart: undefined,
-      notifyKeyspaceEvents: undefined,
-      valueBytesMax: undefined,
-      requestBytesMax: undefined,
-      replyBytesMax: undefined,
-      commandMsMax: undefined,
     };
     const isEmpty = Object.values(changes).every((value) => value === undefined);
     return { kind: 'changeSettings', changes: isEmpty ? { entriesMax: room } : changes };

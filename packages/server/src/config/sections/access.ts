@@ -1,17 +1,9 @@
 /** The `access` section: the cluster's initial access policy, and this node's audit log. */
 import type { AccessBinding, AccessRole, AccessToken } from '@cashe/codec';
 import { z } from 'zod';
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted, Field, OptionSpec } from '../option.js';
 import type { AuditLevel } from '../options.js';
 import { listOf, oneOf, record, text } from '../values.js';
-
-export interface AccessValues {
-  readonly 'access.roles': readonly AccessRole[];
-  readonly 'access.bindings': readonly AccessBinding[];
-  readonly 'access.tokens': readonly AccessToken[];
-  readonly 'access.audit': AuditLevel;
-  readonly 'access.audit_file': string;
-}
 
 // These schemas check only the shape. `validateAccessPolicy` checks names, counts and references.
 const grant = record('a grant', {
@@ -28,8 +20,8 @@ const token = record('a token', { name: text('a name'), sha256 });
 const tokensError = { error: 'must be a list of at most 1024 tokens, each { name, sha256 }' };
 const tokenList = z.array(token, tokensError).max(1024, tokensError);
 
-export const accessOptions: OptionSpecs<AccessValues> = {
-  'access.roles': {
+export class AccessSection {
+  readonly 'access.roles': Defaulted<readonly AccessRole[]> & Field<false> = {
     schema: listOf('roles', role),
     structured: true,
     replicated: true,
@@ -37,16 +29,20 @@ export const accessOptions: OptionSpecs<AccessValues> = {
     fallback: [],
     example:
       '[{ name: app, grants: [{ verb: read, prefix: "" }, { verb: write, prefix: "app:" }] }]',
-  },
-  'access.bindings': {
+    field: false,
+    embedded: 'access.roles',
+  };
+  readonly 'access.bindings': Defaulted<readonly AccessBinding[]> & Field<false> = {
     schema: listOf('bindings', binding),
     structured: true,
     replicated: true,
     help: 'role bindings, each { principal, role }; e.g. client/app, token/ci, client/*, anonymous',
     fallback: [],
     example: '[{ principal: client/app, role: app }]',
-  },
-  'access.tokens': {
+    field: false,
+    embedded: 'access.bindings',
+  };
+  readonly 'access.tokens': Defaulted<readonly AccessToken[]> & Field<false> = {
     schema: tokenList,
     structured: true,
     replicated: true,
@@ -54,19 +50,23 @@ export const accessOptions: OptionSpecs<AccessValues> = {
     fallback: [],
     example: '[{ name: ci, sha256: "<64 hex digits>" }]',
     redact: (tokens) => tokens.map(({ name }) => ({ name, sha256: '<hidden>' })),
-  },
-  'access.audit': {
+    field: false,
+    embedded: 'access.tokens',
+  };
+  readonly 'access.audit': Defaulted<AuditLevel> = {
     schema: oneOf(['none', 'denials', 'all']),
     help:
       "what this node's audit log records (not replicated): denials (denied requests and cluster " +
       'changes), all (also reads and writes) or none',
     fallback: 'denials',
-  },
-  'access.audit_file': {
+    embedded: 'audit',
+  };
+  readonly 'access.audit_file': OptionSpec<string> & Field<false> = {
     schema: text('a file'),
     flag: { name: '--audit-file', argument: 'FILE' },
     help: 'write the audit log to this separate file; `<id>` stands for the node id',
     defaultText: 'the main log',
     example: './logs/raft0.audit',
-  },
-};
+    field: false,
+  };
+}

@@ -1,22 +1,13 @@
-/** The `cluster` section: bootstrapping, joining, replication and routes to peers. */
+/** The `cluster` section: bootstrapping, joining and routes to peers. */
 import { z } from 'zod';
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted, Field, OptionSpec } from '../option.js';
 import type { Founder } from '../options.js';
-import { type SettingOptions, settingOption } from '../setting-option.js';
 import { addresses, integer, listOf, nodeId, peerRoutes, record, toggle } from '../values.js';
 
 /** One initial member of the cluster, as listed in the `cluster.genesis` option. */
 export interface GenesisEntry extends Founder {
   /** The node's REST address as HOST:PORT. Only the node itself uses it. */
   readonly rest?: string | undefined;
-}
-
-export interface ClusterValues extends SettingOptions<'cluster'> {
-  readonly 'cluster.genesis': readonly GenesisEntry[];
-  readonly 'cluster.join_addr': string;
-  readonly 'cluster.groups': number;
-  readonly 'cluster.wait_for_join': boolean;
-  readonly 'cluster.peer_routes': ReadonlyMap<string, string>;
 }
 
 const initialMembersMax = 64;
@@ -57,8 +48,8 @@ const genesisExample = `
     - { id: raft1, client: "127.0.0.1:3001", raft: "127.0.0.1:4001" }
     - { id: raft2, client: "127.0.0.1:3002", raft: "127.0.0.1:4002" }`;
 
-export const clusterOptions: OptionSpecs<ClusterValues> = {
-  'cluster.genesis': {
+export class ClusterSection {
+  readonly 'cluster.genesis': OptionSpec<readonly GenesisEntry[]> & Field<'founders'> = {
     schema: genesis,
     structured: true,
     help:
@@ -67,8 +58,10 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
       'cluster. A node that is not listed joins through any of them. The list defines the ' +
       'membership only at the first start',
     example: genesisExample,
-  },
-  'cluster.join_addr': {
+    field: 'founders',
+    embedded: 'founders',
+  };
+  readonly 'cluster.join_addr': OptionSpec<string> & Field<'join'> = {
     schema: addresses.dialled,
     flag: { name: '--leaderaddr', argument: 'HOST:PORT' },
     aliases: [{ key: 'cluster.join' }],
@@ -79,8 +72,10 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
       'never bootstraps',
     defaultText: 'none: without cluster.genesis, bootstrap a one-node cluster',
     example: '"127.0.0.1:3001"',
-  },
-  'cluster.groups': {
+    field: 'join',
+    embedded: 'join',
+  };
+  readonly 'cluster.groups': Defaulted<number> & Field<'keyGroups'> = {
     schema: integer(1, groupsMax),
     flag: { name: '--groups', argument: 'N' },
     help:
@@ -88,39 +83,22 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
       'one node cannot handle all writes or hold all keys. Read only at bootstrap, and must be ' +
       'the same on all initial members. A growing cluster splits its shards automatically',
     fallback: 1,
-  },
-  'cluster.wait_for_join': {
+    field: 'keyGroups',
+  };
+  readonly 'cluster.wait_for_join': Defaulted<boolean> = {
     schema: toggle,
     flag: { name: '--wait-for-join' },
     help: 'wait until a member adds this node, instead of bootstrapping or joining',
     fallback: false,
-  },
-  'cluster.peer_routes': {
+    embedded: 'waitForJoin',
+  };
+  readonly 'cluster.peer_routes': OptionSpec<ReadonlyMap<string, string>> = {
     schema: peerRoutes,
     flag: { name: '--peer-route', argument: 'ID=HOST:PORT', repeatable: true },
     structured: true,
     help: 'reach a node at this address instead of its advertised Raft address (NAT, proxies)',
     example: '{ raft1: "127.0.0.1:4001" }',
     format: (routes) => Object.fromEntries(routes),
-  },
-  'cluster.replication_factor': {
-    ...settingOption('replicationFactor'),
-    flag: { name: '--replication-factor', argument: 'N' },
-    help:
-      'target number of voters per group, 1 to 9; rounded down to an odd number that the members ' +
-      'can provide. Further members are spares',
-  },
-  'cluster.auto_split': {
-    ...settingOption('autoSplit'),
-    flag: { name: '--auto-split', argument: 'MODE' },
-    help:
-      'whether shards split when there are more nodes than the replication factor: on, off, or ' +
-      'auto, which holds the first split if it could break Redis clients or old SDKs',
-  },
-  'cluster.repair_after_ms': {
-    ...settingOption('repairAfterMs'),
-    help:
-      'permanently remove a node that is unreachable for this long, as cashe leave does, and ' +
-      'move its replicas; only while most nodes are reachable and enough remain. At least 60000',
-  },
-};
+    embedded: 'peerRoutes',
+  };
+}

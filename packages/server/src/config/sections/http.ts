@@ -2,18 +2,9 @@
 import { z } from 'zod';
 import { addressText, type HostPort } from '../../net/address.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted, Field, OptionSpec } from '../option.js';
 import { addresses, hostName, listOf, oneOf, text, toggle } from '../values.js';
 import { anyHost } from './listen.js';
-
-export interface HttpValues {
-  readonly 'http.rest': HostPort;
-  readonly 'http.metrics': HostPort;
-  readonly 'http.client_auth': ClientAuth;
-  readonly 'http.compat': boolean;
-  readonly 'http.allowed_hosts': readonly string[];
-  readonly 'http.trusted_origins': readonly string[];
-}
 
 const originAllowed = 'an origin such as https://app.example.com, without a path or wildcard';
 const origin = text(originAllowed)
@@ -33,8 +24,8 @@ function commaList(what: string, item: z.ZodType<string>): z.ZodType<readonly st
   );
 }
 
-export const httpOptions: OptionSpecs<HttpValues> = {
-  'http.rest': {
+export class HttpSection {
+  readonly 'http.rest': OptionSpec<HostPort> = {
     schema: addresses.listen,
     flag: { name: '--restaddr', argument: 'HOST:PORT' },
     aliases: [{ key: 'http.port', read: anyHost }, { key: 'http.bind_addr' }],
@@ -42,29 +33,33 @@ export const httpOptions: OptionSpecs<HttpValues> = {
     defaultText: 'no REST, unless the cluster.genesis entry of this node has `rest`',
     example: '":8080"',
     format: addressText,
-  },
-  'http.metrics': {
+    embedded: 'rest',
+  };
+  readonly 'http.metrics': OptionSpec<HostPort> = {
     schema: addresses.listen,
     flag: { name: '--metricsaddr', argument: 'HOST:PORT' },
     help: 'separate address for health checks and metrics; never requires client certificates',
     defaultText: 'the REST port',
     example: '":9090"',
     format: addressText,
-  },
-  'http.client_auth': {
+    embedded: 'metrics',
+  };
+  readonly 'http.client_auth': OptionSpec<ClientAuth> = {
     schema: oneOf(['none', 'request', 'require']),
     flag: { name: '--http-client-auth', argument: 'MODE' },
     help: 'client certificates on the REST port: none, request or require',
     defaultText: 'as --client-auth',
     example: 'require',
-  },
-  'http.compat': {
+    embedded: 'restClientAuth',
+  };
+  readonly 'http.compat': Defaulted<boolean> = {
     schema: toggle,
     flag: { name: '--compat' },
     help: 'serve the REST routes of raft-cache, minicacher and minicache too',
     fallback: false,
-  },
-  'http.allowed_hosts': {
+    embedded: 'compat',
+  };
+  readonly 'http.allowed_hosts': Defaulted<readonly string[]> & Field<false> = {
     schema: commaList(
       'host names',
       hostName.transform((name) => name.toLowerCase().replace(/\.$/, '')),
@@ -75,12 +70,16 @@ export const httpOptions: OptionSpecs<HttpValues> = {
       'names accepted in the Host header in addition to local names and IP addresses; with TLS ' +
       'or --insecure, any name is accepted unless this is set',
     fallback: [],
-  },
-  'http.trusted_origins': {
+    field: false,
+    embedded: 'allowedHosts',
+  };
+  readonly 'http.trusted_origins': Defaulted<readonly string[]> & Field<false> = {
     schema: commaList('origins', origin),
     flag: { name: '--http-trusted-origin', argument: 'ORIGIN', repeatable: true },
     structured: true,
     help: 'web origins whose pages may send requests; other cross-origin requests get 403',
     fallback: [],
-  },
-};
+    field: false,
+    embedded: 'trustedOrigins',
+  };
+}

@@ -1,26 +1,18 @@
 /** The `listen` section: a node's listen addresses and advertised addresses. */
 import { addressText, type HostPort } from '../../net/address.js';
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted, Field, OptionSpec } from '../option.js';
 import { addresses, hostName, toggle } from '../values.js';
 
-export interface ListenValues {
-  readonly 'listen.host': string;
-  readonly 'listen.client': HostPort;
-  readonly 'listen.raft': HostPort;
-  readonly 'listen.advertise_client': string;
-  readonly 'listen.advertise_raft': string;
-  readonly 'listen.insecure': boolean;
-}
-
-export const listenOptions: OptionSpecs<ListenValues> = {
-  'listen.host': {
+export class ListenSection {
+  readonly 'listen.host': OptionSpec<string> & Field<false> = {
     schema: hostName,
     aliases: [{ key: 'node.bind_addr' }],
     help: 'default host for the client, Raft, REST and metrics addresses that give only a port',
     defaultText: 'loopback, or every interface with TLS or --insecure',
     example: '127.0.0.1',
-  },
-  'listen.client': {
+    field: false,
+  };
+  readonly 'listen.client': OptionSpec<HostPort> & Field<'listen'> = {
     schema: addresses.listen,
     flag: { name: '--listenaddr', argument: 'HOST:PORT' },
     help:
@@ -29,8 +21,10 @@ export const listenOptions: OptionSpecs<ListenValues> = {
     defaultText: ":3000, or the port in this node's cluster.genesis entry",
     example: '":3000"',
     format: addressText,
-  },
-  'listen.raft': {
+    field: 'listen',
+    embedded: 'listen',
+  };
+  readonly 'listen.raft': OptionSpec<HostPort> & Field<'raftListen'> = {
     schema: addresses.listen,
     flag: { name: '--raftaddr', argument: 'HOST:PORT' },
     aliases: [{ key: 'raft.port', read: anyHost }, { key: 'raft.bind_addr' }],
@@ -38,8 +32,10 @@ export const listenOptions: OptionSpecs<ListenValues> = {
     defaultText: ":4000, or the port in this node's cluster.genesis entry",
     example: '":4000"',
     format: addressText,
-  },
-  'listen.advertise_client': {
+    field: 'raftListen',
+    embedded: 'raftListen',
+  };
+  readonly 'listen.advertise_client': OptionSpec<string> = {
     schema: addresses.advertised,
     flag: { name: '--advertise-addr', argument: 'HOST:PORT' },
     help: 'the client address advertised to clients and other nodes',
@@ -47,23 +43,26 @@ export const listenOptions: OptionSpecs<ListenValues> = {
       'the listen host; without one 127.0.0.1 on loopback, else the local address ' +
       'of the connection to the join address or an initial member, else the host name',
     example: '"127.0.0.1:3000"',
-  },
-  'listen.advertise_raft': {
+    embedded: 'advertise',
+  };
+  readonly 'listen.advertise_raft': OptionSpec<string> = {
     schema: addresses.advertised,
     flag: { name: '--advertise-raft-addr', argument: 'HOST:PORT' },
     help: 'the Raft address advertised to other nodes',
     defaultText: 'as --advertise-addr',
     example: '"127.0.0.1:4000"',
-  },
-  'listen.insecure': {
+    embedded: 'advertiseRaft',
+  };
+  readonly 'listen.insecure': Defaulted<boolean> = {
     schema: toggle,
     flag: { name: '--insecure' },
     help:
       'allow non-loopback addresses without TLS, so anyone who can reach the ports can read and ' +
       'write; logs a warning at every start',
     fallback: false,
-  },
-};
+    embedded: 'insecure',
+  };
+}
 
 /** Converts a bare port, as in minicacher's `raft.port` and `http.port`, to `:PORT`. */
 export function anyHost(port: unknown): unknown {

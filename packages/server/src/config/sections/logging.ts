@@ -1,17 +1,8 @@
 /** The `logging` section: log level, format, files and rotation. */
 import { z } from 'zod';
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted, Field, OptionSpec } from '../option.js';
 import type { LogLevel } from '../options.js';
 import { bytes, bytesText, integer, oneOf, text } from '../values.js';
-
-export interface LoggingValues {
-  readonly 'logging.level': LogLevel;
-  readonly 'logging.json': boolean;
-  readonly 'logging.file': string;
-  readonly 'logging.error_file': string;
-  readonly 'logging.file_bytes_max': number;
-  readonly 'logging.files_max': number;
-}
 
 /**
  * Parses the log format into true for JSON. Accepts booleans, as used by `logging.json`, and `json`
@@ -23,43 +14,44 @@ const json = z
   })
   .transform((value) => value === true || value === 'true' || value === 'json');
 
-export const loggingOptions: OptionSpecs<LoggingValues> = {
-  'logging.level': {
+export class LoggingSection {
+  readonly 'logging.level': Defaulted<LogLevel> = {
     schema: oneOf(['error', 'warn', 'info', 'debug']),
     flag: { name: '--log-level', argument: 'LEVEL' },
     aliases: [{ key: 'log.level' }],
     help: 'least severe level logged: error, warn, info or debug',
     fallback: 'info',
-  },
-  'logging.json': {
+  };
+  readonly 'logging.json': OptionSpec<boolean> & Field<false> = {
     schema: json,
     flag: { name: '--log-format', argument: 'FORMAT' },
     aliases: [{ key: 'log.format' }],
     help: 'true or json: one JSON object per line; false or pretty: human-readable text',
     defaultText: 'false on a terminal, else true',
     example: 'true',
-  },
-  'logging.file': {
+    field: false,
+  };
+  readonly 'logging.file': OptionSpec<string> = {
     schema: text('a file'),
     flag: { name: '--log-file', argument: 'FILE' },
     help: 'log to this file instead of standard error; `<id>` stands for the node id',
     defaultText: 'standard error',
     example: './logs/raft0.log',
-  },
-  'logging.error_file': {
+  };
+  readonly 'logging.error_file': OptionSpec<string> = {
     schema: text('a file'),
     help: 'also write errors to this file',
     example: './logs/raft0.err',
-  },
-  'logging.file_bytes_max': {
+  };
+  readonly 'logging.file_bytes_max': Defaulted<number> = {
     schema: bytes(64 * 1024),
     help: 'rotate a log file when it reaches this size',
     fallback: 64 * 1024 * 1024,
     format: bytesText,
-  },
-  'logging.files_max': {
+  };
+  readonly 'logging.files_max': Defaulted<number> = {
     schema: integer(1, 100),
     help: 'files kept per log, including the current file; the oldest is deleted',
     fallback: 5,
-  },
-};
+  };
+}

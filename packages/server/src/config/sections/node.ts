@@ -1,26 +1,18 @@
 /** The `node` section: the node's identity, data directory, and startup and shutdown behavior. */
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted, OptionSpec } from '../option.js';
 import { integer, nodeId, text, toggle, zone } from '../values.js';
-
-export interface NodeValues {
-  readonly 'node.id': string;
-  readonly 'node.data_dir': string;
-  readonly 'node.zone': string;
-  readonly 'node.leave_on_exit': boolean;
-  readonly 'node.rejoin': boolean;
-  readonly 'node.drain_ms': number;
-}
 
 const drainMsMax = 600_000;
 
-export const nodeOptions: OptionSpecs<NodeValues> = {
-  'node.id': {
+export class NodeSection {
+  readonly 'node.id': Defaulted<string> = {
     schema: nodeId.schema,
     flag: { name: '--id', argument: 'ID' },
     help: `name of this node in the cluster, ${nodeId.allowed}`,
     fallback: 'raft0',
-  },
-  'node.data_dir': {
+    embedded: 'id',
+  };
+  readonly 'node.data_dir': OptionSpec<string> = {
     schema: text('a directory'),
     flag: { name: '--data-dir', argument: 'DIR' },
     help:
@@ -28,8 +20,9 @@ export const nodeOptions: OptionSpecs<NodeValues> = {
       'each node needs its own',
     defaultText: './data/<id>',
     example: './data/raft0',
-  },
-  'node.zone': {
+    embedded: 'dataDir',
+  };
+  readonly 'node.zone': Defaulted<string> = {
     schema: zone.schema,
     flag: { name: '--zone', argument: 'ZONE' },
     help:
@@ -38,25 +31,28 @@ export const nodeOptions: OptionSpecs<NodeValues> = {
     fallback: '',
     defaultText: 'none',
     example: 'eu-west-1a',
-  },
-  'node.leave_on_exit': {
+  };
+  readonly 'node.leave_on_exit': Defaulted<boolean> = {
     schema: toggle,
     flag: { name: '--leave-on-exit' },
     help:
       'leave the cluster when stopped by a signal; otherwise a stopped node stays a member and ' +
       'catches up when it is started again',
     fallback: false,
-  },
-  'node.rejoin': {
+    embedded: 'leaveOnExit',
+  };
+  readonly 'node.rejoin': Defaulted<boolean> = {
     schema: toggle,
     flag: { name: '--rejoin' },
     help: 'let a node that was removed from its cluster start and ask to join again',
     fallback: false,
-  },
-  'node.drain_ms': {
+    embedded: 'rejoin',
+  };
+  readonly 'node.drain_ms': Defaulted<number> = {
     schema: integer(0, drainMsMax),
     flag: { name: '--drain-ms', argument: 'MS' },
     help: `time limit for a graceful shutdown, 0 to ${drainMsMax}`,
     fallback: 10_000,
-  },
-};
+    embedded: 'drainMs',
+  };
+}

@@ -1,24 +1,7 @@
 /** The `raft` section: heartbeat and election timeouts, log retention, and slow-disk detection. */
 import { hostConfig } from '@cashe/host';
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted } from '../option.js';
 import { bytes, bytesText, integer } from '../values.js';
-
-export interface RaftValues {
-  readonly 'raft.tick_ms': number;
-  readonly 'raft.heartbeat_ms': number;
-  readonly 'raft.stickiness_ms': number;
-  readonly 'raft.election_ms_min': number;
-  readonly 'raft.election_ms_max': number;
-  readonly 'raft.election_ms_limit': number;
-  readonly 'raft.slow_sync_ms': number;
-  readonly 'raft.spare_messages_max': number;
-  readonly 'raft.proposal_bytes_max': number;
-  readonly 'raft.tail_bytes_max': number;
-  readonly 'raft.snapshot_bytes': number;
-  readonly 'raft.follower_log_bytes_max': number;
-  readonly 'raft.segment_bytes': number;
-  readonly 'raft.wal_bytes_max': number;
-}
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
@@ -27,91 +10,91 @@ const electionMsMax = 60_000;
 
 const size = { format: bytesText };
 
-export const raftOptions: OptionSpecs<RaftValues> = {
-  'raft.tick_ms': {
+export class RaftSection {
+  readonly 'raft.tick_ms': Defaulted<number> = {
     schema: integer(5, 1000),
     help: 'Raft tick length; the other Raft times must be multiples of it and equal on all nodes',
     fallback: host.tickMs,
-  },
-  'raft.heartbeat_ms': {
+  };
+  readonly 'raft.heartbeat_ms': Defaulted<number> = {
     schema: integer(5, electionMsMax),
     help: 'interval between the heartbeats of an idle leader',
     fallback: host.tickMs * host.heartbeatTicks,
-  },
-  'raft.stickiness_ms': {
+  };
+  readonly 'raft.stickiness_ms': Defaulted<number> = {
     schema: integer(5, electionMsMax),
     help:
       'a follower rejects vote requests for this long after hearing from its leader; ' +
       'at least two heartbeats',
     fallback: host.tickMs * host.stickinessTicks,
-  },
-  'raft.election_ms_min': {
+  };
+  readonly 'raft.election_ms_min': Defaulted<number> = {
     schema: integer(5, electionMsMax),
     help: 'minimum of the randomized election timeout; at least stickiness_ms',
     fallback: host.tickMs * host.electionTicksMin,
-  },
-  'raft.election_ms_max': {
+  };
+  readonly 'raft.election_ms_max': Defaulted<number> = {
     schema: integer(5, electionMsMax),
     help: 'maximum of the randomized election timeout; at least election_ms_min plus a heartbeat',
     fallback: host.tickMs * host.electionTicksMax,
-  },
-  'raft.election_ms_limit': {
+  };
+  readonly 'raft.election_ms_limit': Defaulted<number> = {
     schema: integer(5, electionMsMax),
     help:
       'upper limit of the election timeout, which grows while live nodes respond late; ' +
       'a value at or below election_ms_max turns adaptation off',
     fallback: host.tickMs * host.electionTicksLimit,
-  },
-  'raft.slow_sync_ms': {
+  };
+  readonly 'raft.slow_sync_ms': Defaulted<number> = {
     schema: integer(100, electionMsMax),
     help: 'a node transfers its leaderships away when a log sync takes this long',
     fallback: host.slowSyncMs,
-  },
-  'raft.spare_messages_max': {
+  };
+  readonly 'raft.spare_messages_max': Defaulted<number> = {
     schema: integer(1, 1000),
     help:
       'messages per tick to a follower that the quorum does not need; the rest are batched. With ' +
       '1000, a stalling follower never delays a request, but every request costs more CPU',
     fallback: host.spareMessagesMax,
-  },
-  'raft.proposal_bytes_max': {
+  };
+  readonly 'raft.proposal_bytes_max': Defaulted<number> = {
     schema: bytes(MIB),
     help: 'bytes of write batches queued for proposal; further batches are rejected with BUSY',
     fallback: host.proposalBytesMax,
     ...size,
-  },
-  'raft.tail_bytes_max': {
+  };
+  readonly 'raft.tail_bytes_max': Defaulted<number> = {
     schema: bytes(MIB),
     help:
       'recent log entries kept in memory for followers; at least proposal_bytes_max plus the ' +
       'largest entry',
     fallback: host.tailBytesMax,
     ...size,
-  },
-  'raft.snapshot_bytes': {
+  };
+  readonly 'raft.snapshot_bytes': Defaulted<number> = {
     schema: bytes(MIB),
     help: 'take a snapshot after this much log, or after the size of the last snapshot if larger',
     fallback: host.snapshotTriggerBytes,
     ...size,
-  },
-  'raft.follower_log_bytes_max': {
+  };
+  readonly 'raft.follower_log_bytes_max': Defaulted<number> = {
     schema: bytes(0),
     help:
       'log retained on disk for lagging followers, at most half of wal_bytes_max; followers ' +
       'that lag further get a snapshot',
     fallback: host.followerLogBytesMax,
     ...size,
-  },
-  'raft.segment_bytes': {
+  };
+  readonly 'raft.segment_bytes': Defaulted<number> = {
     schema: bytes(32 * MIB, GIB),
     help: 'size of each preallocated WAL segment file; a multiple of 4096',
     fallback: 64 * MIB,
     ...size,
-  },
-  'raft.wal_bytes_max': {
+  };
+  readonly 'raft.wal_bytes_max': Defaulted<number> = {
     schema: bytes(64 * MIB),
     help: 'maximum WAL size on disk; writes wait while it is full and no segment can be deleted',
     fallback: 4 * GIB,
     ...size,
-  },
-};
+  };
+}

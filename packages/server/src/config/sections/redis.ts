@@ -1,49 +1,44 @@
 /** The `redis` section: the port for Redis clients. */
 import { addressText, type HostPort } from '../../net/address.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
-import type { OptionSpecs } from '../option.js';
+import type { Defaulted, OptionSpec } from '../option.js';
 import type { ClusterMode } from '../options.js';
 import { addresses, nodeIds, oneOf } from '../values.js';
 
-export interface RedisValues {
-  readonly 'redis.listen': HostPort;
-  readonly 'redis.advertise': string;
-  readonly 'redis.client_auth': ClientAuth;
-  readonly 'redis.sentinel_name': string;
-  readonly 'redis.cluster_mode': ClusterMode;
-}
-
-export const redisOptions: OptionSpecs<RedisValues> = {
-  'redis.listen': {
+export class RedisSection {
+  readonly 'redis.listen': OptionSpec<HostPort> = {
     schema: addresses.listen,
     flag: { name: '--redisaddr', argument: 'HOST:PORT' },
     help: 'address to serve Redis clients on; the host defaults as for --listenaddr',
     defaultText: 'no Redis port',
     example: '":6379"',
     format: addressText,
-  },
-  'redis.advertise': {
+    embedded: 'redis',
+  };
+  readonly 'redis.advertise': OptionSpec<string> = {
     schema: addresses.advertised,
     help: 'the Redis address that the SENTINEL and CLUSTER commands report',
     defaultText: 'the host of the advertised client address, with the Redis port',
     example: '"127.0.0.1:6379"',
-  },
-  'redis.client_auth': {
+    embedded: 'advertiseRedis',
+  };
+  readonly 'redis.client_auth': OptionSpec<ClientAuth> = {
     schema: oneOf(['none', 'request', 'require']),
     help: 'client certificates on the Redis port: none, request or require',
     defaultText: 'as --client-auth',
     example: 'require',
-  },
-  'redis.sentinel_name': {
+    embedded: 'redisClientAuth',
+  };
+  readonly 'redis.sentinel_name': Defaulted<string> = {
     schema: nodeIds,
     help: 'the name of the primary for Sentinel clients, or several separated by commas',
     fallback: 'mymaster',
-  },
-  'redis.cluster_mode': {
+  };
+  readonly 'redis.cluster_mode': Defaulted<ClusterMode> = {
     schema: oneOf(['auto', 'on', 'off']),
     help:
       'auto: serve clients that are configured for a Redis Cluster; ' +
       'on: also announce a cluster in INFO and HELLO; off: reject CLUSTER',
     fallback: 'auto',
-  },
-};
+  };
+}

@@ -1,16 +1,8 @@
 /** The `tls` section: the certificates used on all of a node's ports. */
 
 import type { ClientAuth } from '../../net/tls-acceptor.js';
-import type { OptionSpecs } from '../option.js';
+import type { Field, OptionSpec } from '../option.js';
 import { oneOf, text } from '../values.js';
-
-export interface TlsValues {
-  readonly 'tls.cert': string;
-  readonly 'tls.key': string;
-  readonly 'tls.ca': string;
-  readonly 'tls.crl': string;
-  readonly 'tls.client_auth': ClientAuth;
-}
 
 // The path of a PEM file. PEM text given in place of a path is rejected, because error messages and
 // `config print` would then reveal a private key.
@@ -18,8 +10,8 @@ const pemFile = text('a file').refine((name) => !/-----BEGIN|^LS0tLS1CRUdJTi/.te
   error: 'must be the name of a PEM file, not its contents',
 });
 
-export const tlsOptions: OptionSpecs<TlsValues> = {
-  'tls.cert': {
+export class TlsSection {
+  readonly 'tls.cert': OptionSpec<string> & Field<'certFile'> = {
     schema: pemFile,
     flag: { name: '--tls-cert', argument: 'FILE' },
     help:
@@ -27,27 +19,35 @@ export const tlsOptions: OptionSpecs<TlsValues> = {
       '<id> in the path stands for the node id',
     defaultText: 'none: no TLS',
     example: './certs/cashe0.crt',
-  },
-  'tls.key': {
+    field: 'certFile',
+    embedded: 'tls.cert',
+  };
+  readonly 'tls.key': OptionSpec<string> & Field<'keyFile'> = {
     schema: pemFile,
     flag: { name: '--tls-key', argument: 'FILE' },
     help: 'PEM private key of the certificate; <id> stands for the node id',
     example: './certs/cashe0.key',
-  },
-  'tls.ca': {
+    field: 'keyFile',
+    embedded: 'tls.key',
+  };
+  readonly 'tls.ca': OptionSpec<string> & Field<'caFile'> = {
     schema: pemFile,
     flag: { name: '--tls-ca', argument: 'FILE' },
     help: 'PEM certificates of the CA that signs nodes, clients and admins, including its root',
     example: './certs/ca.crt',
-  },
-  'tls.crl': {
+    field: 'caFile',
+    embedded: 'tls.ca',
+  };
+  readonly 'tls.crl': OptionSpec<string> & Field<'crlFile'> = {
     schema: pemFile,
     flag: { name: '--tls-crl', argument: 'FILE' },
     help: 'PEM revocation lists of the CA: certificates in them are rejected on every port',
     defaultText: 'none',
     example: './certs/ca.crl',
-  },
-  'tls.client_auth': {
+    field: 'crlFile',
+    embedded: 'tls.crl',
+  };
+  readonly 'tls.client_auth': OptionSpec<ClientAuth> = {
     schema: oneOf(['none', 'request', 'require']),
     flag: { name: '--client-auth', argument: 'MODE' },
     help:
@@ -55,5 +55,6 @@ export const tlsOptions: OptionSpecs<TlsValues> = {
       'require; peers must always present one',
     defaultText: 'require, with TLS',
     example: 'require',
-  },
-};
+    embedded: 'tls.clientAuth',
+  };
+}

@@ -1,11 +1,15 @@
-/** The parameters of CONFIG SET that are replicated settings. */
+/** The parameters of CONFIG that are replicated settings, derived from their declarations. */
 import {
   type Bytes,
-  type ChangeableSetting,
+  type ChoiceRule,
   formatKeyspaceEvents,
   initialSettings,
   parseKeyspaceEvents,
+  type SettingName,
+  type SettingRule,
   type Settings,
+  type SettingValue,
+  settingNames,
   settingRules,
 } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
@@ -18,47 +22,67 @@ const CHANGE_MS = 10_000;
 /** How long CONFIG SET waits for this node to apply the change, so that CONFIG GET shows it. */
 const APPLY_MS = 1000;
 
-interface SettingParameter<Name extends ChangeableSetting> {
-  readonly name: string;
-  readonly setting: Name;
-  format(value: Settings[Name]): Bytes;
-  parse(text: Bytes): Settings[Name] | undefined;
+/** How Redis writes the values of a setting. */
+interface Syntax {
+  format(value: SettingValue): Bytes;
+  parse(text: Bytes): SettingValue | undefined;
   /** The error for a text that `parse` rejects. */
   readonly invalid: string;
 }
 
 /** Returns Redis's name for an eviction policy. */
 export function redisPolicyName(policy: Settings['eviction']): Bytes {
-  return policy === 'lru' ? 'allkeys-lru' : policy;
+  return choiceName(settingRules.eviction, policy);
 }
 
-export function settingParameters(calls: Calls): ConfigParameter[] {
-  const { choices } = settingRules.eviction;
-  const policies = choices.map(redisPolicyName).join(', ');
-  return [
-    parameterOf(calls, {
-      name: 'maxmemory-policy',
-      setting: 'eviction',
-      format: redisPolicyName,
-      parse: (text) => choices.find((policy) => redisPolicyName(policy) === text.toLowerCase()),
-      invalid: `argument(s) must be one of the following: ${policies}`,
-    }),
-    parameterOf(calls, {
-      name: 'notify-keyspace-events',
-      setting: 'notifyKeyspaceEvents',
+function choiceName({ aliases = {} }: ChoiceRule, choice: SettingValue): Bytes {
+  return Object.keys(aliases).find((alias) => aliases[alias] === choice) ?? `${choice}`;
+}
+
+function syntaxOf(rule: SettingRule): Syntax {
+  if (rule.kind === 'choice') {
+    const format = (choice: SettingValue): Bytes => choiceName(rule, choice);
+    const choices = rule.choices as readonly SettingValue[];
+    return {
+      format,
+      parse: (text) => choices.find((choice) => format(choice) === text.toLowerCase()),
+      invalid: `argument(s) must be one of the following: ${choices.map(format).join(', ')}`,
+    };
+  }
+  if (rule.isKeyspaceEvents) {
+    return {
       format: formatKeyspaceEvents,
       parse: parseKeyspaceEvents,
       invalid: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
-    }),
-  ];
+    };
+  }
+  return {
+    format: String,
+    parse: (text) => (/^\d{1,15}$/.test(text) ? Number(text) : undefined),
+    invalid: "argument couldn't be parsed into an integer",
+  };
 }
 
-function parameterOf<Name extends ChangeableSetting>(
+export function settingParameters(calls: Calls): ConfigParameter[] {
+  return settingNames.flatMap((setting) => {
+    const rule: SettingRule = settingRules[setting];
+    if (rule.redis === undefined) return [];
+    const { name, isSettable } = rule.redis;
+    const syntax = syntaxOf(rule);
+    if (isSettable) return [settableParameter(calls, name, setting, syntax)];
+    const get = (): Bytes => syntax.format(calls.status().settings?.[setting] ?? 0);
+    return [{ name, get, setting: rule.key }];
+  });
+}
+
+function settableParameter(
   calls: Calls,
-  { name, setting, format, parse, invalid }: SettingParameter<Name>,
+  name: string,
+  setting: SettingName,
+  { format, parse, invalid }: Syntax,
 ): ConfigParameter {
-  const current = (): Settings[Name] => (calls.status().settings ?? initialSettings)[setting];
-  const applied = (value: Settings[Name]): Promise<void> =>
+  const current = (): SettingValue => (calls.status().settings ?? initialSettings)[setting];
+  const applied = (value: SettingValue): Promise<void> =>
     new Promise((resolve) => {
       const finish = (): void => {
         timer.cancel();
@@ -79,7 +103,7 @@ function parameterOf<Name extends ChangeableSetting>(
           `ERR CONFIG SET failed (possibly related to argument '${name}') - ${invalid}`,
         );
       }
-      // Applications set the policy that they need at startup, also without the right to change it.
+      // Applications set the policy that they need at startup, also without permission to change it.
       if (setting === 'eviction' && value === current()) return;
       const call = { kind: 'changeSettings', changes: { [setting]: value } } as const;
       const response = await new Promise<AdminResponse>((resolve) => {

@@ -30,13 +30,10 @@ const PATTERNS_MAX = 256;
 const PATTERN_BYTES_MAX = 128;
 
 function fixedParameters(port: PortState): readonly ConfigParameter[] {
-  const { dispatcher, limits, portLimits } = port;
-  const settings = () => dispatcher.calls.status().settings;
+  const { limits, portLimits } = port;
   return [
-    { name: 'maxmemory', get: () => `${settings()?.bytesMax ?? 0}`, setting: 'cache.max_bytes' },
     { name: 'maxclients', get: () => `${portLimits.connectionsMax}` },
     { name: 'databases', get: () => `${DATABASE_COUNT}` },
-    { name: 'proto-max-bulk-len', get: () => `${settings()?.valueBytesMax ?? 0}` },
     { name: 'slowlog-log-slower-than', get: () => `${limits.slowMs * 1000}` },
     { name: 'slowlog-max-len', get: () => `${limits.slowEntriesMax}` },
     { name: 'timeout', get: () => '0' },
@@ -48,10 +45,11 @@ function fixedParameters(port: PortState): readonly ConfigParameter[] {
 }
 
 export function configCommand(port: PortState, more: readonly ConfigParameter[]): PortCommand {
-  const parameters = (): readonly ConfigParameter[] => [...fixedParameters(port), ...more];
+  const parameters = (): readonly ConfigParameter[] => [...more, ...fixedParameters(port)];
+  const settable = more.flatMap(({ name, set }) => (set === undefined ? [] : [`\`${name}\``]));
   return {
     group: 'server',
-    summary: 'Reads parameters, and sets `maxmemory-policy` and `notify-keyspace-events`.',
+    summary: `Reads parameters, and sets ${settable.join(' and ')}.`,
     ...withSubcommands('config', {
       get: { arity: -3, run: (_client, args) => get(parameters(), args.slice(2)) },
       set: {
