@@ -10,8 +10,8 @@ import { basename, join } from 'node:path';
 import { FORMAT_VERSION, openPolicy, type StateDigest } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import { createStore, encodeEntry, type StateMachine } from '@cashe/store';
-import { PAGE_BYTES } from '@cashe/wal';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { PAGE_BYTES } from '../../../../wal/src/block.js';
 import { append, hardState, records, writeSnapshot } from '../../../../wal/test/support/wal.js';
 import {
   genesisTerms,
