@@ -3,6 +3,18 @@
  *
  *     0 kind u8   1 group u32   5 replica id u64   13 body length u32   17 body
  *
+ * The bodies, by kind:
+ *
+ *     1 hard state       term u64, votedFor u64, commitIndex u64
+ *     2 snapshot marker  index u64, term u64, replacesLog u8, name length u8, name, configuration
+ *     3 entries          first index u64, count u32, then per entry
+ *                        term u64, kind u8 (0 normal, 1 configuration, 2 no-op), length u32, data
+ *     4 tombstone        empty
+ *     5 group state      tombstoned replica id u64, last index u64, last entry's wall time u64
+ *
+ * A configuration is the highest replica id u64 and three lists (voters, outgoing voters,
+ * learners), each a count u32 followed by u64 ids.
+ *
  * Entry data is copied once, from the caller's buffer straight into the block buffer.
  */
 

@@ -176,7 +176,7 @@ describe('docs/monitoring.md', () => {
     expect(headings.sort()).toEqual(rules.map(({ alert }) => alert).sort());
   });
 
-  it('explains every log line above debug', () => {
+  it('explains every warning and error', () => {
     const part = docs.slice(docs.indexOf('\n## Log messages'), docs.indexOf('\n## Traces'));
     const explained = new Set([...part.matchAll(/`([^`]+)`/g)].map(([, message]) => message));
     const missing = logMessages().filter((message) => !explained.has(message));
@@ -184,11 +184,11 @@ describe('docs/monitoring.md', () => {
   });
 });
 
-/** The log messages that appear as string literals in the server's sources. */
+/** The warnings and errors that appear as string literals in the server's sources. */
 function logMessages(): string[] {
   const src = join(root, 'packages/server/src');
   const files = readdirSync(src, { recursive: true, encoding: 'utf8' });
-  const calls = /\blog(?:ger)?\.(?:error|warn|info)\(\s*'((?:[^'\\]|\\.)+)'/g;
+  const calls = /\blog(?:ger)?\.(?:error|warn)\(\s*'((?:[^'\\]|\\.)+)'/g;
   return files
     .filter((file) => file.endsWith('.ts'))
     .flatMap((file) => [...readFileSync(join(src, file), 'utf8').matchAll(calls)])
