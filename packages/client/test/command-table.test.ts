@@ -6,6 +6,8 @@ function sampleOf({ name, syntax }) {
   const words = syntax
     .replace('numkeys [key ...]', 'numkeys key other')
     .replace('key [key ...]', 'key other')
+    .replace(/\btimeout\b/, '1.5')
+    .replace('LEFT|RIGHT LEFT|RIGHT', 'LEFT LEFT')
     .replace('id [id ...]', '0 0')
     .replace('[BLOCK milliseconds]', 'BLOCK 1')
     .replaceAll('[~]', '')
@@ -24,13 +26,14 @@ describe("the SDK's command table (run `npm run docs` to regenerate it)", () => 
     for (const command of commands) {
       const args = sampleOf(command);
       const { isWrite, fansOut, isGlobal, ...info } = infoOf(args);
-      const blocks = info.timeoutMsOf(args) !== undefined;
-      expect([args, isWrite, fansOut, isGlobal, blocks, info.keysOf(args)]).toEqual([
+      const { type, ...wait } = info.waitOf(args) ?? {};
+      if (type) expect(type).toBe(command.group === 'sorted-set' ? 'zset' : command.group);
+      expect([args, isWrite, fansOut, isGlobal, wait, info.keysOf(args)]).toEqual([
         args,
         command.access === 'write',
         command.fansOut === true,
         command.isGlobal === true,
-        command.blocking !== undefined && command.name !== 'xread',
+        command.blocking?.(args) ?? {},
         keysOf(command, args),
       ]);
     }

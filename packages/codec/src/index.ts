@@ -160,12 +160,15 @@ export {
   storedKeyOf,
 } from './commands/stored-key.js';
 export {
+  asWoken,
   type CommandWait,
   decodeCommandWait,
   encodeCommandWait,
   isCommandWait,
   WAIT_KEYS_MAX,
+  WOKEN_COMMAND,
 } from './commands/wait.js';
+export { waitBatch, waitIn } from './commands/wait-batch.js';
 export { CodecError } from './errors.js';
 export {
   ADDRESS_BYTES_MAX,

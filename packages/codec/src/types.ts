@@ -308,6 +308,8 @@ export interface ServerHello {
   readonly settingsHash: number;
   /** The run-length encoded slot map; empty if it is still the initial map for `groupCount`. */
   readonly slots: readonly number[];
+  /** The long polls of blocked commands do not count against the flow-control window. */
+  readonly servesWaits?: boolean;
 }
 export interface WriteResponse {
   readonly kind: 'write';

@@ -110,16 +110,6 @@ export interface Blocking {
   readonly consumes: boolean;
   /** The consumer group from which XREADGROUP takes entries. */
   readonly group?: Bytes;
-  /** The reply when the wait times out. */
-  readonly timeoutReply: Reply;
-  /**
-   * Set if the arguments refer to the state at the start of the wait, as XREAD's `$` does. The
-   * caller first runs `reads` atomically, and then uses the arguments that `argsFrom` returns.
-   */
-  readonly pin?: {
-    readonly reads: readonly CommandArgs[];
-    argsFrom(replies: readonly Reply[]): CommandArgs;
-  };
 }
 
 /** The classes of keyspace events, by their letters in `notify-keyspace-events`. */

@@ -41,4 +41,3 @@ export type {
   ScriptEngine,
 } from './scripts/script-engine.js';
 export { commandNamed, commands, resolveCommand } from './table.js';
-export { asWoken } from './woken.js';

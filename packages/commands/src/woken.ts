@@ -1,21 +1,14 @@
 /**
- * The attempt of a blocked client that the leader has woken. See
+ * The attempt of a blocked client that the leader has woken, or of one in the SDK. See
  * docs/internals.md#blocking-commands.
  */
-import type { Bytes, CommandArgs, CommandUnit } from '@cashe/codec';
+import { type Bytes, type CommandArgs, type CommandUnit, WOKEN_COMMAND } from '@cashe/codec';
 import { SYNTAX_ERROR } from './arguments.js';
 import { type Command, keysOf, NO_KEYS } from './command.js';
 import { CommandError } from './errors.js';
 
-const NAME = 'cashe.woken';
-
-/** Wraps a blocking command, so that the leader knows for which waiter it runs. */
-export function asWoken(waiterId: Bytes, args: CommandArgs): CommandArgs {
-  return [NAME, waiterId, ...args];
-}
-
 export function waiterIdOf({ commands }: CommandUnit): Bytes | undefined {
-  return commands[0]?.[0] === NAME ? commands[0][1] : undefined;
+  return commands[0]?.[0] === WOKEN_COMMAND ? commands[0][1] : undefined;
 }
 
 /** Internal, and not listed. `resolve` looks up the wrapped command. */
@@ -29,9 +22,9 @@ export function wokenCommand(resolve: (args: CommandArgs) => Command | Bytes): C
     return command === undefined ? [] : keysOf(command, args.slice(2));
   };
   return {
-    name: NAME,
+    name: WOKEN_COMMAND,
     group: 'generic',
-    summary: 'Runs a blocking command once, for a waiter that was woken.',
+    summary: 'Runs a blocking command once, for the given waiter.',
     syntax: 'waiter command [arg ...]',
     arity: -3,
     access: 'write',
@@ -39,8 +32,9 @@ export function wokenCommand(resolve: (args: CommandArgs) => Command | Bytes): C
     reply: 'any',
     isNoScript: true,
     run(context, args) {
-      const command = wrapped(args.slice(2));
-      if (command === undefined) throw new CommandError(SYNTAX_ERROR);
+      const command = resolve(args.slice(2));
+      if (typeof command === 'string') throw new CommandError(command);
+      if (command.blocking === undefined) throw new CommandError(SYNTAX_ERROR);
       return command.run(context, args.slice(2));
     },
   };

@@ -18,6 +18,7 @@ import {
 import { settingRules } from '@cashe/codec';
 import { deferTask, TestClock } from './clock.js';
 import { TestNode } from './node.js';
+import type { Connection } from './waiters.js';
 
 const ADDRESS = 'testing:1';
 const timeoutMsDefault = 5_000;
@@ -162,6 +163,11 @@ class TestLink implements Link {
   readonly #node: TestNode;
   readonly #handler: LinkHandler;
   readonly #onEnd: () => void;
+  readonly #connection: Connection = {
+    send: (response) => {
+      if (this.#isOpen) this.#handler.onMessage(response);
+    },
+  };
   #isOpen = true;
 
   constructor(node: TestNode, handler: LinkHandler, onEnd: () => void) {
@@ -174,7 +180,8 @@ class TestLink implements Link {
     // Respond asynchronously, as over a network, and not at all if the link has closed by then.
     deferTask(() => {
       if (!this.#isOpen) return;
-      for (const response of this.#node.handle(request, ADDRESS)) this.#handler.onMessage(response);
+      const responses = this.#node.handle(request, ADDRESS, this.#connection);
+      for (const response of responses) this.#handler.onMessage(response);
     });
   }
 
@@ -183,6 +190,7 @@ class TestLink implements Link {
 
   close(): void {
     this.#isOpen = false;
+    this.#node.waiters.disconnected(this.#connection);
     this.#onEnd();
   }
 

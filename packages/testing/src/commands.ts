@@ -2,7 +2,6 @@
 import {
   type BatchEnvelope,
   type Bytes,
-  binaryOf,
   bytesOfBinary,
   Code,
   commandLimitMs,
@@ -16,9 +15,11 @@ import {
   exceedsTime,
   LimitError,
   overTime,
+  type RequestContext,
   type WatchedKeys,
   type WorkLimit,
 } from '@cashe/commands';
+import type { KeyChanges } from '@cashe/host/blocking';
 import { encodeOutcomes, type RecencyHints, type StateMachine } from '@cashe/store';
 
 export class TestCommands {
@@ -34,18 +35,20 @@ export class TestCommands {
   readonly #stamps = new Map<Bytes, Bytes>();
   #stampCount = 0;
 
-  constructor(store: StateMachine, hints: RecencyHints, unitBytesMax: number) {
+  constructor(store: StateMachine, changes: KeyChanges, hints: RecencyHints, unitBytesMax: number) {
     this.#store = store;
     this.#hints = hints;
     this.#bytesMax = unitBytesMax;
-    store.listenToKeys((_kind, { bytes, keyStart, keyEnd }) => {
-      if (this.#stamps.size > 0) this.#stamps.delete(binaryOf(bytes, keyStart, keyEnd));
-    });
+    changes.listen((kind, key) => {
+      if (kind === 'flush') this.#stamps.clear();
+      else this.#stamps.delete(key);
+    }, true);
   }
 
   /** Returns the encoded result of a `query` op. */
   query(op: DecodedOp, clusterTimeMs: number): Uint8Array {
-    const evaluated = this.#evaluate(this.#evaluator(clusterTimeMs), op, true, this.#bytesMax);
+    const caller = { authorizer: undefined, isReadOnly: true };
+    const evaluated = this.#evaluate(this.#evaluator(clusterTimeMs), op, caller, this.#bytesMax);
     return bytesOfBinary(encodeCommandResult(evaluated));
   }
 
@@ -57,15 +60,17 @@ export class TestCommands {
     envelope: BatchEnvelope,
     ops: readonly (DecodedOp | undefined)[],
     clusterTimeMs: number,
+    admits: RequestContext['admits'],
   ): Uint8Array {
     // Do not evaluate a duplicate or rejected batch. The store produces its response on apply.
     if (!this.#store.admitRound().admits(envelope)) return encodeOutcomes([]);
     const evaluator = this.#evaluator(clusterTimeMs);
+    const caller = { authorizer: undefined, isReadOnly: false, admits };
     let bytesLeft = this.#bytesMax;
     return encodeOutcomes(
       ops.map((op) => {
         if (op === undefined) return { code: Code.TOO_LARGE, group: 0, result: '', changes: [] };
-        const evaluated = this.#evaluate(evaluator, op, false, bytesLeft);
+        const evaluated = this.#evaluate(evaluator, op, caller, bytesLeft);
         bytesLeft -= evaluated.bytes;
         const result = encodeCommandResult(evaluated);
         return { code: Code.OK, group: 0, result, changes: evaluated.changes };
@@ -76,20 +81,16 @@ export class TestCommands {
   #evaluate(
     evaluator: Evaluator,
     { bytes, valueStart, valueEnd }: DecodedOp,
-    isReadOnly: boolean,
+    caller: RequestContext,
     bytesLeft: number,
   ): EvaluatedRequest {
-    return evaluator.evaluate(
-      decodeCommandRequest(bytes, valueStart, valueEnd),
-      { authorizer: undefined, isReadOnly },
-      {
-        bytesLeft,
-        replyBytesLeft: bytesLeft,
-        unitBytesMax: this.#bytesMax,
-        isOverdue: () => false,
-        workLimit: timeLimit(commandLimitMs(this.#store.settings())),
-      },
-    );
+    return evaluator.evaluate(decodeCommandRequest(bytes, valueStart, valueEnd), caller, {
+      bytesLeft,
+      replyBytesLeft: bytesLeft,
+      unitBytesMax: this.#bytesMax,
+      isOverdue: () => false,
+      workLimit: timeLimit(commandLimitMs(this.#store.settings())),
+    });
   }
 
   #evaluator(clusterTimeMs: number): Evaluator {

@@ -12,6 +12,7 @@ import {
   type EntryHeader,
   formatVersionOf,
   initialSettings,
+  isCommandWait,
   Outcome,
   openPolicy,
   opRule,
@@ -27,6 +28,7 @@ import {
   type WriteBatch,
   type WriteResponse,
 } from '@cashe/codec';
+import { KeyChanges } from '@cashe/host/blocking';
 import {
   type AppliedEntry,
   createStore,
@@ -37,6 +39,7 @@ import {
 } from '@cashe/store';
 import type { TestClock } from './clock.js';
 import { TestCommands } from './commands.js';
+import { type Connection, TestWaiters } from './waiters.js';
 import { TestWatches } from './watches.js';
 
 const NODE = 'testing';
@@ -66,6 +69,7 @@ export class TestNode {
   readonly #hints = new RecencyHints();
   readonly #commands: TestCommands;
   readonly watches: TestWatches;
+  readonly waiters: TestWaiters;
 
   constructor(settings: Partial<Settings>, clock: Clock) {
     this.#settings = { ...initialSettings, ...settings };
@@ -84,7 +88,9 @@ export class TestNode {
       access: openPolicy,
     });
     this.watches = new TestWatches(this.#store);
-    this.#commands = new TestCommands(this.#store, this.#hints, this.#limits.unitBytesMax);
+    const changes = new KeyChanges(() => this.#store);
+    this.waiters = new TestWaiters(this.#store, changes, () => this.#clusterTimeMs());
+    this.#commands = new TestCommands(this.#store, changes, this.#hints, this.#limits.unitBytesMax);
   }
 
   /**
@@ -95,13 +101,17 @@ export class TestNode {
     while (this.#store.nextExpiryMs() <= this.#clusterTimeMs()) this.#apply({});
   }
 
-  handle(request: SessionRequest, address: string): readonly SessionResponse[] {
+  handle(
+    request: SessionRequest,
+    address: string,
+    connection: Connection,
+  ): readonly SessionResponse[] {
     if (request.kind === 'hello') {
       const leader = { group: 0, term: 1, nodeId: NODE, clientAddress: address };
       return [this.#hello(), { kind: 'leader', ...leader }];
     }
     if (request.kind === 'write') return [this.#write(request)];
-    if (request.kind === 'read') return [this.#read(request)];
+    if (request.kind === 'read') return this.#read(request, connection);
     const { transmission } = request;
     if (request.kind === 'open') {
       return [this.#control({ kind: 'openSession', owner: PRINCIPAL }, transmission)];
@@ -123,6 +133,7 @@ export class TestNode {
       limits: { ...this.#limits, sessionWindow: this.#settings.sessionWindow },
       settingsHash: this.#store.settingsHash(),
       slots: [],
+      servesWaits: true,
     };
   }
 
@@ -141,6 +152,7 @@ export class TestNode {
     const data = encodeEntry({ header, batches });
     const applied = this.#store.apply(this.#store.appliedIndex + 1, data, undefined);
     this.#scheduleExpiry();
+    this.waiters.applied();
     return applied;
   }
 
@@ -200,26 +212,33 @@ export class TestNode {
 
   #applyRound(envelope: BatchEnvelope, ops: readonly (DecodedOp | undefined)[]): AppliedEntry {
     const clusterTimeMs = this.#clusterTimeMs();
-    const outcomes = this.#commands.round(envelope, ops, clusterTimeMs);
+    const outcomes = this.#commands.round(envelope, ops, clusterTimeMs, this.waiters.admission());
     const evaluatedAfter = this.#store.appliedIndex;
     const header = { formatVersion: COMMANDS_FORMAT, clusterTimeMs, evaluatedAfter };
     return this.#apply({ ...header, envelopes: [envelope] }, [outcomes]);
   }
 
-  #read({ ops, transmission }: ReadBatch): ReadResponse {
+  /** A blocked client's poll gets its response later, through `connection`. */
+  #read(batch: ReadBatch, connection: Connection): ReadResponse[] {
+    const { ops, transmission } = batch;
     const response = { kind: 'read', transmission, message: '', ageMs: 0 } as const;
     const decoded = decodeOps(ops, { kind: 'read', limits: this.#limits, nodeId: NODE });
     if (decoded.kind === 'rejected') {
       const { code, message } = decoded;
-      return { ...response, code, message, revision: 0, results: [] };
+      return [{ ...response, code, message, revision: 0, results: [] }];
     }
     this.expire();
+    const [first] = decoded.ops;
+    if (first?.kind === 'query' && isCommandWait(first.value)) {
+      this.waiters.poll(batch, first, connection);
+      return [];
+    }
     const results = decoded.ops.map((op) => this.#result(op));
     for (const { index, code, message } of decoded.rejections) {
       results[index] = { ...nothing, code, message };
     }
     const { revision } = this.#store.stats();
-    return { ...response, code: Code.OK, revision, results };
+    return [{ ...response, code: Code.OK, revision, results }];
   }
 
   #result(op: DecodedOp | undefined): ReadResult {

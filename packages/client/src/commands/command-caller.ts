@@ -3,7 +3,9 @@ import type { OpPayload, ReadResult } from '@cashe/codec';
 import type { CallPolicy, CallSpan } from '../api/callers.js';
 import type { Caller, CasheError } from '../core/index.js';
 
-export type Deadline = Pick<CallPolicy, 'deadlineMs' | 'pauses'>;
+export interface Deadline extends Pick<CallPolicy, 'deadlineMs' | 'pauses'> {
+  readonly pop?: Pick<Caller, 'outcomeDeadlineMs'> | undefined;
+}
 
 export class CommandCaller implements Caller {
   readonly isStale = false;
@@ -30,6 +32,10 @@ export class CommandCaller implements Caller {
   get deadlineMs(): number {
     const { deadlineMs, pauses } = this.#deadline;
     return pauses?.extend(deadlineMs) ?? deadlineMs;
+  }
+
+  get outcomeDeadlineMs(): number | undefined {
+    return this.#deadline.pop?.outcomeDeadlineMs;
   }
 
   onWritten(

@@ -1,13 +1,14 @@
 /** What the SDK knows about a command, from the table that `npm run docs` generates. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
+import type { WaitPlan } from './blocking/blocked-command.js';
 import { commandTable } from './gen/table.js';
 
 interface CommandInfo {
   readonly isWrite: boolean;
   readonly fansOut: boolean;
   readonly isGlobal: boolean;
-  /** Returns a blocking command's timeout in ms, or undefined if it does not wait. */
-  timeoutMsOf(args: CommandArgs): number | undefined;
+  /** Undefined if the command does not wait. The server validates the arguments. */
+  waitOf(args: CommandArgs): WaitPlan | undefined;
   keysOf(args: CommandArgs): Bytes[];
 }
 
@@ -17,7 +18,14 @@ const infos: ReadonlyMap<string, CommandInfo> = new Map(
       isWrite: flags.includes('w'),
       fansOut: flags.includes('f'),
       isGlobal: flags.includes('g'),
-      timeoutMsOf: (args) => timeoutMsOf(flags, args),
+      waitOf: (args) => {
+        if (flags.includes('s')) return streamWaitOf(args, info.isWrite);
+        if (!/t/i.test(flags)) return undefined;
+        // With a fixed number of keys, the second one is a destination.
+        const keys = info.keysOf(args).slice(0, last > 0 ? 1 : undefined);
+        const timeoutMs = Math.ceil(Number(flags.includes('t') ? args[1] : args.at(-1)) * 1000);
+        return { keys, type: /^bz/i.test(args[0]!) ? 'zset' : 'list', consumes: true, timeoutMs };
+      },
       keysOf: flags.includes('s')
         ? streamKeys
         : (args) => [
@@ -37,7 +45,7 @@ const unknown: CommandInfo = {
   isWrite: true,
   fansOut: false,
   isGlobal: false,
-  timeoutMsOf: () => undefined,
+  waitOf: () => undefined,
   keysOf: (args) => args.slice(1, 2),
 };
 
@@ -67,12 +75,12 @@ function destinations(args: CommandArgs): Bytes[] {
   return args.filter((_, at) => at > 2 && /^store(dist)?$/i.test(args[at - 1]!));
 }
 
-function timeoutMsOf(flags: string, args: CommandArgs): number | undefined {
-  if (flags.includes('t')) return Number(args[1]) * 1000;
-  if (flags.includes('T')) return Number(args.at(-1)) * 1000;
-  // XREAD cannot be polled, because its `$` would skip the entries between two polls.
-  const blockAt = flags === 'ws' ? streamOptionAt(args, 'block') : 0;
-  return blockAt === 0 ? undefined : Number(args[blockAt + 1]);
+function streamWaitOf(args: CommandArgs, consumes: boolean): WaitPlan | undefined {
+  const blockAt = streamOptionAt(args, 'block');
+  if (blockAt === 0) return undefined;
+  const timeoutMs = Number(args[blockAt + 1]);
+  const plan = { keys: streamKeys(args), type: 'stream', consumes, timeoutMs } as const;
+  return consumes ? { ...plan, group: args[streamOptionAt(args, 'group') + 1] } : plan;
 }
 
 /** Returns the position of an option of XREAD or XREADGROUP, or 0. */

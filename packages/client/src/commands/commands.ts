@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto';
 import {
   binaryOf,
-  type CommandArgs,
   type CommandUnit,
   DATABASE_COUNT,
   errorTextOf,
@@ -14,7 +13,7 @@ import type { ValueFormat } from '../api/values.js';
 import { CasheError } from '../core/error.js';
 import { type OptionTable, rule } from '../core/option-check.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
-import { RetryDelays, type Time } from '../platform/time.js';
+import { Waits } from './blocking/waits.js';
 import { commandNames, infoOf } from './command-info.js';
 import { argsOf, argumentOf, type Value, valueOfReply } from './conversions.js';
 import { consume, scanAll } from './iterators.js';
@@ -57,8 +56,8 @@ const transactionOptions: OptionTable = {
 type Settings = CommandTransactionOptions & UnitOptions & { readonly as: ValueFormat };
 
 export function createCommands<F extends ValueFormat>(ports: CommandPorts, as: F): Commands<F> {
-  return new CommandClient(new UnitRunner(ports), ports.time, { as }) as CommandClient &
-    Commands<F>;
+  const runner = new UnitRunner(ports);
+  return new CommandClient(runner, new Waits(ports, runner), { as }) as CommandClient & Commands<F>;
 }
 
 /**
@@ -68,7 +67,7 @@ const queue: Record<string, (...given: unknown[]) => MethodCall> = {};
 
 class CommandClient {
   readonly #runner: UnitRunner;
-  readonly #time: Time;
+  readonly #waits: Waits;
   readonly #defaults: Settings;
 
   static {
@@ -85,14 +84,14 @@ class CommandClient {
     }
   }
 
-  constructor(runner: UnitRunner, time: Time, defaults: Settings) {
+  constructor(runner: UnitRunner, waits: Waits, defaults: Settings) {
     this.#runner = runner;
-    this.#time = time;
+    this.#waits = waits;
     this.#defaults = defaults;
   }
 
   with(options: CommandOptions): CommandClient {
-    return new CommandClient(this.#runner, this.#time, this.#settings(options));
+    return new CommandClient(this.#runner, this.#waits, this.#settings(options));
   }
 
   async execute(command: unknown, options?: CommandOptions): Promise<Value> {
@@ -189,21 +188,10 @@ class CommandClient {
     return this.#valueOf(await this.#run(unit, settings), unit, settings, convert);
   }
 
-  /**
-   * Runs a command or transaction. A blocking command such as BLPOP is emulated by polling, because
-   * an op that waited on the server would hold up the session's later writes.
-   */
-  async #run(unit: CommandUnit, settings: Settings): Promise<Reply> {
-    const waitMs = unit.isTransaction ? 0 : waitMsOf(unit.commands[0]!);
-    if (waitMs === 0) return this.#runner.run(unit, settings);
-    const endMs = this.#time.nowMs() + waitMs;
-    const delays = new RetryDelays(this.#time, settings.signal);
-    for (;;) {
-      const reply = await this.#runner.run(unit, settings);
-      const leftMs = endMs - this.#time.nowMs();
-      if (reply !== null || leftMs <= 0) return reply;
-      await delays.next(leftMs);
-    }
+  #run(unit: CommandUnit, settings: Settings): Promise<Reply> {
+    const args = unit.isTransaction ? undefined : unit.commands[0];
+    const plan = args && infoOf(args).waitOf(args);
+    return plan ? this.#waits.run(args, plan, settings) : this.#runner.run(unit, settings);
   }
 
   #valueOf(
@@ -232,13 +220,4 @@ function queuedBy(commands: unknown): MethodCall[] {
   return Array.from(given, (one) =>
     one instanceof MethodCall ? one : new MethodCall(argsOf(one)),
   );
-}
-
-/**
- * Returns how long the command may block in ms, or 0 if it never blocks. The timeout argument is
- * not validated here: the server rejects an invalid one on the first attempt.
- */
-function waitMsOf(args: CommandArgs): number {
-  const timeoutMs = infoOf(args).timeoutMsOf(args);
-  return timeoutMs === undefined ? 0 : timeoutMs || Number.POSITIVE_INFINITY;
 }

@@ -1,6 +1,16 @@
 // @cashe/client/commands is internal: it may change in any release. The server's frontends and the
 // CLI share this code with the SDK. The SDK loads it only in `connect`, so that importing
 // @cashe/client stays fast.
+export {
+  BlockedCommand,
+  type BlockingPorts,
+  exceedsWaitLimits,
+  type PollResult,
+  type Purpose,
+  pollResultOf,
+  WAIT_LIMITS,
+  type WaitPlan,
+} from './blocking/blocked-command.js';
 export { createCommands } from './commands.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';

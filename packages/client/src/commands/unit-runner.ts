@@ -1,5 +1,6 @@
 /** Runs a command or transaction on the SDK's core, as one op or as one op per shard. */
 import {
+  asWoken,
   type Bytes,
   type CommandUnit,
   decodeCommandResult,
@@ -12,6 +13,7 @@ import {
   slotOfBinary,
   textOfBinary,
   transferMs,
+  unitOf,
 } from '@cashe/codec';
 import { abortedError, type CallSpan, type StartSpan, watchSignal } from '../api/callers.js';
 import {
@@ -19,6 +21,7 @@ import {
   type Caller,
   CasheError,
   type Core,
+  type OpCall,
   type SlotRange,
 } from '../core/index.js';
 import type { Time } from '../platform/time.js';
@@ -47,6 +50,20 @@ export interface UnitOptions {
   readonly signal?: AbortSignal | undefined;
   /** The Lua script that the command runs by its SHA-1 digest (EVALSHA). */
   readonly script?: { readonly digest: Bytes; readonly source: Bytes } | undefined;
+  readonly attempt?: Attempt | undefined;
+  /** Lets the leader recognize the pop of a woken waiter, and hold back that of any other. */
+  readonly waiterId?: Bytes | undefined;
+  /** Sends a command that only reads as a write, so that it sees no later write of this client. */
+  readonly isAmongWrites?: boolean | undefined;
+}
+
+/** An attempt of a blocking command. It may take effect after later calls of the client. */
+export interface Attempt {
+  /** See `Caller.outcomeDeadlineMs`. */
+  readonly outcomeDeadlineMs: number;
+  /** Once it is set, no further op is submitted. */
+  readonly aborted: CasheError | undefined;
+  submitted(call: OpCall): void;
 }
 
 /**
@@ -86,7 +103,7 @@ export class UnitRunner {
   /** Submits the first op synchronously, so that ops are queued in the order of the calls. */
   async run(unit: CommandUnit, options: UnitOptions): Promise<Reply> {
     const { time, timeoutMs, ownWrites, startSpan } = this.#ports;
-    const { signal, script, database = 0 } = options;
+    const { signal, script, attempt, waiterId, database = 0 } = options;
     if (signal?.aborted) throw abortedError(signal, undefined);
     const infos = unit.commands.map(infoOf);
     const isWrite = infos.some((info) => info.isWrite);
@@ -98,10 +115,10 @@ export class UnitRunner {
     const written = isWrite ? writesOf(keys, isGlobal) : [];
     ownWrites.startedCommand(written);
 
-    const ticket = this.#order.started(slots, isWrite);
+    const ticket = this.#order.started(slots, isWrite && attempt === undefined);
     const deadlineMs = time.nowMs() + (options.timeoutMs ?? timeoutMs + transferMs(bytesOf(unit)));
     const pauses = options.timeoutMs === undefined ? this.#ports.pauses : undefined;
-    const deadline = { deadlineMs, pauses };
+    const deadline = { deadlineMs, pauses, pop: isWrite ? attempt : undefined };
     const trace = startSpan?.('execute', unit.commands.length);
     const shards: Shards = {
       shardOf: (slot) => this.#shardOf(slot),
@@ -109,8 +126,10 @@ export class UnitRunner {
         const routingKey = this.#routingKeys.ofSlot(slot);
         const used =
           isGlobal && isWrite ? allSlots : severalOf(part === unit ? keySlots : slotsOf(part));
-        const submit = (op: Op) => this.#submit(op, used, ticket, deadline, trace, signal);
-        const request = { unit: part, routingKey, isReadOnly: !isWrite, database };
+        const submit = (op: Op) => this.#submit(op, used, ticket, deadline, trace, options);
+        const sent = waiterId === undefined ? part : unitOf(asWoken(waiterId, part.commands[0]!));
+        const isReadOnly = !isWrite && options.isAmongWrites !== true;
+        const request = { unit: sent, routingKey, isReadOnly, database };
         if (script === undefined) return sendUnit({ ...request, protocol: 3 }, submit);
         return this.#withScript(script, slot, (scripts) => {
           const sourceOf = (): Bytes => script.source;
@@ -175,12 +194,13 @@ export class UnitRunner {
     ticket: Ticket,
     deadline: Deadline,
     trace: CallSpan | undefined,
-    signal: AbortSignal | undefined,
+    { signal, attempt }: UnitOptions,
   ): Promise<Uint8Array> {
     const { core } = this.#ports;
     let unwatch: (() => void) | undefined;
     return new Promise<Uint8Array>((resolve, reject) => {
       if (signal?.aborted) throw abortedError(signal, undefined);
+      if (attempt?.aborted !== undefined) throw attempt.aborted;
       if (!this.#order.maySend(ticket)) throw overtaken();
       const received = (bytes: Uint8Array | undefined): void => {
         const hasReply = bytes?.[0] === REPLY_TAG;
@@ -199,6 +219,7 @@ export class UnitRunner {
       };
       const caller = new CommandCaller(deadline, slots, trace, received, failed);
       const call = core.submit(caller, op, 0);
+      attempt?.submitted(call);
       unwatch = signal && watchSignal(signal, () => core.abort(call, 'the call was aborted'));
     }).finally(() => unwatch?.());
   }

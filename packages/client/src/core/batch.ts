@@ -121,7 +121,9 @@ function traceOf(calls: readonly OpCall[]): string | undefined {
 
 function latestDeadline(calls: readonly OpCall[]): number {
   let latest = 0;
-  for (const { caller } of calls) if (caller.deadlineMs > latest) latest = caller.deadlineMs;
+  for (const { caller } of calls) {
+    latest = Math.max(latest, caller.deadlineMs, caller.outcomeDeadlineMs ?? 0);
+  }
   return latest;
 }
 

@@ -1,5 +1,6 @@
 import {
   BATCH_BYTES_TARGET,
+  type CommandWait,
   deriveLimits,
   type GroupLeader,
   type Limits,
@@ -8,6 +9,7 @@ import {
   type ServerHello,
   VALUE_BYTES_MAX_DEFAULT,
   validateKey,
+  waitBatch,
 } from '@cashe/codec';
 import { AnnouncedPauses } from './announced-pauses.js';
 import { Batcher } from './batch.js';
@@ -19,6 +21,7 @@ import type { Failure } from './error.js';
 import type { GroupLane } from './group-lane.js';
 import type { LaneContext } from './lane-context.js';
 import { Lanes } from './lanes.js';
+import { type PollResponse, pollOwner } from './long-poll.js';
 import type { NodeLink } from './node-link.js';
 import { NodeLinks } from './node-links.js';
 import { type Caller, OpCall } from './op-call.js';
@@ -44,6 +47,15 @@ export interface Core {
   submit(caller: Caller, op: Op, index: number): OpCall;
   /** Stops waiting for a call. A write that is already in a batch may still take effect. */
   abort(call: OpCall, reason: string): void;
+  /**
+   * Sends one long poll of a blocked command to the group that owns `routingKey`, and returns that
+   * group. It is not retried. `done` is called once, possibly synchronously.
+   */
+  poll(routingKey: string, wait: CommandWait, done: (response: PollResponse) => void): number;
+  /** Whether some nodes are connected, and all of them can hold long polls. */
+  servesWaits(): boolean;
+  /** Calls `run` when `close` is first called, while requests can still be sent. */
+  onClosing(run: () => void): void;
   /** Whether an op of this size can be submitted now. If not, wait with `onceRoom`. */
   hasRoom(bytes: number): boolean;
   /** Calls `run` once: with true when there is capacity again, or with false at the deadline. */
@@ -103,6 +115,7 @@ class ClientCore implements Core {
   #hasAborted = false;
   #state: 'open' | 'closing' | 'closed' = 'open';
   #closeTimer: TimerHandle | undefined;
+  readonly #onClosing: (() => void)[] = [];
   #onClosed: (() => void)[] = [];
   readonly #roomWaiters: CapacityWaiters;
   readonly #circuits: CircuitBreakers;
@@ -174,6 +187,31 @@ class ClientCore implements Core {
     );
   }
 
+  poll(routingKey: string, wait: CommandWait, done: (response: PollResponse) => void): number {
+    const group = this.#lanes.routes?.groupOf(routingKey) ?? 0;
+    const link = this.#links.route(group);
+    if (link?.hello === undefined) {
+      done(this.#links.rejection() === undefined ? 'failed' : 'rejected');
+    } else if (link.hello.servesWaits !== true) {
+      done('rejected');
+    } else {
+      const id = this.#context.nextTransmission();
+      const sentMs = this.#ports.clock.nowMs();
+      const transmission = { id, owner: pollOwner(done), batch: undefined, bytes: 0, sentMs };
+      link.poll(waitBatch(wait, routingKey, group, id), transmission);
+    }
+    return group;
+  }
+
+  servesWaits(): boolean {
+    const { ready } = this.#links;
+    return ready.length > 0 && ready.every(({ hello }) => hello?.servesWaits === true);
+  }
+
+  onClosing(run: () => void): void {
+    this.#onClosing.push(run);
+  }
+
   hasRoom(bytes: number): boolean {
     const { waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
@@ -232,6 +270,7 @@ class ClientCore implements Core {
     this.#onClosed.push(done);
     if (this.#state === 'closing') return;
     this.#state = 'closing';
+    for (const run of this.#onClosing) run();
     const { scheduler } = this.#ports;
     this.#closeTimer = scheduler.schedule(this.#options.closeTimeoutMs, () => {
       this.#reentrancyGuard.run(() => this.#finishClose());

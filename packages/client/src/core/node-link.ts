@@ -87,6 +87,8 @@ export class NodeLink {
   readonly #context: NodeLinkContext;
   readonly #backoff: Backoff;
   readonly #inFlight = new Map<number, Transmission>();
+  /** The long polls in flight. They are outside the window, and silence is normal for them. */
+  readonly #polls = new Map<number, Transmission>();
   readonly #queueTimes = new QueueTimes();
   #inFlightBytes = 0;
   /**
@@ -183,6 +185,13 @@ export class NodeLink {
     if (this.#state.kind !== 'ready') throw new Error('a link that is not ready cannot send');
     this.#inFlight.set(transmission.id, transmission);
     this.#inFlightBytes += transmission.bytes;
+    this.#state.link.send(request);
+  }
+
+  /** Sends a long poll. The node must have announced `servesWaits`. */
+  poll(request: SessionRequest, transmission: Transmission): void {
+    if (this.#state.kind !== 'ready') throw new Error('a link that is not ready cannot send');
+    this.#polls.set(transmission.id, transmission);
     this.#state.link.send(request);
   }
 
@@ -292,13 +301,14 @@ export class NodeLink {
     response: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>,
     atMs: number,
   ): void {
-    const transmission = this.#inFlight.get(response.transmission);
+    const transmission =
+      this.#inFlight.get(response.transmission) ?? this.#polls.get(response.transmission);
     // The server responds exactly once to each transmission sent on this stream.
     if (transmission === undefined) {
       this.#violate(`a response to unknown transmission ${response.transmission}`);
       return;
     }
-    this.#inFlight.delete(transmission.id);
+    if (!this.#inFlight.delete(transmission.id)) this.#polls.delete(transmission.id);
     this.#inFlightBytes -= transmission.bytes;
     const isUnable = response.code === Code.UNAVAILABLE || response.code === Code.NOT_LEADER;
     if (isUnable) this.#context.onUnable(this, transmission);
@@ -372,8 +382,9 @@ export class NodeLink {
   }
 
   #loseAll(): void {
-    const lost = [...this.#inFlight.values()];
+    const lost = [...this.#inFlight.values(), ...this.#polls.values()];
     this.#inFlight.clear();
+    this.#polls.clear();
     this.#inFlightBytes = 0;
     for (const transmission of lost) transmission.owner.onLost(transmission);
   }

@@ -28,6 +28,11 @@ export interface Caller {
    * be slightly late.
    */
   readonly deadlineMs: number;
+  /**
+   * A write that may have run is resent until this later deadline, instead of failing with an
+   * unknown outcome.
+   */
+  readonly outcomeDeadlineMs?: number | undefined;
   /** Lets the connected node serve reads from its own, possibly stale, state. */
   readonly isStale: boolean;
   /** The distinct hash slots of a command that uses others besides the slot of its op's key. */

@@ -20,7 +20,7 @@ export interface Transmission {
   /** Unique within this client, and increasing. */
   readonly id: number;
   readonly owner: TransmissionOwner;
-  /** Undefined for a request that opens or closes a session. */
+  /** Undefined for a long poll, and for a request that opens or closes a session. */
   readonly batch: NumberedBatch | ReadBatchCalls | undefined;
   /** The size that counts against the server's flow-control window. */
   readonly bytes: number;

@@ -408,8 +408,11 @@ export class WriteLane implements TransmissionOwner {
    * will be resent, so the expired calls get an unknown outcome.
    */
   #expire(batch: NumberedBatch, nowMs: number): void {
+    const mayHaveRun = !batch.isEveryTransmissionRejected;
+    const awaitsOutcome = ({ caller }: OpCall): boolean => (caller.outcomeDeadlineMs ?? 0) > nowMs;
     const isWaitedFor = batch.calls.some(
-      ({ isSettled, caller }) => !isSettled && caller.deadlineMs > nowMs,
+      (call) =>
+        !call.isSettled && (call.caller.deadlineMs > nowMs || (mayHaveRun && awaitsOutcome(call))),
     );
     const message = withReason(
       'no response before the deadline',
@@ -420,7 +423,7 @@ export class WriteLane implements TransmissionOwner {
       return;
     }
     for (const call of batch.calls) {
-      if (call.caller.deadlineMs > nowMs) continue;
+      if (call.caller.deadlineMs > nowMs || awaitsOutcome(call)) continue;
       const outcome = 'unknown' as const;
       this.#context.ledger.failed(call, { code: 'UNKNOWN_OUTCOME', message, outcome });
     }

@@ -7,6 +7,7 @@ import { KEY_BYTES_MAX } from '../limits.js';
 import { type Bytes, binaryOf, bytesOfBinary } from './binary.js';
 import { bytesField, FieldReader, uintField } from './binary-fields.js';
 import { type ValueType, valueTypes } from './key-view.js';
+import type { CommandArgs } from './request.js';
 import { DATABASE_COUNT } from './stored-key.js';
 
 export interface CommandWait {
@@ -34,6 +35,13 @@ const GROUP_BYTES_MAX = 64 * 1024;
 const ID_BYTES_MAX = 64;
 const WAIT_FIELD = 6;
 const WAIT_TAG = WAIT_FIELD * 8 + 2;
+
+export const WOKEN_COMMAND = 'cashe.woken';
+
+/** Wraps a blocking command, so that the leader knows for which waiter it runs. */
+export function asWoken(waiterId: Bytes, args: CommandArgs): CommandArgs {
+  return [WOKEN_COMMAND, waiterId, ...args];
+}
 
 /** Whether the value of a `query` op is a wait, without decoding it. */
 export function isCommandWait(request: Uint8Array): boolean {

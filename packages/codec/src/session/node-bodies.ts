@@ -21,6 +21,7 @@ export function writeServerHello(writer: WireWriter, hello: ServerHello): void {
   writer.end();
   writer.uint(9, hello.settingsHash);
   writer.packed(20, hello.slots);
+  writer.bool(21, hello.servesWaits === true);
 }
 
 export function readServerHello(reader: WireReader): ServerHello {
@@ -33,6 +34,7 @@ export function readServerHello(reader: WireReader): ServerHello {
   let bytesMax = 0;
   let limits: Limits = noLimits;
   let settingsHash = 0;
+  let servesWaits = false;
   const slots: number[] = [];
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -46,11 +48,13 @@ export function readServerHello(reader: WireReader): ServerHello {
     else if (tag === 0x42) limits = readLimits(reader);
     else if (tag === 0x48) settingsHash = reader.uint32();
     else if (tag === 0xa2) reader.packed(slots);
+    else if (tag === 0xa8) servesWaits = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
   const identity = { protocolVersion, clusterId, nodeId, nodeUid, groupCount };
-  return { kind: 'hello', ...identity, batchesMax, bytesMax, limits, settingsHash, slots };
+  const rest = { batchesMax, bytesMax, limits, settingsHash, slots };
+  return { kind: 'hello', ...identity, ...rest, ...(servesWaits && { servesWaits }) };
 }
 
 const noLimits: Limits = {

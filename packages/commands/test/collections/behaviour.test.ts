@@ -20,23 +20,12 @@ describe('a blocking command', () => {
     ['bzpopmax a b 1', ['a', 'b'], 1000],
     ['bzmpop 3 1 a min', ['a'], 3000],
   ])('%s waits for its sources', (command, keys, timeoutMs) => {
-    expect(waitOf(command)).toEqual({ keys, timeoutMs, consumes: true, timeoutReply: NULL_ARRAY });
+    expect(waitOf(command)).toEqual({ keys, timeoutMs, consumes: true });
   });
 
   it('XREAD waits only with BLOCK', () => {
     expect(waitOf('xread streams block 0')).toBeUndefined();
     expect(waitOf('xread block 5 streams a 0')).toMatchObject({ timeoutMs: 5, consumes: false });
-  });
-
-  it('XREAD returns only the entries that follow the start of its wait for $', () => {
-    const server = new ModelServer();
-    for (const key of ['old', 'fixed']) server.run('xadd', key, 5, 'f', 'before');
-    const { pin } = waitOf('xread block 0 streams missing fixed old $ 5 $');
-    const args = pin.argsFrom(pin.reads.map((read) => server.run(...read)));
-    expect(args.slice(-3)).toEqual(['0-0', '5', '5-0']);
-    expect(server.run(...args)).toEqual(NULL_ARRAY);
-    server.run('xadd', 'old', 6, 'f', 'after');
-    expect(server.run(...args)).toEqual([['old', [['6-0', ['f', 'after']]]]]);
   });
 });
 

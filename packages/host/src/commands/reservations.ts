@@ -21,7 +21,7 @@ export class Reservations {
 
   /**
    * Returns false if the unit that made these changes must be discarded and sent again. `waiterId`
-   * is set if it is the attempt of a client that was woken.
+   * is set if it is an attempt that names its waiter.
    */
   admits(origin: Origin, changes: readonly KeyChange[], waiterId: Bytes | undefined): boolean {
     const waiters = this.#waiters;
@@ -33,7 +33,8 @@ export class Reservations {
       }
     }
     // A client with its own session has later writes in flight, which a resent one cannot precede.
-    const mayWait = woken === undefined && origin.address === '';
+    // A blocking command may take effect after them.
+    const mayWait = woken === undefined && (origin.address === '' || waiterId !== undefined);
     for (const [queue, count] of counts) {
       const takes = count < (this.#counts.get(queue) ?? waiters.takeable(queue) ?? 0);
       if (takes && mayWait && this.#isHeld(queue)) return false;

@@ -24,7 +24,7 @@ import { Quotas } from '../access/quotas.js';
 interface Poll {
   readonly batch: ReadBatch;
   readonly origin: Origin;
-  readonly ops: readonly (DecodedOp | undefined)[];
+  readonly ops: readonly (Pick<DecodedOp, 'value'> | undefined)[];
   readonly deadlineMs: number;
   readonly done: (response: ReadResponse) => void;
 }
@@ -184,6 +184,7 @@ export class Waiters {
   tick(nowMs: number): void {
     if (this.#waiters.size === 0 || nowMs - this.#checkedMs < CHECK_MS) return;
     this.#checkedMs = nowMs;
+    const late: Waiter[] = [];
     for (const waiter of this.#waiters.values()) {
       if (!this.#ports.owns(waiter.firstKey)) {
         this.#fail(waiter, Code.WRONG_GROUP, MOVED);
@@ -191,10 +192,25 @@ export class Waiters {
         if (waiter.poll === undefined) this.#remove(waiter);
         else this.#respond(waiter, false);
       } else if (waiter.reservedIn !== undefined && nowMs >= waiter.reservedUntilMs) {
-        waiter.isAbsent = true;
-        this.#release(waiter);
+        late.push(waiter);
       }
     }
+    if (late.length > 0) this.#skipLate(late);
+  }
+
+  /**
+   * Offers the elements of late waiters to others. The other waiters of their connections are
+   * skipped too until they poll again, or a hung SDK client would delay an element once per waiter.
+   */
+  #skipLate(late: readonly Waiter[]): void {
+    const addresses = new Set(late.map(({ origin }) => origin.address));
+    addresses.delete('');
+    const fellows = [...this.#waiters.values()].filter(({ origin, consumes, reservedIn }) => {
+      return consumes && reservedIn === undefined && addresses.has(origin.address);
+    });
+    for (const waiter of [...late, ...fellows]) waiter.isAbsent = true;
+    for (const waiter of late) this.#release(waiter);
+    for (const waiter of fellows) this.#respond(waiter, false);
   }
 
   /** Ends all polls, because the replica no longer leads. The waiters go to the next leader. */

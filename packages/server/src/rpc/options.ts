@@ -91,7 +91,7 @@ export const defaultTransportLimits: TransportLimits = {
   snapshotsOutgoingMax: 4,
   snapshotIdleMsMax: 10_000,
   snapshotFinishMsMax: 120_000,
-  forwardsInFlightMax: 4096,
+  forwardsInFlightMax: 32_768,
   forwardBytesMax: 64 * MIB,
   forwardAnswerBytesMax: 64 * MIB,
   forwardGraceMs: 1000,

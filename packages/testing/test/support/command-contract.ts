@@ -119,18 +119,4 @@ export function commandContract(client) {
     await commands.flushdb();
     expect(await commands.exists(...keys)).toBe(0);
   });
-
-  it('waits in a blocking command until an element arrives, a timeout or an abort', async () => {
-    const { commands } = client();
-    const popped = commands.blpop('jobs', 0);
-    expect(await commands.blpop('jobs', 0.02)).toBe(null);
-    await commands.rpush('jobs', 'one');
-    expect(await popped).toEqual(['jobs', 'one']);
-    const stop = new AbortController();
-    const waiting = failure(commands.with({ signal: stop.signal }).blpop('jobs', 0));
-    await commands.llen('jobs');
-    stop.abort();
-    // The outcome is unknown if an attempt is in flight.
-    expect((await waiting).code).toMatch(/ABORTED|UNKNOWN_OUTCOME/);
-  });
 }

@@ -27,7 +27,7 @@ export async function exec(
   const unit = await unitFrom(words, options, io);
   return withKv(open, options, async (kv) => {
     const { database } = options;
-    // The SDK runs a blocking command, such as BLPOP, by polling. The timeout applies to each poll.
+    // The timeout does not limit the wait of a blocking command, such as BLPOP.
     const reply = await kv.callEach(({ commands }, left) => {
       return commands.runUnit(unit, { ...left, database });
     });

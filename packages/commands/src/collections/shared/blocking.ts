@@ -1,5 +1,5 @@
 /** The timeouts and waits of blocking commands. */
-import { type Bytes, NULL_ARRAY } from '@cashe/codec';
+import type { Bytes } from '@cashe/codec';
 import { INT64_MAX } from '../../arguments.js';
 import type { Blocking, KeySpec } from '../../command.js';
 import { CommandError } from '../../errors.js';
@@ -24,5 +24,5 @@ export function timeoutMsOf(text: Bytes): number {
 
 /** Describes how a blocking pop, such as BLPOP, waits for one of the keys to get an element. */
 export function waitToPop(keys: readonly Bytes[], timeout: Bytes): Blocking {
-  return { keys, timeoutMs: timeoutMsOf(timeout), consumes: true, timeoutReply: NULL_ARRAY };
+  return { keys, timeoutMs: timeoutMsOf(timeout), consumes: true };
 }

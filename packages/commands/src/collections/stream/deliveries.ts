@@ -85,7 +85,7 @@ function readGroup(context: CommandContext, args: CommandArgs): Reply {
 function waitForDelivery(args: CommandArgs): Blocking | undefined {
   const { keys, timeoutMs, group } = readRequestOf(args, true);
   if (timeoutMs === undefined) return undefined;
-  return { keys, timeoutMs, consumes: true, timeoutReply: NULL_ARRAY, group: group! };
+  return { keys, timeoutMs, consumes: true, group: group! };
 }
 
 function acknowledge(context: CommandContext, args: CommandArgs): number {

@@ -1,5 +1,5 @@
 /** The commands that read streams. */
-import { type Bytes, type CommandArgs, isArrayReply, NULL_ARRAY, type Reply } from '@cashe/codec';
+import { type Bytes, type CommandArgs, NULL_ARRAY, type Reply } from '@cashe/codec';
 import { integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { type Blocking, type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
@@ -44,31 +44,9 @@ function readStreams(context: CommandContext, args: CommandArgs): Reply {
   return streamsReply(context, found);
 }
 
-/**
- * Describes how XREAD BLOCK waits. Each `$` is replaced once with the ID of the stream's newest
- * entry, so that the retries return exactly the entries added since.
- */
 function waitForEntries(args: CommandArgs): Blocking | undefined {
-  const { keys, ids, timeoutMs } = readRequestOf(args, false);
-  if (timeoutMs === undefined) return undefined;
-  const wait = { keys, timeoutMs, consumes: false, timeoutReply: NULL_ARRAY };
-  const pinned = keys.filter((_, at) => ids[at] === '$');
-  if (pinned.length === 0) return wait;
-  const reads = pinned.map((key) => ['xrevrange', key, '+', '-', 'count', '1']);
-  const argsFrom = (replies: readonly Reply[]): CommandArgs => {
-    let next = 0;
-    const fixed = ids.map((id) => (id === '$' ? firstIdIn(replies[next++] ?? null) : id));
-    return [...args.slice(0, -ids.length), ...fixed];
-  };
-  return { ...wait, pin: { reads, argsFrom } };
-}
-
-/**
- * Returns the first entry's ID, or 0-0 for an empty or error reply. XREAD itself reports errors.
- */
-function firstIdIn(reply: Reply): Bytes {
-  const entry = isArrayReply(reply) ? (reply[0] ?? null) : null;
-  return isArrayReply(entry) && typeof entry[0] === 'string' ? entry[0] : '0-0';
+  const { keys, timeoutMs } = readRequestOf(args, false);
+  return timeoutMs === undefined ? undefined : { keys, timeoutMs, consumes: false };
 }
 
 export const streamReadCommands: readonly Command[] = [

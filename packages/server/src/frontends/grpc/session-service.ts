@@ -120,6 +120,7 @@ export class SessionService {
       origin,
       limits,
       load,
+      blocked: dispatcher.blocking.quotas,
       scheduler,
       sink,
       output,

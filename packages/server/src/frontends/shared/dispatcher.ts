@@ -28,6 +28,9 @@ import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
 import { FREE_BYTES, OutputBudget } from './output-budget.js';
 import { createProxySessions, type OpRunOptions, type ProxySessions } from './proxy-sessions.js';
 
+/** Releases with this log format accept more than 4,096 forwarded calls from one peer. */
+const MANY_FORWARDS_FORMAT = 17;
+
 /** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
 type Kind = 'keys' | 'query' | 'change';
 
@@ -94,7 +97,7 @@ interface DispatcherOptions {
   readonly tracing?: Tracing | undefined;
 }
 
-interface CallNode extends Pick<DispatcherOptions, 'calls' | 'sessions' | 'reporters'> {
+interface CallNode extends Pick<DispatcherOptions, 'calls' | 'limits' | 'sessions' | 'reporters'> {
   readonly output: OutputBudget;
 }
 
@@ -105,6 +108,8 @@ export class Dispatcher {
   readonly output: OutputBudget;
   readonly reporters: Reporters | undefined;
   readonly tracing: Tracing | undefined;
+  /** Each ends the wait of a blocking Execute call, so that it does not delay a shutdown. */
+  readonly unblockers: Set<() => void> = new Set();
   readonly #options: DispatcherOptions;
   readonly #node: CallNode;
   readonly #quotas: Quotas;
@@ -136,6 +141,7 @@ export class Dispatcher {
       clock: realClock,
       scheduler: realScheduler,
       processId: randomUUID(),
+      hasOldMember: () => this.calls.outdatedMember(MANY_FORWARDS_FORMAT) !== undefined,
     });
     return this.#blocking;
   }
@@ -219,9 +225,10 @@ export class Dispatcher {
     return this.#options.sessions.core(principal, isReadOnly);
   }
 
-  /** Calls `listener` as soon as no call is in flight. */
+  /** Ends the waits of blocking calls, and calls `listener` as soon as no call is in flight. */
   onIdle(listener: () => void): void {
     this.#idleListener = listener;
+    for (const unblock of this.unblockers) unblock();
     this.#maybeIdle();
   }
 
@@ -323,9 +330,17 @@ export class CallContext {
 
   /**
    * For a call that submits any number of ops over time. They share one cancellation listener, and
-   * `signal` is aborted when the caller has left.
+   * `signal` is aborted when the caller has left. A call that has no deadline of its own gets
+   * `waitMs` more than the default, up to the maximum.
    */
-  inSteps(): { run(op: Op): Promise<SettledOp>; signal: AbortSignal; remainingMs: number } {
+  inSteps(waitMs = 0): {
+    run(op: Op): Promise<SettledOp>;
+    signal: AbortSignal;
+    remainingMs: number;
+  } {
+    const spareMs = Math.max(0, this.#node.limits.callDeadlineMsMax - this.#remainingMs);
+    const extraMs = this.#received.leftMs === undefined ? Math.min(waitMs, spareMs) : 0;
+    const deadlineMs = this.#deadlineMs + extraMs;
     const caller = new AbortController();
     const { signal } = caller;
     const inFlight = new Set<() => void>();
@@ -340,7 +355,7 @@ export class CallContext {
         abort = listener;
         inFlight.add(listener);
       };
-      const options = { deadlineMs: this.#deadlineMs, isStale: false, trace: this.#trace };
+      const options = { deadlineMs, isStale: false, trace: this.#trace };
       const [settled] = await this.#runCharged([op], {
         ...options,
         onCancelled,
@@ -348,7 +363,7 @@ export class CallContext {
       inFlight.delete(abort);
       return settled!;
     };
-    return { run, signal, remainingMs: this.#remainingMs };
+    return { run, signal, remainingMs: this.#remainingMs + extraMs };
   }
 
   /** Like `run`, but limits the total size of the previous values that writes return. */

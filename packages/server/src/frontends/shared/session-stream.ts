@@ -15,6 +15,7 @@ import {
   type ReadResponse,
   type SessionRequest,
   type SessionResponse,
+  waitIn,
   wholeEntryLimitsMax,
   windowBytesFor,
 } from '@cashe/codec';
@@ -25,6 +26,7 @@ import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
 import { withUpgradeAdvice } from './old-clients.js';
 import { ReadConcurrency } from './read-concurrency.js';
+import { SessionWaits } from './session-waits.js';
 import { haveSameSizes, loadOf, smallMessageLimits, withSmallResults } from './stream-limits.js';
 
 const sessionProtocolVersion = 1;
@@ -46,6 +48,8 @@ interface SessionStreamOptions {
   readonly limits: SessionLimits;
   /** Quota for in-flight op bytes across all streams of this node. */
   readonly load: Quotas;
+  /** The node's quota of blocked commands. Without it, the client must not send long polls. */
+  readonly blocked?: Quotas | undefined;
   readonly scheduler: Scheduler;
   readonly sink: SessionSink;
   /**
@@ -88,6 +92,7 @@ export class SessionStream {
   #batchesInFlight = 0;
   #bytesInFlight = 0;
   readonly #readConcurrency: ReadConcurrency;
+  readonly #waits: SessionWaits | undefined;
   /**
    * Reads waiting for other reads to finish or for output to drain. The flow-control window bounds
    * their number.
@@ -103,6 +108,9 @@ export class SessionStream {
   constructor(options: SessionStreamOptions) {
     this.#options = options;
     this.#readConcurrency = new ReadConcurrency(options.limits);
+    const { blocked } = options;
+    const send = (response: ReadResponse): void => this.#emit(response);
+    this.#waits = blocked && new SessionWaits({ ...options, blocked, send });
     const { helloMs } = options.limits;
     this.#helloTimer = options.scheduler.schedule(helloMs, () => {
       this.#rejected('helloTimeout');
@@ -117,9 +125,17 @@ export class SessionStream {
       else this.#onHello(request);
     } else if (this.#state === 'awaitingHello') {
       this.fail('INVALID_ARGUMENT', `the first message is ${request.kind}; it must be hello`);
-    } else {
+    } else if (request.kind !== 'read' || !this.#takesAsWait(request)) {
       this.#onBatch(request);
     }
+  }
+
+  #takesAsWait(batch: ReadBatch): boolean {
+    const wait = this.#waits && waitIn(batch.ops);
+    if (wait === undefined) return false;
+    if (this.#ending === undefined) this.#waits?.receive(this.#withinDeadline(batch), wait);
+    else this.#emit(rejected(batch, this.#ending.rejection, this.#ending.message));
+    return true;
   }
 
   /** The client will send nothing more. In-flight batches still get their responses. */
@@ -150,6 +166,7 @@ export class SessionStream {
 
   #endAfterResponses(ending: Ending): void {
     this.#ending ??= ending;
+    this.#waits?.interrupt(ending.rejection, ending.message);
     this.#isEnding = true;
     this.#maybeEnd();
   }
@@ -184,6 +201,7 @@ export class SessionStream {
     this.#unsubscribe?.();
     for (const { batch } of this.#waitingReads) this.#release(bytesOf(batch));
     this.#waitingReads = [];
+    this.#waits?.cancel();
     this.#options.onClosed();
   }
 
@@ -230,6 +248,7 @@ export class SessionStream {
       limits: this.#acceptsLargeMessages ? hello.limits : smallMessageLimits(hello.limits),
       settingsHash: hello.settingsHash,
       slots: hello.slots,
+      ...(this.#waits && { servesWaits: true }),
     });
     for (const leader of calls.leaders()) this.#emit(leader);
     if (this.#state !== 'open') return;

@@ -1578,6 +1578,11 @@ export interface ServerHello {
    * owns the run. Empty before any split, when the map follows from group_count.
    */
   slots: number[];
+  /**
+   * A read batch that holds a CommandWait does not count against batches_max and bytes_max, and its
+   * waiter is removed when the client ends the stream.
+   */
+  servesWaits?: boolean | undefined;
 }
 
 /**
@@ -10803,6 +10808,7 @@ function createBaseServerHello(): ServerHello {
     limits: undefined,
     settingsHash: 0,
     slots: [],
+    servesWaits: undefined,
   };
 }
 
@@ -10841,6 +10847,9 @@ export const ServerHello: MessageFns<ServerHello> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.servesWaits !== undefined) {
+      writer.uint32(168).bool(message.servesWaits);
     }
     return writer;
   },
@@ -10948,6 +10957,14 @@ export const ServerHello: MessageFns<ServerHello> = {
 
             break;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.servesWaits = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11006,6 +11023,11 @@ export const ServerHello: MessageFns<ServerHello> = {
       slots: globalThis.Array.isArray(object?.slots)
         ? object.slots.map((e: any) => globalThis.Number(e))
         : [],
+      servesWaits: isSet(object.servesWaits)
+        ? globalThis.Boolean(object.servesWaits)
+        : isSet(object.serves_waits)
+        ? globalThis.Boolean(object.serves_waits)
+        : undefined,
     };
   },
 
@@ -11041,6 +11063,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     if (message.slots?.length) {
       obj.slots = message.slots.map((e) => Math.round(e));
     }
+    if (message.servesWaits !== undefined) {
+      obj.servesWaits = message.servesWaits;
+    }
     return obj;
   },
 
@@ -11061,6 +11086,7 @@ export const ServerHello: MessageFns<ServerHello> = {
       : undefined;
     message.settingsHash = object.settingsHash ?? 0;
     message.slots = object.slots?.map((e) => e) || [];
+    message.servesWaits = object.servesWaits ?? undefined;
     return message;
   },
 };

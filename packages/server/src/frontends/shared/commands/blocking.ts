@@ -1,33 +1,39 @@
 /**
- * Blocking commands, on the node that the client is connected to. A blocked command alternates
- * between a non-blocking attempt and a long poll on the shard's leader, which says when to try
- * again. See docs/internals.md#blocking-commands.
+ * Blocking commands of Redis, gRPC and REST clients, on the node that the client is connected to.
+ * See docs/internals.md#blocking-commands.
  */
 import {
+  BlockedCommand,
+  type BlockingPorts,
+  exceedsWaitLimits,
+  type PollResult,
+  type Purpose,
+  pollResultOf,
+  WAIT_LIMITS,
+  type WaitPlan,
+} from '@cashe/client/commands';
+import {
+  asWoken,
   type Bytes,
   binaryOfText,
   Code,
   type CommandArgs,
   type CommandUnit,
   type CommandWait,
-  Consistency,
   decodeReply,
-  encodeCommandWait,
   encodeReply,
   errorReply,
-  isArrayReply,
-  OpsEncoder,
+  NULL_ARRAY,
   type Origin,
-  opFor,
   type Protocol,
-  type ReadResponse,
+  type ReadBatch,
+  type Reply,
   RoutingKeys,
   unitOf,
-  type ValueType,
-  WAIT_KEYS_MAX,
+  waitBatch,
 } from '@cashe/codec';
-import { asWoken, type Blocking, type Command, resolveCommand } from '@cashe/commands';
-import { type Calls, type Clock, Quotas, type Scheduler, type TimerHandle } from '@cashe/host';
+import { CommandError, resolveCommand } from '@cashe/commands';
+import { type Calls, type Clock, Quotas, type Scheduler } from '@cashe/host';
 
 interface BlockingRequest {
   readonly origin: Origin;
@@ -48,18 +54,7 @@ interface BlockingRequest {
   done(reply: Bytes): void;
 }
 
-export interface BlockedCall {
-  /**
-   * Ends the call because the client has left. `done` is called only if an attempt in flight still
-   * returns something, which a client that has closed only its own side can receive.
-   */
-  cancel(): void;
-  /**
-   * Ends the wait with `reply`, or like a timeout. An attempt in flight finishes first, and its
-   * result takes precedence. Returns false if the call has already ended.
-   */
-  unblock(reply?: Bytes): boolean;
-}
+export type BlockedCall = Pick<BlockedCommand<Bytes>, 'cancel' | 'unblock'>;
 
 interface BlockingOptions {
   readonly calls: Pick<Calls, 'read' | 'groupsWith' | 'onLeader'>;
@@ -68,23 +63,18 @@ interface BlockingOptions {
   /** Distinguishes this process's waiters from those of all others. */
   readonly processId: string;
   readonly blockedMax?: number;
+  /** Whether a member's release is from before log format 17. */
+  readonly hasOldMember?: () => boolean;
 }
 
 /**
- * Maximum blocked commands per node. Each one's long poll is a call forwarded to the leader, so
- * this is half the limit on calls forwarded to one peer.
+ * Maximum blocked commands per node. Each one's long poll may be forwarded to the leader, so this
+ * is half the limit on calls forwarded to one peer, which is lower in older releases.
  */
-const BLOCKED_MAX = 2048;
-/** Maximum total size of the arguments of a blocked command. */
-const ARGUMENT_BYTES_MAX = 64 * 1024;
+const BLOCKED_MAX = 16_384;
+const BLOCKED_MAX_WITH_OLD_MEMBER = 2048;
 const WAIT_MS = 4000;
-/** The deadline of a poll: the longest wait plus the round trip. */
-const POLL_MS = 6000;
 const RETRY_MS = 50;
-/**
- * After this many failed polls in a row, the command is run again, which reports any lasting error.
- */
-const FAILURES_PER_ATTEMPT = 20;
 const NULL_REPLIES: ReadonlySet<Bytes> = new Set(['_\r\n', '*-1\r\n', '$-1\r\n']);
 /** Errors of a poll that no retry can fix. */
 const LASTING: ReadonlySet<Code> = new Set([
@@ -109,13 +99,19 @@ interface Shared extends BlockingOptions {
 }
 
 export class BlockingCommands {
+  /** The SDK's long polls count against this quota too. */
+  readonly quotas: Quotas;
   readonly #shared: Shared;
   #lastId = 0;
 
   constructor(options: BlockingOptions) {
+    const { blockedMax, hasOldMember } = options;
+    this.quotas = new Quotas('blockedCalls', () => {
+      return blockedMax ?? (hasOldMember?.() ? BLOCKED_MAX_WITH_OLD_MEMBER : BLOCKED_MAX);
+    });
     this.#shared = {
       ...options,
-      quotas: new Quotas('blockedCalls', () => options.blockedMax ?? BLOCKED_MAX),
+      quotas: this.quotas,
       routingKeys: new RoutingKeys(),
       waiting: new Set(),
       newId: () => `${options.processId}.${++this.#lastId}`,
@@ -127,230 +123,139 @@ export class BlockingCommands {
 
   /** The number of commands that are waiting. */
   get blockedCount(): number {
-    return this.#shared.waiting.size;
+    return this.quotas.total;
   }
 
   run(request: BlockingRequest): BlockedCall {
-    const call = new Call(this.#shared, request);
-    call.start();
-    return call;
+    const { command } = new Call(this.#shared, request);
+    command.start();
+    return command;
   }
 }
 
-class Call implements BlockedCall {
+class Call implements BlockingPorts<Bytes> {
+  readonly command: BlockedCommand<Bytes>;
+  readonly timeoutReply: Bytes;
+  readonly retryMsMax = RETRY_MS;
   readonly #shared: Shared;
   readonly #request: BlockingRequest;
-  #args: CommandArgs;
-  /** What to wait for. Undefined until the command has run once and found no data. */
-  #wait: CommandWait | undefined;
-  #timeoutReply: Bytes = '';
-  /** The reads of `Blocking.pin`, whose replies are not for the client. */
-  #pinReads: readonly CommandArgs[] | undefined;
-  /**
-   * Set on a timeout or an unblock. Its reply is sent unless a run of the command that is still in
-   * flight returns data.
-   */
-  #ending: { readonly reply: Bytes | undefined } | undefined;
-  #isExecuting = false;
-  #isOver = false;
+  readonly #plan: WaitPlan | undefined;
+  #id: Bytes;
   /** The group of the latest poll. */
   #group: number | undefined;
-  /** Identifies the poll whose response still matters. */
-  #pollNumber = 0;
-  #failures = 0;
-  #timeout: TimerHandle | undefined;
-  #retry: TimerHandle | undefined;
 
   constructor(shared: Shared, request: BlockingRequest) {
     this.#shared = shared;
     this.#request = request;
-    this.#args = request.args;
+    this.#plan = planOf(request.args);
+    this.#id = shared.newId();
+    this.timeoutReply = encodeReply(NULL_ARRAY, request.protocol);
+    this.command = new BlockedCommand(this, request.args, this.#plan);
   }
 
-  start(): void {
-    const startedMs = this.#shared.clock.nowMs();
-    this.#execute(unitOf(this.#args), (reply) => {
-      const command = resolveCommand(this.#args);
-      const isEmpty = typeof command !== 'string' && NULL_REPLIES.has(reply);
-      const blocking = isEmpty ? command.blocking?.(this.#args) : undefined;
-      if (isEmpty && blocking !== undefined) this.#block(command, blocking, startedMs);
-      else this.#finish(reply);
-    });
-  }
-
-  cancel(): void {
-    this.#finish(undefined);
-  }
-
-  unblock(reply?: Bytes): boolean {
-    if (this.#isOver) return false;
-    this.#ending ??= { reply };
-    if (!this.#isExecuting) this.#hasEnded();
-    return true;
-  }
-
-  /**
-   * Restarts the poll, because a partitioned former leader would not respond before the deadline.
-   */
   leaderChanged(group: number): void {
-    if (group === this.#group && !this.#isExecuting) this.#restartPoll(0);
+    if (group === this.#group) this.command.leaderChanged();
   }
 
-  #block(command: Command, blocking: Blocking, startedMs: number): void {
-    const { clock, scheduler, quotas, waiting, newId } = this.#shared;
-    const { origin, database, protocol } = this.#request;
-    const { keys, consumes, group, timeoutMs, timeoutReply, pin } = blocking;
-    this.#timeoutReply = encodeReply(timeoutReply, protocol);
-    if (this.#hasEnded()) return;
-    const bytes = this.#args.reduce((sum, arg) => sum + arg.length, 0);
-    if (keys.length > WAIT_KEYS_MAX || bytes > ARGUMENT_BYTES_MAX) {
-      const limits = `${WAIT_KEYS_MAX} keys and ${ARGUMENT_BYTES_MAX} bytes of arguments`;
-      this.#fail(`a command that waits may have at most ${limits}`);
-      return;
-    }
-    if (!quotas.take(origin, 1)) {
-      this.#fail(quotas.rejection, 'TRYAGAIN');
-      return;
-    }
-    waiting.add(this);
-    const type = typeOf(command);
-    this.#wait = { id: newId(), database, keys, type, consumes, group, waitMs: WAIT_MS };
-    if (timeoutMs > 0) {
-      const leftMs = Math.max(0, startedMs + timeoutMs - clock.nowMs());
-      this.#timeout = scheduler.after(leftMs, () => this.unblock());
-    }
-    if (pin === undefined) {
-      this.#poll();
-      return;
-    }
-    const isTransaction = pin.reads.length > 1;
-    this.#pinReads = pin.reads;
-    this.#execute({ commands: pin.reads, isTransaction, watches: [] }, (encoded) => {
-      if (encoded.startsWith('-')) {
-        this.#finish(encoded);
-        return;
-      }
-      const reply = decodeReply(encoded);
-      this.#args = pin.argsFrom(isTransaction && isArrayReply(reply) ? reply : [reply]);
-      if (!this.#hasEnded()) this.#poll();
-    });
+  nowMs(): number {
+    return this.#shared.clock.nowMs();
   }
 
-  #execute(
+  after(delayMs: number, run: () => void): () => void {
+    const timer = this.#shared.scheduler.after(delayMs, run);
+    return () => timer.cancel();
+  }
+
+  isNull(reply: Bytes): boolean {
+    return NULL_REPLIES.has(reply);
+  }
+
+  decode(reply: Bytes): Reply | undefined {
+    return reply.startsWith('-') ? undefined : decodeReply(reply);
+  }
+
+  execute(
     unit: CommandUnit,
+    purpose: Purpose,
     done: (reply: Bytes, isRetryable: boolean) => void,
-    mayPop: boolean = false,
   ): void {
-    this.#isExecuting = true;
-    const onReply = (reply: Bytes, isRetryable: boolean = false): void => {
-      this.#isExecuting = false;
-      if (!this.#isOver) done(reply, isRetryable);
-      else if (unit.commands !== this.#pinReads && !NULL_REPLIES.has(reply))
-        this.#request.done(reply);
-    };
-    this.#request.execute(unit, onReply, mayPop);
+    const named = purpose === 'reserved' ? unitOf(asWoken(this.#id, unit.commands[0]!)) : unit;
+    const mayPop = purpose === 'woken' || purpose === 'reserved';
+    this.#request.execute(named, (reply, isRetryable = false) => done(reply, isRetryable), mayPop);
   }
 
-  /** With `isNamed`, the leader holds an element for this waiter and must recognize its pop. */
-  #attempt(isNamed: boolean = false): void {
-    const onReply = (reply: Bytes, isRetryable: boolean): void => {
-      if (!isRetryable && !NULL_REPLIES.has(reply)) this.#finish(reply);
-      else if (this.#hasEnded()) return;
-      else if (isRetryable || this.#failures > 0) this.#restartPoll(RETRY_MS);
-      else this.#poll();
-    };
-    const isWoken = this.#failures === 0;
-    const args = isNamed ? asWoken(this.#wait!.id, this.#args) : this.#args;
-    this.#execute(unitOf(args), onReply, isWoken && this.#wait!.consumes);
-  }
-
-  #poll(): void {
-    const { calls, routingKeys } = this.#shared;
-    const wait = this.#wait!;
-    const groups = calls.groupsWith(routingKeys.ofKey(wait.keys[0]!));
-    // During a split, either of two groups may own the key.
-    if (this.#group === undefined || this.#failures > 0) {
-      this.#group = groups[this.#failures % groups.length] ?? 0;
+  admit(): Bytes | undefined {
+    const { quotas, waiting } = this.#shared;
+    if (exceedsWaitLimits(this.#request.args, this.#plan!)) {
+      return this.#error(`ERR a command that waits may have at most ${WAIT_LIMITS}`);
     }
-    const number = ++this.#pollNumber;
-    this.#send(this.#group, wait, (response) => {
-      if (number === this.#pollNumber) this.#onResponse(response);
+    if (!quotas.take(this.#request.origin, 1)) return this.#error(`TRYAGAIN ${quotas.rejection}`);
+    waiting.add(this);
+    return undefined;
+  }
+
+  poll(failures: number, done: (result: PollResult) => void): void {
+    const { calls } = this.#shared;
+    // During a split, either of two groups may own the key.
+    if (this.#group === undefined || failures > 0) {
+      const groups = calls.groupsWith(this.#routingKey());
+      this.#group = groups[failures % groups.length] ?? 0;
+    }
+    calls.read(this.#batchOf(this.#plan!.keys, this.#group), this.#request.origin, (response) => {
+      const result = pollResultOf(response);
+      if (typeof result === 'string') {
+        done(result);
+      } else if (LASTING.has(result.code)) {
+        const prefix = result.code === Code.RESOURCE_EXHAUSTED ? 'TRYAGAIN' : 'ERR';
+        this.command.unblock(this.#error(`${prefix} ${result.message}`));
+      } else {
+        // Running the command again yields the proper error, NOPERM.
+        done(result.code === Code.PERMISSION_DENIED ? 'rejected' : 'failed');
+      }
     });
   }
 
-  #onResponse(response: ReadResponse): void {
-    const [result] = response.results;
-    const { code, message } = response.code === Code.OK && result !== undefined ? result : response;
-    if (code === Code.UNSPECIFIED || code === Code.OK) {
-      this.#failures = 0;
-      if (result?.found === true) this.#attempt(result.value.length > 0);
-      else this.#poll();
-    } else if (LASTING.has(code)) {
-      this.#fail(message, code === Code.RESOURCE_EXHAUSTED ? 'TRYAGAIN' : 'ERR');
-    } else if (++this.#failures % FAILURES_PER_ATTEMPT === 0 || code === Code.PERMISSION_DENIED) {
-      // Running the command again yields the proper error: NOPERM, or CROSSSLOT after a split.
-      this.#attempt();
-    } else {
-      this.#restartPoll(RETRY_MS);
-    }
+  renewId(): void {
+    this.#id = this.#shared.newId();
   }
 
-  /** Polls again after a wake-up may have been lost. */
-  #restartPoll(delayMs: number): void {
-    const { scheduler, newId } = this.#shared;
-    this.#pollNumber++;
-    this.#retry?.cancel();
-    // The leader wakes a non-consuming waiter (XREAD) only once per change, and that wake-up may be
-    // lost. A new waiter id makes the leader check the keys again.
-    if (this.#wait?.consumes === false) this.#wait = { ...this.#wait, id: newId() };
-    this.#retry = scheduler.after(delayMs, () => this.#poll());
+  leave(): void {
+    const { calls, quotas, waiting } = this.#shared;
+    const { origin } = this.#request;
+    waiting.delete(this);
+    quotas.give(origin, 1);
+    calls.read(this.#batchOf([], this.#group ?? 0), origin, () => undefined);
   }
 
-  #send(group: number, wait: CommandWait, done: (response: ReadResponse) => void): void {
-    const { calls, routingKeys } = this.#shared;
-    const encoder = new OpsEncoder();
-    encoder.add(opFor.query(routingKeys.ofKey(this.#wait!.keys[0]!), encodeCommandWait(wait)));
-    const batch = {
-      kind: 'read',
-      transmission: 0,
-      group,
-      session: 0,
-      afterSequence: 0,
-      consistency: Consistency.LINEARIZABLE,
-      remainingMs: POLL_MS,
-      ops: encoder.finish(undefined),
-    } as const;
-    calls.read(batch, this.#request.origin, done);
+  done(reply: Bytes): void {
+    this.#request.done(reply);
   }
 
-  /** Finishes the call if its wait is over. */
-  #hasEnded(): boolean {
-    if (this.#ending !== undefined) this.#finish(this.#ending.reply ?? this.#timeoutReply);
-    return this.#isOver;
+  #batchOf(keys: readonly Bytes[], group: number): ReadBatch {
+    const { database } = this.#request;
+    const wait: CommandWait = { ...this.#plan!, id: this.#id, database, keys, waitMs: WAIT_MS };
+    return waitBatch(wait, this.#routingKey(), group, 0);
   }
 
-  #fail(message: string, prefix = 'ERR'): void {
-    const error = errorReply(binaryOfText(`${prefix} ${message}`));
-    this.#finish(encodeReply(error, this.#request.protocol));
+  #routingKey(): string {
+    return this.#shared.routingKeys.ofKey(this.#plan!.keys[0]!);
   }
 
-  #finish(reply: Bytes | undefined): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#pollNumber++;
-    this.#timeout?.cancel();
-    this.#retry?.cancel();
-    if (this.#shared.waiting.delete(this)) this.#shared.quotas.give(this.#request.origin, 1);
-    if (this.#group !== undefined) {
-      // An empty key list removes this waiter from the leader's queue. The leader can then wake the
-      // next waiter at once, without waiting for this one to poll again.
-      this.#send(this.#group, { ...this.#wait!, keys: [] }, () => undefined);
-    }
-    if (reply !== undefined) this.#request.done(reply);
+  #error(text: string): Bytes {
+    return encodeReply(errorReply(binaryOfText(text)), this.#request.protocol);
   }
 }
 
-function typeOf({ group }: Command): ValueType {
-  if (group === 'sorted-set') return 'zset';
-  return group === 'stream' ? 'stream' : 'list';
+/** Returns undefined for a malformed command, whose only attempt then reports the error. */
+export function planOf(args: CommandArgs): WaitPlan | undefined {
+  const command = resolveCommand(args);
+  if (typeof command === 'string') return undefined;
+  try {
+    const blocking = command.blocking?.(args);
+    const other = command.group === 'stream' ? 'stream' : 'list';
+    return blocking && { ...blocking, type: command.group === 'sorted-set' ? 'zset' : other };
+  } catch (error) {
+    if (error instanceof CommandError) return undefined;
+    throw error;
+  }
 }

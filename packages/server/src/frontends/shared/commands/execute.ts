@@ -14,7 +14,7 @@ import { commandNamed, isReadOnlyUnit } from '@cashe/commands';
 import { realScheduler } from '../../../system/real-time.js';
 import type { CallContext, Dispatcher } from '../dispatcher.js';
 import { CallError, failureOf, invalidArgument } from '../failure.js';
-import { mayBlock } from './blocking.js';
+import { planOf } from './blocking.js';
 import { type CommandTarget, FanOut } from './fan-out.js';
 
 /** A decoded request. Exactly one of `args` and `transaction` is not empty. */
@@ -38,10 +38,10 @@ const FAILED_ATTEMPT = '-ERR the attempt failed\r\n';
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED)$/;
 
 export class CommandExecutor {
-  readonly #dispatcher: Pick<Dispatcher, 'blocking'>;
+  readonly #dispatcher: Pick<Dispatcher, 'blocking' | 'unblockers'>;
   readonly #fanOut: FanOut;
 
-  constructor(dispatcher: Pick<Dispatcher, 'blocking' | 'calls'>) {
+  constructor(dispatcher: Pick<Dispatcher, 'blocking' | 'calls' | 'unblockers'>) {
     this.#dispatcher = dispatcher;
     this.#fanOut = new FanOut(dispatcher.calls);
   }
@@ -49,9 +49,10 @@ export class CommandExecutor {
   /** An error reply becomes a CallError, with the Redis error code as `reply_code`. */
   async run(input: ExecuteInput, call: CallContext): Promise<Executed> {
     const unit = unitFrom(input);
-    const { run, signal, remainingMs } = call.inSteps();
+    const plan = unit.isTransaction ? undefined : planOf(input.args);
+    const { run, signal, remainingMs } = call.inSteps(plan && (plan.timeoutMs || Infinity));
     const target = { database: input.database, protocol: 3, run } as const;
-    const reply = await (!unit.isTransaction && mayBlock(input.args)
+    const reply = await (plan !== undefined
       ? this.#block(input.args, target, { origin: call.origin, signal, remainingMs })
       : this.#fanOut.run(unit, target));
     const isWrite = !isReadOnlyUnit(unit);
@@ -76,7 +77,14 @@ export class CommandExecutor {
     return new Promise((resolve, reject) => {
       let failure: unknown;
       const waitMs = remainingMs - Math.min(UNBLOCK_MARGIN_MS, remainingMs / 2);
-      const timer = realScheduler.schedule(waitMs, () => blocked.unblock());
+      const { unblockers } = this.#dispatcher;
+      const unblock = (): void => void blocked.unblock();
+      const timer = realScheduler.schedule(waitMs, unblock);
+      unblockers.add(unblock);
+      const release = (): void => {
+        realScheduler.cancel(timer);
+        unblockers.delete(unblock);
+      };
       const blocked = this.#dispatcher.blocking.run({
         origin,
         args,
@@ -96,14 +104,14 @@ export class CommandExecutor {
             .catch(reject);
         },
         done: (reply) => {
-          realScheduler.cancel(timer);
+          release();
           if (reply === FAILED_ATTEMPT) reject(failure);
           else resolve(Promise.resolve(reply).then(decodeReply));
         },
       });
       const cancel = (): void => {
         blocked.cancel();
-        realScheduler.cancel(timer);
+        release();
         reject(new CallError({ code: 'ABORTED', outcome: 'unknown', message: 'the caller left' }));
       };
       if (signal.aborted) cancel();

@@ -1,0 +1,275 @@
+/** The SDK's blocking commands. Each attempt runs in the client's own session, exactly once. */
+import { randomUUID } from 'node:crypto';
+import {
+  type Bytes,
+  Code,
+  type CommandArgs,
+  type CommandUnit,
+  type CommandWait,
+  errorTextOf,
+  type Reply,
+  RoutingKeys,
+  WOKEN_COMMAND,
+} from '@cashe/codec';
+import { abortedError, watchSignal } from '../../api/callers.js';
+import { CasheError } from '../../core/error.js';
+import type { OpCall } from '../../core/op-call.js';
+import type { Attempt, CommandPorts, UnitOptions, UnitRunner } from '../unit-runner.js';
+import {
+  BlockedCommand,
+  type BlockingPorts,
+  exceedsWaitLimits,
+  type PollResult,
+  type Purpose,
+  pollResultOf,
+  type WaitPlan,
+} from './blocked-command.js';
+
+type Result = Reply | Error;
+
+/** How long the leader may hold one poll. */
+const WAIT_MS = 10_000;
+/** The longest delay between attempts while the server cannot hold the wait. */
+const RETRY_MS_MAX = 500;
+/** How long after a timeout or an abort the outcome of a pop is still awaited. */
+const OUTCOME_MS_MAX = 60_000;
+const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED)$/;
+/** Errors of a poll that say that no leader was reached. */
+const UNREACHED: ReadonlySet<Code> = new Set([
+  Code.NOT_LEADER,
+  Code.UNAVAILABLE,
+  Code.DEADLINE_EXCEEDED,
+  Code.UNKNOWN_OUTCOME,
+  Code.RETRY,
+]);
+
+/** What the waits of one client share. */
+interface Shared extends Pick<CommandPorts, 'core' | 'time'> {
+  readonly runner: UnitRunner;
+  readonly routingKeys: RoutingKeys;
+  newId(): Bytes;
+}
+
+export class Waits {
+  readonly #ports: CommandPorts;
+  readonly #runner: UnitRunner;
+  #shared: Shared | undefined;
+  readonly #open = new Set<Wait>();
+  /** Many waits may share a signal, and Node.js warns about a signal with many listeners. */
+  readonly #bySignal = new Map<AbortSignal, { waits: Set<Wait>; unwatch(): void }>();
+
+  constructor(ports: CommandPorts, runner: UnitRunner) {
+    this.#ports = ports;
+    this.#runner = runner;
+  }
+
+  /** Submits the first op synchronously, so that it keeps its place among the client's calls. */
+  async run(args: CommandArgs, plan: WaitPlan, options: UnitOptions): Promise<Reply> {
+    const { signal } = options;
+    if (signal?.aborted) throw abortedError(signal, undefined);
+    this.#shared ??= this.#share();
+    const wait = new Wait(this.#shared, args, plan, options);
+    this.#open.add(wait);
+    const unwatch = signal && this.#watch(signal, wait);
+    const result = await wait.start();
+    this.#open.delete(wait);
+    unwatch?.();
+    if (result instanceof Error) throw result;
+    return result;
+  }
+
+  #share(): Shared {
+    const { core, time } = this.#ports;
+    core.onStatus((event) => {
+      if (event.kind !== 'leader' || !event.nodeId) return;
+      for (const wait of this.#open) wait.leaderChanged(event.group);
+    });
+    core.onClosing(() => {
+      for (const wait of this.#open) wait.close();
+    });
+    const clientId = randomUUID();
+    let lastId = 0;
+    const newId = (): Bytes => `${clientId}.${++lastId}`;
+    return { core, time, runner: this.#runner, routingKeys: new RoutingKeys(), newId };
+  }
+
+  #watch(signal: AbortSignal, wait: Wait): () => void {
+    let watched = this.#bySignal.get(signal);
+    if (watched === undefined) {
+      const waits = new Set<Wait>();
+      const unwatch = watchSignal(signal, () => {
+        for (const one of waits) one.abort(signal.reason);
+      });
+      watched = { waits, unwatch };
+      this.#bySignal.set(signal, watched);
+    }
+    const { waits, unwatch } = watched;
+    waits.add(wait);
+    return () => {
+      waits.delete(wait);
+      if (waits.size > 0) return;
+      unwatch();
+      this.#bySignal.delete(signal);
+    };
+  }
+}
+
+class Wait implements BlockingPorts<Result>, Attempt {
+  readonly timeoutReply = null;
+  readonly retryMsMax = RETRY_MS_MAX;
+  outcomeDeadlineMs: number;
+  aborted: CasheError | undefined;
+  done: (result: Result) => void = () => undefined;
+  readonly #shared: Shared;
+  readonly #options: UnitOptions;
+  readonly #command: BlockedCommand<Result>;
+  readonly #routingKey: string;
+  readonly #isTooLarge: boolean;
+  #wait: CommandWait;
+  /** The group of the latest poll. */
+  #group: number | undefined;
+  /** The latest op of the attempt in flight, and the number of its ops. */
+  #call: OpCall | undefined;
+  #callCount = 0;
+
+  constructor(shared: Shared, args: CommandArgs, plan: WaitPlan, options: UnitOptions) {
+    const { timeoutMs, ...awaited } = plan;
+    const { database = 0 } = options;
+    this.#shared = shared;
+    this.#options = { database, timeoutMs: options.timeoutMs };
+    this.#command = new BlockedCommand(this, args, plan);
+    this.#routingKey = shared.routingKeys.ofKey(plan.keys[0] ?? '');
+    this.#isTooLarge = exceedsWaitLimits(args, plan);
+    this.#wait = { ...awaited, id: shared.newId(), database, waitMs: WAIT_MS };
+    this.outcomeDeadlineMs = this.nowMs() + (timeoutMs || Infinity) + OUTCOME_MS_MAX;
+  }
+
+  start(): Promise<Result> {
+    return new Promise((resolve) => {
+      this.done = resolve;
+      this.#command.start();
+    });
+  }
+
+  /** A pop that may have run is left to finish, so that its element is not lost. */
+  abort(cause: unknown): void {
+    const outcome = 'notCommitted';
+    this.aborted = new CasheError('ABORTED', 'the wait was aborted', { outcome, cause });
+    this.outcomeDeadlineMs = Math.min(this.outcomeDeadlineMs, this.nowMs() + OUTCOME_MS_MAX);
+    this.#command.unblock(this.aborted);
+    const call = this.#call;
+    if (call !== undefined && (call.isWaiting || !this.#wait.consumes)) {
+      this.#shared.core.abort(call, 'the wait was aborted');
+    }
+  }
+
+  close(): void {
+    const message = 'the client was closed during the wait';
+    this.#command.unblock(new CasheError('CLOSED', message, { outcome: 'notCommitted' }));
+  }
+
+  leaderChanged(group: number): void {
+    if (group === this.#group) this.#command.leaderChanged();
+  }
+
+  submitted(call: OpCall): void {
+    this.#call = call;
+    this.#callCount += 1;
+  }
+
+  nowMs(): number {
+    return this.#shared.time.nowMs();
+  }
+
+  after(delayMs: number, run: () => void): () => void {
+    return this.#shared.time.after(delayMs, run, true);
+  }
+
+  isNull(result: Result): boolean {
+    return result === null;
+  }
+
+  decode(result: Result): Reply | undefined {
+    return result instanceof Error || errorTextOf(result) !== undefined ? undefined : result;
+  }
+
+  execute(
+    unit: CommandUnit,
+    purpose: Purpose,
+    done: (result: Result, isRetryable: boolean) => void,
+  ): void {
+    this.#callCount = 0;
+    const running = purpose === 'pin' ? this.#pin(unit) : this.#attempt(unit);
+    running.then(
+      (reply) => done(reply, false),
+      (thrown: Error) => {
+        const error = this.#asSeenByCaller(thrown);
+        const isRetryable =
+          error instanceof CasheError &&
+          error.outcome === 'notCommitted' &&
+          TRANSIENT.test(error.code);
+        // An attempt that the leader kept skipping for earlier waiters joins their queue.
+        const wasHeld = isRetryable && purpose !== 'pin' && this.#callCount > 1;
+        done(wasHeld ? null : error, isRetryable);
+      },
+    );
+  }
+
+  admit(): undefined {}
+
+  poll(_failures: number, done: (result: PollResult) => void): void {
+    if (this.#isTooLarge) {
+      done('rejected');
+      return;
+    }
+    this.#group = this.#shared.core.poll(this.#routingKey, this.#wait, (response) => {
+      const result = typeof response === 'string' ? response : pollResultOf(response);
+      if (typeof result === 'string') done(result);
+      else done(UNREACHED.has(result.code) ? 'failed' : 'rejected');
+    });
+  }
+
+  renewId(): void {
+    this.#wait = { ...this.#wait, id: this.#shared.newId() };
+  }
+
+  leave(): void {
+    if (this.#group === undefined) return;
+    this.#shared.core.poll(this.#routingKey, { ...this.#wait, keys: [] }, () => undefined);
+  }
+
+  async #attempt(unit: CommandUnit): Promise<Reply> {
+    const { core, runner } = this.#shared;
+    const options = { ...this.#options, attempt: this };
+    if (!this.#wait.consumes || !core.servesWaits()) return runner.run(unit, options);
+    const reply = await runner.run(unit, { ...options, waiterId: this.#wait.id });
+    // During a rolling upgrade, a node may forward the attempt to a leader of an older release.
+    const isUnknown = errorTextOf(reply)?.startsWith(`ERR unknown command '${WOKEN_COMMAND}'`);
+    return isUnknown ? runner.run(unit, options) : reply;
+  }
+
+  /**
+   * A read may see the writes that this client makes right after it, and the wait would then miss
+   * their entries. So the pin travels with the writes, if the client may write.
+   */
+  async #pin(unit: CommandUnit): Promise<Reply> {
+    const { runner } = this.#shared;
+    const options = { ...this.#options, attempt: this };
+    try {
+      return await runner.run(unit, { ...options, isAmongWrites: true });
+    } catch (error) {
+      const isDenied = error instanceof CasheError && error.code === 'PERMISSION_DENIED';
+      if (isDenied) return runner.run(unit, options);
+      throw error;
+    }
+  }
+
+  #asSeenByCaller(error: Error): Error {
+    if (!(error instanceof CasheError)) return error;
+    if (this.#wait.consumes && error.outcome !== 'notCommitted') return error;
+    if (this.aborted !== undefined) return this.aborted;
+    if (error.outcome === 'notCommitted') return error;
+    const code = error.code === 'CLOSED' ? error.code : 'DEADLINE_EXCEEDED';
+    return new CasheError(code, 'no response arrived', { outcome: 'notCommitted', cause: error });
+  }
+}

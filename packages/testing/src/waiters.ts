@@ -1,0 +1,79 @@
+/** The in-memory node's blocked clients, in the queues that a real leader keeps. */
+import {
+  type Bytes,
+  type DecodedOp,
+  decodeCommandWait,
+  encodeCommandWait,
+  type Origin,
+  type ReadBatch,
+  type ReadResponse,
+} from '@cashe/codec';
+import type { RequestContext } from '@cashe/commands';
+import { type KeyChanges, Reservations, Waiters } from '@cashe/host/blocking';
+import type { StateMachine } from '@cashe/store';
+
+/** One client connection. */
+export interface Connection {
+  send(response: ReadResponse): void;
+}
+
+const origin: Origin = { principal: '', address: 'testing' };
+
+/**
+ * The queues get no ticks, because a client in the same process is never late. So a wait needs no
+ * timer, and advancing the clock by days costs nothing.
+ */
+export class TestWaiters {
+  readonly #waiters: Waiters;
+  readonly #nowMs: () => number;
+  /** For each connection, a function per waiter id that removes the waiter. */
+  readonly #removals = new Map<Connection, Map<Bytes, () => void>>();
+
+  constructor(store: StateMachine, changes: KeyChanges, clusterTimeMs: () => number) {
+    this.#nowMs = clusterTimeMs;
+    const changed = (_kind: unknown, key: Bytes): void => this.#waiters.keyChanged(key);
+    this.#waiters = new Waiters({
+      nowMs: clusterTimeMs,
+      leads: () => true,
+      owns: () => true,
+      mayRead: () => true,
+      lookup: (key) => store.keyView(clusterTimeMs(), undefined).lookup(key, false),
+      namesWaiters: () => true,
+      listen: (isWanted) => changes.listen(changed, isWanted),
+      keysMax: Number.MAX_SAFE_INTEGER,
+    });
+  }
+
+  poll(batch: ReadBatch, op: DecodedOp, connection: Connection): void {
+    const poll = { batch, origin, ops: [op], deadlineMs: Infinity };
+    const wait = decodeCommandWait(op.value);
+    const removals = this.#removals.get(connection) ?? new Map<Bytes, () => void>();
+    this.#removals.set(connection, removals);
+    if (wait.keys.length === 0) {
+      removals.delete(wait.id);
+    } else {
+      removals.set(wait.id, () => {
+        const ops = [{ value: encodeCommandWait({ ...wait, keys: [] }) }];
+        this.#waiters.read({ ...poll, ops, done: () => undefined });
+      });
+    }
+    this.#waiters.read({ ...poll, done: (response) => connection.send(response) });
+  }
+
+  disconnected(connection: Connection): void {
+    for (const remove of this.#removals.get(connection)?.values() ?? []) remove();
+    this.#removals.delete(connection);
+  }
+
+  /** Wakes the waiters whose keys the latest entry has changed. */
+  applied(): void {
+    this.#waiters.applied();
+  }
+
+  /** Keeps the commands of one round from overtaking a waiter. */
+  admission(): RequestContext['admits'] {
+    if (!this.#waiters.holdsElements) return undefined;
+    const reservations = new Reservations(this.#waiters, this.#nowMs());
+    return (changes, waiterId) => reservations.admits(origin, changes, waiterId);
+  }
+}
