@@ -35,10 +35,30 @@ function doc({ comment }, indent = '') {
   return `${indent}/**\n${lines.map((line) => `${indent} * ${line}\n`).join('')}${indent} */\n`;
 }
 
+/** An enum's names by number, spelled as in the configuration: `volatile-lru`. */
+function valueNamesOf(enumName) {
+  const { values } = enums.find(({ name }) => name === enumName);
+  const spelled = (name) => name.toLowerCase().replaceAll('_', '-');
+  return Object.fromEntries(values.map(({ name, number }) => [number, spelled(name)]));
+}
+
+/** The property that has the name of an enum field's value. */
+function nameSource(field, fields) {
+  if (field.kind !== 'enum') return '';
+  const name = `${field.name}Name`;
+  if (field.isRepeated || fields.some((other) => other.name === name)) {
+    throw new Error(`${name} cannot be added for the enum field ${field.name}`);
+  }
+  const comment = `The name of \`${field.name}\`. It is not enumerable, so copies and JSON lack it.`;
+  return `${doc({ comment }, '  ')}  readonly ${name}?: ${field.type}Name | undefined;\n`;
+}
+
 function enumSource({ name, values, comment }) {
   const members = values.map((value) => `${doc(value, '  ')}  ${value.name}: ${value.number},\n`);
+  const names = Object.values(valueNamesOf(name)).map((one) => `'${one}'`);
   return `${doc({ comment })}export const ${name} = {\n${members.join('')}} as const;
-export type ${name} = (typeof ${name})[keyof typeof ${name}];\n`;
+export type ${name} = (typeof ${name})[keyof typeof ${name}];
+export type ${name}Name = ${names.join(' | ')};\n`;
 }
 
 function interfaceSource({ name, fields, comment }) {
@@ -48,7 +68,7 @@ function interfaceSource({ name, fields, comment }) {
       const type = `${tsTypeOf(field)}${field.isRepeated ? '[]' : ''}`;
       const mark = field.isDeclaredOptional ? '?' : '';
       const declared = `${mark}: ${type}${field.isOptional ? ' | undefined' : ''}`;
-      return `${doc(field, '  ')}  ${field.name}${declared};\n`;
+      return `${doc(field, '  ')}  ${field.name}${declared};\n${nameSource(field, fields)}`;
     });
   const oneofs = [...new Set(fields.flatMap((field) => field.oneof ?? []))].map((oneof) => {
     const cases = fields
@@ -67,6 +87,7 @@ function schemaSource({ name, fields }) {
       name: field.name,
       kind: field.kind,
       message: field.kind === 'message' ? field.type : undefined,
+      names: field.kind === 'enum' ? valueNamesOf(field.type) : undefined,
       isRepeated: field.isRepeated || undefined,
       isOptional: field.isOptional || undefined,
       oneof: field.oneof,
@@ -147,7 +168,8 @@ export function createAdmin(load: () => Promise<AdminInvoker>): Admin {
 }\n`,
 );
 
-const exported = [...enums.map(({ name }) => name), ...messages.map(({ name }) => `type ${name}`)];
+const types = [...enums.map(({ name }) => `${name}Name`), ...messages.map(({ name }) => name)];
+const exported = [...enums.map(({ name }) => name), ...types.map((name) => `type ${name}`)];
 write(
   'index.ts',
   `export { type AdminConnection, connectAdmin } from '../connect-admin.js';

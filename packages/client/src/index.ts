@@ -1,4 +1,14 @@
 export type { Admin } from './admin/gen/admin.js';
+export {
+  AutoSplit,
+  Eviction,
+  LogLevel,
+  MemberRole,
+  Reads,
+  Role,
+  TtlAfterRestart,
+  Verb,
+} from './admin/gen/messages.js';
 export type { AdminCallOptions } from './admin/types.js';
 export { Cashe } from './api/cashe.js';
 export type { Namespace } from './api/namespace.js';

@@ -8,6 +8,7 @@ import {
   type WireWriter,
 } from '@cashe/codec';
 import { invalid } from '../options/known-options.js';
+import { addEnumNames, enumNumberOf } from './enum-names.js';
 import type { FieldSchema, MessageSchemas } from './types.js';
 
 type Message = Record<string, unknown>;
@@ -74,12 +75,19 @@ export class MessageCodec {
       writer.uintAlways(number, Number(value));
     } else {
       const max = integerMax[kind];
-      if (typeof value !== 'number' || !Number.isInteger(value) || value < 0 || value > max) {
+      const integer = typeof value === 'string' ? enumNumberOf(field, value) : value;
+      if (
+        typeof integer !== 'number' ||
+        !Number.isInteger(integer) ||
+        integer < 0 ||
+        integer > max
+      ) {
+        const names = Object.values(field.names ?? {}).slice(1);
         const expected =
-          kind === 'enum' ? 'an enum value of @cashe/client/admin' : `an integer from 0 to ${max}`;
+          kind === 'enum' ? `one of ${names.join(', ')}` : `an integer from 0 to ${max}`;
         throw invalid(`${path} must be ${expected}`);
       }
-      writer.uintAlways(number, value);
+      writer.uintAlways(number, integer);
     }
   }
 
@@ -97,6 +105,7 @@ export class MessageCodec {
       else if (field.oneof === undefined) message[field.name] = this.#readValue(reader, field);
       else message[field.oneof] = { $case: field.name, value: this.#readValue(reader, field) };
     }
+    addEnumNames(message, fields);
     return message;
   }
 

@@ -12,12 +12,28 @@ export interface AdminCallOptions extends CallOptions {
   readonly retry?: boolean | undefined;
 }
 
-/** A request message in which any field may be left out. */
+/** A request message in which any field may be left out, and an enum value may be its name. */
 export type Input<T> = T extends Uint8Array | string | number | boolean | undefined
   ? T
   : T extends readonly (infer Item)[]
     ? readonly Input<Item>[]
-    : { readonly [Name in keyof T]?: Input<T[Name]> | undefined };
+    : {
+        readonly [Name in keyof T as FieldOf<T, Name>]?:
+          | Input<T[Name]>
+          | NameOf<T, Name>
+          | undefined;
+      };
+
+/** Leaves out the properties that only name the value of an enum field. */
+type FieldOf<T, Name> = Name extends `${keyof T & string}Name` ? never : Name;
+
+/** The names of an enum field's values, in lower or upper case. */
+type NameOf<T, Field> = `${Field & string}Name` extends infer Name extends keyof T
+  ? T[Name] | UpperCase<T[Name]>
+  : never;
+type UpperCase<Name> = Name extends `${infer First}-${infer Rest}`
+  ? `${Uppercase<First>}_${UpperCase<Rest>}`
+  : Uppercase<Name & string>;
 
 export interface AdminInvoker {
   unary(method: string, request: unknown, options?: AdminCallOptions): Promise<unknown>;
@@ -31,6 +47,8 @@ export interface FieldSchema {
   readonly kind: 'string' | 'bytes' | 'bool' | 'uint32' | 'uint64' | 'enum' | 'message';
   /** The type name, if the kind is `message`. */
   readonly message?: string;
+  /** The names of the values by number, if the kind is `enum`. */
+  readonly names?: Readonly<Record<number, string>>;
   readonly isRepeated?: boolean;
   /** If true, an absent field decodes to undefined instead of to protobuf's zero value. */
   readonly isOptional?: boolean;

@@ -11,6 +11,7 @@ export const Role = {
   LEADER: 4,
 } as const;
 export type Role = (typeof Role)[keyof typeof Role];
+export type RoleName = 'unspecified' | 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
 /** A member's role in a group's Raft configuration. */
 export const MemberRole = {
@@ -22,6 +23,7 @@ export const MemberRole = {
   LEARNER: 2,
 } as const;
 export type MemberRole = (typeof MemberRole)[keyof typeof MemberRole];
+export type MemberRoleName = 'unspecified' | 'voter' | 'learner';
 
 /** What happens when the cache is full. */
 export const Eviction = {
@@ -38,6 +40,7 @@ export const Eviction = {
   VOLATILE_LRU: 3,
 } as const;
 export type Eviction = (typeof Eviction)[keyof typeof Eviction];
+export type EvictionName = 'unspecified' | 'lru' | 'noeviction' | 'volatile-lru';
 
 /** How a leader confirms that it still leads before it serves a read. */
 export const Reads = {
@@ -49,6 +52,7 @@ export const Reads = {
   LEASE: 2,
 } as const;
 export type Reads = (typeof Reads)[keyof typeof Reads];
+export type ReadsName = 'unspecified' | 'quorum' | 'lease';
 
 /** Whether shards split automatically as nodes join. */
 export const AutoSplit = {
@@ -65,6 +69,7 @@ export const AutoSplit = {
   OFF: 3,
 } as const;
 export type AutoSplit = (typeof AutoSplit)[keyof typeof AutoSplit];
+export type AutoSplitName = 'unspecified' | 'auto' | 'on' | 'off';
 
 /** What happens to TTLs when all replicas of a shard restart. The TTLs of locks always start again. */
 export const TtlAfterRestart = {
@@ -76,6 +81,7 @@ export const TtlAfterRestart = {
   CONTINUE: 2,
 } as const;
 export type TtlAfterRestart = (typeof TtlAfterRestart)[keyof typeof TtlAfterRestart];
+export type TtlAfterRestartName = 'unspecified' | 'reset' | 'continue';
 
 /** The permission that a grant gives. */
 export const Verb = {
@@ -92,6 +98,7 @@ export const Verb = {
   ADMIN: 3,
 } as const;
 export type Verb = (typeof Verb)[keyof typeof Verb];
+export type VerbName = 'unspecified' | 'read' | 'write' | 'admin';
 
 /** Log verbosity. Each level includes the ones before it. */
 export const LogLevel = {
@@ -107,6 +114,7 @@ export const LogLevel = {
   DEBUG: 4,
 } as const;
 export type LogLevel = (typeof LogLevel)[keyof typeof LogLevel];
+export type LogLevelName = 'unspecified' | 'error' | 'warn' | 'info' | 'debug';
 
 /** StatusRequest selects the node to describe. */
 export interface StatusRequest {
@@ -155,6 +163,8 @@ export interface GroupStatus {
   replicaId: number;
   /** Raft role of this replica. */
   role: Role;
+  /** The name of `role`. It is not enumerable, so copies and JSON lack it. */
+  readonly roleName?: RoleName | undefined;
   term: number;
   /** The leader, as far as this replica knows. */
   leader: GroupLeader | undefined;
@@ -240,6 +250,8 @@ export interface Member {
    * change.
    */
   role: MemberRole;
+  /** The name of `role`. It is not enumerable, so copies and JSON lack it. */
+  readonly roleName?: MemberRoleName | undefined;
   /** True once the node's removal has been requested. */
   leaving: boolean;
   /** True for the leader of group 0. */
@@ -254,6 +266,8 @@ export interface Member {
    * MEMBER_ROLE_UNSPECIFIED if it is being removed. `role` applies until the change completes.
    */
   becomes?: MemberRole | undefined;
+  /** The name of `becomes`. It is not enumerable, so copies and JSON lack it. */
+  readonly becomesName?: MemberRoleName | undefined;
   /** The node's zone (node.zone), or empty. */
   zone: string;
   /** True while the node is cordoned. */
@@ -290,6 +304,8 @@ export interface CacheSettings {
   bytesMax: number;
   /** What happens when the cache is full. */
   eviction: Eviction;
+  /** The name of `eviction`. It is not enumerable, so copies and JSON lack it. */
+  readonly evictionName?: EvictionName | undefined;
   /** Target number of voters per group. */
   replicationFactor: number;
   /** TTL in ms of entries that are written without one; 0 means no expiry. */
@@ -301,6 +317,8 @@ export interface CacheSettings {
   entryBytes: number;
   /** How a leader confirms its leadership before it serves a read. */
   reads: Reads;
+  /** The name of `reads`. It is not enumerable, so copies and JSON lack it. */
+  readonly readsName?: ReadsName | undefined;
   /**
    * Each shard gets a node's cache limits divided by this number; 0 divides by the total number of
    * shards. Set by the cluster.
@@ -315,6 +333,8 @@ export interface CacheSettings {
   slotsPerNode: number;
   /** Whether shards split automatically as nodes join. */
   autoSplit?: AutoSplit | undefined;
+  /** The name of `autoSplit`. It is not enumerable, so copies and JSON lack it. */
+  readonly autoSplitName?: AutoSplitName | undefined;
   /**
    * Why a one-shard cluster with AUTO_SPLIT_AUTO does not split automatically; 0 if nothing blocks
    * it. A bit set that the cluster maintains. Value 1: an SDK too old to handle shards has
@@ -323,6 +343,8 @@ export interface CacheSettings {
   splitHolds?: number | undefined;
   /** What happens to TTLs when all nodes restart. */
   ttlAfterRestart?: TtlAfterRestart | undefined;
+  /** The name of `ttlAfterRestart`. It is not enumerable, so copies and JSON lack it. */
+  readonly ttlAfterRestartName?: TtlAfterRestartName | undefined;
   /**
    * The keyspace events that are published to Redis subscribers; 0: none. Bit n stands for letter n
    * of "KEg$lshzxetdmn", as in Redis's notify-keyspace-events.
@@ -571,6 +593,8 @@ export interface ReplicaPlace {
    * not reported to the responding node.
    */
   role: MemberRole;
+  /** The name of `role`. It is not enumerable, so copies and JSON lack it. */
+  readonly roleName?: MemberRoleName | undefined;
   /** True if the replica will be removed as soon as its group can safely do so. */
   leaving: boolean;
   /** True for the leader of the group. */
@@ -732,6 +756,8 @@ export interface AccessRole {
 /** AccessGrant is a permission on all keys with a given prefix. */
 export interface AccessGrant {
   verb: Verb;
+  /** The name of `verb`. It is not enumerable, so copies and JSON lack it. */
+  readonly verbName?: VerbName | undefined;
   /** Up to 1,024 bytes; empty covers every key. */
   prefix: string;
 }
@@ -817,6 +843,8 @@ export interface SettingsChanges {
   bytesMax?: number | undefined;
   /** What happens when the cache is full; EVICTION_UNSPECIFIED leaves it unchanged. */
   eviction: Eviction;
+  /** The name of `eviction`. It is not enumerable, so copies and JSON lack it. */
+  readonly evictionName?: EvictionName | undefined;
   /** Target number of voters per group; 1 to 9. Members are promoted and demoted one at a time. */
   replicationFactor?: number | undefined;
   /** Maximum open sessions per group; 64 to 65,536. Lowering it closes only idle sessions. */
@@ -842,6 +870,8 @@ export interface SettingsChanges {
    * unchanged.
    */
   reads: Reads;
+  /** The name of `reads`. It is not enumerable, so copies and JSON lack it. */
+  readonly readsName?: ReadsName | undefined;
   /** Set by the cluster; a request that specifies it is rejected. */
   groupsPerNode?: number | undefined;
   /**
@@ -853,10 +883,14 @@ export interface SettingsChanges {
   slotsPerNode?: number | undefined;
   /** Whether shards split automatically as nodes join; absent or AUTO_SPLIT_UNSPECIFIED: unchanged. */
   autoSplit?: AutoSplit | undefined;
+  /** The name of `autoSplit`. It is not enumerable, so copies and JSON lack it. */
+  readonly autoSplitName?: AutoSplitName | undefined;
   /** Set by the cluster; a request that specifies it is rejected. */
   splitHolds?: number | undefined;
   /** What happens to TTLs when all nodes restart; absent or unspecified: unchanged. */
   ttlAfterRestart?: TtlAfterRestart | undefined;
+  /** The name of `ttlAfterRestart`. It is not enumerable, so copies and JSON lack it. */
+  readonly ttlAfterRestartName?: TtlAfterRestartName | undefined;
   /** The keyspace events to publish, as in CacheSettings; absent: unchanged. */
   notifyKeyspaceEvents?: number | undefined;
   /** Maximum value size in bytes; 1,024 to 67,108,864. Lowering it leaves stored values as they are. */
@@ -879,6 +913,8 @@ export interface ChangeSettingsResponse {
 export interface ConfigureNodeRequest {
   /** LOG_LEVEL_UNSPECIFIED leaves the level unchanged. */
   logLevel: LogLevel;
+  /** The name of `logLevel`. It is not enumerable, so copies and JSON lack it. */
+  readonly logLevelName?: LogLevelName | undefined;
   /**
    * Maximum unary calls in flight; 1 to 1,000,000. Further calls are rejected with
    * RESOURCE_EXHAUSTED.
@@ -908,6 +944,8 @@ export interface ConfigureNodeResponse {
   /** The responding node. */
   nodeId: string;
   logLevel: LogLevel;
+  /** The name of `logLevel`. It is not enumerable, so copies and JSON lack it. */
+  readonly logLevelName?: LogLevelName | undefined;
   unaryCallsMax: number;
   sessionStreamsMax: number;
   watchStreamsMax: number;
