@@ -122,6 +122,18 @@ describe.each([
     expect(printed).toBe('hello\n');
   });
 
+  it("finds the Lua interpreter's file", async () => {
+    const printed = await evaluate(`
+      import { connect } from '${nameOf('client')}';
+      import { startNode } from '${nameOf('server')}';
+      const node = await startNode({ dataDir: 'scripts', listen: ':0', raftListen: ':0' });
+      const cashe = await connect({ endpoints: [node.clientAddress], timeoutMs: 100_000 });
+      console.log(await cashe.commands.eval('return 6 * 7', 0));
+      await cashe.close();
+      await node.stop();`);
+    expect(printed).toBe('42\n');
+  });
+
   it('has the .proto files, and loads with require', async () => {
     const printed = await project.run(
       'node',
