@@ -39,7 +39,6 @@ export {
 export { Latencies } from './common/latencies.js';
 export { describeMachine, machineText } from './common/machine.js';
 export { grouped, table } from './common/table.js';
-export { pause } from './leadership/steady-sets.js';
 export type { LoadResult } from './load/load.js';
 export { medianRun } from './throughput/measure.js';
 export { LruModel } from './trace/lru-model.js';

@@ -1,6 +1,7 @@
 /**
  * Supervises the processes of the local cluster: start, restart after a crash, ordered shutdown.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { StatusResponse } from '@cashe/proto';
 import type { ProcessExit, Subprocess } from '@cashe/server/runtime';
 import { leaderOf } from '../commands/cluster/cluster-text.js';
@@ -118,7 +119,7 @@ export class LocalCluster {
         this.#print(`still starting: ${reason}`);
         printedAtMs = performance.now();
       }
-      await pause(pollMs);
+      await sleep(pollMs);
     }
     return { kind: 'notServing', reason: `${reason} (waited ${timeoutMs} ms)` };
   }
@@ -146,12 +147,6 @@ export class LocalCluster {
   kill(): void {
     for (const slot of this.#slots) void slot.process.kill();
   }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
 }
 
 interface NodeStatus {

@@ -1,5 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ListMembersResponse } from '@cashe/proto';
-import { pause } from '../leadership/steady-sets.js';
 import { listMembers } from './cluster-calls.js';
 import type { ClusterProcess } from './cluster-process.js';
 import { waitUntil } from './wait-until.js';
@@ -16,7 +16,7 @@ export function waitForMembers(
   isSo: (response: ListMembersResponse) => boolean,
 ): Promise<ListMembersResponse> {
   return waitUntil(what, balanceMsMax, async () => {
-    await pause(pollMs);
+    await sleep(pollMs);
     const response = await listMembers(cluster.node(0).clientAddress, callTimeoutMs);
     if (isSo(response)) return response;
     throw new Error(response.waitsFor.join('; '));

@@ -4,7 +4,9 @@
  * separate machines. The metric is also shown with the node's idle CPU use subtracted, because idle
  * use is a large part of the total at these low request rates.
  */
+
 import { tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@cashe/client';
 import { type GroupStatus, Role } from '@cashe/proto';
 import { balanced, balanceMsMax } from '../cluster/balance.js';
@@ -19,7 +21,6 @@ import {
 } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, table } from '../common/table.js';
-import { pause } from '../leadership/steady-sets.js';
 import type { LoadResult } from '../load/load.js';
 import { LoadProcess } from '../load/load-process.js';
 
@@ -106,7 +107,7 @@ async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
     (await leadersOf(cluster)).map(({ term }) => term).join();
   await waitUntil('stable leaders', balanceMsMax, async () => {
     const before = await terms();
-    await pause(leadersStayMs);
+    await sleep(leadersStayMs);
     return before === (await terms()) || undefined;
   });
 }
@@ -134,8 +135,8 @@ async function measure(
  * inflate the first.
  */
 async function idleMicrosPerSecond(cluster: ClusterProcess): Promise<readonly number[]> {
-  const [, first] = await microsOf(cluster, () => pause(idleMs));
-  const [, second] = await microsOf(cluster, () => pause(idleMs));
+  const [, first] = await microsOf(cluster, () => sleep(idleMs));
+  const [, second] = await microsOf(cluster, () => sleep(idleMs));
   return first.map((used, at) => Math.min(used, second[at] ?? used) / (idleMs / 1_000));
 }
 

@@ -2,6 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { loadavg, tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@cashe/client';
 import { transferLeadership } from '../cluster/cluster-calls.js';
 import { ClusterProcess } from '../cluster/cluster-process.js';
@@ -14,7 +15,7 @@ import {
   leadershipUsage,
   parseLeadershipOptions,
 } from './options.js';
-import { pause, SteadySets } from './steady-sets.js';
+import { SteadySets } from './steady-sets.js';
 
 /** Enough concurrent writers that a request is always in flight. */
 const faultCallers = 64;
@@ -78,7 +79,7 @@ async function steady(cluster: ClusterProcess, sets: SteadySets, minutes: number
   const first = await highestTerm(cluster);
   let term = first;
   while (performance.now() - startMs < minutes * 60_000) {
-    await pause(pollMs);
+    await sleep(pollMs);
     const next = await highestTerm(cluster);
     if (next <= term) continue;
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(0);
@@ -111,12 +112,12 @@ async function measureFault(
 ): Promise<void> {
   const gaps: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
-    await pause(restMs);
+    await sleep(restMs);
     const leader = await cluster.leader();
     sets.takeGapMs();
     const failedBefore = sets.failed;
     await begin(leader, fault);
-    await pause(pollMs);
+    await sleep(pollMs);
     gaps.push(sets.takeGapMs());
     if (sets.failed > failedBefore) say(`${sets.failed - failedBefore} sets failed`);
     if (fault === 'stop') leader.resume();

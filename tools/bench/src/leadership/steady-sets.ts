@@ -1,4 +1,5 @@
 /** Writes continuously and measures the longest gap between acknowledged sets. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cashe } from '@cashe/client';
 
 const settleMs = 10;
@@ -45,9 +46,9 @@ export class SteadySets {
         this.#note();
       } catch {
         this.#failed += 1;
-        await pause(settleMs);
+        await sleep(settleMs);
       }
-      if (this.#pauseMs > 0) await pause(this.#pauseMs);
+      if (this.#pauseMs > 0) await sleep(this.#pauseMs);
     }
   }
 
@@ -57,8 +58,4 @@ export class SteadySets {
     this.#acknowledgedAtMs = nowMs;
     this.#acknowledged += 1;
   }
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -1,6 +1,7 @@
 /**
  * Executes the fault schedule. Each step injects faults, waits, heals them and waits for recovery.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Availability } from '../check/availability.js';
 import type { TtlRestart } from '../check/ttl-bounds.js';
 import type { ChaosCluster } from './chaos-cluster.js';
@@ -71,7 +72,7 @@ export async function runFaults(options: FaultOptions): Promise<void> {
     };
     run.steps.push(done);
     onStep(done);
-    await pass(step.restMs);
+    await sleep(step.restMs);
   }
 }
 
@@ -88,7 +89,7 @@ async function perform({ cluster, onFault }: FaultOptions, step: Step): Promise<
   try {
     for (const fault of step.faults) {
       begun.push(await nemesis.begin(fault));
-      await pass(step.lastsMs / step.faults.length);
+      await sleep(step.lastsMs / step.faults.length);
     }
   } finally {
     for (const { undo } of begun.reverse()) await undo();
@@ -122,8 +123,4 @@ function stoppedWrites(step: Step, { longestMs }: Availability): string[] {
 function mayRestartTtls({ faults }: Step): boolean {
   const kills = faults.filter(({ kind }) => kind.startsWith('kill'));
   return kills.length > 0 && (faults.length > 1 || /All|Majority/.test(kills[0]?.kind ?? ''));
-}
-
-function pass(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

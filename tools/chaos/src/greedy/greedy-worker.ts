@@ -3,6 +3,7 @@
  * holds as many streams, unfinished calls, sessions and unacknowledged results as the node allows.
  * It reopens whatever is closed, at a modest rate.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { KVClient, KVService, Op } from '@cashe/proto';
 import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import type { GreedyStats } from './greedy-stats.js';
@@ -117,7 +118,7 @@ async function takeSessions(): Promise<never> {
     else rejected(code);
     const isFilled = code === 'OK' && (count < filledFirst || count % filledFirst === 0);
     if (isFilled) await fillSession(stream, session, ops);
-    await pause(code === 'OK' ? sessionEveryMs : againMs);
+    await sleep(code === 'OK' ? sessionEveryMs : againMs);
   }
 }
 
@@ -129,10 +130,6 @@ async function fillSession(stream: SessionStream, session: number, ops: Buffer):
     if (code === 'OK') held.rejectedOps += opsPerBatch;
     else rejected(code);
   }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 function report(): void {

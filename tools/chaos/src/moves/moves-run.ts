@@ -3,12 +3,12 @@
  * and nodes are killed along the way. Hash slots and replicas migrate throughout. No data may be
  * lost.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   balanced,
   balanceMsMax,
   type ClusterProcess,
   type NodeProcess,
-  pause,
   removeMember,
 } from '@cashe/bench';
 import { connect } from '@cashe/client';
@@ -102,12 +102,12 @@ class MovesRun {
     const { joiners, calmMs } = this.#options;
     const cluster = this.#cluster;
     this.#enter('three nodes');
-    await pause(calmMs);
+    await sleep(calmMs);
     this.#enter('growing');
     for (const node of await cluster.startJoiners(joiners)) this.#exits.watch(node);
     await balanced(cluster, initialNodes + joiners);
     this.#enter(`${initialNodes + joiners} nodes`);
-    await pause(calmMs);
+    await sleep(calmMs);
     this.#enter('shrinking');
     await this.#leave(cluster.nodes.slice(initialNodes));
     await balanced(cluster, initialNodes);

@@ -1,7 +1,9 @@
 /** `npm run chaos -- resize`: measures write latency while a loaded cluster doubles and shrinks. */
+
 import { mkdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   balanced,
   balanceMsMax,
@@ -12,7 +14,6 @@ import {
   machineText,
   moveReplica,
   parseCommand,
-  pause,
   removeMember,
   runCommand,
   table,
@@ -100,28 +101,28 @@ async function resize(cluster: ClusterProcess, writers: Writers): Promise<string
   };
   const splitIs = (isOn: boolean): Promise<unknown> =>
     waitForMembers(cluster, 'a split', ({ progress }) => (progress?.slotsToMove ?? 0) > 0 === isOn);
-  await phase('warming up', () => pause(calmMs));
-  await phase('three nodes, one group', () => pause(calmMs));
+  await phase('warming up', () => sleep(calmMs));
+  await phase('three nodes, one group', () => sleep(calmMs));
   await phase('three more start', () =>
     cluster.startJoiners(initialNodes).then(() => splitIs(true)),
   );
   await phase('the group is split', () => splitIs(false));
   await phase('replicas move to them', () => balanced(cluster, 2 * initialNodes));
-  await phase('leaders move to them', () => pause(calmMs));
-  await phase('six nodes', () => pause(calmMs));
+  await phase('leaders move to them', () => sleep(calmMs));
+  await phase('six nodes', () => sleep(calmMs));
   for (const { exited, id } of cluster.nodes.slice(initialNodes)) {
     const { clientAddress } = cluster.node(0);
     await phase(`${id} leaves`, () =>
       removeMember(clientAddress, id, balanceMsMax).then(() => exited),
     );
     if (cluster.endpoints.length !== 2 * initialNodes - 1) continue;
-    await phase('leaders move', () => pause(calmMs));
-    await phase('five nodes', () => pause(calmMs));
+    await phase('leaders move', () => sleep(calmMs));
+    await phase('five nodes', () => sleep(calmMs));
     for (let moved = 0; moved < singleMoves; moved++) {
       await phase('one replica moves', () => moveOne(cluster));
     }
   }
-  await phase('three nodes, six groups', () => pause(calmMs));
+  await phase('three nodes, six groups', () => sleep(calmMs));
   return table(rows);
 }
 

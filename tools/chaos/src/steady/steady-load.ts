@@ -3,6 +3,7 @@
  * short-lived clients. Every call must succeed, even while the greedy client exhausts its quotas,
  * and no node may leak resources.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeStatus, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import type { GroupStatus } from '@cashe/proto';
@@ -81,7 +82,7 @@ export class SteadyLoad {
     const measurements = Math.max(measurementsMin, Math.floor(steadyMs / measureEveryMs));
     try {
       for (let measured = 1; measured <= measurements; measured += 1) {
-        await pause(startMs + (measured * steadyMs) / measurements - performance.now());
+        await sleep(startMs + (measured * steadyMs) / measurements - performance.now());
         await check.measure();
       }
     } finally {
@@ -117,7 +118,7 @@ export class SteadyLoad {
   async #callAgain(keys: OwnKeys, afterMs: number): Promise<void> {
     let nextMs = performance.now() + afterMs;
     while (!this.#isStopping) {
-      await pause(nextMs - performance.now());
+      await sleep(Math.max(0, nextMs - performance.now()));
       nextMs = Math.max(nextMs + callEveryMs, performance.now() - behindMsMax);
       await this.#timed(() => keys.next());
       this.#ops += 1;
@@ -133,7 +134,7 @@ export class SteadyLoad {
       const endpoint = endpoints[count % endpoints.length] ?? '';
       await this.#timed(() => visit(endpoint, count));
       this.#newClients += 1;
-      await pause(newClientEveryMs);
+      await sleep(newClientEveryMs);
     }
   }
 
@@ -157,10 +158,6 @@ async function visit(endpoint: string, count: number): Promise<string | undefine
   } finally {
     await cashe?.close();
   }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, Math.max(0, ms)));
 }
 
 export function steadyErrors({ problems, growth }: SteadyResult): string[] {

@@ -10,7 +10,7 @@ import { Raft, type RaftStatus } from '@cashe/raft';
 import { checkInvariants } from '@cashe/store';
 import { replicaName } from '../node/members.js';
 import type { Replica, SimulatedNode } from '../node/simulated-node.js';
-import { SimulationFailure } from '../run/failure.js';
+import { fail, SimulationFailure } from '../run/failure.js';
 import { DurableStateCheck } from './durable-state-check.js';
 import { leaderFault } from './leader-check.js';
 
@@ -250,8 +250,4 @@ export class CanonicalHistory {
       this.#leaderTermMax = Math.max(this.#leaderTermMax, term);
     }
   }
-}
-
-function fail(message: string): never {
-  throw new SimulationFailure('safety', message);
 }

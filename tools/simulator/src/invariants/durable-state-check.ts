@@ -5,7 +5,7 @@
 
 import type { PeerMessage } from '@cashe/host';
 import type { RaftStatus, ReplicaId } from '@cashe/raft';
-import { SimulationFailure } from '../run/failure.js';
+import { fail } from '../run/failure.js';
 
 interface DurableState {
   term: number;
@@ -101,8 +101,4 @@ export class DurableStateCheck {
     }
     return durable;
   }
-}
-
-function fail(message: string): never {
-  throw new SimulationFailure('safety', message);
 }

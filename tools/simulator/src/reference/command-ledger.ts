@@ -17,7 +17,7 @@ import {
   type Reply,
   storedKeyOf,
 } from '@cashe/codec';
-import { SimulationFailure } from '../run/failure.js';
+import { fail } from '../run/failure.js';
 import { type ModelValue, RedisModel } from './redis-model.js';
 import type { Effect } from './reference-cache.js';
 import { PACKED_BYTES_MAX } from './reference-elements.js';
@@ -269,8 +269,4 @@ function textOf({ commands }: CommandUnit): string {
 /** Shortens texts for an error message: collapses the `_` padding and truncates the rest. */
 function brief(...texts: readonly Bytes[]): string {
   return texts.map((text) => JSON.stringify(text.replace(/_+/g, '_').slice(0, 400))).join(', ');
-}
-
-function fail(message: string): never {
-  throw new SimulationFailure('safety', message);
 }

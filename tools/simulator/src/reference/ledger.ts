@@ -9,7 +9,7 @@ import type { Entry } from '@cashe/raft';
 import type { AppliedEntry, BatchResponse, StateMachine } from '@cashe/store';
 import type { History } from '../checker/history.js';
 import { replicaName } from '../node/members.js';
-import { SimulationFailure } from '../run/failure.js';
+import { fail } from '../run/failure.js';
 import { type CommandLedger, isCommandKey } from './command-ledger.js';
 import type { ReferenceAccess } from './reference-access.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
@@ -378,8 +378,4 @@ function checkDesiredState(where: string, expected: ReferenceResult, store: Stat
     const found = settings[name as keyof Settings];
     if (found !== value) fail(`${where}: ${name} is ${found}, expected ${value}`);
   }
-}
-
-function fail(message: string): never {
-  throw new SimulationFailure('safety', message);
 }

@@ -3,7 +3,7 @@
  * run a Redis command.
  */
 import { type Bytes, binaryOf, type DecodedEffect, EffectKind, opFor } from '@cashe/codec';
-import { SimulationFailure } from '../run/failure.js';
+import { fail } from '../run/failure.js';
 import type { ReferenceCache, ReferenceRecord } from './reference-cache.js';
 import { type Elements, withElement, withoutRanks } from './reference-elements.js';
 
@@ -106,8 +106,4 @@ function plainOf(effect: DecodedEffect): PlainEffect {
   const argument = binaryOf(bytes, effect.argumentStart, effect.argumentEnd);
   const value = binaryOf(bytes, effect.valueStart, effect.valueEnd);
   return { kind, key, argument, value, first, second };
-}
-
-function fail(message: string): never {
-  throw new SimulationFailure('safety', message);
 }

@@ -12,7 +12,7 @@ import {
   packSlots,
   slotOfKey,
 } from '@cashe/codec';
-import { SimulationFailure } from '../run/failure.js';
+import { fail } from '../run/failure.js';
 import type { ReferenceRecord } from './reference-cache.js';
 
 type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
@@ -216,8 +216,4 @@ export class ReferenceSlots {
 function isIn({ end, first }: Pick<Move, 'first' | 'end'>, key: string): boolean {
   const slot = slotOfKey(keyOfStored(key));
   return slot >= first && slot < end;
-}
-
-function fail(message: string): never {
-  throw new SimulationFailure('safety', message);
 }

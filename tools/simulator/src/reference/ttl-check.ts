@@ -4,7 +4,7 @@
  * the TTL after the write was applied must miss. A leader change may add some delay. See
  * docs/internals.md#cluster-time-and-expiry.
  */
-import { SimulationFailure } from '../run/failure.js';
+import { fail } from '../run/failure.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
 
 interface TrackedTtl {
@@ -139,8 +139,4 @@ export class TtlCheck {
     if (nowMs >= earliestMs) return;
     fail(`${key} expired at ${nowMs} ms; its TTL of ${ttlMs} ms began after ${calledMs} ms`);
   }
-}
-
-function fail(message: string): never {
-  throw new SimulationFailure('safety', message);
 }

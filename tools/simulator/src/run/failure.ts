@@ -10,3 +10,8 @@ export class SimulationFailure extends Error {
     this.kind = kind;
   }
 }
+
+/** Ends the run with a safety violation. */
+export function fail(message: string): never {
+  throw new SimulationFailure('safety', message);
+}
