@@ -13,6 +13,7 @@ export { type Changes, differences } from './access/audited-changes.js';
 export { ANONYMOUS, callerName, chargeOf, originAt, Quotas } from './access/quotas.js';
 export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export { memoryBudgetError, type Room } from './admin/memory-budget.js';
+export { rejection } from './admin/rejection.js';
 export type { CommandPorts, PubSubPort } from './commands/command-ports.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './commands/key-feed.js';
 export { type HostConfig, hostConfig } from './loop/host-config.js';

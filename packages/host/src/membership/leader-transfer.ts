@@ -2,8 +2,10 @@
  * A leader transfer requested by an operator (thesis section 3.10). It is a single attempt that
  * ends even if the target fails. Writes pause for at most an election timeout and then resume.
  */
-import { Code, Outcome } from '@cashe/codec';
+
+import { Code } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
+import { rejection } from '../admin/rejection.js';
 import type { AdminResponse } from '../ports.js';
 import type { ReplicaView } from '../replica/replica-context.js';
 
@@ -26,15 +28,15 @@ export function startLeaderTransfer(
     case 'self':
       return () => outcomeOf(replica, nodes, target);
     case 'silent':
-      return () => rejected(Code.ABORTED, notTried(target, 'is not responding: check that node'));
+      return () => rejection(Code.ABORTED, notTried(target, 'is not responding: check that node'));
     case 'behind':
-      return () => rejected(Code.ABORTED, notTried(target, 'is still catching up: wait'));
+      return () => rejection(Code.ABORTED, notTried(target, 'is still catching up: wait'));
     case 'notVoter':
-      return () => rejected(Code.INVALID_ARGUMENT, `${target.nodeId} is a learner, not a voter`);
+      return () => rejection(Code.INVALID_ARGUMENT, `${target.nodeId} is a learner, not a voter`);
     case 'notLeader':
-      return () => rejected(Code.NOT_LEADER, 'this node no longer leads');
+      return () => rejection(Code.NOT_LEADER, 'this node no longer leads');
     case 'pending':
-      return () => rejected(Code.BUSY, 'a leader transfer is already in progress');
+      return () => rejection(Code.BUSY, 'a leader transfer is already in progress');
   }
 }
 
@@ -54,7 +56,7 @@ function outcomeOf(
   const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId ?? `replica ${leaderId}`;
   const tried = `the leader transfer to ${target.nodeId} timed out`;
   const now = role === 'leader' ? `${leader} is still the leader` : `${leader} leads now`;
-  return rejected(Code.ABORTED, `${tried}; ${now}: check ${target.nodeId}, or name another voter`);
+  return rejection(Code.ABORTED, `${tried}; ${now}: check ${target.nodeId}, or name another voter`);
 }
 
 function namedTarget(
@@ -66,15 +68,15 @@ function namedTarget(
   if (node === undefined) {
     const { group } = replica;
     const there = `${nodeId} has no replica of group ${group}: run cashe groups to list them`;
-    return rejected(Code.INVALID_ARGUMENT, group > 0 ? there : `no member has the id ${nodeId}`);
+    return rejection(Code.INVALID_ARGUMENT, group > 0 ? there : `no member has the id ${nodeId}`);
   }
   if (node.replicaId === replica.replicaId) return node;
   if (node.leaving) {
-    return rejected(Code.INVALID_ARGUMENT, `${nodeId} is leaving: name another voter`);
+    return rejection(Code.INVALID_ARGUMENT, `${nodeId} is leaving: name another voter`);
   }
   if (!node.cordoned) return node;
   const remedy = `name another voter, or run cashe uncordon ${nodeId}`;
-  return rejected(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${remedy}`);
+  return rejection(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${remedy}`);
 }
 
 /** Picks a voter that is responsive, could serve immediately, and is not cordoned. */
@@ -90,18 +92,14 @@ function bestTarget(
   if (node !== undefined) return node;
   if (able[0] !== undefined) {
     const remedy = `run cashe uncordon ${able[0].nodeId} to let it lead`;
-    return rejected(Code.ABORTED, `all other available voters are cordoned: ${remedy}`);
+    return rejection(Code.ABORTED, `all other available voters are cordoned: ${remedy}`);
   }
   const { voters } = replica.raft.status().configuration;
-  if (voters.length === 1) return rejected(Code.INVALID_ARGUMENT, 'there is no other voter');
+  if (voters.length === 1) return rejection(Code.INVALID_ARGUMENT, 'there is no other voter');
   const message = 'transfer not attempted: no other voter is responsive and caught up';
-  return rejected(Code.ABORTED, message);
+  return rejection(Code.ABORTED, message);
 }
 
 function notTried({ nodeId }: NodeRecord, why: string): string {
   return `transfer not attempted, because ${nodeId} ${why}, or name another voter`;
-}
-
-function rejected(code: Code, message: string): AdminResponse {
-  return { kind: 'admin', result: 'rejected', code, outcome: Outcome.NOT_COMMITTED, message };
 }

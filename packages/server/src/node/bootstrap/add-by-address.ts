@@ -5,7 +5,14 @@
  * and the node persists its admission before it responds.
  */
 import { Code, Outcome } from '@cashe/codec';
-import type { AdminCall, AdminResponse, Calls, CancelSignal, Requester } from '@cashe/host';
+import {
+  type AdminCall,
+  type AdminResponse,
+  type Calls,
+  type CancelSignal,
+  type Requester,
+  rejection,
+} from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
 import {
   type Admitting,
@@ -55,11 +62,11 @@ export async function addByAddress(
   const genesisRecord = ports.genesisRecord();
   const { settings } = calls.status();
   if (hello === undefined || genesisRecord === undefined) {
-    return rejected(Code.UNAVAILABLE, 'this node does not belong to a cluster yet');
+    return rejection(Code.UNAVAILABLE, 'this node does not belong to a cluster yet');
   }
   // Check permissions first, so that an unauthorized client cannot make this node dial out.
   const denied = calls.checkNodeAdmin(origin, 'addMember');
-  if (denied !== undefined) return rejected(denied.code, denied.message);
+  if (denied !== undefined) return rejection(denied.code, denied.message);
   const { nodeId, raftAddress } = added;
   // Send the cache settings too: a node of the previous release compares them with its own, and
   // refuses to join if they differ.
@@ -68,7 +75,7 @@ export async function addByAddress(
   const timeoutMs = Math.min(CALL_TIMEOUT_MS, remainingMs);
   const found = await resultOrMessage(ports.introduce(raftAddress, request, timeoutMs));
   if (typeof found === 'string') {
-    return rejected(Code.UNAVAILABLE, `no node responds at ${raftAddress} (${found})`);
+    return rejection(Code.UNAVAILABLE, `no node responds at ${raftAddress} (${found})`);
   }
   const error = rejectionOf(found, added, hello.clusterId);
   if (error !== undefined) return error;
@@ -101,7 +108,7 @@ function rejectionOf(
   clusterId: string,
 ): AdminResponse | undefined {
   const { nodeId, raftAddress } = added;
-  const bad = (message: string): AdminResponse => rejected(Code.INVALID_ARGUMENT, message);
+  const bad = (message: string): AdminResponse => rejection(Code.INVALID_ARGUMENT, message);
   if (found.nodeId !== nodeId) return bad(`${raftAddress} is node ${found.nodeId}, not ${nodeId}`);
   if (!isUid(found.nodeUid)) return bad(`${raftAddress} has no nodeUid`);
   for (const address of [found.clientAddress, found.raftAddress]) {
@@ -112,7 +119,7 @@ function rejectionOf(
   if (found.clusterId === clusterId) return undefined;
   if (found.clusterId !== '') {
     const message = `node ${nodeId} belongs to cluster ${found.clusterId}, this is ${clusterId}`;
-    return rejected(Code.CLUSTER_MISMATCH, message);
+    return rejection(Code.CLUSTER_MISMATCH, message);
   }
   if (!found.waiting) {
     return bad(`node ${nodeId} is not waiting to be added: start it with --wait-for-join`);
@@ -149,10 +156,6 @@ async function resultOrMessage<T>(call: Promise<T>): Promise<T | string> {
     if (error instanceof IntroductionError) return error.message;
     throw error;
   }
-}
-
-function rejected(code: Code, message: string): AdminResponse {
-  return { kind: 'admin', result: 'rejected', code, outcome: Outcome.NOT_COMMITTED, message };
 }
 
 function deliveryFailed(nodeId: string, reason: string): AdminResponse {
