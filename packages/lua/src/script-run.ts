@@ -20,7 +20,7 @@ export interface Registration extends LibraryFunction {
   readonly reference: number;
 }
 
-/** The commands that the node answers itself, such as INFO, by their names in lower case. */
+/** The commands that the node handles itself, such as INFO, by their names in lower case. */
 export type NodeCommands = ReadonlyMap<Bytes, (args: CommandArgs, context: ScriptContext) => Reply>;
 
 /** Returns the run that is in progress. */

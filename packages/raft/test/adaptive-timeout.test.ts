@@ -7,7 +7,7 @@ const members = configuration([1, 2, 3]);
 const replica = (): Single => new Single(raftConfig(1), restored(members));
 const patience = (node: Single): number => node.raft.status().patienceTicks;
 /** The most that the election timeout can be extended by: from 32 ticks to the limit of 200. */
-const patienceMax = 168;
+const timeoutTicksMax = 168;
 
 /** A follower that hears from its leader after each of these silences, in ticks. */
 function followerOf(silences: readonly number[], term = 1): Single {
@@ -30,10 +30,10 @@ describe('a follower', () => {
   it('extends its timeout up to the limit if its leader is often late', () => {
     const some = patience(followerOf(late(3)));
     expect(some).toBeGreaterThan(32);
-    expect(some).toBeLessThan(patienceMax);
+    expect(some).toBeLessThan(timeoutTicksMax);
     const node = followerOf(late(50));
-    expect(patience(node)).toBe(patienceMax);
-    node.tick(20 + patienceMax - 5);
+    expect(patience(node)).toBe(timeoutTicksMax);
+    node.tick(20 + timeoutTicksMax - 5);
     expect(node.raft.status().role).toBe('follower');
     node.tick(12 + 5);
     expect(node.raft.status().role).toBe('preCandidate');
@@ -48,7 +48,7 @@ describe('a follower', () => {
     // The extension decays while the follower waits.
     node.tick(150);
     expect(query()).toBe(false);
-    node.tick(16 + patienceMax - 150);
+    node.tick(16 + timeoutTicksMax - 150);
     expect(query()).toBe(true);
   });
 
@@ -87,7 +87,7 @@ describe('a leader', () => {
     const node = leaderOf(late(50), [2, 3]);
     node.tick(150);
     expect(node.raft.status().role).toBe('leader');
-    node.tick(32 + patienceMax - 150);
+    node.tick(32 + timeoutTicksMax - 150);
     expect(node.raft.status().role).not.toBe('leader');
   });
 

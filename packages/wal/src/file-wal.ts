@@ -98,11 +98,11 @@ export class FileWal implements Wal {
 
   /** Must be called first. Creates the first segment if needed and preallocates the next. */
   start(done: StorageDone): void {
-    const blank = this.#segments.length === 0;
+    const isEmpty = this.#segments.length === 0;
     // A new WAL fails on a full disk instead of waiting for space, because a node that is still
     // starting cannot report why it is stuck.
-    this.#prepareNext({ waitForSpace: !blank });
-    if (!blank) {
+    this.#prepareNext({ waitForSpace: !isEmpty });
+    if (!isEmpty) {
       this.#environment.scheduler.defer(() => done(this.#failure));
       return;
     }

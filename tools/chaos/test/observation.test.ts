@@ -32,7 +32,7 @@ function leased(outcome: 'ok' | 'unknown'): History {
   return history;
 }
 
-describe('the verdict', () => {
+describe('the outcome', () => {
   it('reports a stale read along with other violations', () => {
     const { kind, violations } = checkHistory(staleRead().ops, ['a node ended']);
     expect(kind).toBe('violation');
@@ -50,7 +50,7 @@ describe('a history file', () => {
   const dir = mkdtempSync(join(tmpdir(), 'cashe-history-'));
   afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-  it('gives the same verdict when it is read back', async () => {
+  it('gives the same outcome when it is read back', async () => {
     await writeHistory(dir, staleRead().ops);
     const ops = await readHistory(dir);
     expect(checkHistory(ops, [])).toEqual(checkHistory(staleRead().ops, []));

@@ -16,10 +16,10 @@ export function requireListener(endpoints: readonly string[]): Promise<void> {
       settle();
     };
     const timer = setTimeout(() => end(resolve), PROBE_MS);
-    let rejected = 0;
+    let refused = 0;
     const onError = (error: Error): void => {
       if (errorCode(error) !== 'ECONNREFUSED') end(resolve);
-      else if (++rejected === endpoints.length) end(() => reject(allRefusedError(endpoints)));
+      else if (++refused === endpoints.length) end(() => reject(noEndpointError(endpoints)));
     };
     for (const endpoint of endpoints) {
       const parsed = parseAddress(endpoint, 'dial');
@@ -32,7 +32,7 @@ export function requireListener(endpoints: readonly string[]): Promise<void> {
   });
 }
 
-function allRefusedError(endpoints: readonly string[]): CommandError {
+function noEndpointError(endpoints: readonly string[]): CommandError {
   const where = endpoints.join(', ');
   const message = `${where}: connection refused; no node listens there`;
   return new CommandError(exitCodes.unavailable, message);

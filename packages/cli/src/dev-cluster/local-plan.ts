@@ -55,30 +55,30 @@ export function localPlan(
       raft: `127.0.0.1:${port + raftPortOffset}`,
     };
   });
-  const nodes = founders.map((founder, index): LocalNode => {
+  const nodes = founders.map((member, index): LocalNode => {
     const clientPort = options.basePort + index;
     const raftPort = clientPort + raftPortOffset;
     const redisPort = redisPorts[index];
     const restPort = restPorts[index];
     // Data from an earlier run may record different peer ports; --peer-route overrides them.
     const routes = founders
-      .filter((other) => other.id !== founder.id)
+      .filter((other) => other.id !== member.id)
       .map((other) => `--peer-route=${other.id}=${other.raft}`);
     const args = [
       'serve',
       `--config=${foundersFile}`,
-      `--id=${founder.id}`,
+      `--id=${member.id}`,
       `--listenaddr=:${clientPort}`,
       `--raftaddr=:${raftPort}`,
       ...(redisPort === undefined ? [] : [`--redisaddr=:${redisPort}`]),
       ...(restPort === undefined ? [] : [`--restaddr=:${restPort}`]),
-      `--data-dir=${join(options.dataDir, founder.id)}`,
+      `--data-dir=${join(options.dataDir, member.id)}`,
       `--log-level=${options.logLevel}`,
       '--log-format=pretty',
-      ...(options.verbose ? [] : [`--log-file=${logFile(options, founder.id)}`]),
+      ...(options.verbose ? [] : [`--log-file=${logFile(options, member.id)}`]),
       ...routes,
     ];
-    return { id: founder.id, clientPort, raftPort, redisPort, restPort, args };
+    return { id: member.id, clientPort, raftPort, redisPort, restPort, args };
   });
   const cluster = { genesis: founders, groups: options.groups, auto_split: 'on' };
   const foundersJson = `${JSON.stringify({ cluster }, null, 2)}\n`;

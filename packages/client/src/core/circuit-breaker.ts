@@ -34,7 +34,7 @@ export class CircuitBreaker {
   }
 
   /**
-   * Registers a call, which must later be reported as answered or failed. Returns a failure if the
+   * Registers a call, which must later be reported as responded or failed. Returns a failure if the
    * breaker is open.
    */
   take(clock: Clock, lastFailure: LinkFailure | undefined): Failure | undefined {

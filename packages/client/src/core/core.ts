@@ -110,7 +110,7 @@ class ClientCore implements Core {
   #lastPosition = 0;
   #lastTransmission = 0;
   #isFlushScheduled = false;
-  readonly #gathering: Coalescer;
+  readonly #coalescer: Coalescer;
   readonly #sweeper: Sweeper;
   #hasAborted = false;
   #state: 'open' | 'closing' | 'closed' = 'open';
@@ -132,7 +132,7 @@ class ClientCore implements Core {
     this.#ledger = new CallLedger(() => this.#releaseRoom());
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);
-    this.#gathering = new Coalescer(ports, options.gatherMs, () => this.#scheduleFlush());
+    this.#coalescer = new Coalescer(ports, options.gatherMs, () => this.#scheduleFlush());
     this.#sweeper = new Sweeper(ports, options.sweepMs, () => {
       this.#reentrancyGuard.run(() => this.#sweep());
     });
@@ -143,7 +143,7 @@ class ClientCore implements Core {
       onPush: (push: GroupLeader) => this.#onPush(push),
       onRoom: () => this.#wakeBlocked(),
       onPause: () => this.pauses.set(Math.max(...this.#links.all.map((one) => one.pausedUntilMs))),
-      onServed: (queuedMs: number) => this.#gathering.responded(queuedMs),
+      onServed: (queuedMs: number) => this.#coalescer.responded(queuedMs),
     };
     this.#links = new NodeLinks(base, this.#leaders, {
       onReady: (node, hello) => this.#onNodeReady(node, hello),
@@ -283,7 +283,7 @@ class ClientCore implements Core {
     this.#lastPosition += 1;
     const call = new OpCall(caller, op, index, this.#lastPosition);
     this.#ledger.accept(call);
-    this.#gathering.called(caller.deadlineMs);
+    this.#coalescer.called(caller.deadlineMs);
     return call;
   }
 
@@ -373,7 +373,7 @@ class ClientCore implements Core {
   #flush(): void {
     this.#isFlushScheduled = false;
     if (this.#state === 'closed') return;
-    if (this.#gathering.holds(this.#ledger, this.#lanes.all.length)) return;
+    if (this.#coalescer.holds(this.#ledger, this.#lanes.all.length)) return;
     const nowMs = this.#ports.clock.nowMs();
     this.#releaseMoved(nowMs);
     const lanes = this.#woken;
@@ -438,7 +438,7 @@ class ClientCore implements Core {
 
   #onPush(push: GroupLeader): void {
     if (!this.#leaders.observe(push)) return;
-    this.#gathering.forgetQueues();
+    this.#coalescer.forgetQueues();
     this.#links.learnLeader(push);
     this.#lanes.at(push.group)?.onLeader(push.term);
     const { group, term, nodeId } = push;
@@ -498,7 +498,7 @@ class ClientCore implements Core {
     this.#state = 'closed';
     const { scheduler } = this.#ports;
     if (this.#closeTimer !== undefined) scheduler.cancel(this.#closeTimer);
-    this.#gathering.end();
+    this.#coalescer.end();
     this.#sweeper.stop();
     this.#links.stop();
     this.#onReady.clear();

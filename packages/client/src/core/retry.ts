@@ -3,7 +3,7 @@ import { Code, codeName, Outcome } from '@cashe/codec';
 import type { CasheErrorCode } from './error.js';
 
 /**
- * `executed`: the batch is committed and applied. `refused`: this transmission will never execute.
+ * `executed`: the batch is committed and applied. `rejected`: this transmission will never execute.
  * `lost`: it may have executed, or may still do so.
  */
 type Fate = 'executed' | 'rejected' | 'lost';

@@ -329,8 +329,8 @@ export class WriteLane implements TransmissionOwner {
         if (earlier.transmission < transmission.id) earlier.needsSend = true;
       }
     }
-    const isPatient = next === 'resendLater' || next === 'fail';
-    if (isLatest && (isPatient || batch.rejections > immediateResendsMax)) {
+    const mayWait = next === 'resendLater' || next === 'fail';
+    if (isLatest && (mayWait || batch.rejections > immediateResendsMax)) {
       this.#pause.begin(batch.rejection, batch.ops.length);
     }
   }

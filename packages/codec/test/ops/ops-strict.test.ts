@@ -317,8 +317,8 @@ describe('decodeOpsForApply throws', () => {
     ['fewer ops than told', batch, 3, []],
     ['more ops than told', batch, 1, []],
     ['no tag', batch.subarray(0, 4), 2, []],
-    ['a verdict beyond the ops', batch, 2, [2]],
-    ['verdicts out of order', batch, 2, [1, 0]],
+    ['a rejection beyond the ops', batch, 2, [2]],
+    ['rejections out of order', batch, 2, [1, 0]],
     ['an op beyond the end', bytesOf(varint(40), goodSet, [...tag]), 1, []],
     ['a read', writeBatchOf(bytesField(3, key)), 1, []],
   ])('on %s', (_, bytes, opCount, rejections) => {

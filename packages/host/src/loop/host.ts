@@ -279,7 +279,7 @@ export class Host {
    * Called when a peer refuses a connection. Its process is dead, so replicas that follow it may
    * start an election early.
    */
-  refused({ group, replicaId }: ReplicaAddress): void {
+  connectionRefused({ group, replicaId }: ReplicaAddress): void {
     if (group === 0) this.pauses.died(replicaId);
     this.#replicas.one(group, ({ raft }) => raft.forgetLeader(replicaId));
     this.wake();

@@ -269,8 +269,8 @@ export class NodeCalls implements Calls {
   #here(group: number, origin: Origin, hop: number): Target | undefined {
     const replica = this.#cluster?.replicas.get(group);
     if (replica === undefined) return undefined;
-    const isBlank = replica.ageMs() === undefined;
-    if (isBlank && this.#route(group, origin, hop).kind === 'remote') return undefined;
+    const hasNoState = replica.ageMs() === undefined;
+    if (hasNoState && this.#route(group, origin, hop).kind === 'remote') return undefined;
     return { kind: 'local', replica };
   }
 

@@ -121,7 +121,7 @@ describe('a policy that changes between two transmissions of a batch', () => {
     const next = await sim.waitForLeader(leader);
     await setAccess(client, next, openPolicy);
     expect((await client.write(next, [set('b', '1')], { sequence: 1 })).code).toBe(Code.OK);
-    await sim.time.until(() => responses.length === 1, 10_000, 'the old leader’s answer');
+    await sim.time.until(() => responses.length === 1, 10_000, 'the old leader’s response');
     expect(responses[0]?.code).not.toBe(Code.PERMISSION_DENIED);
   });
 });

@@ -41,7 +41,7 @@ describe('a greedy client cannot fill the session table', () => {
       const over = { sequence, firstOutstanding: next };
       greedy.send(leader, misses, (response) => responses.push(response), over);
     }
-    await here.sim.time.until(() => responses.length === PIPELINED, 20_000, 'all answers');
+    await here.sim.time.until(() => responses.length === PIPELINED, 20_000, 'all responses');
     expect(responses.some(({ code }) => code === Code.OK)).toBe(true);
     await succeeds(here);
   });
@@ -71,7 +71,7 @@ describe('a greedy client cannot fill the session table', () => {
       const over = { sequence, firstOutstanding: 1 };
       greedy.send(leader, sets, (response) => responses.push(response), over);
     }
-    await here.sim.time.until(() => responses.length === PIPELINED, 20_000, 'all answers');
+    await here.sim.time.until(() => responses.length === PIPELINED, 20_000, 'all responses');
     await succeeds(here);
   });
 
@@ -96,7 +96,7 @@ describe('a greedy client cannot fill the session table', () => {
       for (let count = 0; count < BOUND; count += 1) {
         greedy.sendOpen(leader, ({ code }) => codes.push(code));
       }
-      await sim.time.until(() => codes.length === BOUND, 20_000, 'all answers');
+      await sim.time.until(() => codes.length === BOUND, 20_000, 'all responses');
       const next = sim.nodes.find((node) => node !== leader);
       await sim.converge();
       leader.replica.raft.transferLeadership(next?.replicaId ?? 0);
@@ -126,7 +126,7 @@ it('unary calls through one node leave capacity for those through another', asyn
   for (let sent = 0; sent < 2 * BOUND; sent += 1) {
     greedy.send(near, [set('a', '1')], ({ code }) => codes.add(code));
   }
-  await sim.time.until(() => codes.has(Code.BUSY), 1_000, 'a refusal');
+  await sim.time.until(() => codes.has(Code.BUSY), 1_000, 'a rejection');
   expect((await honest.write(far, [set('honest', '1')])).code).toBe(Code.OK);
 });
 

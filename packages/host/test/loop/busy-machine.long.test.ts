@@ -49,7 +49,7 @@ const FORGOTTEN_MS = 30_000;
 
 const termOf = (sim: HostCluster): number =>
   Math.max(...sim.nodes.map((node) => node.replica.term));
-const patienceOf = (node: SimNode): number => node.replica.raft.status().patienceTicks;
+const electionTimeoutOf = (node: SimNode): number => node.replica.raft.status().patienceTicks;
 
 /** Counts the elections in 30 s of overload, after the nodes have had time to adapt. */
 async function elections(seed: number, electionTicksLimit: number): Promise<number> {
@@ -86,7 +86,7 @@ describe('on an overloaded machine', () => {
     await sim.time.until(() => sim.leader() !== first, 2_100, 'a leader within the limit');
     first.resume();
     await sim.time.run(FORGOTTEN_MS);
-    expect(sim.nodes.map(patienceOf)).toEqual([0, 0, 0]);
+    expect(sim.nodes.map(electionTimeoutOf)).toEqual([0, 0, 0]);
     const second = await sim.waitForLeader();
     second.pause();
     await sim.time.until(() => sim.leader() !== second, 400, 'a leader as on a quiet machine');
@@ -103,7 +103,7 @@ describe('on an overloaded machine', () => {
     expect(termOf(sim)).toBe(term);
     // Only the followers of a slow leader extend their election timeouts. A slow follower affects
     // no one.
-    const patient = sim.nodes.filter((node) => patienceOf(node) > 0);
+    const patient = sim.nodes.filter((node) => electionTimeoutOf(node) > 0);
     expect(patient).toEqual(who === 'leader' ? followers : []);
   });
 });

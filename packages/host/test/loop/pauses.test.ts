@@ -122,7 +122,7 @@ describe('a leader that stops responding', () => {
     await pause(sim, leader, 4000);
     leader.crash();
     for (const { cluster } of followers) {
-      cluster.host.refused({ group: 0, replicaId: leader.replicaId });
+      cluster.host.connectionRefused({ group: 0, replicaId: leader.replicaId });
     }
     expect(await failoverMs(sim, leader)).toBeLessThan(200);
     expect(followers[0].cluster.host.pauses.isPaused(leader.nodeId)).toBe(false);

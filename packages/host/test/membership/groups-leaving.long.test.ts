@@ -96,7 +96,7 @@ describe('a node that joins a sharded cluster', () => {
     };
     query();
     await sim.join(joiner);
-    await sim.time.until(() => reported !== undefined, 1_000, 'an answer that knows it');
+    await sim.time.until(() => reported !== undefined, 1_000, 'a response that knows it');
     expect(reported).toEqual([`${joiner.nodeId} is still catching up or is not responding`]);
   });
 });

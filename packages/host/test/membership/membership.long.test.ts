@@ -16,13 +16,13 @@ function voters(node: SimNode): readonly number[] {
 describe('a leader that is still applying entries of earlier terms', () => {
   it('removes no member that is missing from its stale node table', async () => {
     const sim = await HostCluster.start({ nodes: 1, joiners: 2 });
-    const [founder, late, other] = sim.nodes as [SimNode, SimNode, SimNode];
+    const [member, late, other] = sim.nodes as [SimNode, SimNode, SimNode];
     await sim.join(late);
     await sim.converge();
     late.holdApplying(true);
     await sim.join(other);
-    await sim.time.until(() => voters(founder).length === 3, 5_000, 'three voters');
-    founder.replica.raft.transferLeadership(late.replicaId);
+    await sim.time.until(() => voters(member).length === 3, 5_000, 'three voters');
+    member.replica.raft.transferLeadership(late.replicaId);
     await sim.time.until(() => late.leads, 1_000, 'the new leader');
     await sim.time.run(2_000);
     expect(late.leads).toBe(true);
@@ -101,25 +101,25 @@ describe('a node with an apply backlog', () => {
 
   async function behind(): Promise<{ sim: HostCluster; nodes: readonly SimNode[] }> {
     const sim = await HostCluster.start({ nodes: 1, joiners: 2, config });
-    const [founder, late, other] = sim.nodes as [SimNode, SimNode, SimNode];
+    const [member, late, other] = sim.nodes as [SimNode, SimNode, SimNode];
     await sim.join(late);
     await sim.join(other);
     late.holdApplying(true);
     const client = new HostClient(sim);
-    await client.open(founder);
-    await client.write(founder, [set('a', value)]);
-    return { sim, nodes: [founder, late, other] };
+    await client.open(member);
+    await client.write(member, [set('a', value)]);
+    return { sim, nodes: [member, late, other] };
   }
 
   it('is promoted as soon as it could serve, and no earlier', async () => {
     const { sim, nodes } = await behind();
-    const [founder, late] = nodes as [SimNode, SimNode];
+    const [member, late] = nodes as [SimNode, SimNode];
     await sim.time.run(1_000);
-    const { lastIndex, progress } = founder.replica.raft.status();
+    const { lastIndex, progress } = member.replica.raft.status();
     expect(progress.map(({ matchIndex }) => matchIndex)).toEqual([lastIndex, lastIndex]);
-    expect(voters(founder)).toHaveLength(1);
+    expect(voters(member)).toHaveLength(1);
     late.holdApplying(false);
-    await sim.time.until(() => voters(founder).length === 3, 500, 'three voters');
+    await sim.time.until(() => voters(member).length === 3, 500, 'three voters');
   });
 
   it('does not replace a failed leader if another node can', async () => {
@@ -263,14 +263,14 @@ describe('a leader transfer without an eligible target', () => {
 describe('the member list', () => {
   it('shows committed roles and changes in progress', async () => {
     const sim = await HostCluster.start({ nodes: 1, joiners: 2 });
-    const [founder, first, second] = sim.nodes as [SimNode, SimNode, SimNode];
+    const [member, first, second] = sim.nodes as [SimNode, SimNode, SimNode];
     await sim.join(first);
     await sim.join(second);
     const parts = (): unknown => {
-      const { members = [] } = founder.calls?.topology() ?? {};
+      const { members = [] } = member.calls?.topology() ?? {};
       return members.map(({ role, becomes }) => [role, becomes]);
     };
-    const { raft } = founder.replica;
+    const { raft } = member.replica;
     const isJoint = (): boolean => raft.status().configuration.votersOutgoing.length > 0;
     await sim.time.until(isJoint, 1_000, 'the promotion');
     first.pause();

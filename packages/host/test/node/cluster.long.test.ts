@@ -230,7 +230,7 @@ describe('slow disks', () => {
     }
     const next = await sim.waitForLeader(leader);
     expect(next).not.toBe(leader);
-    await sim.time.until(() => responses.length === 12, 1_000, 'every answer');
+    await sim.time.until(() => responses.length === 12, 1_000, 'every response');
     expect(responses.map((response) => response.code)).not.toContain(Code.UNSPECIFIED);
     const over = { sequence: 12, firstOutstanding: 12 };
     const last = await client.write(next, [set('a', '11')], over);

@@ -92,7 +92,7 @@ describe('a replica that fails', () => {
     leader.calls?.backup(1, originOf('admin/a'), 5_000, (response) => responses.push(response));
     await sim.time.until(() => replica.snapshots.isBusy, 1_000, 'the snapshot');
     replica.applyAndServe = broken;
-    await sim.time.until(() => responses.length > 0, 2_000, 'an answer');
+    await sim.time.until(() => responses.length > 0, 2_000, 'a response');
     expect(responses).toMatchObject([{ kind: 'rejected', code: Code.UNAVAILABLE }]);
   });
 

@@ -120,7 +120,7 @@ describe('a manual replica move', () => {
       sim.nodes[0]?.calls?.admin(requested, originOf('admin/a'), 5_000, (one) =>
         responses.push(one),
       );
-      await sim.time.until(() => responses.length > 0, 6_000, 'an answer');
+      await sim.time.until(() => responses.length > 0, 6_000, 'a response');
       return responses;
     };
     for (const _ of ['once', 'again']) {

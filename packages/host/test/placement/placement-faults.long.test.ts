@@ -5,7 +5,7 @@ import { describe, expect, it } from '@jest/globals';
 import { grouped, IN_1, IN_2, leaderOf } from '../support/groups.js';
 import { set } from '../support/host-client.js';
 import type { HostCluster } from '../support/host-cluster.js';
-import { groupsAt, leave, RemovalWatch, textThrough, untilSpread } from '../support/moves.js';
+import { groupsAt, leave, RemovalWatch, textThrough, untilBalanced } from '../support/moves.js';
 import type { SimNode } from '../support/sim-node.js';
 
 /** The placement table as this node has applied it. */
@@ -16,7 +16,7 @@ function placementAt({ replica }: SimNode): string {
 describe('leaders that were paused while replicas moved', () => {
   it.each([1, 2])('delete and move nothing based on stale state', async (seed) => {
     const { sim, one, two } = await grouped({ nodes: 5, joiners: 1, seed });
-    await untilSpread(sim, sim.nodes.slice(0, 5));
+    await untilBalanced(sim, sim.nodes.slice(0, 5));
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')])).code).toBe(Code.OK);
     expect((await two.write(await leaderOf(sim, 2), [set(IN_2, 'y')])).code).toBe(Code.OK);
     const watch = new RemovalWatch(sim);
@@ -45,7 +45,7 @@ describe('leaders that were paused while replicas moved', () => {
     await watch.until(() => leaving.removed, 60_000, 'the end of the node that leaves');
     const staying = sim.nodes.filter((node) => node !== leaving && node.cluster !== undefined);
     await watch.run(1_000);
-    await untilSpread(sim, staying);
+    await untilBalanced(sim, staying);
     for (const node of staying) {
       expect(await textThrough(sim, node, one, IN_1)).toBe('x');
       expect(await textThrough(sim, node, two, IN_2)).toBe('y');
@@ -57,7 +57,7 @@ describe('leaders that were paused while replicas moved', () => {
 describe('a node with a stale placement table', () => {
   it('keeps a replica that was assigned to it later', async () => {
     const { sim } = await grouped({ nodes: 4 });
-    await untilSpread(sim, sim.nodes);
+    await untilBalanced(sim, sim.nodes);
     const leader = await leaderOf(sim, 0);
     const old = leader.replica.store.placement();
     const leaving = sim.nodes.find((node) => node !== leader && groupsAt(node).length > 0);
@@ -102,7 +102,7 @@ describe('a slow placement step', () => {
     await sim.time.run(1_000);
     expect(planner.replica.raft.status().lastIndex).toBe(lastIndex + 1);
     planner.holdApplying(false);
-    await untilSpread(sim, sim.nodes);
+    await untilBalanced(sim, sim.nodes);
   });
 });
 

@@ -6,7 +6,7 @@ import { originOf } from '../../../server/test/support/origins.js';
 import { leaderOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
-import { groupsAt, leave, textThrough, untilSpread } from '../support/moves.js';
+import { groupsAt, leave, textThrough, untilBalanced } from '../support/moves.js';
 import { SEGMENT_BYTES, type SimNode } from '../support/sim-node.js';
 
 const GROUPS = [1, 2, 3, 4];
@@ -81,7 +81,7 @@ describe('a full cluster with eviction off', () => {
     const four = sim.nodes.slice(0, 4);
     for (const node of four) node.crash();
     for (const node of four) await node.start();
-    await untilSpread(sim, four, GROUPS.length);
+    await untilBalanced(sim, four, GROUPS.length);
     const hasCapacity = (): boolean => {
       const replicas = four.flatMap((node) => [...(node.cluster?.host.replicas.values() ?? [])]);
       return replicas.every(({ store }) => store.settings().groupsPerNode === 3);
@@ -94,7 +94,7 @@ describe('a full cluster with eviction off', () => {
     const leader = await leaderOf(sim, 0);
     const leaving = four.find((node) => node !== leader) as SimNode;
     const responses = leave(leader, leaving, 5_000);
-    await until(sim, () => responses.length > 0, 'an answer');
+    await until(sim, () => responses.length > 0, 'a response');
     expect(responses).toMatchObject([{ message: expect.stringContaining('must first shrink') }]);
     // Three nodes cannot hold the data of four, so add a replacement.
     await sim.join(fifth);

@@ -4,7 +4,7 @@ import { Code, Consistency } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { set } from '../support/host-client.js';
-import { groupsAt, leave, listed, textThrough, untilSpread } from '../support/moves.js';
+import { groupsAt, leave, listed, textThrough, untilBalanced } from '../support/moves.js';
 import type { SimNode } from '../support/sim-node.js';
 
 const GROUPS = [1, 2];
@@ -19,7 +19,7 @@ describe('a node that joins a sharded cluster', () => {
     const leader = await leaderOf(sim, 0);
     const waits = (): number => leader.cluster?.condition().placementWaits ?? 0;
     await sim.time.until(() => waits() > 0, 10_000, 'something to move');
-    await untilSpread(sim, sim.nodes);
+    await untilBalanced(sim, sim.nodes);
     expect(groupsAt(joiner)).toHaveLength(1);
     const isListed = async (): Promise<boolean> =>
       (await listed(sim, joiner)).waitsFor.length === 0;
@@ -79,7 +79,7 @@ describe('nodes in several zones', () => {
 describe('a node that leaves a sharded cluster', () => {
   it('is drained first, and its record is dropped last', async () => {
     const { sim, one } = await grouped({ nodes: 4 });
-    await untilSpread(sim, sim.nodes);
+    await untilBalanced(sim, sim.nodes);
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')])).code).toBe(Code.OK);
     const leader = await leaderOf(sim, 0);
     const leaving = sim.nodes.find((node) => node !== leader && groupsAt(node).length > 0);

@@ -103,7 +103,7 @@ async function begin(sim: HostCluster, group: number, groups: readonly number[])
 
 async function expectExact({ sim, clients }: Counting): Promise<void> {
   for (const client of clients) client.stop();
-  await until(sim, 'the last answers', () => clients.every(({ isIdle }) => isIdle));
+  await until(sim, 'the last responses', () => clients.every(({ isIdle }) => isIdle));
   const { slots } = groupsOf(sim);
   for (const [key, count] of clients.flatMap(({ acknowledged }) => [...acknowledged])) {
     const group = slots[slotOfKey(key)]!;

@@ -7,7 +7,7 @@ import { groupToSplit } from '../../src/placement/splits.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
-import { groupsAt, listed, untilSpread } from '../support/moves.js';
+import { groupsAt, listed, untilBalanced } from '../support/moves.js';
 import { checkSlots, groupsOf, split, untilSplit } from '../support/splits.js';
 
 const KEYS = Array.from({ length: 300 }, (_, at) => `key${at}`);
@@ -92,7 +92,7 @@ describe('a cluster with more nodes than the replication factor', () => {
       'group 0 will be split to use the new nodes',
     ]);
     await untilSplit(sim, 6);
-    await untilSpread(sim, sim.nodes, 5);
+    await untilBalanced(sim, sim.nodes, 5);
     await sim.time.run(30_000);
     expect(groupsOf(sim).count).toBe(6);
     expect(await found(sim, KEYS)).toEqual(KEYS.map((key) => `of ${key}`));

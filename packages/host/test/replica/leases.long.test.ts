@@ -47,7 +47,7 @@ const troubles: readonly Trouble[] = [
   (sim, node, random) => {
     isolate(sim, node, LONGEST_MS * random());
     for (const other of others(sim, node))
-      other.cluster?.host.refused({ group: 0, replicaId: node.replicaId });
+      other.cluster?.host.connectionRefused({ group: 0, replicaId: node.replicaId });
   },
   // The leader is partitioned just after the transfer target has received TimeoutNow.
   (sim, node, random) => {

@@ -128,7 +128,7 @@ describe('a leader transfer without a named target', () => {
     await sim.time.until(() => first.leads, 1_000, 'the new leader');
     await sim.time.run(10);
     sim.isolate(requested, false);
-    await sim.time.until(() => responses.length > 0, 10_000, 'the answer');
+    await sim.time.until(() => responses.length > 0, 10_000, 'the response');
     expect(responses).toMatchObject([{ code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN }]);
     await sim.time.run(1_000);
     expect(sim.leader()).toBe(first);

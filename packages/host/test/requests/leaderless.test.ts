@@ -8,7 +8,7 @@ import { Leaderless } from '../../src/requests/leaderless.js';
 import { IN_1 } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
-import { groupsAt, untilSpread } from '../support/moves.js';
+import { groupsAt, untilBalanced } from '../support/moves.js';
 
 const WAY_OUT =
   'bring them back, or see `cashe recover` if a majority is permanently lost; if their addresses ' +
@@ -37,7 +37,7 @@ describe('a group without a majority', () => {
 
   it('is named by a node without a replica that knows the last leader', async () => {
     const sim = await HostCluster.start({ nodes: 5, groups: 2 });
-    await untilSpread(sim, sim.nodes);
+    await untilBalanced(sim, sim.nodes);
     await sim.time.run(3_000);
     const hosts = sim.nodes.filter((node) => groupsAt(node).includes(1));
     const other = sim.nodes.find((node) => !hosts.includes(node))!;

@@ -5,7 +5,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { anonymous, originOf } from '../../../server/test/support/origins.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
-import { groupsAt, leave, listed, textThrough, untilSpread } from '../support/moves.js';
+import { groupsAt, leave, listed, textThrough, untilBalanced } from '../support/moves.js';
 import type { SimNode } from '../support/sim-node.js';
 import { groupsOf, untilSplit } from '../support/splits.js';
 import { Watcher } from '../support/watcher.js';
@@ -133,7 +133,7 @@ describe('a node that joins an unsharded cluster', () => {
     const hasBegun = (): boolean => joiner.replica.store.appliedIndex > 0;
     await sim.time.until(hasBegun, 60_000, 'its replica of group 0');
     expect([groupsOf(sim).count, joiner.replica.store.stats().entries]).toEqual([5, 0]);
-    await untilSpread(sim, sim.nodes, 4);
+    await untilBalanced(sim, sim.nodes, 4);
     expect(groupsAt(joiner)).toHaveLength(3);
   });
 

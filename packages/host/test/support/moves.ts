@@ -16,7 +16,7 @@ export function groupsAt(node: SimNode): readonly number[] {
  * Waits until there are three replicas per shard in total, and the nodes' replica counts differ by
  * at most one.
  */
-export async function untilSpread(
+export async function untilBalanced(
   sim: HostCluster,
   nodes: readonly SimNode[],
   groupCount = 2,

@@ -223,7 +223,7 @@ describe("a watch's permissions", () => {
     for (const prefix of ['', 'open', 'secret/']) {
       const watcher = new Watcher(sim, { prefix }, originOf('client/a'));
       watcher.start(leader);
-      await sim.time.until(() => watcher.ends.length > 0, 5_000, 'the refusal');
+      await sim.time.until(() => watcher.ends.length > 0, 5_000, 'the rejection');
       expect(watcher.ends[0]?.code).toBe(Code.PERMISSION_DENIED);
       expect(watcher.ends[0]?.message).toContain('client/a needs read on');
     }

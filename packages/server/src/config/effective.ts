@@ -17,7 +17,7 @@ export interface Effective {
 
 export function effectiveValues(resolved: Resolved): readonly Effective[] {
   const derived: ReadonlyMap<OptionKey, unknown> = derivedValues(resolved.options);
-  const founder = ownEntry(resolved.specified);
+  const member = ownEntry(resolved.specified);
   return optionKeys.map((key) => {
     const spec: OptionSpec<unknown> = optionSpecs[key];
     // Show no default for a cluster-wide setting. That default applies only when bootstrapping, so
@@ -25,7 +25,7 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
     const fallback = spec.replicated === true ? undefined : spec.fallback;
     const raw: unknown = resolved.specified[key] ?? derived.get(key) ?? fallback;
     const entryKey = inheritedKeys.get(key);
-    const isEntry = entryKey !== undefined && founder?.[entryKey] !== undefined;
+    const isEntry = entryKey !== undefined && member?.[entryKey] !== undefined;
     const inherited = isEntry ? resolved.origins.get('cluster.genesis') : undefined;
     const origin = resolved.origins.get(key) ?? inherited;
     return { key, value: shown(spec, raw), origin };

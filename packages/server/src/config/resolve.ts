@@ -176,7 +176,7 @@ function nameOf(key: OptionKey): string {
 }
 
 function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOptions {
-  const founder = ownEntry(specified);
+  const member = ownEntry(specified);
   const id = withFallback(specified, 'node.id');
   const founders = specified['cluster.genesis']?.map(({ id, client, raft }) => ({
     id,
@@ -192,8 +192,8 @@ function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOpt
     ...fieldsOf(specified, 'access'),
     listen: listenAddress(specified, 'listen.client') ?? { host, port: 3000 },
     raftListen: listenAddress(specified, 'listen.raft') ?? { host, port: 4000 },
-    advertiseClient: specified['listen.advertise_client'] ?? founder?.client,
-    advertiseRaft: specified['listen.advertise_raft'] ?? founder?.raft,
+    advertiseClient: specified['listen.advertise_client'] ?? member?.client,
+    advertiseRaft: specified['listen.advertise_raft'] ?? member?.raft,
     founders,
     peerRoutes: specified['cluster.peer_routes'] ?? new Map(),
     dataDir: specified['node.data_dir'] ?? `./data/${id}`,

@@ -78,9 +78,9 @@ function* tlsErrors(options: SpecifiedOptions): Generator<BrokenRule> {
 function* entryErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   const joins = options['cluster.join_addr'] !== undefined;
   const waits = withFallback(options, 'cluster.wait_for_join');
-  const founder = ownEntry(options);
-  const conflict = `cluster.genesis names ${founder?.id} as an initial member, which cannot`;
-  if (founder !== undefined && waits) {
+  const member = ownEntry(options);
+  const conflict = `cluster.genesis names ${member?.id} as an initial member, which cannot`;
+  if (member !== undefined && waits) {
     yield { key: 'cluster.wait_for_join', text: `${conflict} wait; remove one of the two` };
   }
   if (!joins || !waits) return;
@@ -113,9 +113,9 @@ function* addressErrors(options: SpecifiedOptions): Generator<BrokenRule> {
     const text = own && exposure(own, open);
     if (text !== undefined) yield { key, text };
   }
-  const founder = ownEntry(options);
-  if (founder === undefined) return;
-  const index = options['cluster.genesis']?.indexOf(founder) ?? 0;
+  const member = ownEntry(options);
+  if (member === undefined) return;
+  const index = options['cluster.genesis']?.indexOf(member) ?? 0;
   for (const key of entryKeys) {
     const entry = options[key] === undefined ? entryAddress(options, key) : undefined;
     const text = entry && exposure(entry, open);

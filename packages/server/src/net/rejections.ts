@@ -32,7 +32,7 @@ const texts: Readonly<Record<RejectionReason, string>> = {
 };
 
 /** The `reason` label under which the metrics count each rejection. */
-const counted: Readonly<Record<RejectionReason, Parameters<RejectionReporter['refused']>[0]>> = {
+const counted: Readonly<Record<RejectionReason, Parameters<RejectionReporter['rejected']>[0]>> = {
   handshakeLimit: 'handshakes',
   handshakeFailed: 'handshakes',
   plainOnTls: 'malformed',
@@ -61,7 +61,7 @@ export class RejectionLog {
   }
 
   note({ reason, remote, detail }: Rejection): void {
-    this.#reporter?.refused(counted[reason]);
+    this.#reporter?.rejected(counted[reason]);
     const nowMs = performance.now();
     const before = this.#lastLogged.get(reason);
     if (before !== undefined && nowMs - before.atMs < LOG_INTERVAL_MS) {

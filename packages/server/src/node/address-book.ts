@@ -46,20 +46,20 @@ export class AddressBook implements LocalIdentity {
   }
 
   /** The address to dial for an initial member: its `--peer-route` override, if it has one. */
-  routeTo(founderAddress: string): string {
+  routeTo(memberAddress: string): string {
     const { founders, peerRoutes } = this.#options;
-    const founder = founders?.find(({ raft }) => raft === founderAddress);
-    return (founder && peerRoutes.get(founder.id)) ?? founderAddress;
+    const member = founders?.find(({ raft }) => raft === memberAddress);
+    return (member && peerRoutes.get(member.id)) ?? memberAddress;
   }
 
   async bound(clientPort: number, raftPort: number): Promise<void> {
     const { client, raft } = this.plans();
-    const founder = this.#options.founders?.find((one) => one.id === this.nodeId);
+    const member = this.#options.founders?.find((one) => one.id === this.nodeId);
     const everywhere = client.scope === 'everyInterface' || raft.scope === 'everyInterface';
     const localAddress = everywhere ? await this.#localAddress() : undefined;
     const { hostName } = thisMachine();
     this.#clientAddress = advertisedAddress({
-      specified: this.#options.advertiseClient ?? founder?.client,
+      specified: this.#options.advertiseClient ?? member?.client,
       listen: this.#options.listen,
       boundPort: clientPort,
       scope: client.scope,
@@ -67,7 +67,7 @@ export class AddressBook implements LocalIdentity {
       hostName,
     });
     this.#raftAddress = advertisedAddress({
-      specified: this.#options.advertiseRaft ?? founder?.raft,
+      specified: this.#options.advertiseRaft ?? member?.raft,
       listen: this.#options.raftListen,
       boundPort: raftPort,
       scope: raft.scope,

@@ -509,7 +509,7 @@ export class NodeRuntime implements RunningNode {
     return {
       onMessage: this.#observation.received(host),
       onUnreachable: (replica) => host.unreachable(replica),
-      onRefused: (replica) => host.refused(replica),
+      onRefused: (replica) => host.connectionRefused(replica),
       onConnected: () => host.connected(),
       onSnapshot: (group, message, bytes) => host.receiveSnapshot(group, message, bytes),
       onForwarded: this.#observation.forwarded(this.#calls),

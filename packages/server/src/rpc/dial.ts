@@ -87,8 +87,8 @@ export function probe(
   socket.once('connect', () => finish('accepted'));
   // Uses `on`, not `once`, so that a late error does not become an uncaught exception.
   socket.on('error', (error) => {
-    const rejected = 'code' in error && error.code === 'ECONNREFUSED';
-    finish(rejected ? 'refused' : 'unreachable');
+    const refused = 'code' in error && error.code === 'ECONNREFUSED';
+    finish(refused ? 'refused' : 'unreachable');
   });
   return () => {
     open = false;

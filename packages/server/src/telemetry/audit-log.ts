@@ -62,7 +62,7 @@ export class AuditLog implements AccessAudit {
 
   record(event: AuditEvent): void {
     const { level, clock, rejections } = this.#options;
-    if (event.outcome === 'denied') rejections?.refused('permission');
+    if (event.outcome === 'denied') rejections?.rejected('permission');
     const kind = classOf(event);
     if (level === 'none' || (kind === 'data' && level !== 'all')) return;
     if (clock.nowMs() >= this.#windowEndMs) this.#startWindow();

@@ -3,15 +3,15 @@ import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import { describe, expect, it } from '@jest/globals';
 import { plainReason } from '../../src/net/plain-reason.js';
 
-const rejected = 'connect ECONNREFUSED 127.0.0.1:5201';
+const refused = 'connect ECONNREFUSED 127.0.0.1:5201';
 
 describe('a reason', () => {
   it.each([
     [
-      `No connection established. Last error: Error: ${rejected}. Resolution note: `,
+      `No connection established. Last error: Error: ${refused}. Resolution note: `,
       /^connection refu/,
     ],
-    [`No connection established. Last error: ${rejected} (2026-01-01T10:00:00.000Z)`, /refused$/],
+    [`No connection established. Last error: ${refused} (2026-01-01T10:00:00.000Z)`, /refused$/],
     ['No connection established. Last error: null. Resolution note: ', /^no connection$/],
     ['No connection established', /^no connection$/],
     ['No connection established. Last error: self-signed certificate', /^self-signed certificate$/],

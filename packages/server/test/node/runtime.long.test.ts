@@ -50,7 +50,7 @@ describe('a WAL that was preallocated before admission', () => {
     const path = join(home, 'two');
     const opened = await Storage.open(path, storage);
     opened.prepareLog();
-    const founder = {
+    const member = {
       nodeId: 'n',
       nodeUid: opened.nodeUid,
       clientAddress: '',
@@ -59,7 +59,7 @@ describe('a WAL that was preallocated before admission', () => {
     };
     const settings = { ...initialSettings, valueBytesMax };
     const genesis = readGenesis(
-      newGenesisRecord([founder], { settings, access: openPolicy, groupCount: 1 }),
+      newGenesisRecord([member], { settings, access: openPolicy, groupCount: 1 }),
     );
     const identity = { nodeId: 'n', replicaId: 1, members: genesis.founders };
     await opened.admit({ genesis, identity });

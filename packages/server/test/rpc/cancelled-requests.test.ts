@@ -52,7 +52,7 @@ describe('cancellation of a forwarded request', () => {
     await until(() => left(two!)[1] === true, 'the second to leave');
     for (const { response } of two!.handler.forwarded)
       response({ kind: 'admin', result: 'removed' });
-    await until(() => responses.every((list) => list.length === 1), 'the answers');
+    await until(() => responses.every((list) => list.length === 1), 'the responses');
     expect(one!.logger.lines.filter((line) => line.includes('lost'))).toEqual([]);
   });
 

@@ -84,7 +84,7 @@ describe('a forwarded call', () => {
     });
     expect(call.origin).toEqual(originOf('client/a'));
     response(writeResponse);
-    await until(() => responses.length === 1, 'the answer');
+    await until(() => responses.length === 1, 'the response');
     expect(responses).toEqual([{ ...writeResponse, transmission: 900 }]);
   });
 
@@ -98,7 +98,7 @@ describe('a forwarded call', () => {
     two!.handler.forwarded[1]!.response({ ...session, transmission: 0, session: 6 });
     const read = { kind: 'read', code: Code.OK, message: '', revision: 3, ageMs: 0 } as const;
     two!.handler.forwarded[0]!.response({ ...read, transmission: 0, results: [] });
-    await until(() => responses.every((list) => list.length === 1), 'the answers');
+    await until(() => responses.every((list) => list.length === 1), 'the responses');
     expect(responses.map((list) => list[0])).toMatchObject([
       { kind: 'read', transmission: 901, revision: 3 },
       { kind: 'session', transmission: 902, session: 6 },
@@ -162,11 +162,11 @@ describe('a forwarded call', () => {
     ]);
     await until(() => two!.handler.forwarded.length === 2, 'the calls');
     for (const { response } of two!.handler.forwarded) response(writeResponse);
-    await until(() => first.length + second.length === 2, 'the answers');
+    await until(() => first.length + second.length === 2, 'the responses');
     const third = forward(one!, writeCall);
     await until(() => two!.handler.forwarded.length === 3, 'the next call');
     two!.handler.forwarded[2]!.response(writeResponse);
-    await until(() => third.length === 1, 'its answer');
+    await until(() => third.length === 1, 'its response');
   });
 });
 
@@ -264,7 +264,7 @@ describe('a forwarded admin call', () => {
     await until(() => two!.handler.forwarded.length === 1, 'the call');
     expect(two!.handler.forwarded[0]!.call).toMatchObject(sent);
     two!.handler.forwarded[0]!.response(response);
-    await until(() => responses.length === 1, 'the answer');
+    await until(() => responses.length === 1, 'the response');
     expect(JSON.stringify(responses[0])).toBe(JSON.stringify(plain(response)));
   });
 

@@ -88,7 +88,7 @@ describe('messages between connected nodes', () => {
     const response = { kind: 'heartbeatResponse', from: 2, to: 1, term: 3, ...round } as const;
     two.transport.send(0, response);
     two.transport.flush();
-    await until(() => one.handler.messages.length === 1, 'the answer');
+    await until(() => one.handler.messages.length === 1, 'the response');
     expect(one.handler.messages).toEqual([{ group: 0, message: response }]);
   });
 
@@ -176,7 +176,7 @@ describe('votes', () => {
       clusterTimeTerm: 7,
     } as const;
     two!.transport.send(4, response);
-    await until(() => one!.handler.messages.length === 1, 'the answer');
+    await until(() => one!.handler.messages.length === 1, 'the response');
     expect(one!.handler.messages).toEqual([{ group: 4, message: response }]);
   });
 
@@ -217,7 +217,7 @@ describe('votes', () => {
         clusterTimeTerm: 0,
       });
       return two!.transport.drops().late > 0;
-    }, 'the answer to be late');
+    }, 'the response to be late');
   });
 
   it('and TimeoutNow both use unary calls', async () => {

@@ -132,7 +132,7 @@ describe('a snapshot', () => {
     expect(sink.hash.digest('hex')).toBe(source.hash.digest('hex'));
     expect(results).toEqual([]);
     two.transport.send(3, response);
-    await until(() => results.length === 1, 'the answer');
+    await until(() => results.length === 1, 'the response');
     expect(results).toEqual([true]);
     expect(one.handler.messages).toEqual([{ group: 3, message: response }]);
     expect([source.closed, sink.aborted]).toEqual([1, 0]);
@@ -144,7 +144,7 @@ describe('a snapshot', () => {
     const results = sendTo(one, new MemorySource(0));
     await until(() => sink.finished === 1, 'the end');
     two.transport.send(3, response);
-    await until(() => results.length === 1, 'the answer');
+    await until(() => results.length === 1, 'the response');
     expect(results).toEqual([true]);
   });
 
@@ -167,7 +167,7 @@ describe('a snapshot', () => {
     sink.release?.();
     await until(() => sink.finished === 1, 'the end');
     two.transport.send(3, response);
-    await until(() => results.length === 1, 'the answer');
+    await until(() => results.length === 1, 'the response');
   });
 
   it('whose sender disappears is aborted after the write in flight', async () => {
@@ -191,7 +191,7 @@ describe('a snapshot', () => {
     const [one] = await pair(undefined);
     const source = new MemorySource(MIB);
     const results = sendTo(one, source);
-    await until(() => results.length === 1, 'the refusal');
+    await until(() => results.length === 1, 'the rejection');
     expect(results).toEqual([false]);
     await until(() => source.closed === 1, 'the source to be closed');
     expect(one.logger.lines.some((line) => line.includes('cannot accept a snapshot'))).toBe(true);
@@ -248,7 +248,7 @@ describe('a snapshot', () => {
     const first = sendTo(one, new MemorySource(MIB));
     await until(() => sink.release !== undefined, 'the first transfer');
     const second = sendTo(one, new MemorySource(MIB));
-    await until(() => second.length === 1, 'the refusal');
+    await until(() => second.length === 1, 'the rejection');
     expect([first, second]).toEqual([[], [false]]);
   });
 });

@@ -83,7 +83,7 @@ describe('a connection between nodes', () => {
     forward(2);
     await until(() => two.handler.forwarded.length === 2, 'the second call');
     for (const { response } of two.handler.forwarded) response(done);
-    await until(() => responses.length === 2, 'both answers');
+    await until(() => responses.length === 2, 'both responses');
     expect(responses.map((response) => response?.kind)).toEqual(['write', 'write']);
   });
 

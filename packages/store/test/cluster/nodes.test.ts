@@ -200,9 +200,9 @@ describe('nodes', () => {
   });
 
   it('never get the replica id of an initial member', () => {
-    const founder = { nodeId: 'f', nodeUid: 'uf', clientAddress: 'f:1', raftAddress: 'f:2' };
+    const member = { nodeId: 'f', nodeUid: 'uf', clientAddress: 'f:1', raftAddress: 'f:2' };
     const state = { leaving: false, cordoned: false, zone: '' };
-    const nodes = [{ ...founder, replicaId: 2, formatVersionMax: 1, ...state }];
+    const nodes = [{ ...member, replicaId: 2, formatVersionMax: 1, ...state }];
     const machine = createStore({
       groupId: 0,
       groupCount: 1,

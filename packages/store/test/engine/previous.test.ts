@@ -84,7 +84,7 @@ describe('the limit on previous values', () => {
     const decode = (count: number) =>
       decodeOps(batchOf(Array(count).fill(take('a'))), { kind: 'write', limits });
     expect(decode(PREVIOUS_OPS_MAX)).toMatchObject({ kind: 'ops', rejections: [] });
-    expect(decode(PREVIOUS_OPS_MAX + 1)).toMatchObject({ kind: 'refused', code: Code.TOO_LARGE });
+    expect(decode(PREVIOUS_OPS_MAX + 1)).toMatchObject({ kind: 'rejected', code: Code.TOO_LARGE });
     const responded = PREVIOUS_OPS_MAX * 2 ** 20 + BATCH_OPS_MAX * 80;
     expect(responded).toBeLessThan(limits.messageBytesMax);
   });

@@ -16,7 +16,7 @@ export function describeWalDamage(it: BenchTest<WalBench>): void {
       async (bench) => {
         const stages = await bench.stagesOf(SHORT_HISTORY);
         const last = stages.at(-1)?.image ?? EMPTY_IMAGE;
-        const tally = { harmless: 0, refused: 0, dropped: 0 };
+        const tally = { harmless: 0, rejected: 0, dropped: 0 };
         let before: DiskImage = EMPTY_IMAGE;
         for (const [i, stage] of stages.entries()) {
           const range = changedRange(before, stage.image);
@@ -27,7 +27,7 @@ export function describeWalDamage(it: BenchTest<WalBench>): void {
           }
         }
         expect(tally.harmless).toBe(0);
-        expect(tally.refused).toBeGreaterThan(400 * bench.bits.length);
+        expect(tally.rejected).toBeGreaterThan(400 * bench.bits.length);
         expect(tally.dropped).toBeGreaterThan(100 * bench.bits.length);
       },
       TIMEOUT_MS,

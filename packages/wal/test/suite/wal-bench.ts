@@ -128,7 +128,7 @@ export class WalBench {
     image: DiskImage,
     stages: readonly Stage[],
     place: DamagedByte,
-  ): Promise<'harmless' | 'refused' | 'dropped'> {
+  ): Promise<'harmless' | 'rejected' | 'dropped'> {
     const found = await this.reopened(image);
     // This runs thousands of times, so call the slow `expect` only on a mismatch.
     if (found instanceof StorageError) {
@@ -136,7 +136,7 @@ export class WalBench {
       const isNamed = file.endsWith(place.path) && message.includes(file);
       const isPlaced = place.from <= offset && offset <= place.at;
       if (kind !== 'corrupt' || !isNamed || !isPlaced) expect(found).toEqual(place);
-      return 'refused';
+      return 'rejected';
     }
     if (found === stages.at(-1)?.said) return 'harmless';
     const dropped = place.isLast ? stages.at(-2)?.said : undefined;

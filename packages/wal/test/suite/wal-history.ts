@@ -29,7 +29,7 @@ export interface HistoryStep {
   readonly release?: { readonly group: number; readonly index: number };
 }
 
-const FOUNDED: Partial<GroupRecords> = { hardState: hardState(1), snapshot: marker(0, '') };
+const BOOTSTRAPPED: Partial<GroupRecords> = { hardState: hardState(1), snapshot: marker(0, '') };
 
 function step(...some: readonly GroupRecords[]): HistoryStep {
   return { records: some };
@@ -40,10 +40,10 @@ function step(...some: readonly GroupRecords[]): HistoryStep {
  * block.
  */
 export const SHORT_HISTORY: readonly HistoryStep[] = [
-  step(records(0, FOUNDED)),
+  step(records(0, BOOTSTRAPPED)),
   step(records(0, { hardState: hardState(2, 3), entries: entries(1, 3, 2) })),
   step(records(0, { entries: entries(3, 1, 3), snapshot: marker(1, 'one') })),
-  step(records(1, { ...FOUNDED, replicaId: 4 }), records(0, { entries: entries(4, 1, 3) })),
+  step(records(1, { ...BOOTSTRAPPED, replicaId: 4 }), records(0, { entries: entries(4, 1, 3) })),
   step(records(1, { replicaId: 4, tombstone: true })),
   step(records(0, { hardState: hardState(4, 2, 3), entries: entries(5, 2, 4) })),
 ];
@@ -53,7 +53,7 @@ export const SHORT_HISTORY: readonly HistoryStep[] = [
  * a new replica.
  */
 export const LONG_HISTORY: readonly HistoryStep[] = [
-  step(records(0, FOUNDED), records(1, FOUNDED)),
+  step(records(0, BOOTSTRAPPED), records(1, BOOTSTRAPPED)),
   step(records(0, { entries: entries(1, 2) }), records(1, { entries: entries(1, 1) })),
   step(records(0, { entries: entries(3, 3, 1, 3000) })),
   step(records(0, { hardState: hardState(2, 2), entries: entries(4, 2, 2) })),
@@ -67,7 +67,7 @@ export const LONG_HISTORY: readonly HistoryStep[] = [
     records: [records(0, { snapshot: marker(9, 'nine', true) })],
     release: { group: 0, index: 9 },
   },
-  step(records(1, { ...FOUNDED, replicaId: 2 })),
+  step(records(1, { ...BOOTSTRAPPED, replicaId: 2 })),
   step(records(1, { replicaId: 2, entries: entries(1, 4, 1, 2500) })),
   step(records(0, { entries: entries(10, 2, 3) })),
 ];
@@ -112,4 +112,4 @@ export async function writeHistory(
 }
 
 /** A step that is valid after any history, because it uses a new group. */
-export const ONE_MORE: GroupRecords = records(9, { hardState: hardState(7), ...FOUNDED });
+export const ONE_MORE: GroupRecords = records(9, { hardState: hardState(7), ...BOOTSTRAPPED });

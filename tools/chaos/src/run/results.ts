@@ -1,4 +1,4 @@
-/** The measurements and verdict of a chaos run. */
+/** The measurements and outcome of a chaos run. */
 
 import type { CheckResult } from '../check/check-history.js';
 import type { Counts } from '../check/recorder.js';

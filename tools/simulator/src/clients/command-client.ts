@@ -25,7 +25,7 @@ const THINK_MS_MIN = 10;
  * Added to the deadline of half of the requests, so that they can outlast an election and be
  * retried on the new leader.
  */
-const PATIENT_MS = 1_500;
+const LONG_WAIT_MS = 1_500;
 const READS = /^(GET|EXISTS|LRANGE|LLEN|HMGET|HLEN|ZRANGE|ZRANK|EVAL.*_RO)$/;
 
 export class CommandClient {
@@ -147,7 +147,7 @@ export class CommandClient {
   #sending(scripts: readonly Bytes[], onReplies: Sending['onReplies']): Sending {
     const { deadlineMinMs, deadlineMaxMs } = this.#world.swarm;
     const random = this.#random;
-    const waitMs = random.between(deadlineMinMs, deadlineMaxMs) + random.pick([0, PATIENT_MS]);
+    const waitMs = random.between(deadlineMinMs, deadlineMaxMs) + random.pick([0, LONG_WAIT_MS]);
     return { core: this.#core, waitMs, scripts, onReplies, onFailed: () => this.start() };
   }
 }

@@ -10,7 +10,7 @@ export const clientMutants: readonly Mutant[] = [
     put: 'if (batch.pending >= 0) { batch.sequence = 0;',
   },
   {
-    name: 'unknown-called-refused',
+    name: 'unknown-called-rejected',
     breaks: 'a write that got no response is reported as not committed',
     test: 'with a response outstanding means an unknown outcome',
     find: 'const isRejected = batch.isEveryTransmissionRejected;',

@@ -212,7 +212,7 @@ export const coreMutants: readonly Mutant[] = [
       '...configuration.votersOutgoing])], reached);',
   },
   {
-    name: 'removed-not-told',
+    name: 'removed-not-notified',
     breaks: 'a removed replica is treated as a member and never learns of its removal',
     test: 'is sent to a sender that the committed configuration has removed',
     find:

@@ -10,7 +10,7 @@ export const groupMutants: readonly Mutant[] = [
     put: 'check: response,',
   },
   {
-    name: 'groups-not-told',
+    name: 'groups-not-notified',
     breaks: 'changed settings are not propagated from the meta group to the shards',
     test: "follow the meta group's, with one entry per change",
     find: 'if (replica.store.settingsRevision() >= revision) return undefined;',

@@ -135,14 +135,14 @@ export const hostMutants: readonly Mutant[] = [
     put: 'const isUneven = evensOut(',
   },
   {
-    name: 'own-answer-lost',
+    name: 'own-response-lost',
     breaks: 'pending writes get the result of an entry that overwrote their own',
     test: 'are not committed when another term committed that position',
     find: 'if (waiter.term !== term || result === undefined) {',
     put: 'if (result === undefined) {',
   },
   {
-    name: 'lost-leadership-refuses',
+    name: 'lost-leadership-rejects',
     breaks: 'a leader that steps down reports appended writes as not committed',
     test: 'are unknown when leadership is lost, and only once',
     find: 'writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message); this.#complete',

@@ -66,7 +66,7 @@ export const storeMutants: readonly Mutant[] = [
     put: 'this.unlink(record);',
   },
   {
-    name: 'refused-batch-remembered',
+    name: 'rejected-batch-cached',
     breaks: 'a different batch with a reused sequence number gets the cached response',
     test: 'is rejected without any effect',
     find: 'return batch.crc === crc ? batch.response : rejectionOf(Code.SESSION_CONFLICT);',

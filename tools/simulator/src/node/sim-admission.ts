@@ -43,8 +43,8 @@ export function simAdmissionPorts(
     },
     queryInitialMember: (address, request, timeoutMs) => {
       const target = world.nodes.find(({ raftAddress }) => raftAddress === address);
-      return query(target, timeoutMs, (founder, respond) => {
-        const handler = founder.founders;
+      return query(target, timeoutMs, (member, respond) => {
+        const handler = member.founders;
         if (handler === undefined) respond(new Error('the node is not ready yet'));
         else respond(handler.onFound(request));
       });

@@ -238,7 +238,7 @@ export class SimTransport implements Transport {
         const host = this.#node.cluster?.host;
         host?.unreachable(replica);
         const isGone = !target.isUp && !world.network.isCut(this.#node.nodeId, target.nodeId);
-        if (isGone && rejectedNoticed) host?.refused(replica);
+        if (isGone && rejectedNoticed) host?.connectionRefused(replica);
       });
     });
   }

@@ -108,7 +108,7 @@ export class RunClients {
   probe(
     nodes: readonly SimulatedNode[],
     waitMs: number,
-  ): { isDone(): boolean; refused(): CallRecord | undefined } {
+  ): { isDone(): boolean; rejected(): CallRecord | undefined } {
     const { groups } = this.#world;
     const probed = groups.withKeys.map(({ group }) => group);
     const results: Probed[] = [];
@@ -133,7 +133,7 @@ export class RunClients {
     probeFrom(0);
     return {
       isDone: () => results.length === 2 * nodes.length * probed.length,
-      refused: () => results.find(wasRejected)?.record,
+      rejected: () => results.find(wasRejected)?.record,
     };
   }
 }

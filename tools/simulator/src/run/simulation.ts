@@ -358,7 +358,7 @@ export class Simulation implements World {
     const probe = clients.probe(members, RESPONSES_WITHIN_MS);
     const withinMs = 3 * members.length * RESPONSES_WITHIN_MS;
     await this.until(() => probe.isDone(), withinMs, 'probe responses from every node');
-    const rejected = probe.refused();
+    const rejected = probe.rejected();
     if (rejected !== undefined) throw new SimulationFailure('liveness', describe(rejected));
   }
 

@@ -8,7 +8,7 @@ const GROUPS = 1_000;
 const IDLE_NODES: readonly number[] = [3, 6, 12];
 
 const FACTOR = 3;
-const SPREAD_WITHIN_MS = 300_000;
+const BALANCED_WITHIN_MS = 300_000;
 /**
  * Time allowed for leader rebalancing, which starts once the replicas are balanced and moves one
  * leader at a time.
@@ -51,7 +51,7 @@ async function idleMessagesPerSecond(nodeCount: number): Promise<number> {
   const replicasEach = keyGroups === 1 ? 1 : 1 + FACTOR;
   const isSpread = (): boolean =>
     nodes.every(({ cluster }) => cluster?.host.replicas.size === replicasEach);
-  await simulation.until(isSpread, SPREAD_WITHIN_MS, 'balanced replicas');
+  await simulation.until(isSpread, BALANCED_WITHIN_MS, 'balanced replicas');
   await simulation.pass(LEADERS_MS);
   const before = network.counts.sent;
   await simulation.pass(COUNTED_MS);

@@ -38,16 +38,16 @@ async function eventsOfRecordAlone(of: number): Promise<number[]> {
 
 async function afterEvents(
   of: number,
-  fault: (run: BootstrapRun, founder: number) => Promise<void>,
+  fault: (run: BootstrapRun, member: number) => Promise<void>,
 ): Promise<void> {
   const events = await eventsOfBootstrap(of);
   expect(events).toBeGreaterThan(100);
   for (let event = randomInt(1, STRIDE + 1); event <= events; event += STRIDE) {
-    const founder = event % FOUNDERS.length;
+    const member = event % FOUNDERS.length;
     const run = new BootstrapRun(of);
     await run.untilEvent(event);
-    await fault(run, founder);
-    const where = `event ${event}, node ${founder}`;
+    await fault(run, member);
+    const where = `event ${event}, node ${member}`;
     expect({ where, led: run.led.size }).toEqual({ where, led: 1 });
   }
 }
@@ -57,28 +57,28 @@ describe('bootstrap', () => {
     ['keeps its unsynced pages', true, seed],
     ['loses its unsynced pages', false, otherSeed],
   ])('survives a crash of any initial member at any step that %s', async (_name, survives, of) => {
-    await afterEvents(of, async (run, founder) => {
-      run.node(founder).crash(() => survives);
-      run.node(founder).start();
+    await afterEvents(of, async (run, member) => {
+      run.node(member).crash(() => survives);
+      run.node(member).start();
       await run.untilBootstrapped();
       expect(run.clusterIds()).toHaveLength(1);
     });
   });
 
   it('continues without an absent member once the genesis record exists', async () => {
-    await afterEvents(seed, async (run, founder) => {
-      run.node(founder).crash(() => false);
+    await afterEvents(seed, async (run, member) => {
+      run.node(member).crash(() => false);
       await run.pass(700);
-      run.node(founder).start();
+      run.node(member).start();
       await run.untilBootstrapped();
       expect(run.clusterIds()).toHaveLength(1);
     });
   });
 
   it('forms at most one cluster when a member loses its disk at any step', async () => {
-    await afterEvents(otherSeed, async (run, founder) => {
-      run.node(founder).wipe();
-      run.node(founder).start();
+    await afterEvents(otherSeed, async (run, member) => {
+      run.node(member).wipe();
+      run.node(member).start();
       await run.pass(3_000);
     });
   });

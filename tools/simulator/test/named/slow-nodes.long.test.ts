@@ -88,8 +88,8 @@ describe('two nodes that join a cluster with a lot of data', () => {
 
   it('are promoted only when they can serve, so the first node may stop', async () => {
     const { scenario } = await grown();
-    const founder = await scenario.leader();
-    scenario.crash(founder);
+    const member = await scenario.leader();
+    scenario.crash(member);
     await writesGoOn(scenario, 3_000);
     await scenario.finish();
   });

@@ -7,10 +7,10 @@ import { fakeIo } from '../../support/io.js';
  * Builds a fake cluster. `voters` lists the node ids of each group, starting with its most recent
  * leader. `roles` gives each responding node's role in each group.
  */
-function cluster({ voters, roles, cache = {}, leadersAreHeard = false }) {
+function cluster({ voters, roles, cache = {}, leadersAreReachable = false }) {
   const replicas = voters.flatMap((nodeIds, group) =>
     [...nodeIds].map((nodeId, at) => {
-      const leader = at === 0 && (leadersAreHeard || nodeId in roles);
+      const leader = at === 0 && (leadersAreReachable || nodeId in roles);
       return ReplicaPlace.create({ group, nodeId, role: MemberRole.VOTER, leader });
     }),
   );
@@ -92,7 +92,7 @@ describe('a group without a majority', () => {
 
   it('is not assumed when only this command cannot reach the other nodes', async () => {
     const roles = { a: [LEADER, LEADER] };
-    const run = cluster({ voters: ['abc', 'abc', 'cde'], roles, leadersAreHeard: true });
+    const run = cluster({ voters: ['abc', 'abc', 'cde'], roles, leadersAreReachable: true });
     expect((await run('groups')).code).toBe(0);
   });
 });

@@ -13,7 +13,7 @@ export interface GenesisEntry extends Founder {
 const initialMembersMax = 64;
 export const groupsMax = 12;
 
-const founder = record('an initial member', {
+const member = record('an initial member', {
   id: nodeId.schema,
   client: addresses.advertised,
   raft: addresses.advertised,
@@ -22,7 +22,7 @@ const founder = record('an initial member', {
 
 const genesis: z.ZodType<readonly GenesisEntry[]> = listOf(
   'initial members',
-  founder,
+  member,
   1,
   initialMembersMax,
 ).check(

@@ -160,7 +160,7 @@ export class GrpcServer {
       onRejected: (rejection) => rejections.note(rejection),
       onAged: (connection) => this.#retire(connection),
       onRefused: (address) => {
-        this.#dispatcher.reporters?.refused('connections');
+        this.#dispatcher.reporters?.rejected('connections');
         this.#log.warn('a connection was refused', { address, connectionsMax });
       },
     });
@@ -191,7 +191,7 @@ export class GrpcServer {
         HealthService.watch.path,
       ],
       onRefused: (reason) => {
-        this.#dispatcher.reporters?.refused(reason);
+        this.#dispatcher.reporters?.rejected(reason);
         logRejection(reason);
       },
       serve: (stream, headers) =>

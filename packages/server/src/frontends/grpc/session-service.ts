@@ -70,12 +70,12 @@ export class SessionService {
     countStream(server, http2);
     const caller = authenticator.authenticate(originOf(connection), headers.authorization);
     if (!caller.ok) {
-      reporters?.refused('unauthenticated');
+      reporters?.rejected('unauthenticated');
       fail(http2, toStatus(caller.failure));
     } else if (this.#quotas.take(caller.origin, 1)) {
       this.#open(http2, { connection, caller }, headers['user-agent'] ?? '');
     } else {
-      reporters?.refused('streams');
+      reporters?.rejected('streams');
       const message = this.#quotas.rejection;
       fail(http2, toStatus({ code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message }));
     }
@@ -87,7 +87,7 @@ export class SessionService {
     const { calls, load, reporters } = dispatcher;
     const { origin } = opened.caller;
     const onStalled = (): void => {
-      reporters?.refused('slowReader');
+      reporters?.rejected('slowReader');
       stream.closed();
     };
     const guarded = (callback: () => void): void => {
@@ -155,7 +155,7 @@ export class SessionService {
     }
     for (const request of requests) stream.receive(request);
     if (malformed === undefined) return;
-    this.#options.dispatcher.reporters?.refused('malformed');
+    this.#options.dispatcher.reporters?.rejected('malformed');
     const code = malformed instanceof OversizedMessage ? 'RESOURCE_EXHAUSTED' : 'INVALID_ARGUMENT';
     stream.fail(code, `the request is malformed: ${errorText(malformed)}`);
   }

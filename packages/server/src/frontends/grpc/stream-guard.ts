@@ -44,7 +44,7 @@ export class StreamGuard {
     const origin = this.#originOf(call);
     if (!this.#quotas.take(origin, 1)) {
       const message = this.#quotas.rejection;
-      this.#rejections?.refused('streams');
+      this.#rejections?.rejected('streams');
       end(call, { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message });
       return false;
     }

@@ -94,11 +94,11 @@ export class UnaryMethods {
   ): Promise<Response> {
     const { dispatcher } = this.#options;
     if (!caller.ok) {
-      dispatcher.reporters?.refused('unauthenticated');
+      dispatcher.reporters?.rejected('unauthenticated');
       throw new CallError(caller.failure);
     }
     if (!request.ok) {
-      dispatcher.reporters?.refused('malformed');
+      dispatcher.reporters?.rejected('malformed');
       throw new CallError(request.failure);
     }
     const received = { ...head, verb, origin: caller.origin };

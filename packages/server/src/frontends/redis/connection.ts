@@ -478,7 +478,7 @@ export class Connection implements Client, PipelineOwner {
   }
 
   #onMalformed({ message }: ProtocolError): void {
-    this.port.dispatcher.reporters?.refused('malformed');
+    this.port.dispatcher.reporters?.rejected('malformed');
     this.pipeline.append(encodeError(message));
     this.close();
   }
@@ -518,7 +518,7 @@ export class Connection implements Client, PipelineOwner {
     if (!isStarved || this.pipeline.length > 0) return;
     // The input quota is exceeded, and no request is in flight whose reply would free some of it.
     // Waiting cannot help, so fail the partly received command and any open transaction.
-    dispatcher.reporters?.refused('bytesInFlight');
+    dispatcher.reporters?.rejected('bytesInFlight');
     const error = `TRYAGAIN ${input.rejection}`;
     if (this.#parser.skip()) this.#reject(error, this.#parser.skipped);
     else this.transaction?.abort(error);
@@ -545,7 +545,7 @@ export class Connection implements Client, PipelineOwner {
   }
 
   #dropSlowReader(): void {
-    this.port.dispatcher.reporters?.refused('slowReader');
+    this.port.dispatcher.reporters?.rejected('slowReader');
     this.port.statistics.droppedReaders += 1;
     this.#state = 'closed';
     this.socket.destroy();

@@ -99,7 +99,7 @@ export class RedisServer {
     const { portLimits, dispatcher, log } = this.#port;
     const { connectionsMax } = portLimits;
     const onRefused = (address: string): void => {
-      dispatcher.reporters?.refused('connections');
+      dispatcher.reporters?.rejected('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
     const rejection = this.#acceptor ? '' : encodeError('ERR max number of clients reached');

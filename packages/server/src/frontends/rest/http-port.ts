@@ -107,7 +107,7 @@ export class HttpPort {
     const { limits, log, reporters } = this.#options;
     const { connectionsMax } = limits;
     const onRefused = (address: string): void => {
-      reporters?.refused('connections');
+      reporters?.rejected('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
     const bound = await bindAll({ addresses, connectionsMax, onRefused }, (socket) => {

@@ -42,7 +42,7 @@ export class RouteHandlers {
         done();
         return;
       }
-      this.#dispatcher.reporters?.refused('unauthenticated');
+      this.#dispatcher.reporters?.rejected('unauthenticated');
       done(new CallError(found.failure));
     });
   }

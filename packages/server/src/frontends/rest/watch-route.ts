@@ -35,7 +35,7 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
     const caller = served.callerOf(request);
     const watchQuery = queryOf(request);
     if (!streams.take(caller.origin, 1)) {
-      node.dispatcher.reporters?.refused('streams');
+      node.dispatcher.reporters?.rejected('streams');
       throw rejectedCall('RESOURCE_EXHAUSTED', `${streams.rejection}: use another node`);
     }
     const events = new PassThrough();

@@ -181,7 +181,7 @@ export class Dispatcher {
   ): Promise<Reply> {
     const { verb, origin, leftMs, traceparent } = received;
     if (!this.#quotas.take(origin, 1)) {
-      this.reporters?.refused('calls');
+      this.reporters?.rejected('calls');
       throw rejectedCall(
         'RESOURCE_EXHAUSTED',
         `${this.#quotas.rejection}: wait, or use another node`,
@@ -313,7 +313,7 @@ export class CallContext {
   #openOutput(): CallOutput | undefined {
     const { output, reporters } = this.#node;
     const stream = this.#received.responseStream?.();
-    const onDrop = (): void => reporters?.refused('slowReader');
+    const onDrop = (): void => reporters?.rejected('slowReader');
     return stream && new CallOutput(output, this.origin, stream, onDrop);
   }
 

@@ -115,7 +115,7 @@ export class ProxySessions {
       0,
     );
     if (!this.#callBytes.take(origin, bytes)) {
-      this.#options.rejections?.refused('bytesInFlight');
+      this.#options.rejections?.rejected('bytesInFlight');
       const message = `${this.#callBytes.rejection}: wait, or use another node`;
       throw rejectedCall('RESOURCE_EXHAUSTED', message);
     }
@@ -197,7 +197,7 @@ class CorePool {
   #create(principal: string): Core {
     const { limits, createCore, rejections } = this.#options;
     if (this.#cores.size >= limits.ownSessionPrincipalsMax && !this.#evictIdle()) {
-      rejections?.refused('principals');
+      rejections?.rejected('principals');
       const { ownSessionPrincipalsMax } = limits;
       throw rejectedCall(
         'RESOURCE_EXHAUSTED',

@@ -407,7 +407,7 @@ export class SessionStream {
   }
 
   #rejected(reason: RejectedCallReason): void {
-    this.#options.rejections?.refused(reason);
+    this.#options.rejections?.rejected(reason);
   }
 
   #maybeEnd(): void {

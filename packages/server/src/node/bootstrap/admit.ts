@@ -97,7 +97,7 @@ export async function admit(
   });
   ports.serveBootstrapRequests(bootstrap);
   const result = await bootstrap.run();
-  if (result.kind === 'founded') return result.admission;
+  if (result.kind === 'bootstrapped') return result.admission;
   if (result.kind === 'stopped') return undefined;
   return through(result.addresses);
 }
@@ -109,10 +109,10 @@ function joinAddresses(
   removed: Identity | undefined,
 ): readonly string[] {
   if (options.join !== undefined) return [options.join];
-  const others = options.founders?.filter((founder) => founder.id !== options.id) ?? [];
+  const others = options.founders?.filter((member) => member.id !== options.id) ?? [];
   const named = options.founders?.length !== others.length;
   if (options.founders !== undefined && (!named || removed !== undefined)) {
-    return others.map((founder) => founder.client);
+    return others.map((member) => member.client);
   }
   if (removed === undefined) return [];
   const members = removed.members.filter((member) => member.nodeUid !== context.nodeUid);

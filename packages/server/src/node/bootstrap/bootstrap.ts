@@ -35,7 +35,7 @@ const ROUND_MS = 200;
 const ROUND_MS_MIN = 20;
 
 type BootstrapResult =
-  | { readonly kind: 'founded'; readonly admission: Admission }
+  | { readonly kind: 'bootstrapped'; readonly admission: Admission }
   /** The cluster already exists without this node, which must join through these addresses. */
   | { readonly kind: 'join'; readonly addresses: readonly string[] }
   | { readonly kind: 'stopped' };
@@ -95,7 +95,7 @@ export class Bootstrap implements BootstrapHandler {
     this.#context = context;
     this.#options = options;
     this.#hash = foundersHash(options.founders, options.terms);
-    this.#others = options.founders.filter((founder) => founder.id !== context.nodeId);
+    this.#others = options.founders.filter((member) => member.id !== context.nodeId);
   }
 
   onFound(request: FoundRequest): BootstrapResponse {
@@ -146,7 +146,7 @@ export class Bootstrap implements BootstrapHandler {
       if (!('response' in one) || one.response.genesis === undefined) continue;
       const genesis = this.#ifIncluded(one.response.genesis);
       if (genesis !== undefined) return this.#adopt(genesis);
-      return { kind: 'join', addresses: this.#others.map((founder) => founder.client) };
+      return { kind: 'join', addresses: this.#others.map((member) => member.client) };
     }
     const found = this.#discoveredMembers(polls);
     if (found === undefined) return undefined;
@@ -165,7 +165,7 @@ export class Bootstrap implements BootstrapHandler {
   async #pollAll(): Promise<readonly PollResult[]> {
     const { signal } = this.#offer;
     if (signal.aborted) return [];
-    const responses = Promise.all(this.#others.map((founder) => this.#poll(founder)));
+    const responses = Promise.all(this.#others.map((member) => this.#poll(member)));
     const polls = await new Promise<readonly PollResult[]>((resolve, reject) => {
       const cut = (): void => resolve([]);
       signal.addEventListener('abort', cut);
@@ -177,16 +177,16 @@ export class Bootstrap implements BootstrapHandler {
     return polls;
   }
 
-  async #poll(founder: Founder): Promise<PollResult> {
+  async #poll(member: Founder): Promise<PollResult> {
     const { nodeId, nodeUid } = this.#context;
     const request = { nodeId, nodeUid, foundersHash: this.#hash, genesis: undefined };
     try {
       return {
-        founder,
-        response: await this.#options.send(founder.raft, request, CALL_TIMEOUT_MS),
+        founder: member,
+        response: await this.#options.send(member.raft, request, CALL_TIMEOUT_MS),
       };
     } catch (error) {
-      return { founder, problem: (error as Error).message };
+      return { founder: member, problem: (error as Error).message };
     }
   }
 
@@ -246,7 +246,7 @@ export class Bootstrap implements BootstrapHandler {
     const request = { nodeId, nodeUid, foundersHash: this.#hash, genesis: genesis.bytes };
     // Best effort: a node that misses this message gets the record when it next polls.
     void Promise.allSettled(
-      this.#others.map((founder) => this.#options.send(founder.raft, request, CALL_TIMEOUT_MS)),
+      this.#others.map((member) => this.#options.send(member.raft, request, CALL_TIMEOUT_MS)),
     );
     return result;
   }
@@ -258,11 +258,11 @@ export class Bootstrap implements BootstrapHandler {
     const admission = { genesis, identity };
     await this.#options.persist(admission);
     this.#genesis = genesis;
-    return { kind: 'founded', admission };
+    return { kind: 'bootstrapped', admission };
   }
 
   #ownRecord(genesis: Genesis): Genesis['founders'][number] | undefined {
-    return genesis.founders.find((founder) => founder.nodeUid === this.#context.nodeUid);
+    return genesis.founders.find((member) => member.nodeUid === this.#context.nodeUid);
   }
 
   /** Decodes a genesis record and returns it only if it includes this node's uid. */

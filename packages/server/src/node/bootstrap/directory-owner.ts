@@ -21,8 +21,8 @@ export function recordError({ genesis, identity }: Admission, nodeUid: string): 
   }
   // Replica ids are never reused within a cluster. If one id has different node uids in the two
   // files, they come from different clusters.
-  const isForeign = genesis.founders.some((founder) =>
-    members.some((one) => one.replicaId === founder.replicaId && one.nodeUid !== founder.nodeUid),
+  const isForeign = genesis.founders.some((member) =>
+    members.some((one) => one.replicaId === member.replicaId && one.nodeUid !== member.nodeUid),
   );
   if (!isForeign) return undefined;
   return mixedFiles(

@@ -76,8 +76,8 @@ export function newGenesisRecord(
 ): Uint8Array {
   const record: GenesisRecord = {
     clusterId: Buffer.from(random(16)).toString('hex'),
-    founders: founders.map((founder, i) => ({
-      ...founder,
+    founders: founders.map((member, i) => ({
+      ...member,
       replicaId: i + 1,
       formatVersionMax: FORMAT_VERSION,
       leaving: false,

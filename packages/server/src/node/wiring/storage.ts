@@ -165,7 +165,7 @@ export class Storage {
    * node creates only the meta group, which later assigns shards to it.
    */
   #createGroups(wal: Wal, genesis: Genesis, identity: Identity): Promise<void> {
-    const voters = genesis.founders.map((founder) => founder.replicaId);
+    const voters = genesis.founders.map((member) => member.replicaId);
     const replicaIdMax = Math.max(...voters);
     const configuration = { voters, votersOutgoing: [], learners: [], replicaIdMax };
     const meta = { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration };

@@ -55,7 +55,7 @@ export class CallMetrics implements Reporters {
     return this.#byFrontend.get(frontend) as FrontendCalls;
   }
 
-  refused(reason: RejectedCallReason): void {
+  rejected(reason: RejectedCallReason): void {
     this.#rejected.inc({ reason });
   }
 

@@ -35,7 +35,7 @@ export type RejectedCallReason =
   | 'draining';
 
 export interface RejectionReporter {
-  refused(reason: RejectedCallReason): void;
+  rejected(reason: RejectedCallReason): void;
 }
 
 /** The reporters given to the frontends; implemented in `call-metrics.ts`. */

@@ -99,10 +99,10 @@ export async function clusterWaits(): Promise<void> {
     return responses;
   };
   const greedy = Array.from({ length: BOUND }, () => remove('admin/greedy', needed?.nodeId));
-  await sim.time.until(() => greedy.at(-1)?.length === 1, 5_000, 'the last answer');
+  await sim.time.until(() => greedy.at(-1)?.length === 1, 5_000, 'the last response');
   expect(greedy.at(-1)).toMatchObject([{ code: Code.RESOURCE_EXHAUSTED }]);
   const honest = remove('admin/honest', lost?.nodeId);
-  await sim.time.until(() => honest.length > 0, 10_000, 'the answer');
+  await sim.time.until(() => honest.length > 0, 10_000, 'the response');
   expect(honest[0]?.result).toBe('removed');
 }
 
@@ -120,7 +120,7 @@ export async function sessions(): Promise<void> {
   for (let count = 0; count < BOUND; count += 1) {
     greedy.sendOpen(leader, ({ code }) => codes.push(code));
   }
-  await here.sim.time.until(() => codes.length === BOUND, 20_000, 'all answers');
+  await here.sim.time.until(() => codes.length === BOUND, 20_000, 'all responses');
   expect(codes).toContain(Code.RESOURCE_EXHAUSTED);
   await succeeds(here);
 }

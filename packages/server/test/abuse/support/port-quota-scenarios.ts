@@ -321,7 +321,7 @@ async function forwarded(limits: object, bytes: number): Promise<void> {
     for (const { response } of honest()) {
       response({ kind: 'write', transmission: 0, firstRevision: 1, ...done });
     }
-    await untilTrue(() => codes.length === 1 + TIMES.length, 'their answers');
+    await untilTrue(() => codes.length === 1 + TIMES.length, 'their responses');
     expect(codes.slice(1)).toEqual(TIMES.map(() => Code.OK));
   } finally {
     await nodes.stopAll();

@@ -55,7 +55,7 @@ export async function scriptedLeader({
     core: () => core,
     output,
     contain: (_where, callback) => callback(),
-    reporters: { calls: () => undefined, refused: (reason) => rejections.push(reason) },
+    reporters: { calls: () => undefined, rejected: (reason) => rejections.push(reason) },
     calls: {
       hello: () => ({ limits: deriveLimits(valueBytesMax), groupCount: 1, slots: [] }),
       serving: () => true,

@@ -72,7 +72,7 @@ class Lone {
   }
 
   #send(address: string, request: FoundRequest): Promise<BootstrapResponse> {
-    const id = founders.find((founder) => founder.raft === address)?.id ?? '';
+    const id = founders.find((member) => member.raft === address)?.id ?? '';
     (request.genesis === undefined ? this.requested : this.handedOver).push(id);
     const response = this.responses.get(id);
     if (response === undefined) return new Promise(() => undefined);
@@ -124,7 +124,7 @@ describe('an initial member', () => {
     const run = one.bootstrapping.run();
     await jest.advanceTimersByTimeAsync(30_000);
     expect(one.persisted).toHaveLength(1);
-    expect(await run).toMatchObject({ kind: 'founded' });
+    expect(await run).toMatchObject({ kind: 'bootstrapped' });
   });
 
   it('polls again at once when an unreachable node contacts it', async () => {
@@ -138,7 +138,7 @@ describe('an initial member', () => {
     one.responses.set('n3', blank('n3'));
     one.bootstrapping.onFound(query('n3'));
     await jest.advanceTimersByTimeAsync(30);
-    expect(await end).toMatchObject({ kind: 'founded' });
+    expect(await end).toMatchObject({ kind: 'bootstrapped' });
     expect(one.persisted).toHaveLength(1);
     expect(one.handedOver).toEqual(['n2', 'n3']);
   });
@@ -202,7 +202,10 @@ describe('an initial member', () => {
     await jest.advanceTimersByTimeAsync(1);
     expect(two.requested).toEqual(['n1', 'n3']);
     two.bootstrapping.onFound(query('n1', record));
-    expect(await end).toMatchObject({ kind: 'founded', admission: { identity: { replicaId: 2 } } });
+    expect(await end).toMatchObject({
+      kind: 'bootstrapped',
+      admission: { identity: { replicaId: 2 } },
+    });
     expect(two.persisted).toHaveLength(1);
   });
 
@@ -216,7 +219,7 @@ describe('an initial member', () => {
     await jest.advanceTimersByTimeAsync(1);
     two.bootstrapping.onFound(query('n1', record));
     await jest.advanceTimersByTimeAsync(30);
-    expect(await end).toMatchObject({ kind: 'founded' });
+    expect(await end).toMatchObject({ kind: 'bootstrapped' });
     expect(two.requested).toEqual(['n1', 'n3']);
   });
 });

@@ -272,9 +272,9 @@ describe('a node that receives an admission', () => {
     const { introductions } = waitingNode(counting);
     await introductions.onAdmit(admission);
     const addresses = { clientAddress: 'c:1', raftAddress: 'r:1' };
-    const founder = { nodeId: 'm1', nodeUid: uid, ...addresses, zone: '' };
+    const member = { nodeId: 'm1', nodeUid: uid, ...addresses, zone: '' };
     const terms = { settings: initialSettings, access: openPolicy, groupCount: 1 };
-    const other = { ...admission, genesisRecord: newGenesisRecord([founder], terms) };
+    const other = { ...admission, genesisRecord: newGenesisRecord([member], terms) };
     await expect(introductions.onAdmit(other)).rejects.toThrow('just admitted to cluster');
   });
 

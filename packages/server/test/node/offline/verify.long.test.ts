@@ -68,7 +68,7 @@ function entryAt(index: number, digest: StateDigest | undefined): Entry {
 async function killedNode(change: (entry: Entry) => Entry): Promise<string> {
   const live = newPath();
   const storage = await Storage.open(live, SIZES);
-  const founder = {
+  const member = {
     nodeId: 'n1',
     nodeUid: storage.nodeUid,
     clientAddress: '',
@@ -76,7 +76,7 @@ async function killedNode(change: (entry: Entry) => Entry): Promise<string> {
     zone: '',
   };
   const terms = genesisTerms({ settings: {}, access: openPolicy, keyGroups: 1 }, 2 ** 30);
-  const genesis = readGenesis(newGenesisRecord([founder], terms));
+  const genesis = readGenesis(newGenesisRecord([member], terms));
   const identity = { nodeId: 'n1', replicaId: 1, members: genesis.founders };
   await storage.admit({ genesis, identity });
   const { wal, snapshots } = await storage.log({ genesis, identity });

@@ -24,7 +24,7 @@ interface Pending {
   readonly key: string;
   readonly value: string;
   readonly ttlMs: number | undefined;
-  result: HistoryOp['result'] | 'refused';
+  result: HistoryOp['result'] | 'rejected';
 }
 
 const kinds: readonly HistoryKind[] = ['set', 'set', 'delete', 'get', 'get', 'get', 'has'];
@@ -96,10 +96,10 @@ class Execution {
       if (pending.result === undefined) this.#abandoned.push(pending);
       this.#history.end(pending.id, { ms, outcome: 'unknown' });
     } else if (pending.result === undefined) {
-      if (this.#below(20) === 0) pending.result = 'refused';
+      if (this.#below(20) === 0) pending.result = 'rejected';
       else this.#takeEffect(pending);
       return;
-    } else if (pending.result === 'refused') {
+    } else if (pending.result === 'rejected') {
       this.#history.end(pending.id, { ms, outcome: 'notCommitted' });
     } else {
       this.#history.end(pending.id, { ms, outcome: 'ok', result: pending.result });

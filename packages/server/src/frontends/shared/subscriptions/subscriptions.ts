@@ -120,7 +120,7 @@ export class Subscriptions {
       const error = pubsub.subscribe(stream, kind, names[kind]);
       if (error === undefined) continue;
       if (error.startsWith('NOPERM')) return failureOfReply(error, 'PERMISSION_DENIED');
-      dispatcher.reporters?.refused('streams');
+      dispatcher.reporters?.rejected('streams');
       return failureOfReply(error, 'RESOURCE_EXHAUSTED');
     }
     return undefined;
