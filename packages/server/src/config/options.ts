@@ -9,15 +9,12 @@ import type { ClientAuth } from '../net/tls-acceptor.js';
 import type { TrafficLimits } from '../net/traffic-guard.js';
 import type { Fields } from './fields.js';
 
-/** An initial member in `cluster.genesis`. Both addresses are the advertised HOST:PORT. */
-export interface Founder {
-  readonly id: string;
-  readonly client: string;
-  readonly raft: string;
-}
+export type { AuditLevel } from './sections/access.js';
+export type { Founder } from './sections/cluster.js';
+export type { LogLevel } from './sections/logging.js';
+export type { ClusterMode } from './sections/redis.js';
 
 export type EvictionPolicy = Settings['eviction'];
-export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
 export type LogFormat = 'json' | 'pretty';
 
 /**
@@ -25,9 +22,6 @@ export type LogFormat = 'json' | 'pretty';
  * cluster. An existing cluster keeps its own values, and the node logs a warning if they differ.
  */
 export type GivenSettings = Partial<Settings>;
-
-/** `denials` logs denied requests and cluster changes. `all` also logs reads and writes. */
-export type AuditLevel = 'none' | 'denials' | 'all';
 
 /** Paths of PEM files, which are reloaded when they change. */
 export interface TlsOptions extends Fields<'tls'> {
@@ -49,9 +43,6 @@ export interface HttpOptions extends Fields<'http'> {
 interface RedisOptions extends Fields<'redis'> {
   readonly clientAuth: ClientAuth;
 }
-
-/** Which clients see the Redis port as a Redis Cluster. */
-export type ClusterMode = 'auto' | 'on' | 'off';
 
 export interface RaftOptions extends Fields<'raft'> {
   /** The size limit of the change history that watches read. */

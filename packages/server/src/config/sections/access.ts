@@ -2,8 +2,10 @@
 import type { AccessBinding, AccessRole, AccessToken } from '@cashe/codec';
 import { z } from 'zod';
 import type { Defaulted, Field, OptionSpec } from '../option.js';
-import type { AuditLevel } from '../options.js';
 import { listOf, oneOf, record, text } from '../values.js';
+
+/** `denials` logs denied requests and cluster changes. `all` also logs reads and writes. */
+export type AuditLevel = 'none' | 'denials' | 'all';
 
 // These schemas check only the shape. `validateAccessPolicy` checks names, counts and references.
 const grant = record('a grant', {

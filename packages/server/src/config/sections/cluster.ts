@@ -1,8 +1,14 @@
 /** The `cluster` section: bootstrapping, joining and routes to peers. */
 import { z } from 'zod';
 import type { Defaulted, Field, OptionSpec } from '../option.js';
-import type { Founder } from '../options.js';
 import { addresses, integer, listOf, nodeId, peerRoutes, record, toggle } from '../values.js';
+
+/** An initial member in `cluster.genesis`. Both addresses are the advertised HOST:PORT. */
+export interface Founder {
+  readonly id: string;
+  readonly client: string;
+  readonly raft: string;
+}
 
 /** One initial member of the cluster, as listed in the `cluster.genesis` option. */
 export interface GenesisEntry extends Founder {

@@ -1,8 +1,9 @@
 /** The `logging` section: log level, format, files and rotation. */
 import { z } from 'zod';
 import type { Defaulted, Field, OptionSpec } from '../option.js';
-import type { LogLevel } from '../options.js';
 import { bytes, bytesText, integer, oneOf, text } from '../values.js';
+
+export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
 
 /**
  * Parses the log format into true for JSON. Accepts booleans, as used by `logging.json`, and `json`

@@ -2,8 +2,10 @@
 import { addressText, type HostPort } from '../../net/address.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { Defaulted, OptionSpec } from '../option.js';
-import type { ClusterMode } from '../options.js';
 import { addresses, nodeIds, oneOf } from '../values.js';
+
+/** Which clients see the Redis port as a Redis Cluster. */
+export type ClusterMode = 'auto' | 'on' | 'off';
 
 export class RedisSection {
   readonly 'redis.listen': OptionSpec<HostPort> = {
