@@ -456,7 +456,7 @@ export class Store implements StateMachine {
     if (groupId !== 0) {
       return {
         code: Code.INVALID_ARGUMENT,
-        message: 'membership commands are valid only in group 0',
+        message: 'membership changes are valid only in group 0',
       };
     }
     const isAutoSplit = control.kind === 'splitGroup' && control.isAutomatic;

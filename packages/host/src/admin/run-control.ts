@@ -26,5 +26,5 @@ export function runControl(
     if (code === Code.OK) next(result);
     else done({ kind: 'admin', result: 'rejected', code, outcome, message });
   });
-  if (!queued) done(rejection(Code.BUSY, 'too many commands are waiting'));
+  if (!queued) done(rejection(Code.BUSY, 'too many control ops are waiting'));
 }

@@ -257,7 +257,7 @@ export function submitSessionControl(
     done(result);
   };
   const queued = replica.proposeControl(control, deadlineMs, ended);
-  if (!queued) ended(rejectedControl(Code.BUSY, 'too many commands are waiting'));
+  if (!queued) ended(rejectedControl(Code.BUSY, 'too many control ops are waiting'));
 }
 /**
  * Serves a stale read from this replica's applied state and reports its age. It does not affect LRU

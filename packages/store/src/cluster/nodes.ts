@@ -213,5 +213,5 @@ function tooOld(nodeId: string, formatVersionMax: number, formatVersion: number)
 }
 
 function unreachable(control: never): never {
-  throw new TypeError(`unexpected command ${JSON.stringify(control)}`);
+  throw new TypeError(`unexpected control op ${JSON.stringify(control)}`);
 }

@@ -55,7 +55,7 @@ export class PlacementTable {
     const { count, later } = groups.state;
     if (group < 1 || group >= count) return rejected(`there is no shard ${group}`);
     if (nodeUid === '' && leaves === 0)
-      return rejected('the command neither adds nor removes a replica');
+      return rejected('the control op neither adds nor removes a replica');
     const inGroup = this.replicas.filter((one) => one.group === group);
     const leaving = inGroup.find((one) => one.replicaId === leaves);
     if (leaves !== 0 && leaving === undefined) return unknownReplica(group, leaves);

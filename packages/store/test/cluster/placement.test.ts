@@ -87,7 +87,7 @@ describe('replica placements', () => {
   it.each([
     [place(3, 'ua'), 'there is no shard 3'],
     [place(0, 'ua'), 'there is no shard 0'],
-    [place(1, ''), 'the command neither adds nor removes a replica'],
+    [place(1, ''), 'the control op neither adds nor removes a replica'],
     [place(1, 'ua'), 'node a already has a replica of group 1'],
     [place(1, 'ux'), 'no node has the uid ux'],
     [place(1, '', 9), 'group 1 has no replica 9'],
