@@ -1,7 +1,7 @@
 /**
  * The declarations of the replicated settings. Their types, defaults, validation, form in log
- * entries, snapshots, digests and JSON, config options, `cashe config` keys and Redis parameters are
- * all derived from them. CONTRIBUTING.md describes how to add one.
+ * entries, snapshots, digests and JSON, config options, `cashe config` keys and Redis parameters
+ * are all derived from them. CONTRIBUTING.md describes how to add one.
  */
 import {
   INTEGER_MAX,
@@ -134,8 +134,8 @@ export class SettingRules {
     option: {
       flag: { name: '--replication-factor', argument: 'N' },
       help:
-        'target number of voters per group, 1 to 9; rounded down to an odd number that the members ' +
-        'can provide. Further members are spares',
+        'target number of voters per group, 1 to 9; rounded down to an odd number that the ' +
+        'members can provide. Further members are spares',
     },
   };
   readonly valueBytesMax: NumberRule<'cache.max_value_bytes'> = {

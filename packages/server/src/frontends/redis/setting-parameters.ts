@@ -103,7 +103,7 @@ function settableParameter(
           `ERR CONFIG SET failed (possibly related to argument '${name}') - ${invalid}`,
         );
       }
-      // Applications set the policy that they need at startup, also without permission to change it.
+      // Applications set the policy that they need at startup, even if they may not change it.
       if (setting === 'eviction' && value === current()) return;
       const call = { kind: 'changeSettings', changes: { [setting]: value } } as const;
       const response = await new Promise<AdminResponse>((resolve) => {

@@ -11,7 +11,6 @@ import { FORMAT_VERSION, openPolicy, type StateDigest } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import { createStore, encodeEntry, type StateMachine } from '@cashe/store';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { PAGE_BYTES } from '../../../../wal/src/block.js';
 import { append, hardState, records, writeSnapshot } from '../../../../wal/test/support/wal.js';
 import {
   genesisTerms,
@@ -20,6 +19,8 @@ import {
 } from '../../../src/node/bootstrap/records.js';
 import { type Verification, verifyDirectory } from '../../../src/node/offline/verify.js';
 import { Storage } from '../../../src/node/wiring/storage.js';
+
+const PAGE_BYTES = 4096;
 
 const KIB = 1024;
 /** A block takes at least one page, so sixteen appends fill a segment. */
