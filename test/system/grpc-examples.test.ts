@@ -1,9 +1,11 @@
 // Runs the examples in docs/grpc.md as printed, except for the address, and compares their output
 // with the page's. Needs grpcurl, protoc and Debian's python3-grpcio.
+import { spawn } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { until } from '../../packages/server/test/support/until.js';
 import { Project, repository } from './support/projects.js';
 
 const project = new Project();
@@ -46,4 +48,34 @@ it.each(sections)('$title', async ({ blocks }) => {
     printed += await runners[language](code.replaceAll('localhost:3000', cluster.endpoints[0]));
   }
   expect(printed).toBe(blocks.at(-1)[2]);
+});
+
+it('subscribes with grpcurl', async () => {
+  const [address] = cluster.endpoints;
+  const page = readFileSync(join(repository, 'docs/grpc.md'), 'utf8');
+  const [, command] = /`(grpcurl .*KV\/Subscribe)`/.exec(page);
+  const subscriber = spawn('sh', ['-c', `exec ${command.replace('localhost:3000', address)}`]);
+  let printed = '';
+  subscriber.stdout.setEncoding('utf8').on('data', (text) => {
+    printed += text;
+  });
+  const responses = () => (printed.match(/^{\n.*?^}$/gms) ?? []).map((text) => JSON.parse(text));
+  const messages = () => responses().flatMap((response) => response.messages ?? []);
+  const publish = (request: object) => {
+    const data = JSON.stringify(request);
+    return project.run('grpcurl', '-plaintext', '-d', data, address, 'cashe.v1.KV/Execute');
+  };
+  try {
+    await until(() => responses().length > 0);
+    await publish({ args: ['PUBLISH', 'news.eu', 'hello'] });
+    await publish({ args: ['PUBLISH', 'news.us'], binaryArgs: ['/wA='] });
+    await until(() => messages().length === 2);
+  } finally {
+    subscriber.kill();
+  }
+  expect(responses()[0]).toEqual({ subscribed: true });
+  expect(messages()).toEqual([
+    { channel: 'news.eu', pattern: 'news.*', message: 'hello' },
+    { channel: 'news.us', pattern: 'news.*', binaryMessage: '/wA=' },
+  ]);
 });

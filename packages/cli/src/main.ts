@@ -128,6 +128,8 @@ function actions(io: Io): Actions {
     restore: async (file, options) => (await backups()).restore(file, options),
     exec: async (words, options) =>
       (await import('./commands/exec/exec.js')).exec(openKeys, io, words, options),
+    subscribe: async (names, options) =>
+      (await import('./commands/subscribe/subscribe.js')).subscribe(openKeys, io, names, options),
     importRedis: async (url, options) =>
       (await import('./commands/import/import.js')).importRedis(openKeys, io, url, options),
     verify: async (directory) => (await verifyHere(io)).verify(directory),

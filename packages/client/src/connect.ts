@@ -12,8 +12,8 @@ import { NodeRandom, nodeClock, nodeScheduler } from './platform/node-ports.js';
 import { spanStarter } from './platform/tracing.js';
 import { endpointOf } from './transport/endpoint.js';
 import { GrpcConnector } from './transport/session-connector.js';
+import { StreamConnector, watchMethod } from './transport/stream-connector.js';
 import { TlsSource } from './transport/tls-source.js';
-import { GrpcWatchConnector } from './transport/watch-connector.js';
 
 export const timeoutMsDefault = 5_000;
 
@@ -73,7 +73,14 @@ export async function connect(
     failOpen: options.failOpen,
     time: realTimers,
     startSpan: spanStarter(),
-    watches: { connector: new GrpcWatchConnector(tls, options.token), fraction: Math.random },
+    watches: {
+      connector: new StreamConnector(watchMethod, tls, options.token),
+      fraction: Math.random,
+    },
+    loadSubscriptions: async () => {
+      const { grpcSubscriptions } = await import('./subscribe/grpc-subscriptions.js');
+      return grpcSubscriptions(core, tls, options.token);
+    },
     createCommands,
     loadAdmin: async () => {
       const { AdminClient } = await import('./admin/admin-client.js');

@@ -101,5 +101,12 @@ export {
   type NearCacheSource,
   nearCache,
 } from './recipes/near-cache.js';
+export type {
+  ChannelNames,
+  SubscribeOptions,
+  SubscribeTarget,
+  Subscription,
+  SubscriptionEvent,
+} from './subscribe/types.js';
 export type { TlsOptions } from './transport/tls-source.js';
 export type { TokenSource } from './transport/token.js';

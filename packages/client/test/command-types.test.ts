@@ -3,11 +3,13 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 
-it('gives the commands exact types, and rejects wrong options', () => {
+it('gives commands and subscriptions exact types, and rejects wrong options', () => {
   const compiler = join(__dirname, '../../../node_modules/.bin/tsc');
   const flags = '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --types node';
-  const program = join(__dirname, 'programs/typed-commands.ts');
-  const { status, stdout } = spawnSync(compiler, [...flags.split(' '), program], {
+  const programs = ['typed-commands.ts', 'typed-subscriptions.ts'].map((name) =>
+    join(__dirname, 'programs', name),
+  );
+  const { status, stdout } = spawnSync(compiler, [...flags.split(' '), ...programs], {
     encoding: 'utf8',
   });
   expect({ status, stdout }).toEqual({ status: 0, stdout: '' });

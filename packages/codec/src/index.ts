@@ -177,6 +177,7 @@ export {
   assertLimits,
   BATCH_BYTES_TARGET,
   BATCH_OPS_MAX,
+  CHANNEL_BYTES_MAX,
   CLIENT_NAME_BYTES_MAX,
   type DerivedLimits,
   deriveLimits,

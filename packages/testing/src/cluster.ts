@@ -1,6 +1,6 @@
 import { randomFillSync } from 'node:crypto';
 import { Cashe, type ValueFormat } from '@cashe/client';
-import { createCommands } from '@cashe/client/commands';
+import { createCommands, Subscriptions } from '@cashe/client/commands';
 import {
   breakAfterMsOf,
   type Connector,
@@ -97,18 +97,19 @@ export class TestCluster {
     };
     const ports = { clock, scheduler: clock, random, connector: this.#connector() };
     const breakAfterMs = breakAfterMsOf(options);
-    const cashe = new Cashe(
-      createCore(ports, { ...coreDefaults, breakAfterMs, endpoints: [ADDRESS] }),
-      {
-        failOpen: options.failOpen,
-        values: options.values ?? 'string',
-        timeoutMs: options.timeoutMs ?? timeoutMsDefault,
-        closeTimeoutMs: coreDefaults.closeTimeoutMs,
-        time: clock,
-        createCommands,
-        watches: { connector: this.#node.watches, fraction: random.fraction },
-      },
-    );
+    const core = createCore(ports, { ...coreDefaults, breakAfterMs, endpoints: [ADDRESS] });
+    const subscriptions = { core, connector: this.#node.channels, time: clock };
+    const cashe = new Cashe(core, {
+      failOpen: options.failOpen,
+      values: options.values ?? 'string',
+      timeoutMs: options.timeoutMs ?? timeoutMsDefault,
+      closeTimeoutMs: coreDefaults.closeTimeoutMs,
+      time: clock,
+      createCommands,
+      watches: { connector: this.#node.watches, fraction: random.fraction },
+      loadSubscriptions: () =>
+        Promise.resolve(new Subscriptions({ ...subscriptions, fraction: random.fraction })),
+    });
     this.#clients.push(cashe);
     return cashe;
   }
@@ -136,12 +137,14 @@ export class TestCluster {
     this.#isStopped = true;
     for (const link of [...this.#links]) link.end(stopped);
     this.#node.watches.setFailure(stopped);
+    this.#node.channels.setFailure(stopped);
   }
 
   /** Ends the outage that `stop` began. */
   start(): void {
     this.#isStopped = false;
     this.#node.watches.setFailure(undefined);
+    this.#node.channels.setFailure(undefined);
   }
 
   #connector(): Connector {

@@ -21,11 +21,13 @@ import {
 } from '@cashe/commands';
 import type { KeyChanges } from '@cashe/host/blocking';
 import { encodeOutcomes, type RecencyHints, type StateMachine } from '@cashe/store';
+import type { TestChannels } from './channels.js';
 
 export class TestCommands {
   readonly #store: StateMachine;
   readonly #hints: RecencyHints;
   readonly #bytesMax: number;
+  readonly #channels: TestChannels;
   /**
    * The Unix time at which the cluster's clock read 0. Commands derive the Unix time from it, so
    * advancing the test's clock advances their time too.
@@ -35,7 +37,14 @@ export class TestCommands {
   readonly #stamps = new Map<Bytes, Bytes>();
   #stampCount = 0;
 
-  constructor(store: StateMachine, changes: KeyChanges, hints: RecencyHints, unitBytesMax: number) {
+  constructor(
+    store: StateMachine,
+    changes: KeyChanges,
+    hints: RecencyHints,
+    unitBytesMax: number,
+    channels: TestChannels,
+  ) {
+    this.#channels = channels;
     this.#store = store;
     this.#hints = hints;
     this.#bytesMax = unitBytesMax;
@@ -67,7 +76,7 @@ export class TestCommands {
     const evaluator = this.#evaluator(clusterTimeMs);
     const caller = { authorizer: undefined, isReadOnly: false, admits };
     let bytesLeft = this.#bytesMax;
-    return encodeOutcomes(
+    const outcomes = encodeOutcomes(
       ops.map((op) => {
         if (op === undefined) return { code: Code.TOO_LARGE, group: 0, result: '', changes: [] };
         const evaluated = this.#evaluate(evaluator, op, caller, bytesLeft);
@@ -76,6 +85,9 @@ export class TestCommands {
         return { code: Code.OK, group: 0, result, changes: evaluated.changes };
       }),
     );
+    // Subscribers get the messages asynchronously, and so after the entry has been applied.
+    this.#channels.publish(evaluator.publications);
+    return outcomes;
   }
 
   #evaluate(
@@ -105,7 +117,7 @@ export class TestCommands {
       scripts: undefined,
       watches: this.#watches,
       wantsEvents: false,
-      subscribers: () => 0,
+      subscribers: (channel, isSharded) => this.#channels.count(channel, isSharded),
       random: Math.random,
       looked: () => undefined,
     });

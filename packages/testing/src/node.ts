@@ -37,6 +37,7 @@ import {
   RecencyHints,
   type StateMachine,
 } from '@cashe/store';
+import { TestChannels } from './channels.js';
 import type { TestClock } from './clock.js';
 import { TestCommands } from './commands.js';
 import { type Connection, TestWaiters } from './waiters.js';
@@ -70,6 +71,7 @@ export class TestNode {
   readonly #commands: TestCommands;
   readonly watches: TestWatches;
   readonly waiters: TestWaiters;
+  readonly channels: TestChannels = new TestChannels();
 
   constructor(settings: Partial<Settings>, clock: Clock) {
     this.#settings = { ...initialSettings, ...settings };
@@ -90,7 +92,13 @@ export class TestNode {
     this.watches = new TestWatches(this.#store);
     const changes = new KeyChanges(() => this.#store);
     this.waiters = new TestWaiters(this.#store, changes, () => this.#clusterTimeMs());
-    this.#commands = new TestCommands(this.#store, changes, this.#hints, this.#limits.unitBytesMax);
+    this.#commands = new TestCommands(
+      this.#store,
+      changes,
+      this.#hints,
+      this.#limits.unitBytesMax,
+      this.channels,
+    );
   }
 
   /**

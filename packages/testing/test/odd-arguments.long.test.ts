@@ -58,8 +58,8 @@ async function call(target: object, method: string, args: readonly unknown[]): P
   if (!isLoop) return made;
   const loop = made as AsyncGenerator<unknown>;
   const first = loop.next();
-  // A valid watch would never finish, so end it. An invalid one has already failed.
-  if (method === 'watch') await loop.return(undefined);
+  // A valid watch or subscription would never finish, so end it. An invalid one has already failed.
+  if (method === 'watch' || method === 'subscribe') await loop.return(undefined);
   return first;
 }
 

@@ -15,6 +15,7 @@ import type { TransactionActions } from '../commands/keys/transaction-command.js
 import type { TtlActions } from '../commands/keys/ttl-commands.js';
 import type { WatchActions } from '../commands/keys/watch-command.js';
 import type { RecoverActions } from '../commands/offline/recover-command.js';
+import type { SubscribeActions } from '../commands/subscribe/subscribe-command.js';
 import type { TopActions } from '../commands/top/top-command.js';
 import type { CallOptions } from '../connection/call-options.js';
 import type { DevActions } from '../dev-cluster/dev-command.js';
@@ -29,6 +30,7 @@ export interface Actions
     IncrementActions,
     TransactionActions,
     ExecActions,
+    SubscribeActions,
     BackupActions,
     ImportActions,
     ConfigActions,

@@ -12,6 +12,7 @@ import { addRangeCommands } from '../commands/keys/range-commands.js';
 import { addTransactionCommands } from '../commands/keys/transaction-command.js';
 import { addTtlCommands } from '../commands/keys/ttl-commands.js';
 import { addWatchCommand } from '../commands/keys/watch-command.js';
+import { addSubscribeCommand } from '../commands/subscribe/subscribe-command.js';
 import { addTopCommand } from '../commands/top/top-command.js';
 import {
   type CallOptions,
@@ -37,6 +38,7 @@ export function addClientCommands(program: Command, actions: Actions, finish: Fi
   addIncrementCommand(program, actions, finish);
   addTransactionCommands(program, actions, finish);
   addExecCommand(program, actions, finish);
+  addSubscribeCommand(program, actions, finish);
   addClusterCommands(program, actions, finish);
   addTopCommand(program, actions, finish);
   addBackupCommands(program, actions, finish);

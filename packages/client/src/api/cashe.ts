@@ -49,6 +49,13 @@ import { LockMonitor } from '../recipes/lock-monitor.js';
 import { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import { OwnWrites } from '../recipes/own-writes.js';
 import { ReadThrough } from '../recipes/read-through.js';
+import { LazySubscriptions, type LoadSubscriptions } from '../subscribe/lazy-subscriptions.js';
+import type {
+  ChannelNames,
+  SubscribeOptions,
+  SubscribeTarget,
+  Subscription,
+} from '../subscribe/types.js';
 import { Watches, type WatchPorts } from '../watch/watch.js';
 import type { Conversion } from './callers.js';
 import { type CallSettings, Calls, lockTtlOf, noOptions } from './calls.js';
@@ -104,6 +111,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #elections: Elections;
   readonly #closeTimeoutMs: number;
   readonly #watches: Watches;
+  readonly #subscriptions: LazySubscriptions;
   readonly #createCommands: () => Commands<F>;
   #commands: Commands<F> | undefined;
   #adminInvoker: Promise<AdminInvoker> | undefined;
@@ -118,6 +126,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly time: Time;
       readonly watches?: Omit<WatchPorts, 'core'> | undefined;
       readonly createCommands?: typeof createCommands;
+      readonly loadSubscriptions?: LoadSubscriptions;
       readonly loadAdmin?: () => Promise<AdminInvoker>;
     },
   ) {
@@ -149,6 +158,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#watches = new Watches(core, settings.watches && { ...settings.watches, ownWrites });
+    this.#subscriptions = new LazySubscriptions(settings.loadSubscriptions);
     this.#createCommands = () => {
       if (settings.createCommands === undefined) throw invalid('this client cannot run commands');
       return settings.createCommands({ ...settings, core, ownWrites }, settings.values);
@@ -395,6 +405,25 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#watches.open(checked, convert as Convert<ValueOf<A>>);
   }
 
+  /**
+   * Streams the messages that are published to channels, for example with `commands.publish`. The
+   * subscription ends when the loop over it exits, its signal is aborted, or it or the client is
+   * closed. If a node or connection fails, it moves to another node and reports a gap.
+   */
+  subscribe<A extends ValueFormat = F>(
+    channels: ChannelNames,
+    options?: Omit<SubscribeOptions<A>, 'channels'>,
+  ): Subscription<ValueOf<A>>;
+  subscribe<A extends ValueFormat = F>(
+    options: SubscribeOptions<A> & SubscribeTarget,
+  ): Subscription<ValueOf<A>>;
+  subscribe(
+    first: ChannelNames | SubscribeOptions<ValueFormat> = noOptions,
+    second: SubscribeOptions<ValueFormat> = noOptions,
+  ): Subscription<ValueOf<ValueFormat>> {
+    return this.#subscriptions.open(first, second, this.#values);
+  }
+
   /** Writes several keys, not atomically. Returns the results in the order of the entries. */
   setMany<A extends ValueFormat = F>(
     entries: SetEntries,
@@ -552,15 +581,16 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Closes the client: ends its watches and rejects new calls. Calls in flight and the closing of
-   * sessions get `closeTimeoutMs` to finish; the remaining calls then fail with CLOSED. If the
-   * client leads an election, it first resigns, which may take another `closeTimeoutMs`. Resolves
-   * when all connections are closed. Calling it again is harmless.
+   * Closes the client: ends its watches and subscriptions, and rejects new calls. Calls in flight
+   * and the closing of sessions get `closeTimeoutMs` to finish; the remaining calls then fail with
+   * CLOSED. If the client leads an election, it first resigns, which may take another
+   * `closeTimeoutMs`. Resolves when all connections are closed. Calling it again is harmless.
    */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);
     this.#watches.end();
+    this.#subscriptions.end();
     const resigned = this.#elections.end(this.#closeTimeoutMs);
     if (resigned !== undefined) await resigned;
     await new Promise<void>((resolve) => this.#core.close(resolve));

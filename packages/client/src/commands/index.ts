@@ -2,6 +2,14 @@
 // CLI share this code with the SDK. The SDK loads it only in `connect`, so that importing
 // @cashe/client stays fast.
 export {
+  type ReceivedMessage,
+  type SubscriptionConnector,
+  type SubscriptionHandler,
+  type SubscriptionQuery,
+  type SubscriptionStream,
+  Subscriptions,
+} from '../subscribe/subscriptions.js';
+export {
   BlockedCommand,
   type BlockingPorts,
   exceedsWaitLimits,

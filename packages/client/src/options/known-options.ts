@@ -13,6 +13,7 @@ import {
   strictRule,
   timeoutRule,
 } from '../core/option-check.js';
+import type { SubscribeOptions } from '../subscribe/types.js';
 import type {
   CallOptions,
   ClearOptions,
@@ -103,6 +104,16 @@ const watch: OptionRules<WatchOptions<ValueFormat>> = {
   end: bound,
   previousValues: flag,
   after: bound,
+  signal,
+  as: format,
+};
+const names = rule('a string, a Uint8Array or an array of them', (value) =>
+  [value].flat().every((name) => typeof name === 'string' || name instanceof Uint8Array),
+);
+const subscribe: OptionRules<SubscribeOptions<ValueFormat>> = {
+  channels: names,
+  patterns: names,
+  shardChannels: names,
   signal,
   as: format,
 };
@@ -211,6 +222,7 @@ type TableName =
   | 'clear'
   | 'scan'
   | 'watch'
+  | 'subscribe'
   | 'setMany'
   | 'getMany'
   | 'deleteMany'
@@ -238,6 +250,7 @@ export const optionTables: Readonly<Record<TableName, OptionTable>> = {
   clear: table('clear', clear, ranges, onRange),
   count: table('count', count, ranges, onRange),
   watch: table('watch', watch, ranges, onRange),
+  subscribe: table('subscribe', subscribe, "{ patterns: ['news.*'] }"),
   scan: table('scan', scan, ranges, onRange),
   setMany: table('setMany', set, expires),
   getMany: table('getMany', get, waits),

@@ -12,17 +12,23 @@ import type { TlsSettings } from './tls-source.js';
  * round-trip time of 10 ms.
  */
 const windowBytes = 4 * 1024 * 1024;
-/** The interval between keepalive checks. */
-const keepaliveMs = 5_000;
 /** The connection is closed after this many keepalive checks without a ping response. */
 const missedChecksMax = 2;
 /** How long buffered data may take to be flushed after `close`. */
 const lingerMs = 1_000;
 
+export interface Keepalive {
+  /** The interval between keepalive checks. */
+  readonly intervalMs: number;
+  /** While this returns true, the connection is not closed for missed checks. */
+  readonly isExcused?: () => boolean;
+}
+
 export class Connection {
   readonly session: ClientHttp2Session;
   readonly #socket: Socket;
   readonly #time: Pick<Time, 'after'>;
+  readonly #keepalive: Keepalive;
   #cancelKeepalive: () => void;
   /** Keepalive checks since the outstanding ping was sent, or 0 if no ping is outstanding. */
   #missedChecks = 0;
@@ -33,7 +39,9 @@ export class Connection {
     endpoint: Endpoint,
     tls: TlsSettings | undefined,
     time: Pick<Time, 'after'> = realTimers,
+    keepalive: Keepalive = { intervalMs: 5_000 },
   ) {
+    this.#keepalive = keepalive;
     this.#time = time;
     const socket = tls === undefined ? connectTcp(endpoint) : openTls(endpoint, tls);
     this.#socket = socket;
@@ -51,11 +59,11 @@ export class Connection {
     // These errors can be ignored, because the session's streams fail with the same error.
     this.session.on('error', () => {});
     socket.on('error', () => {});
-    this.#cancelKeepalive = time.after(keepaliveMs, () => this.#checkKeepalive());
+    this.#cancelKeepalive = time.after(keepalive.intervalMs, () => this.#checkKeepalive());
   }
 
   expectSilence(ms: number): void {
-    this.#excusedChecks = Math.ceil(ms / keepaliveMs);
+    this.#excusedChecks = Math.ceil(ms / this.#keepalive.intervalMs);
     this.#missedChecks = Math.min(this.#missedChecks, 1);
   }
 
@@ -74,7 +82,8 @@ export class Connection {
    */
   #checkKeepalive(): void {
     if (this.session.destroyed) return;
-    this.#cancelKeepalive = this.#time.after(keepaliveMs, () => this.#checkKeepalive());
+    const { intervalMs, isExcused } = this.#keepalive;
+    this.#cancelKeepalive = this.#time.after(intervalMs, () => this.#checkKeepalive());
     if (this.session.connecting) return;
     if (this.#missedChecks === 0) {
       this.session.ping(() => {
@@ -82,8 +91,8 @@ export class Connection {
       });
     }
     this.#missedChecks += 1;
-    if (this.#missedChecks > missedChecksMax + this.#excusedChecks) {
-      const message = `no response to a ping for ${missedChecksMax * keepaliveMs} ms`;
+    if (this.#missedChecks > missedChecksMax + this.#excusedChecks && !isExcused?.()) {
+      const message = `no response to a ping for ${missedChecksMax * intervalMs} ms`;
       this.session.destroy(new Error(message));
     }
   }

@@ -111,6 +111,13 @@ describe('a round', () => {
     expect(repliesOf(await client.write(next, pop))).toEqual(['b']);
   });
 
+  it('is reported as a gap if its leader steps down before it can publish', async () => {
+    const { sim, client, leader } = await startCommands();
+    sim.isolate(leader, true);
+    const { code } = await client.write(leader, [execute('PUBLISH c m')]);
+    expect([code, leader.published, leader.publishGaps]).toEqual([Code.UNKNOWN_OUTCOME, [], 1]);
+  });
+
   it('does not run before TTLs have been restarted after a restart of all nodes', async () => {
     const settings = { ttlAfterRestart: 'reset' };
     const { sim, client, write } = await startCommands({ settings });

@@ -1,11 +1,11 @@
 /** The limits of pub/sub on one node. Users find them in docs/redis-differences.md. */
-import { SHORT_KEY_BYTES_MAX } from '@cashe/codec';
+import { CHANNEL_BYTES_MAX } from '@cashe/codec';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 export interface PubSubLimits {
-  /** Maximum length of a channel or pattern. It fits `__keyspace@15__:` plus the longest key. */
+  /** Maximum length of a channel or pattern. */
   readonly nameBytesMax: number;
   /** Maximum subscriptions to channels and shard channels, shared fairly among clients. */
   readonly subscriptionsMax: number;
@@ -36,7 +36,7 @@ export interface PubSubLimits {
 }
 
 export const defaultPubSubLimits: PubSubLimits = {
-  nameBytesMax: SHORT_KEY_BYTES_MAX + 64,
+  nameBytesMax: CHANNEL_BYTES_MAX,
   subscriptionsMax: 100_000,
   patternsMax: 4096,
   patternStepsMax: 512,

@@ -166,7 +166,12 @@ export class Peers<Local> implements PubSubHandler {
 
   #followPeers(): void {
     const uids = this.#options.network.connectedPeers();
-    for (const [uid, peer] of this.#connected) if (!uids.includes(uid)) this.#drop(uid, peer);
+    for (const [uid, peer] of this.#connected) {
+      if (uids.includes(uid)) continue;
+      this.#drop(uid, peer);
+      // The stream from a hung peer stays open much longer than the connection to it.
+      if (this.#incoming.has(uid)) this.#options.onGap();
+    }
     for (const uid of uids) {
       if (this.#connected.has(uid)) continue;
       const peer = {

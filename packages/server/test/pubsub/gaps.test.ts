@@ -26,6 +26,15 @@ describe('a gap', () => {
     expect(listener.gaps).toEqual([0]);
   });
 
+  it('is reported when a hung peer is given up, although its stream is still open', () => {
+    const world = new PubSubWorld(2);
+    const [a] = world.nodes;
+    const listener = world.subscribe(a, 'channel', 'x');
+    world.nodes.pop();
+    a.handler.onPeersChanged();
+    expect(listener.gaps).toEqual([0]);
+  });
+
   it('follows a confirmation that a stalled peer had not acknowledged', () => {
     const world = new PubSubWorld(2);
     const [a, b] = world.nodes;

@@ -4,6 +4,7 @@
  */
 import { type Cashe, CasheError, nearCache } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { subscriptionCases } from './subscription-contract.js';
 
 export interface Place {
   connect(): Promise<Cashe>;
@@ -35,6 +36,7 @@ async function until(place: Place, holds: () => Promise<boolean>): Promise<void>
 type Case = (world: World) => Promise<void>;
 
 const cases: Readonly<Record<string, Case>> = {
+  ...subscriptionCases,
   'writes, reads and deletes keys that all clients see': async ({ cashe, other }) => {
     const { revision } = await cashe.set('a', '1');
     expect(await other.getEntry('a')).toMatchObject({ value: '1', revision, version: 1 });

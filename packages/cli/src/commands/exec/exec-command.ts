@@ -8,6 +8,7 @@ import {
   integerWord,
   withCallOptions,
 } from '../../connection/call-options.js';
+import { namesInCommand, type SubscribeActions } from '../subscribe/subscribe-command.js';
 
 export interface ExecActions {
   exec(words: readonly string[], options: CallOptions & ExecFlags): Promise<number>;
@@ -29,7 +30,7 @@ Put -- before the command if an argument starts with a dash and is not a number:
 
 export function addExecCommand(
   program: Command,
-  actions: ExecActions,
+  actions: ExecActions & SubscribeActions,
   finish: (run: Promise<number>) => Promise<void>,
 ): void {
   withCallOptions(program.command('exec'), callTimeoutMs)
@@ -46,7 +47,9 @@ export function addExecCommand(
     .option('--stdin', 'append standard input as the last argument, which may be binary', false)
     .option('--json', 'print the reply as JSON, in the form of the REST API', false)
     .addHelpText('after', examples)
-    .action((words: string[], options: CallOptions & ExecFlags) =>
-      finish(actions.exec(words, callOptions(options))),
-    );
+    .action((words: string[], options: CallOptions & ExecFlags) => {
+      const names = options.transaction || options.stdin ? undefined : namesInCommand(words);
+      const flags = callOptions(options);
+      return finish(names ? actions.subscribe(names, flags) : actions.exec(words, flags));
+    });
 }

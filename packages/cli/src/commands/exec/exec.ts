@@ -50,7 +50,7 @@ export async function exec(
 const portCommands: readonly (readonly [names: RegExp, alternative: string])[] = [
   [/^(info|role|slowlog|client|cluster|sentinel|monitor)$/i, 'cashe status or cashe top'],
   [/^config$/i, 'cashe config get or cashe config set'],
-  [/^[ps]?(un)?subscribe$/i, 'cashe watch for changes of keys'],
+  [/^[ps]?(un)?subscribe$/i, 'cashe subscribe'],
   [/^(multi|exec|discard|watch|unwatch)$/i, 'cashe exec --transaction'],
   [/^select$/i, 'cashe exec --database'],
   [/^(auth|hello|acl)$/i, '--token-file and cashe access'],

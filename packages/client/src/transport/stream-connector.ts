@@ -1,21 +1,42 @@
 /**
- * Opens KV.Watch streams. All watches of a client share a dedicated connection to one node, so that
- * backpressure from a slow watch cannot delay other calls. If that node fails, the watches resume
- * on another node.
+ * Opens the streams of KV.Watch or KV.Subscribe. A client's streams of one method share a dedicated
+ * connection to one node, so that their backpressure cannot delay other calls. If that node fails,
+ * new streams go to another one.
  */
 import { decodeWatchPart, encodeWatchQuery, type WatchPart, type WatchQuery } from '@cashe/codec';
 import type { CasheErrorCode } from '../core/error.js';
-import type { LinkFailure, WatchConnector, WatchHandler, WatchStream } from '../core/ports.js';
+import type { LinkFailure, WatchStream } from '../core/ports.js';
+import { realTimers } from '../core/real-timers.js';
 import { type CallEnd, GrpcCall } from './call.js';
-import { Connection } from './connection.js';
+import { Connection, type Keepalive } from './connection.js';
 import { endpointOf } from './endpoint.js';
 import { failureOf, type Peer } from './session-connector.js';
 import type { TlsSource } from './tls-source.js';
 import { type Authorization, authorizationOf, type TokenSource } from './token.js';
 
-const watchPath = '/cashe.v1.KV/Watch';
+interface StreamMethod<Query, Part> {
+  readonly path: string;
+  encode(query: Query): Uint8Array;
+  decode(bytes: Uint8Array): Part;
+}
 
-/** The gRPC statuses that mean that the watch request was rejected, not that the node failed. */
+interface StreamHandler<Part> {
+  onPart(part: Part): void;
+  /** `unsupportedAt` is the node's address if its release lacks the method. */
+  onEnded(failure: LinkFailure, unsupportedAt?: string): void;
+}
+
+export const watchMethod: StreamMethod<WatchQuery, WatchPart> = {
+  path: '/cashe.v1.KV/Watch',
+  encode: encodeWatchQuery,
+  decode: decodeWatchPart,
+};
+
+/** Further streams get another connection, because a node serves only 1,024 on each. */
+const STREAMS_PER_CONNECTION_MAX = 1_000;
+const UNIMPLEMENTED = 12;
+
+/** The gRPC statuses that mean that the request was rejected, not that the node failed. */
 const codes: ReadonlyMap<number, CasheErrorCode> = new Map([
   [3, 'INVALID_ARGUMENT'],
   [8, 'RESOURCE_EXHAUSTED'],
@@ -26,22 +47,32 @@ interface Dialled {
   readonly connection: Connection;
 }
 
-export class GrpcWatchConnector implements WatchConnector {
+export class StreamConnector<Query, Part> {
+  readonly #method: StreamMethod<Query, Part>;
+  readonly #keepalive: Keepalive | undefined;
   readonly #tls: TlsSource | undefined;
   readonly #authorization: Authorization;
-  /** The connection that new watches use, and the number of its open streams. */
+  /** The connection that new streams use, and the number of its open streams. */
   #current: { readonly dialled: Promise<Dialled>; streams: number } | undefined;
 
-  constructor(tls: TlsSource | undefined, token: TokenSource | undefined) {
+  constructor(
+    method: StreamMethod<Query, Part>,
+    tls: TlsSource | undefined,
+    token: TokenSource | undefined,
+    keepalive?: Keepalive,
+  ) {
+    this.#method = method;
+    this.#keepalive = keepalive;
     this.#tls = tls;
     this.#authorization = authorizationOf(token);
   }
 
-  open(address: () => string, query: WatchQuery, handler: WatchHandler): WatchStream {
+  open(address: () => string, query: Query, handler: StreamHandler<Part>): WatchStream {
+    if (this.#current?.streams === STREAMS_PER_CONNECTION_MAX) this.#current = undefined;
     const node = this.#current ?? { dialled: this.#dial(address()), streams: 0 };
     this.#current = node;
     node.streams += 1;
-    return new GrpcWatch(node.dialled, query, handler, (hasFailed) => {
+    return new GrpcStream(node.dialled, this.#method, query, handler, (hasFailed) => {
       node.streams -= 1;
       const isIdle = node.streams === 0;
       if (this.#current === node && (hasFailed || isIdle)) this.#current = undefined;
@@ -60,27 +91,28 @@ export class GrpcWatchConnector implements WatchConnector {
     if (endpoint === undefined)
       throw new Error(`${JSON.stringify(address)} is not a valid host:port address`);
     const peer = { address, authorization: header, isTls: frame !== undefined };
-    return { peer, connection: new Connection(endpoint, frame) };
+    return { peer, connection: new Connection(endpoint, frame, realTimers, this.#keepalive) };
   }
 }
 
-class GrpcWatch implements WatchStream {
-  readonly #handler: WatchHandler;
+class GrpcStream<Query, Part> implements WatchStream {
+  readonly #handler: StreamHandler<Part>;
   readonly #onLeft: (hasFailed: boolean) => void;
-  #call: GrpcCall<WatchPart> | undefined;
+  #call: GrpcCall<Part> | undefined;
   #isPaused = false;
   #isOver = false;
 
   constructor(
     dialled: Promise<Dialled>,
-    query: WatchQuery,
-    handler: WatchHandler,
+    method: StreamMethod<Query, Part>,
+    query: Query,
+    handler: StreamHandler<Part>,
     onLeft: (hasFailed: boolean) => void,
   ) {
     this.#handler = handler;
     this.#onLeft = onLeft;
     dialled.then(
-      (node) => this.#begin(node, query),
+      (node) => this.#begin(node, method, query),
       (error: unknown) => this.#end({ code: 'UNAVAILABLE', message: String(error) }),
     );
   }
@@ -102,27 +134,30 @@ class GrpcWatch implements WatchStream {
     this.#onLeft(hasFailed);
   }
 
-  #begin({ connection, peer }: Dialled, query: WatchQuery): void {
+  #begin({ connection, peer }: Dialled, method: StreamMethod<Query, Part>, query: Query): void {
     if (this.#isOver) return;
     const { address: authority, authorization } = peer;
-    const target = { path: watchPath, authority, authorization };
-    const call = new GrpcCall<WatchPart>(connection.session, target, {
-      decode: decodeWatchPart,
+    const target = { path: method.path, authority, authorization };
+    const call = new GrpcCall<Part>(connection.session, target, {
+      decode: method.decode,
       onMessage: (part) => this.#handler.onPart(part),
       onDrain: () => undefined,
-      onEnded: (end) => this.#end(reasonOf(end, peer)),
+      onEnded: (end) => {
+        const isUnsupported = 'status' in end && end.status === UNIMPLEMENTED;
+        this.#end(reasonOf(end, peer), isUnsupported ? authority : undefined);
+      },
     });
     this.#call = call;
-    call.send(encodeWatchQuery(query));
+    call.send(method.encode(query));
     call.finish();
     if (this.#isPaused) call.pause();
   }
 
-  #end(failure: LinkFailure): void {
+  #end(failure: LinkFailure, unsupportedAt?: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#onLeft(true);
-    this.#handler.onEnded(failure);
+    this.#handler.onEnded(failure, unsupportedAt);
   }
 }
 

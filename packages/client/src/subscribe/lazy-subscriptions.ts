@@ -1,0 +1,83 @@
+/** The part of subscriptions that every client has. The rest loads with the first subscription. */
+import { bytesOf, type ValueFormat, type ValueOf } from '../api/values.js';
+import { CasheError } from '../core/error.js';
+import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import type { OpenSubscription, Subscriptions } from './subscriptions.js';
+import type { ChannelNames, SubscribeOptions, Subscription } from './types.js';
+
+export type LoadSubscriptions = () => Promise<Subscriptions>;
+
+export class LazySubscriptions {
+  readonly #load: LoadSubscriptions | undefined;
+  #loaded: Promise<Subscriptions> | undefined;
+  #isClosed = false;
+
+  constructor(load: LoadSubscriptions | undefined) {
+    this.#load = load;
+  }
+
+  open(
+    first: ChannelNames | SubscribeOptions<ValueFormat>,
+    second: SubscribeOptions<ValueFormat>,
+    defaultFormat: ValueFormat,
+  ): Subscription<ValueOf<ValueFormat>> {
+    if (typeof second === 'function') {
+      throw invalid('subscribe takes no listener: read its result with for await');
+    }
+    const table = optionTables.subscribe;
+    const given = isNames(first) ? { ...checkedOptions(second, table), channels: first } : first;
+    const options: SubscribeOptions<ValueFormat> = checkedOptions(given, table);
+    const query = {
+      channels: copyOf(options.channels),
+      patterns: copyOf(options.patterns),
+      shardChannels: copyOf(options.shardChannels),
+    };
+    if (Object.values(query).every((names) => names.length === 0)) {
+      throw invalid('subscribe needs at least one channel or pattern');
+    }
+    if (this.#load === undefined) throw invalid('this client does not support subscriptions');
+    if (this.#isClosed) {
+      const error = new CasheError('CLOSED', 'the client was closed', { outcome: 'notCommitted' });
+      return deferred(Promise.reject(error));
+    }
+    const { as = defaultFormat, signal } = options;
+    this.#loaded ??= this.#load();
+    return deferred(this.#loaded.then((all) => all.open(query, as, signal)));
+  }
+
+  end(): void {
+    this.#isClosed = true;
+    this.#loaded?.then((all) => all.end()).catch(() => undefined);
+  }
+}
+
+function isNames(value: unknown): value is ChannelNames {
+  return typeof value === 'string' || value instanceof Uint8Array || Array.isArray(value);
+}
+
+/** Copies the names, because they are sent again on every reconnection. */
+function copyOf(names: ChannelNames = []): Uint8Array[] {
+  return [names].flat().map((name) => Buffer.from(bytesOf(String(name), name)));
+}
+
+/** A subscription that stands in for one that is still loading. */
+function deferred<V>(opened: Promise<OpenSubscription<V>>): Subscription<V> {
+  const ready = opened.then((subscription) => subscription.ready);
+  // Avoid an unhandled rejection if nobody awaits `ready`. The iterator reports the same error.
+  ready.catch(() => undefined);
+  const close = (): Promise<void> =>
+    opened.then(
+      (subscription) => subscription.end(),
+      () => undefined,
+    );
+  return {
+    ready,
+    close,
+    next: () => opened.then((subscription) => subscription.next()),
+    return: () => close().then(() => ({ value: undefined, done: true })),
+    [Symbol.asyncDispose]: close,
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
+}

@@ -1,0 +1,111 @@
+/** Pub/sub for the in-memory cluster. */
+import type {
+  ReceivedMessage,
+  SubscriptionConnector,
+  SubscriptionHandler,
+  SubscriptionQuery,
+  SubscriptionStream,
+} from '@cashe/client/commands';
+import type { LinkFailure } from '@cashe/client/core';
+import { type Bytes, binaryOf, bytesOfBinary, CHANNEL_BYTES_MAX } from '@cashe/codec';
+import { globMatches, type Publication } from '@cashe/commands';
+import { deferTask } from './clock.js';
+
+interface Subscriber {
+  readonly channels: ReadonlySet<Bytes>;
+  readonly patterns: ReadonlySet<Bytes>;
+  readonly shardChannels: ReadonlySet<Bytes>;
+  /** Calls the handler asynchronously, as over a network, unless the client has closed the stream. */
+  notify(call: (handler: SubscriptionHandler) => void): void;
+}
+
+/** A subscription that a message reaches, with the pattern that matched. */
+type Match = readonly [subscriber: Subscriber, pattern: Bytes | undefined];
+
+export class TestChannels implements SubscriptionConnector {
+  readonly #subscribers = new Set<Subscriber>();
+  /** Set while the cluster is stopped; new subscriptions fail with it. */
+  #failure: LinkFailure | undefined;
+
+  open(
+    _: () => string,
+    query: SubscriptionQuery,
+    handler: SubscriptionHandler,
+  ): SubscriptionStream {
+    let isClosed = false;
+    const subscriber: Subscriber = {
+      channels: namesOf(query.channels),
+      patterns: namesOf(query.patterns),
+      shardChannels: namesOf(query.shardChannels),
+      notify: (call) => deferTask(() => isClosed || call(handler)),
+    };
+    const failure = this.#failure ?? lengthFailure(query);
+    if (failure === undefined) {
+      this.#subscribers.add(subscriber);
+      subscriber.notify((to) => to.onPart({ gap: undefined, messages: [] }));
+    } else {
+      subscriber.notify((to) => to.onEnded(failure));
+    }
+    return {
+      close: () => {
+        isClosed = true;
+        this.#subscribers.delete(subscriber);
+      },
+    };
+  }
+
+  /** The number of receivers, which is the reply of PUBLISH. */
+  count(channel: Bytes, isSharded: boolean): number {
+    return this.#matches(channel, isSharded).length;
+  }
+
+  publish(publications: readonly Publication[]): void {
+    for (const publication of publications) {
+      if (publication.kind !== 'message') continue;
+      const { channel, message, isSharded } = publication;
+      for (const [subscriber, pattern] of this.#matches(channel, isSharded)) {
+        const received: ReceivedMessage = {
+          channel: bytesOfBinary(channel),
+          pattern: pattern === undefined ? undefined : bytesOfBinary(pattern),
+          message: bytesOfBinary(message),
+          shard: isSharded,
+        };
+        subscriber.notify((to) => to.onPart({ gap: undefined, messages: [received] }));
+      }
+    }
+  }
+
+  /** Fails all current and new subscriptions with `failure`, until it is called with undefined. */
+  setFailure(failure: LinkFailure | undefined): void {
+    this.#failure = failure;
+    if (failure === undefined) return;
+    for (const subscriber of this.#subscribers) subscriber.notify((to) => to.onEnded(failure));
+    this.#subscribers.clear();
+  }
+
+  #matches(channel: Bytes, isSharded: boolean): Match[] {
+    const matches: Match[] = [];
+    for (const subscriber of this.#subscribers) {
+      const { channels, patterns, shardChannels } = subscriber;
+      if ((isSharded ? shardChannels : channels).has(channel)) {
+        matches.push([subscriber, undefined]);
+      }
+      for (const pattern of isSharded ? [] : patterns) {
+        if (globMatches(pattern, channel, () => undefined)) matches.push([subscriber, pattern]);
+      }
+    }
+    return matches;
+  }
+}
+
+function namesOf(names: readonly Uint8Array[]): Set<Bytes> {
+  return new Set(names.map((name) => binaryOf(name)));
+}
+
+function lengthFailure(query: SubscriptionQuery): LinkFailure | undefined {
+  const names = [...query.channels, ...query.patterns, ...query.shardChannels];
+  const long = names.find(({ length }) => length > CHANNEL_BYTES_MAX);
+  if (long === undefined) return undefined;
+  const message = `the channel or pattern has ${long.length} bytes, more than ${CHANNEL_BYTES_MAX}`;
+  return { code: 'INVALID_ARGUMENT', message };
+}

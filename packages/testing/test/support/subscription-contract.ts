@@ -1,0 +1,91 @@
+/** The cases of the API contract that concern subscriptions. */
+import { expect } from '@jest/globals';
+
+/** Takes `count` messages. Real nodes may report an interruption whenever they hold an election. */
+async function take(subscription, count: number) {
+  const messages = [];
+  while (messages.length < count) {
+    const { value } = await subscription.next();
+    if (value.reason !== 'interrupted') messages.push(value);
+  }
+  return messages;
+}
+
+const over = { value: undefined, done: true };
+const invalid = (text: string) => ({
+  code: 'INVALID_ARGUMENT',
+  message: expect.stringContaining(text),
+});
+
+export const subscriptionCases = {
+  'delivers messages to channels, patterns and shard channels': async ({ cashe, other }) => {
+    const names = {
+      channels: ['news.a', 'news.a'],
+      patterns: 'news.[ab]',
+      shardChannels: ['news.a'],
+    };
+    const news = cashe.subscribe(names);
+    await news.ready;
+    await other.commands.publish('news.c', 'unmatched');
+    expect(await other.commands.publish('news.a', 'één')).toBe(2);
+    expect(await other.commands.spublish('news.a', '')).toBe(1);
+    await other.commands.transaction([
+      ['PUBLISH', 'news.b', '1'],
+      ['PUBLISH', 'news.b', '2'],
+    ]);
+    const plain = { kind: 'message', channel: 'news.a', pattern: undefined, shard: false };
+    const matched = { ...plain, pattern: 'news.[ab]' };
+    expect(await take(news, 5)).toEqual([
+      { ...plain, message: 'één' },
+      { ...matched, message: 'één' },
+      { ...plain, shard: true, message: '' },
+      { ...matched, channel: 'news.b', message: '1' },
+      { ...matched, channel: 'news.b', message: '2' },
+    ]);
+    await news.close();
+  },
+  'carries binary channels and messages, and never garbles them': async ({ cashe, other }) => {
+    const [channel, message] = [Uint8Array.of(0xff, 0), Uint8Array.of(0xfe, 10)];
+    const [bytes, text] = [cashe.subscribe(channel, { as: 'bytes' }), cashe.subscribe(channel)];
+    await Promise.all([bytes.ready, text.ready]);
+    await other.commands.publish(channel, 'text');
+    await other.commands.publish(channel, message);
+    expect((await take(bytes, 2))[1]).toMatchObject({ binaryChannel: channel, message });
+    expect(await take(text, 1)).toMatchObject([{ message: 'text' }]);
+    await expect(take(text, 1)).rejects.toMatchObject(invalid("{ as: 'bytes' }"));
+    await bytes.close();
+  },
+  'ends a subscription by close, break, signal or closing the client': async ({ place, cashe }) => {
+    const client = await place.connect();
+    const controller = new AbortController();
+    const [closed, left, aborted, orphaned] = [
+      client.subscribe('ends'),
+      client.subscribe('ends'),
+      client.subscribe('ends', { signal: controller.signal }),
+      client.subscribe('ends'),
+    ];
+    await Promise.all([closed, left, aborted, orphaned].map(({ ready }) => ready));
+    expect(await cashe.commands.publish('ends', '1')).toBe(4);
+    await closed.close();
+    for await (const _ of left) break;
+    await take(aborted, 1);
+    const waiting = aborted.next();
+    controller.abort();
+    expect(await Promise.all([closed.next(), left.next(), waiting])).toEqual([over, over, over]);
+    while ((await cashe.commands.publish('ends', '2')) > 1) await place.pass(50);
+    await client.close();
+    expect(await orphaned.next()).toEqual(over);
+    await expect(client.subscribe('ends').ready).rejects.toMatchObject({ code: 'CLOSED' });
+    expect(await cashe.subscribe('ends', { signal: controller.signal }).next()).toEqual(over);
+  },
+  'rejects invalid subscriptions': async ({ cashe }) => {
+    expect(() => cashe.subscribe([])).toThrow('at least one channel');
+    expect(() => cashe.subscribe({ pattern: 'a*' })).toThrow('did you mean patterns');
+    expect(() => cashe.subscribe('a', 'b')).toThrow('takes its options as an object');
+    expect(() => cashe.subscribe('a', () => undefined)).toThrow('for await');
+    expect(() => cashe.subscribe([1])).toThrow('channels of subscribe must be');
+    const long = cashe.subscribe('x'.repeat(2000));
+    await expect(long.ready).rejects.toMatchObject(invalid('2000 bytes'));
+    await expect(long.next()).rejects.toMatchObject(invalid('2000 bytes'));
+  },
+};
