@@ -1,6 +1,6 @@
 export { integerOf } from './arguments.js';
 export { itemsOf } from './collections/items.js';
-export { formattingSteps } from './collections/shared/double.js';
+export { formatDouble, formattingSteps, isPrintedAsInteger } from './collections/shared/double.js';
 export { takeableCount } from './collections/takeable.js';
 export {
   type Blocking,

@@ -9,6 +9,10 @@ const ZERO = /^[+-]?(?:0x[0.]*(?:p|$)|[0.]*(?:e|$))/i;
 /** Longer text is not a number. The limit bounds the time of parsing. */
 const TEXT_BYTES_MAX = 5 * 1024;
 const PRECISION = 17;
+/** No safe integer has more digits. */
+const SAFE_DIGITS = 16;
+/** Enough digits to tell whether a double lies exactly halfway between two rounded results. */
+const TIE_DIGITS = 60;
 
 /** Returns NaN unless the whole text is a number. Overflow gives an infinity, underflow 0. */
 export function readDouble(text: Bytes): number {
@@ -52,14 +56,23 @@ export function scoreSteps(score: number): number {
   return Number.isSafeInteger(score) || !Number.isFinite(score) ? 2 : formattingSteps(score);
 }
 
-export function formatDouble(value: number): Bytes {
-  if (Number.isSafeInteger(value)) return Object.is(value, -0) ? '-0' : String(value);
-  if (value < 0) return `-${formatDouble(-value)}`;
+/** Whether `formatDouble` prints the number as a plain integer, which is cheap. */
+export function isPrintedAsInteger(value: number, precision: number): boolean {
+  return (
+    Number.isSafeInteger(value) && (precision >= SAFE_DIGITS || Math.abs(value) < 10 ** precision)
+  );
+}
+
+/** Formats a number like `printf("%.*g")`. */
+export function formatDouble(value: number, precision: number = PRECISION): Bytes {
+  if (isPrintedAsInteger(value, precision)) return Object.is(value, -0) ? '-0' : String(value);
+  if (Number.isNaN(value)) return 'nan';
+  if (value < 0) return `-${formatDouble(-value, precision)}`;
   if (value === Number.POSITIVE_INFINITY) return 'inf';
-  const [mantissa, power] = roundedExponential(value).split('e');
+  const [mantissa, power] = roundedExponential(value, precision).split('e');
   const digits = mantissa!.replace('.', '').replace(/0+$/, '');
   const exponent = Number(power);
-  if (exponent < -4 || exponent >= PRECISION) {
+  if (exponent < -4 || exponent >= precision) {
     const magnitude = String(Math.abs(exponent)).padStart(2, '0');
     return `${withPoint(digits, 1)}e${exponent < 0 ? '-' : '+'}${magnitude}`;
   }
@@ -68,10 +81,14 @@ export function formatDouble(value: number): Bytes {
 }
 
 /** C rounds an exact tie to the even digit, whereas JavaScript rounds it up. */
-function roundedExponential(value: number): string {
-  const longer = value.toExponential(PRECISION);
-  const isTieAfterEven = /[02468]5e/.test(longer) && /50{43}e/.test(value.toExponential(60));
-  return isTieAfterEven ? longer.replace('5e', 'e') : value.toExponential(PRECISION - 1);
+function roundedExponential(value: number, precision: number): string {
+  if (/[02468]\.?5e/.test(value.toExponential(precision))) {
+    const [exact = '', power] = value.toExponential(TIE_DIGITS).split('e');
+    if (/^50*$/.test(exact.slice(precision + 1))) {
+      return `${exact.slice(0, precision + 1)}e${power}`;
+    }
+  }
+  return value.toExponential(precision - 1);
 }
 
 function withPoint(digits: string, wholeDigits: number): string {
