@@ -4,7 +4,7 @@
  */
 import { CodecError } from '../errors.js';
 import { KEY_BYTES_MAX } from '../limits.js';
-import { type Bytes, binaryOf, bytesOfBinary } from './binary.js';
+import { type Bytes, binaryOf, bytesOfBinary, detached } from './binary.js';
 import { bytesField, FieldReader, uintField } from './binary-fields.js';
 import { type ValueType, valueTypes } from './key-view.js';
 import type { CommandArgs } from './request.js';
@@ -70,13 +70,13 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
   let group: Bytes | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x0a) id = copyOf(reader.bytes());
+    if (tag === 0x0a) id = detached(reader.bytes());
     else if (tag === 0x10) database = reader.uint();
-    else if (tag === 0x1a) keys.push(copyOf(reader.bytes()));
+    else if (tag === 0x1a) keys.push(detached(reader.bytes()));
     else if (tag === 0x20) type = valueTypes[reader.uint()];
     else if (tag === 0x28) consumes = reader.uint() !== 0;
     else if (tag === 0x30) waitMs = reader.uint();
-    else if (tag === 0x3a) group = copyOf(reader.bytes());
+    else if (tag === 0x3a) group = detached(reader.bytes());
     else throw new CodecError(`CommandWait: tag ${tag} is unknown`);
     if (keys.length > WAIT_KEYS_MAX) {
       throw new CodecError(`a blocking command may wait for at most ${WAIT_KEYS_MAX} keys`);
@@ -98,12 +98,4 @@ export function decodeCommandWait(request: Uint8Array): CommandWait {
     throw new CodecError('a wait has an invalid consumer group');
   }
   return { id, database, keys, type, consumes, group, waitMs };
-}
-
-/**
- * Copies a substring. The leader keeps a waiter's id and keys for a long time, and in V8 a
- * substring would keep the whole request in memory.
- */
-function copyOf(slice: Bytes): Bytes {
-  return binaryOf(bytesOfBinary(slice));
 }
