@@ -54,28 +54,28 @@ it.each([
   const listeners = [];
   for (const node of cluster.nodes) listeners.push(await listenAt(node, channel));
   let count = 0;
-  let isPublishing = true;
-  const published = (async () => {
-    while (isPublishing) {
-      await publisher.commands.publish(channel, `${count++}`);
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
-  })();
-  const allCatchUp = () => {
+  const publish = () => publisher.commands.publish(channel, `${count++}`);
+  /** Publishes until every subscriber has received one of the new messages. */
+  const catchUp = async () => {
     const next = count;
-    return until(() => listeners.every(({ events }) => +events.at(-1) >= next));
+    while (!listeners.every(({ events }) => +events.at(-1) >= next)) await publish();
+  };
+  const whilePublishing = async (change) => {
+    const pending = Array.from({ length: 20 }, async () => {
+      for (let left = 5; left > 0; left--) await publish();
+    });
+    await publish();
+    await Promise.all([change(leader), ...pending]);
   };
   try {
-    await allCatchUp();
-    await fail(leader);
-    await allCatchUp();
-    await recover(leader);
+    await catchUp();
+    await whilePublishing(fail);
+    await catchUp();
+    await whilePublishing(recover);
     await cluster.waitUntilServing();
-    await allCatchUp();
+    await catchUp();
     await until(() => listeners.every(({ events }) => unreported(events).length === 0));
   } finally {
-    isPublishing = false;
-    await published;
     await Promise.all(listeners.map(({ close }) => close()));
   }
   expect(listeners[cluster.nodes.indexOf(leader)].events).toContain('gap');

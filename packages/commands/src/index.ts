@@ -28,6 +28,13 @@ export {
 } from './evaluate/work-limit.js';
 export { globMatches } from './glob.js';
 export { mergeInto as mergeHyperLogLog } from './hyperloglog/encoding.js';
+export {
+  type ChannelMessage,
+  eventOf,
+  messagesOf,
+  publishesEvents,
+  type StoreEvent,
+} from './keyspace-events.js';
 export { STEPS_MAX, STEPS_PER_MS } from './limits.js';
 export { FIELD_TTLS_LOST, PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
 export { type RdbRecord, readRdbFile } from './rdb/read-file.js';

@@ -8,14 +8,21 @@ import type {
 } from '@cashe/client/commands';
 import type { LinkFailure } from '@cashe/client/core';
 import { type Bytes, binaryOf, bytesOfBinary, CHANNEL_BYTES_MAX } from '@cashe/codec';
-import { globMatches, type Publication } from '@cashe/commands';
+import {
+  eventOf,
+  globMatches,
+  messagesOf,
+  type Publication,
+  publishesEvents,
+} from '@cashe/commands';
+import type { KeyChanges } from '@cashe/host/blocking';
 import { deferTask } from './clock.js';
 
 interface Subscriber {
   readonly channels: ReadonlySet<Bytes>;
   readonly patterns: ReadonlySet<Bytes>;
   readonly shardChannels: ReadonlySet<Bytes>;
-  /** Calls the handler asynchronously, as over a network, unless the client has closed the stream. */
+  /** Calls the handler asynchronously, as over a network, unless the stream has been closed. */
   notify(call: (handler: SubscriptionHandler) => void): void;
 }
 
@@ -23,9 +30,22 @@ interface Subscriber {
 type Match = readonly [subscriber: Subscriber, pattern: Bytes | undefined];
 
 export class TestChannels implements SubscriptionConnector {
+  readonly wantsEvents: boolean;
+  readonly #eventFlags: number;
   readonly #subscribers = new Set<Subscriber>();
   /** Set while the cluster is stopped; new subscriptions fail with it. */
   #failure: LinkFailure | undefined;
+
+  /** `eventFlags` is the `cache.notify_keyspace_events` setting. */
+  constructor(eventFlags: number, changes: KeyChanges) {
+    this.#eventFlags = eventFlags;
+    this.wantsEvents = publishesEvents(eventFlags);
+    // A command names its own events.
+    changes.listen((kind, key, isEffect) => {
+      const event = isEffect ? undefined : eventOf(kind, key);
+      if (event !== undefined) this.publish([event]);
+    }, this.wantsEvents);
+  }
 
   open(
     _: () => string,
@@ -60,9 +80,8 @@ export class TestChannels implements SubscriptionConnector {
   }
 
   publish(publications: readonly Publication[]): void {
-    for (const publication of publications) {
-      if (publication.kind !== 'message') continue;
-      const { channel, message, isSharded } = publication;
+    const messages = publications.flatMap((one) => messagesOf(one, this.#eventFlags));
+    for (const { channel, message, isSharded } of messages) {
       for (const [subscriber, pattern] of this.#matches(channel, isSharded)) {
         const received: ReceivedMessage = {
           channel: bytesOfBinary(channel),

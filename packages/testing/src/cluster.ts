@@ -13,9 +13,10 @@ import {
   numberRule,
   type OptionTable,
   oneOf,
+  rule,
   timeoutRule,
 } from '@cashe/client/core';
-import { settingRules } from '@cashe/codec';
+import { parseKeyspaceEvents, settingRules } from '@cashe/codec';
 import { deferTask, TestClock } from './clock.js';
 import { TestNode } from './node.js';
 import type { Connection } from './waiters.js';
@@ -33,6 +34,8 @@ export interface TestClusterOptions {
    * work, so that a result does not depend on the machine. Default: 3,000.
    */
   readonly maxCommandMs?: number | undefined;
+  /** The keyspace events to publish, in the letters of Redis, such as `KEA`. Default: none. */
+  readonly notifyKeyspaceEvents?: string | undefined;
 }
 
 interface TestClientOptions<F extends ValueFormat> {
@@ -48,9 +51,12 @@ const { max: commandMsMax } = settingRules.commandMsMax;
 const commandMs = numberRule(`an integer from 0 to ${commandMsMax}`, (value) => {
   return Number.isInteger(value) && value >= 0 && value <= commandMsMax;
 });
+const eventLetters = rule('letters such as KEA', (value) => {
+  return typeof value === 'string' && parseKeyspaceEvents(value) !== undefined;
+});
 const clusterTable: OptionTable = {
   name: 'TestCluster',
-  rules: { capacity: atLeastZero, maxCommandMs: commandMs },
+  rules: { capacity: atLeastZero, maxCommandMs: commandMs, notifyKeyspaceEvents: eventLetters },
   example: '{ capacity: 100 }',
 };
 /**
@@ -80,8 +86,12 @@ export class TestCluster {
   #isStopped = false;
 
   constructor(options: TestClusterOptions = {}) {
-    const { capacity, maxCommandMs = 0 } = checkedOptions(options, clusterTable);
-    const settings = { entriesMax: capacity ?? 0, commandMsMax: maxCommandMs };
+    const checked = checkedOptions(options, clusterTable);
+    const settings = {
+      entriesMax: checked.capacity ?? 0,
+      commandMsMax: checked.maxCommandMs ?? 0,
+      notifyKeyspaceEvents: parseKeyspaceEvents(checked.notifyKeyspaceEvents ?? '') ?? 0,
+    };
     this.#node = new TestNode(settings, this.#clock);
   }
 

@@ -116,7 +116,7 @@ export class TestCommands {
       onSpannedSlots: undefined,
       scripts: undefined,
       watches: this.#watches,
-      wantsEvents: false,
+      wantsEvents: this.#channels.wantsEvents,
       subscribers: (channel, isSharded) => this.#channels.count(channel, isSharded),
       random: Math.random,
       looked: () => undefined,

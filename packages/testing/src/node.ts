@@ -71,7 +71,7 @@ export class TestNode {
   readonly #commands: TestCommands;
   readonly watches: TestWatches;
   readonly waiters: TestWaiters;
-  readonly channels: TestChannels = new TestChannels();
+  readonly channels: TestChannels;
 
   constructor(settings: Partial<Settings>, clock: Clock) {
     this.#settings = { ...initialSettings, ...settings };
@@ -91,6 +91,7 @@ export class TestNode {
     });
     this.watches = new TestWatches(this.#store);
     const changes = new KeyChanges(() => this.#store);
+    this.channels = new TestChannels(this.#settings.notifyKeyspaceEvents, changes);
     this.waiters = new TestWaiters(this.#store, changes, () => this.#clusterTimeMs());
     this.#commands = new TestCommands(
       this.#store,

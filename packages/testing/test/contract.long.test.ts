@@ -6,7 +6,7 @@ import { describeContract } from './support/contract.js';
 
 describeContract('three nodes', async () => {
   const places = new RestNodes();
-  const nodes = await places.three();
+  const nodes = await places.three({ notifyKeyspaceEvents: 'KA' });
   const endpoints = nodes.map(({ clientAddress }) => clientAddress);
   return {
     connect: () => connect({ endpoints, timeoutMs: 60_000 }),

@@ -4,7 +4,7 @@ import { TestCluster } from '../src/index.js';
 import { describeContract } from './support/contract.js';
 
 describeContract('a cluster in memory', async () => {
-  const cluster = new TestCluster();
+  const cluster = new TestCluster({ notifyKeyspaceEvents: 'KA' });
   return {
     connect: async () => cluster.connect(),
     pass: (ms) => cluster.advance(ms),

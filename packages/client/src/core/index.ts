@@ -16,6 +16,7 @@ export {
   numberRule,
   type OptionTable,
   oneOf,
+  rule,
   timeoutRule,
 } from './option-check.js';
 export { breakAfterMsOf, type CoreOptions, coreDefaults } from './options.js';

@@ -227,7 +227,7 @@ class ChannelSubscription implements OpenSubscription<Message> {
     }
   }
 
-  /** The gap follows the confirmation, so that whatever the application then re-reads is current. */
+  /** The gap follows the confirmation, so that what the application then re-reads is current. */
   #onConfirmed(): void {
     this.#cancelCheck?.();
     this.#cancelCheck = undefined;

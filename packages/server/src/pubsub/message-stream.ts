@@ -1,11 +1,8 @@
 /** The stream on which this node sends messages to one peer and learns the peer's subscriptions. */
+
+import type { ChannelMessage } from '@cashe/commands';
 import type { Scheduler } from '@cashe/host';
-import type {
-  ChannelMessage,
-  MessageSender,
-  SubscriptionFrame,
-  SubscriptionReceiver,
-} from '../wire/pubsub.js';
+import type { MessageSender, SubscriptionFrame, SubscriptionReceiver } from '../wire/pubsub.js';
 import { ITEM_BYTES, type PubSubLimits } from './limits.js';
 import { ByteQueue } from './queue.js';
 import type { Topic, Topics } from './topics.js';
@@ -29,7 +26,7 @@ export class MessageStream<Local> implements SubscriptionReceiver {
   sender: MessageSender | undefined;
   /** Whether all of the peer's subscriptions have arrived. */
   isSynchronized = false;
-  /** Whether there was a gap after the stream's last frame, so that the next stream must report it. */
+  /** Whether a gap followed the stream's last frame, so that the next stream must report it. */
   hasUnsentGap = false;
   readonly #options: MessageStreamOptions<Local>;
   readonly #subscribed = new Set<Topic<Local, MessageStream<Local>>>();

@@ -4,9 +4,9 @@
  * a peer opens a stream.
  */
 import type { Bytes } from '@cashe/codec';
+import type { ChannelMessage } from '@cashe/commands';
 import type { Scheduler, TimerHandle } from '@cashe/host';
 import {
-  type ChannelMessage,
   type FrameReceiver,
   type FrameSender,
   type MessageFrame,

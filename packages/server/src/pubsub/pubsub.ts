@@ -3,17 +3,19 @@
  * node sends them straight to the nodes that have subscribers. See docs/internals.md#pubsub.
  */
 import type { AccessPolicy, Bytes, Origin } from '@cashe/codec';
-import { globMatches, type Publication } from '@cashe/commands';
-import { type Clock, type Logger, Quotas, type Scheduler } from '@cashe/host';
 import {
   type ChannelMessage,
-  type PubSubNetwork,
-  type SubscriptionKind,
-  subscriptionKinds,
-} from '../wire/pubsub.js';
+  eventOf,
+  globMatches,
+  messagesOf,
+  type Publication,
+  publishesEvents,
+  type StoreEvent,
+} from '@cashe/commands';
+import { type Clock, type Logger, Quotas, type Scheduler } from '@cashe/host';
+import { type PubSubNetwork, type SubscriptionKind, subscriptionKinds } from '../wire/pubsub.js';
 import { Backlog } from './backlog.js';
 import { type ChannelAccess, isSentinelTopic } from './channel-access.js';
-import { eventOf, type KeyChange, messagesOf, publishesEvents } from './keyspace-events.js';
 import { ITEM_BYTES, type PubSubLimits } from './limits.js';
 import { type MessageStream, messageBytes } from './message-stream.js';
 import { Peers } from './peers.js';
@@ -247,7 +249,7 @@ export class PubSub {
   }
 
   /** Publishes the keyspace event for a change that no Redis command made, such as an expiry. */
-  keyChanged(kind: KeyChange, storedKey: Bytes): void {
+  keyChanged(kind: StoreEvent, storedKey: Bytes): void {
     const event = eventOf(kind, storedKey);
     if (event !== undefined) this.publish([event]);
   }

@@ -1,8 +1,8 @@
 /** The stream on which this node reports its subscriptions to one peer and gets its messages. */
 import type { Bytes } from '@cashe/codec';
+import type { ChannelMessage } from '@cashe/commands';
 import type { Scheduler } from '@cashe/host';
 import {
-  type ChannelMessage,
   type FrameReceiver,
   type FrameSender,
   type MessageFrame,

@@ -1,17 +1,10 @@
 /** What pub/sub needs from the transport between nodes. */
 import type { Bytes } from '@cashe/codec';
+import type { ChannelMessage } from '@cashe/commands';
 
 /** The kinds of subscription. A kind's position in this list is its number on the wire. */
 export const subscriptionKinds = ['channel', 'pattern', 'shard'] as const;
 export type SubscriptionKind = (typeof subscriptionKinds)[number];
-
-export interface ChannelMessage {
-  readonly channel: Bytes;
-  readonly message: Bytes;
-  readonly isSharded: boolean;
-  /** For a keyspace event, its key. Only subscribers that may read the key get the message. */
-  readonly key: Bytes | undefined;
-}
 
 export interface SubscriptionCount {
   readonly kind: SubscriptionKind;

@@ -78,6 +78,17 @@ export const subscriptionCases = {
     await expect(client.subscribe('ends').ready).rejects.toMatchObject({ code: 'CLOSED' });
     expect(await cashe.subscribe('ends', { signal: controller.signal }).next()).toEqual(over);
   },
+  'delivers the keyspace events of commands, ops and expiries': async ({ place, cashe }) => {
+    const events = cashe.subscribe('__keyspace@0__:notified');
+    await events.ready;
+    await cashe.set('notified', '1');
+    await cashe.commands.incr('notified');
+    await cashe.commands.pexpire('notified', 20);
+    await place.pass(20);
+    const names = (await take(events, 4)).map(({ message }) => message);
+    expect(names).toEqual(['set', 'incrby', 'expire', 'expired']);
+    await events.close();
+  },
   'rejects invalid subscriptions': async ({ cashe }) => {
     expect(() => cashe.subscribe([])).toThrow('at least one channel');
     expect(() => cashe.subscribe({ pattern: 'a*' })).toThrow('did you mean patterns');

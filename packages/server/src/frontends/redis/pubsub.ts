@@ -8,13 +8,9 @@ import {
   type Reply,
   statusReply,
 } from '@cashe/codec';
-import { CommandError, wrongArity } from '@cashe/commands';
+import { type ChannelMessage, CommandError, wrongArity } from '@cashe/commands';
 import type { PubSub, Subscriber } from '../../pubsub/pubsub.js';
-import {
-  type ChannelMessage,
-  type SubscriptionKind,
-  subscriptionKinds,
-} from '../../wire/pubsub.js';
+import { type SubscriptionKind, subscriptionKinds } from '../../wire/pubsub.js';
 import {
   type Client,
   type ConnectionCommand,

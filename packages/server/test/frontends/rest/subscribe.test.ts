@@ -71,7 +71,7 @@ describe('GET /v1/subscribe', () => {
     expect([status, json.message]).toEqual([400, expect.stringContaining(message)]);
   });
 
-  it('makes an EventSource retry a temporary failure, and remember that it was subscribed', async () => {
+  it('makes an EventSource retry a temporary failure, and keep its event id', async () => {
     rest.calls.helloView = undefined;
     const url = rest.url('/v1/subscribe?channel=a');
     expect((await requestUrl(url, 'GET')).status).toBe(503);

@@ -1,12 +1,12 @@
 /** Pub/sub nodes on virtual time, joined by streams that a test can stall and break. */
 import { type AccessPolicy, type Bytes, type Origin, openPolicy } from '@cashe/codec';
+import type { ChannelMessage } from '@cashe/commands';
 import { noAudit, type Scheduler } from '@cashe/host';
 import { VirtualTime } from '../../../../../tools/simulator/test/support/time.js';
 import { ChannelAccess } from '../../../src/pubsub/channel-access.js';
 import { defaultPubSubLimits, type PubSubLimits } from '../../../src/pubsub/limits.js';
 import { PubSub, type Subscriber } from '../../../src/pubsub/pubsub.js';
 import type {
-  ChannelMessage,
   FrameReceiver,
   MessageFrame,
   MessageSender,

@@ -1,17 +1,18 @@
-/** The output of one subscription: a bounded queue of messages, of which one response is in flight. */
+/** The output of one subscription: a bounded queue of messages, and one response in flight. */
 import type { Bytes, Origin } from '@cashe/codec';
+import type { ChannelMessage } from '@cashe/commands';
 import { messageBytes } from '../../../pubsub/message-stream.js';
 import type { Subscriber } from '../../../pubsub/pubsub.js';
 import { ByteQueue } from '../../../pubsub/queue.js';
-import type { ChannelMessage, SubscriptionKind } from '../../../wire/pubsub.js';
+import type { SubscriptionKind } from '../../../wire/pubsub.js';
 import type { Authenticated } from '../authenticate.js';
 import type { CallFailure } from '../failure.js';
 import type { OutputAccount, OutputBudget } from '../output-budget.js';
 import type { SubscriptionLimits } from './limits.js';
 
-export type GapCause = 'overflow' | 'interrupted';
+type GapCause = 'overflow' | 'interrupted';
 
-export interface Delivery {
+interface Delivery {
   readonly message: ChannelMessage;
   /** The pattern that matched, if any. */
   readonly pattern: Bytes | undefined;

@@ -1,7 +1,14 @@
 /** Turns keyspace events into the messages that Redis publishes for them. */
 import { type Bytes, databaseOfStored, keyOfStored, keyspaceEventBit } from '@cashe/codec';
-import type { Publication } from '@cashe/commands';
-import type { ChannelMessage } from '../wire/pubsub.js';
+import type { Publication } from './evaluate/environment.js';
+
+export interface ChannelMessage {
+  readonly channel: Bytes;
+  readonly message: Bytes;
+  readonly isSharded: boolean;
+  /** For a keyspace event, its key. Only subscribers that may read the key get the message. */
+  readonly key: Bytes | undefined;
+}
 
 const KEYSPACE = keyspaceEventBit('K');
 const KEYEVENT = keyspaceEventBit('E');
@@ -16,9 +23,9 @@ const EVENTS = {
   flush: undefined,
 } as const;
 
-export type KeyChange = keyof typeof EVENTS;
+export type StoreEvent = keyof typeof EVENTS;
 
-export function eventOf(kind: KeyChange, storedKey: Bytes): Publication | undefined {
+export function eventOf(kind: StoreEvent, storedKey: Bytes): Publication | undefined {
   const known = EVENTS[kind];
   if (known === undefined) return undefined;
   const [eventClass, event] = known;
