@@ -6,10 +6,10 @@ import { type SettingRule, settingNames, settingRules, UINT32_MAX } from '../../
 
 const proto = readFileSync(join(__dirname, '../../../../proto/cashe/v1/cluster.proto'), 'utf8');
 
-/** The declarations in a message or enum, without comments and `optional`. */
+/** The declarations in a message or enum, without comments. */
 function linesOf(name: string): string[] {
   const body = new RegExp(`^(?:message|enum) ${name} \\{([^]*?)^\\}`, 'm').exec(proto)?.[1] ?? '';
-  return [...body.matchAll(/^ +(?:optional )?(\w.* = \d+);/gm)].map(([, line]) => line!);
+  return [...body.matchAll(/^ +(\w.* = \d+);/gm)].map(([, line]) => line!);
 }
 
 const snake = (name: string): string => name.replace(/[A-Z]/g, '_$&').toLowerCase();
@@ -23,13 +23,17 @@ function fieldOf([name, rule]: [string, SettingRule]): string {
 
 describe('cluster.proto', () => {
   it('has a field in SettingsChanges for each setting, with the declared number', () => {
-    const declared = rules.map((entry) => `${fieldOf(entry)} = ${entry[1].field}`);
+    // An absent field means "unchanged". Two older enums use 0 for that instead.
+    const label = (name: string) => (name === 'eviction' || name === 'reads' ? '' : 'optional ');
+    const declared = rules.map(
+      (entry) => `${label(entry[0])}${fieldOf(entry)} = ${entry[1].field}`,
+    );
     expect(linesOf('SettingsChanges').sort()).toEqual(declared.sort());
   });
 
   it('has a field in CacheSettings, or else ClusterSettings, for each setting', () => {
     const fields = [...linesOf('CacheSettings'), ...linesOf('ClusterSettings')]
-      .map((line) => line.replace(/ = .*/, ''))
+      .map((line) => line.replace(/^optional | = .*/g, ''))
       .filter((field) => field !== 'CacheSettings cache');
     expect(fields.sort()).toEqual(rules.map(fieldOf).sort());
   });
