@@ -5,6 +5,7 @@
 import { DATABASE_COUNT, EXTENDED_KEY_MARK, type Settings, settingRules } from '@cashe/codec';
 import { checkRun } from './collections/packed.js';
 import { checkTree } from './collections/tree-check.js';
+import type { CopyOnWriteList, Linked } from './copy-on-write-list.js';
 import { DigestSum } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import type { Capacity } from './engine/capacity.js';
@@ -14,7 +15,6 @@ import { LINK_BYTES } from './engine/tags.js';
 import { hashContent } from './engine/written.js';
 import { StateMachineError } from './error.js';
 import { TTL_BYTES } from './record-bytes.js';
-import type { Linked, SealableList } from './sealable-list.js';
 import { responseBytes, SESSION_OVERHEAD_BYTES } from './sessions/response-bytes.js';
 import type { Session } from './sessions/session.js';
 import type { SessionTable } from './sessions/session-table.js';
@@ -212,11 +212,11 @@ function liveRecords({ capacity, list, locks, records }: Engine): number[] {
     const stamp = records.counter(record, Counter.stamp);
     if (before !== NONE) {
       const stampBefore = records.counter(before, Counter.stamp);
-      const followsPreImage = records.sealOf(before) !== 0 && stamp === stampBefore;
+      const followsPreImage = records.snapshotNumberOf(before) !== 0 && stamp === stampBefore;
       holds('LRU stamps ascend', stamp > stampBefore || followsPreImage);
     }
     holds('no stamp exceeds the latest one', stamp <= list.moves);
-    if (records.sealOf(record) === 0) live.push(record);
+    if (records.snapshotNumberOf(record) === 0) live.push(record);
     else preImages++;
     before = record;
   }
@@ -302,7 +302,7 @@ function checkSession(table: SessionTable, session: Session, windowMax: number):
 }
 
 /** Returns the live nodes, least recently used first, after checking the list's links and order. */
-function liveOf<N extends Linked<N>>(list: SealableList<N>): N[] {
+function liveOf<N extends Linked<N>>(list: CopyOnWriteList<N>): N[] {
   const live: N[] = [];
   let preImages = 0;
   let before: N | undefined;

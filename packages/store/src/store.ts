@@ -62,7 +62,7 @@ import { LostCopies } from './slots/lost-copies.js';
 import { beforeFlush, elsewhere, moveKeys, withSlots } from './slots/results.js';
 import { noUsage, SlotTable } from './slots/slot-table.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/types.js';
-import { SealedScan } from './snapshot/sealed-scan.js';
+import { SnapshotScan } from './snapshot/snapshot-scan.js';
 import type {
   AppliedEntry,
   BatchResponse,
@@ -118,7 +118,7 @@ export class Store implements StateMachine {
   private hashOfNodes: Hash64;
   private readonly digests = new DigestRing();
   private readonly scalars = new Hash64();
-  private sealedScan: SealedScan | undefined = undefined;
+  private snapshotScan: SnapshotScan | undefined = undefined;
 
   constructor(genesis: StoreGenesis, allocatePage?: PageAllocator) {
     const error = validateSettings(genesis.settings);
@@ -304,8 +304,8 @@ export class Store implements StateMachine {
     return this.nodeTable.placement.replicas;
   }
 
-  barred(): readonly string[] {
-    return this.nodeTable.barred;
+  bannedIds(): readonly string[] {
+    return this.nodeTable.bannedIds;
   }
 
   groups(): GroupsState {
@@ -361,25 +361,25 @@ export class Store implements StateMachine {
     return this.digests.at(index);
   }
 
-  seal(): void {
-    if (this.sealedScan !== undefined)
+  beginSnapshot(): void {
+    if (this.snapshotScan !== undefined)
       throw new StateMachineError('a snapshot is already in progress');
-    this.engine.seal();
-    this.sessions.list.seal();
-    this.sealedScan = new SealedScan(this);
+    this.engine.beginSnapshot();
+    this.sessions.list.beginSnapshot();
+    this.snapshotScan = new SnapshotScan(this);
   }
 
-  scanSealed(bytesMax: number): Uint8Array | undefined {
-    if (this.sealedScan === undefined) throw new StateMachineError('no snapshot is in progress');
-    const bytes = this.sealedScan.next(bytesMax);
-    if (bytes === undefined) this.unseal();
+  scanSnapshot(bytesMax: number): Uint8Array | undefined {
+    if (this.snapshotScan === undefined) throw new StateMachineError('no snapshot is in progress');
+    const bytes = this.snapshotScan.next(bytesMax);
+    if (bytes === undefined) this.endSnapshot();
     return bytes;
   }
 
-  unseal(): void {
-    this.sealedScan = undefined;
-    this.engine.list.unseal();
-    this.sessions.list.unseal();
+  endSnapshot(): void {
+    this.snapshotScan = undefined;
+    this.engine.list.endSnapshot();
+    this.sessions.list.endSnapshot();
   }
 
   keepRoundFormat(format: number): void {

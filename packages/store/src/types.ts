@@ -279,7 +279,7 @@ export interface StateMachine {
   /** Starts reading the keys of some slots for a migration. Only one walk may run at a time. */
   walkKeys(options: KeyWalkOptions): KeyWalk;
   /** The banned ids of removed nodes, which no node may join with; group 0 only. */
-  barred(): readonly string[];
+  bannedIds(): readonly string[];
   /** The access policy. Every change creates a new object, so callers can cache by identity. */
   access(): AccessPolicy;
   /**
@@ -305,14 +305,14 @@ export interface StateMachine {
   /** Returns the digest right after `index`, if it is among the last DIGESTS_KEPT_MAX indexes. */
   digestAt(index: number): StateDigest | undefined;
   /** Starts a copy-on-write snapshot at the applied index. Only one may be in progress. */
-  seal(): void;
+  beginSnapshot(): void;
   /** Returns the snapshot's next chunk of about `bytesMax` bytes, or undefined at the end. */
-  scanSealed(bytesMax: number): Uint8Array | undefined;
+  scanSnapshot(bytesMax: number): Uint8Array | undefined;
   /** Aborts the snapshot in progress. */
-  unseal(): void;
+  endSnapshot(): void;
 }
 
-/** Rebuilds a state machine from the output of `scanSealed`, in bounded steps. */
+/** Rebuilds a state machine from the output of `scanSnapshot`, in bounded steps. */
 export interface Restorer {
   /**
    * Queues the next chunk, which may end mid-record. Throws a StateMachineError if too much is

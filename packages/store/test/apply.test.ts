@@ -18,8 +18,8 @@ import {
   defaultSettings,
   payloadOf,
   restore,
-  sealed,
   setOp,
+  snapshotOf,
   text,
 } from './support/driver.js';
 
@@ -220,7 +220,7 @@ describe('digests', () => {
     });
     expect(exceptions.map(({ index }) => index)).toEqual([5]);
     checkInvariants(driver.machine);
-    const copy = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    const copy = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);
     checkInvariants(copy);
     expect(copy.digest()).toEqual(driver.machine.digest());
   });

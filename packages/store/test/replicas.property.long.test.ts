@@ -6,26 +6,26 @@
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { checkInvariants, decodeForApply, type StateMachine } from '../src/index.js';
-import { batchOf, Driver, restore, sealed, setOp } from './support/driver.js';
+import { batchOf, Driver, restore, setOp, snapshotOf } from './support/driver.js';
 import { holds } from './support/holds.js';
 import { play, type Step, stepArbitrary } from './support/script.js';
 
 interface Plan {
   readonly steps: readonly Step[];
-  readonly sealAt: number;
+  readonly beginSnapshotAt: number;
   /** Snapshot bytes to write after each entry. */
   readonly scanBytes: number;
   /** The first snapshot is aborted after this many entries. */
-  readonly unsealAt: number;
+  readonly endSnapshotAt: number;
 }
 
 const settings = { entriesMax: 8, sessionsMax: 4, sessionIdleMs: 50 };
 
 const planArbitrary: fc.Arbitrary<Plan> = fc.record({
   steps: fc.array(stepArbitrary, { minLength: 2, maxLength: 50 }),
-  sealAt: fc.nat(49),
+  beginSnapshotAt: fc.nat(49),
   scanBytes: fc.integer({ min: 1, max: 300 }),
-  unsealAt: fc.nat(49),
+  endSnapshotAt: fc.nat(49),
 });
 
 /** Opens additional sessions, uses them out of order and closes them. */
@@ -46,15 +46,15 @@ function run(plan: Plan): void {
   const driver = new Driver(settings);
   const { machine } = driver;
   const chunks: Uint8Array[] = [];
-  let sealedAt = 0;
+  let snapshotIndex = 0;
   let scanning = false;
   plan.steps.forEach((step, at) => {
-    if (at === plan.sealAt || at === plan.unsealAt) {
-      if (scanning) machine.unseal();
+    if (at === plan.beginSnapshotAt || at === plan.endSnapshotAt) {
+      if (scanning) machine.endSnapshot();
       chunks.length = 0;
-      machine.seal();
+      machine.beginSnapshot();
       scanning = true;
-      sealedAt = machine.appliedIndex;
+      snapshotIndex = machine.appliedIndex;
     }
     play(driver, step);
     playSessions(driver, step);
@@ -64,11 +64,11 @@ function run(plan: Plan): void {
   if (scanning) while (scan(machine, plan.scanBytes, chunks));
   const twin = replay(driver);
   compare(machine, twin);
-  if (sealedAt > 0) compare(machine, goOn(driver, restore(chunks, sealedAt)));
+  if (snapshotIndex > 0) compare(machine, goOn(driver, restore(chunks, snapshotIndex)));
 }
 
 function scan(machine: StateMachine, bytesMax: number, chunks: Uint8Array[]): boolean {
-  const chunk = machine.scanSealed(bytesMax);
+  const chunk = machine.scanSnapshot(bytesMax);
   if (chunk !== undefined) chunks.push(chunk);
   return chunk !== undefined;
 }
@@ -95,7 +95,7 @@ function compare(a: StateMachine, b: StateMachine): void {
   checkInvariants(b);
   expect(b.digest()).toEqual(a.digest());
   expect(b.stats()).toEqual(a.stats());
-  expect(sealed(b).equals(sealed(a))).toBe(true);
+  expect(snapshotOf(b).equals(snapshotOf(a))).toBe(true);
 }
 
 describe('replicas', () => {

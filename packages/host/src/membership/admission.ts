@@ -128,7 +128,7 @@ export class Admission {
   }
 
   #isBanned(nodeId: string): boolean {
-    return this.#meta.store.barred().includes(nodeId);
+    return this.#meta.store.bannedIds().includes(nodeId);
   }
 
   #reject(call: AddMember): AdminResponse | undefined {

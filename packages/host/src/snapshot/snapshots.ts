@@ -240,7 +240,7 @@ export class Snapshots implements ReplicaSnapshots {
     this.#taking = true;
     this.#ports.slot.busy = true;
     const startedMs = this.#context.clock.nowMs();
-    store.seal();
+    store.beginSnapshot();
     const files = this.#throttled(() => this.#mayThrottle, store.stats().bytes);
     writeSnapshot(files, store, group, meta, (error, file, bytes) => {
       if (error !== undefined) {

@@ -11,7 +11,7 @@ type WriteDone = (error: Error | undefined, file: string, bytes: number) => void
 
 /**
  * Writes a snapshot. The caller must have frozen a view at `meta.lastIncludedIndex` with
- * `store.seal()`. The view is released by the time `done` is called.
+ * `store.beginSnapshot()`. The view is released by the time `done` is called.
  */
 export function writeSnapshot(
   snapshots: SnapshotFiles,
@@ -22,7 +22,7 @@ export function writeSnapshot(
 ): void {
   snapshots.begin(group, meta, (error, writer) => {
     if (writer === undefined) {
-      store.unseal();
+      store.endSnapshot();
       done(error, '', 0);
       return;
     }
@@ -36,7 +36,7 @@ function writeNext(
   writer: SnapshotWriter,
   done: WriteDone,
 ): void {
-  const bytes = store.scanSealed(snapshots.chunkBytesMax);
+  const bytes = store.scanSnapshot(snapshots.chunkBytesMax);
   if (bytes === undefined) {
     writer.commit((error, file) => done(error, file, writer.bytes));
     return;
@@ -46,7 +46,7 @@ function writeNext(
       writeNext(snapshots, store, writer, done);
       return;
     }
-    store.unseal();
+    store.endSnapshot();
     writer.abort(() => done(error, '', 0));
   });
 }

@@ -1,7 +1,7 @@
 // Reads backups from a snapshot file that a stub supplies.
 import { Code } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { Driver, sealed } from '../../../store/test/support/driver.js';
+import { Driver, snapshotOf } from '../../../store/test/support/driver.js';
 import { commit, largeHash } from '../../../store/test/support/effects.js';
 import type { Clock } from '../../src/ports.js';
 import type { Replica } from '../../src/replica/replica.js';
@@ -11,7 +11,7 @@ const ELEMENTS = 8000;
 const driver = new Driver();
 driver.session = driver.open();
 commit(driver, largeHash('hash', ELEMENTS));
-const snapshot = sealed(driver.machine);
+const snapshot = snapshotOf(driver.machine);
 
 /** Returns the number of elements that each read returned, and the error that ended the backup. */
 function readAll(chunks: Uint8Array[]): { sizes: number[]; error: Error | undefined } {

@@ -25,7 +25,7 @@ type UpdateNode = Extract<ControlOp, { kind: 'updateNode' }>;
 export class NodeTable {
   records: readonly NodeRecord[];
   /** Banned node ids, which no new node may join with, in the order in which they were banned. */
-  barred: readonly string[] = [];
+  bannedIds: readonly string[] = [];
   readonly placement: PlacementTable;
   readonly groups: GroupTable;
 
@@ -78,7 +78,7 @@ export class NodeTable {
       if (zone !== '') hash.text(zone);
     }
     // An empty ban list does not change the hash, so it matches that of older releases.
-    for (const nodeId of this.barred) hash.text(nodeId);
+    for (const nodeId of this.bannedIds) hash.text(nodeId);
     this.placement.addTo(hash);
     this.groups.addTo(hash);
     hash.finish();
@@ -101,7 +101,7 @@ export class NodeTable {
     if (this.records.some((node) => node.replicaId >= index)) return indexTaken(index);
     const namesake = this.records.find((node) => node.nodeId === nodeId);
     if (namesake !== undefined) return otherUid(namesake, nodeUid);
-    if (this.barred.includes(nodeId)) return bannedId(nodeId);
+    if (this.bannedIds.includes(nodeId)) return bannedId(nodeId);
     if (this.records.length >= NODES_MAX) {
       const message = `the cluster has ${NODES_MAX} nodes, which is the maximum`;
       return { code: Code.RESOURCE_EXHAUSTED, message };
@@ -147,10 +147,10 @@ export class NodeTable {
 
   /** A ban does not affect a current member; it only stops a new node from joining with that id. */
   private bar(nodeId: string, barred: boolean): ControlResponse {
-    if (this.barred.includes(nodeId) === barred) return controlDone;
-    if (barred && this.barred.length >= BANNED_MAX) return tooManyBanned();
-    const others = this.barred.filter((id) => id !== nodeId);
-    this.barred = barred ? [...others, nodeId] : others;
+    if (this.bannedIds.includes(nodeId) === barred) return controlDone;
+    if (barred && this.bannedIds.length >= BANNED_MAX) return tooManyBanned();
+    const others = this.bannedIds.filter((id) => id !== nodeId);
+    this.bannedIds = barred ? [...others, nodeId] : others;
     return controlDone;
   }
 

@@ -456,15 +456,15 @@ export class Engine {
     if (this.restart.isInProgress) this.restart.walk();
     if (this.capacity.evictsOnlyTtls) this.list.coldest(true, PINNED_SKIPS_PER_ENTRY_MAX);
     this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
-    if (this.isHolding && !this.list.isSealed && this.list.preImageCount === 0) {
+    if (this.isHolding && !this.list.hasSnapshotPoint && this.list.preImageCount === 0) {
       this.isHolding = false;
       this.pages.unhold();
     }
     this.pages.clean(VALUES_MOVED_PER_ENTRY_MAX);
   }
 
-  seal(): void {
-    this.list.seal();
+  beginSnapshot(): void {
+    this.list.beginSnapshot();
     if (!this.isHolding) this.pages.hold();
     this.isHolding = true;
   }

@@ -1,6 +1,6 @@
 /**
- * The LRU list of records, with copy-on-write snapshots: `seal` fixes a snapshot point in O(1), and
- * the list can then be scanned as of that point while writes continue.
+ * The LRU list of records, with copy-on-write snapshots: `beginSnapshot` fixes a snapshot point in
+ * O(1), and the list can then be scanned as of that point while writes continue.
  *
  * Every record has a stamp, a sequence number assigned when it last moved, so the list is sorted by
  * stamp. `scanned < stamp <= boundary` therefore identifies the records that belong to the snapshot
@@ -16,7 +16,7 @@
 
 import type { Collections } from '../collections/collections.js';
 import type { Locks } from './locks.js';
-import { Counter, NONE, type Records, SEAL_NUMBER_MAX, Word } from './records.js';
+import { Counter, NONE, type Records, SNAPSHOT_NUMBER_MAX, Word } from './records.js';
 import type { Tags } from './tags.js';
 import type { TtlTable } from './ttl-table.js';
 
@@ -42,16 +42,16 @@ export class RecencyList {
    */
   private coldestCursor: number = NONE;
   private needsTtl = false;
-  private sealing = false;
+  private isScanning = false;
   /** Identifies the current snapshot. Restarts at 1 whenever no pre-images remain. */
-  private sealNumber = 0;
+  private snapshotNumber = 0;
   private boundary = 0;
   private scanned = 0;
   /**
    * The next record for the snapshot to write or, after an aborted snapshot, for `sweep` to visit.
    */
   private scanCursor: number = NONE;
-  /** The copy-on-write copy that `nextSealed` returned last, if any. The next call frees it. */
+  /** The copy-on-write copy that `nextInSnapshot` returned last, if any. The next call frees it. */
   private returnedPreImage: number = NONE;
   private walkCursor: number = NONE;
   /** The slot migration's cursor. At the end of the list it picks up the next appended record. */
@@ -76,8 +76,8 @@ export class RecencyList {
     this.locks = locks;
   }
 
-  get isSealed(): boolean {
-    return this.sealing;
+  get hasSnapshotPoint(): boolean {
+    return this.isScanning;
   }
 
   first(): number {
@@ -125,7 +125,7 @@ export class RecencyList {
 
   /** Whether the snapshot in progress still has to write the record's current state. */
   needsPreImage(record: number): boolean {
-    if (!this.sealing) return false;
+    if (!this.isScanning) return false;
     const stamp = this.stampOf(record);
     return stamp <= this.boundary && stamp > this.scanned;
   }
@@ -209,12 +209,12 @@ export class RecencyList {
     return record;
   }
 
-  seal(): void {
+  beginSnapshot(): void {
     // Aborted snapshots have used up all snapshot numbers. Drop the record copies they left behind,
     // so that numbering can restart.
-    if (this.sealNumber === SEAL_NUMBER_MAX) this.sweep(Number.POSITIVE_INFINITY);
-    this.sealNumber = this.preImageCount === 0 ? 1 : this.sealNumber + 1;
-    this.sealing = true;
+    if (this.snapshotNumber === SNAPSHOT_NUMBER_MAX) this.sweep(Number.POSITIVE_INFINITY);
+    this.snapshotNumber = this.preImageCount === 0 ? 1 : this.snapshotNumber + 1;
+    this.isScanning = true;
     this.boundary = this.moves;
     this.scanned = 0;
     this.scanCursor = this.head;
@@ -224,30 +224,33 @@ export class RecencyList {
    * Returns the snapshot's next record in LRU order, or NONE. The record is valid until the next
    * call.
    */
-  nextSealed(): number {
+  nextInSnapshot(): number {
     this.dropReturned();
     let record = this.scanCursor;
-    while (this.sealing && record !== NONE) {
+    while (this.isScanning && record !== NONE) {
       const stamp = this.stampOf(record);
       if (stamp > this.boundary) break;
-      const seal = this.records.sealOf(record);
+      const snapshotNumber = this.records.snapshotNumberOf(record);
       this.scanCursor = this.next(record);
-      if (stamp > this.scanned && (seal === 0 || seal === this.sealNumber)) {
+      if (
+        stamp > this.scanned &&
+        (snapshotNumber === 0 || snapshotNumber === this.snapshotNumber)
+      ) {
         this.scanned = stamp;
-        if (seal !== 0) this.returnedPreImage = record;
+        if (snapshotNumber !== 0) this.returnedPreImage = record;
         return record;
       }
-      if (seal !== 0) this.dropPreImage(record);
+      if (snapshotNumber !== 0) this.dropPreImage(record);
       record = this.scanCursor;
     }
-    this.sealing = false;
+    this.isScanning = false;
     this.scanCursor = NONE;
     return NONE;
   }
 
-  unseal(): void {
+  endSnapshot(): void {
     this.dropReturned();
-    this.sealing = false;
+    this.isScanning = false;
   }
 
   /**
@@ -255,7 +258,7 @@ export class RecencyList {
    * records.
    */
   sweep(visitsMax: number): void {
-    if (this.sealing || this.scanCursor === NONE) return;
+    if (this.isScanning || this.scanCursor === NONE) return;
     let record = this.scanCursor;
     for (
       let visits = 0;
@@ -263,7 +266,7 @@ export class RecencyList {
       visits++
     ) {
       const next = this.next(record);
-      if (this.records.sealOf(record) !== 0) this.dropPreImage(record);
+      if (this.records.snapshotNumberOf(record) !== 0) this.dropPreImage(record);
       record = next;
     }
     this.scanCursor = this.preImageCount > 0 ? record : NONE;
@@ -275,7 +278,8 @@ export class RecencyList {
 
   private liveFrom(start: number): number {
     let record = start;
-    while (record !== NONE && this.records.sealOf(record) !== 0) record = this.next(record);
+    while (record !== NONE && this.records.snapshotNumberOf(record) !== 0)
+      record = this.next(record);
     return record;
   }
 
@@ -286,7 +290,7 @@ export class RecencyList {
     const { records } = this;
     const preImage = records.allocate();
     records.copy(record, preImage);
-    records.setSeal(preImage, this.sealNumber);
+    records.setSnapshotNumber(preImage, this.snapshotNumber);
     const ttlId = records.ttlIdOf(record);
     if (ttlId !== NONE) records.setTtlId(preImage, this.ttlTable.copy(ttlId, preImage));
     this.tags.leave(record, preImage);

@@ -69,12 +69,12 @@ const PLACE = 4;
 const OFFSET_BITS = 19;
 const OFFSET_MASK: number = (1 << OFFSET_BITS) - 1;
 const PAGE_BITS: number = 32 - OFFSET_BITS;
-const SEAL_SHIFT = 16;
-const SEAL_BITS = 8;
-const UPPER_PAGE_SHIFT: number = SEAL_SHIFT + SEAL_BITS;
-const SEAL_MASK: number = (1 << SEAL_BITS) - 1;
+const SNAPSHOT_SHIFT = 16;
+const SNAPSHOT_BITS = 8;
+const UPPER_PAGE_SHIFT: number = SNAPSHOT_SHIFT + SNAPSHOT_BITS;
+const SNAPSHOT_MASK: number = (1 << SNAPSHOT_BITS) - 1;
 /** Snapshots in progress are numbered from 1 to this. */
-export const SEAL_NUMBER_MAX: number = SEAL_MASK;
+export const SNAPSHOT_NUMBER_MAX: number = SNAPSHOT_MASK;
 export const PAGE_NUMBER_MAX: number = (1 << (PAGE_BITS + 32 - UPPER_PAGE_SHIFT)) - 1;
 /** The largest page that a record's offset field can address. */
 export const PAGE_BYTES_MAX: number = 4 << OFFSET_BITS;
@@ -154,7 +154,7 @@ export class Records {
 
   /** Whether the record holds a current key: it is neither freed nor a copy kept for a snapshot. */
   isLive(record: number): boolean {
-    return this.pageOf(record) !== 0 && this.sealOf(record) === 0;
+    return this.pageOf(record) !== 0 && this.snapshotNumberOf(record) === 0;
   }
 
   word(record: number, field: Word): number {
@@ -305,15 +305,16 @@ export class Records {
   }
 
   /** Returns 0 for a live record. For a copy-on-write copy, returns the number of its snapshot. */
-  sealOf(record: number): number {
+  snapshotNumberOf(record: number): number {
     const last = this.words[record >>> CHUNK_BITS]![(record & CHUNK_MASK) * WORDS + LAST]!;
-    return (last >>> SEAL_SHIFT) & SEAL_MASK;
+    return (last >>> SNAPSHOT_SHIFT) & SNAPSHOT_MASK;
   }
 
-  setSeal(record: number, seal: number): void {
+  setSnapshotNumber(record: number, snapshotNumber: number): void {
     const words = this.words[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS + LAST;
-    words[at] = (words[at]! & ~(SEAL_MASK << SEAL_SHIFT)) | (seal << SEAL_SHIFT);
+    words[at] =
+      (words[at]! & ~(SNAPSHOT_MASK << SNAPSHOT_SHIFT)) | (snapshotNumber << SNAPSHOT_SHIFT);
   }
 
   /** Returns the page that holds the record's key and value, or 0 if it has none. */

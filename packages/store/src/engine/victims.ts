@@ -56,7 +56,7 @@ export class Victims {
       stamps[count] = records.counter(record, STAMP);
       known[count++] = hashes.at(bytes, keyStart, keyEnd);
       record = records.word(record, NEXT);
-    } while (count < VICTIMS_MAX && record !== NONE && records.sealOf(record) === 0);
+    } while (count < VICTIMS_MAX && record !== NONE && records.snapshotNumberOf(record) === 0);
     this.read ^= this.index.read(known, count);
     this.count = count;
     this.next = 1;

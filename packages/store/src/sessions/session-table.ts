@@ -43,11 +43,11 @@ import {
   TRANSACTION_FORMAT,
   WIDE_COUNTS_FORMAT,
 } from '@cashe/codec';
+import { CopyOnWriteList } from '../copy-on-write-list.js';
 import { DigestSum, type Hashed } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import { SESSIONS_EVICTED_PER_STEP_MAX } from '../limits.js';
-import { SealableList } from '../sealable-list.js';
 import type { BatchResponse, NumberedBatch, SessionPosition, SessionWatcher } from '../types.js';
 import { mostWithPrevious, responseBytes, SESSION_OVERHEAD_BYTES } from './response-bytes.js';
 import { rejectionOf } from './results.js';
@@ -56,7 +56,7 @@ import { type CachedBatch, Session } from './session.js';
 export class SessionTable {
   bytes = 0;
   readonly sum: DigestSum = new DigestSum();
-  readonly list: SealableList<Session> = new SealableList(0);
+  readonly list: CopyOnWriteList<Session> = new CopyOnWriteList(0);
   private readonly sessions = new Map<number, Session>();
   settings: Settings;
   /**

@@ -1,4 +1,4 @@
-import type { Linked } from '../sealable-list.js';
+import type { Linked } from '../copy-on-write-list.js';
 import type { BatchResponse } from '../types.js';
 
 /** The immutable cached response of an executed batch, kept until the client acknowledges it. */

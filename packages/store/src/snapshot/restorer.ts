@@ -126,7 +126,7 @@ class SnapshotRestorer implements Restorer {
         store.nodeTable.records = [...store.nodeTable.records, readNode(body)];
         return;
       case SnapshotField.barred:
-        store.nodeTable.barred = [...store.nodeTable.barred, readBanned(body)];
+        store.nodeTable.bannedIds = [...store.nodeTable.bannedIds, readBanned(body)];
         return;
       case SnapshotField.replica: {
         const { placement } = store.nodeTable;

@@ -3,7 +3,14 @@ import { Code, type ControlOp, openPolicy } from '@cashe/codec';
 import { encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { BANNED_MAX, createStore, NODES_MAX } from '../../src/index.js';
-import { Driver, defaultSettings, payloadOf, restore, scanAll, sealed } from '../support/driver.js';
+import {
+  Driver,
+  defaultSettings,
+  payloadOf,
+  restore,
+  scanAll,
+  snapshotOf,
+} from '../support/driver.js';
 
 function add(nodeId: string, nodeUid: string, fields = {}): ControlOp {
   return {
@@ -46,19 +53,19 @@ describe('banned node ids', () => {
     });
     driver.control(bar('n1', false));
     expect(driver.control(add('n1', 'u2')).code).toBe(Code.OK);
-    expect(driver.machine.barred()).toEqual([]);
+    expect(driver.machine.bannedIds()).toEqual([]);
   });
 
   it('are in the digest and snapshots, whose format is unchanged without bans', () => {
     const driver = new Driver({ entryBytes: 0 });
-    expect(formatOf(sealed(driver.machine))).toBe(1);
+    expect(formatOf(snapshotOf(driver.machine))).toBe(1);
     driver.control(bar('n1'));
     driver.control(bar('n2'));
     driver.control(bar('n2'));
-    const bytes = sealed(driver.machine);
+    const bytes = snapshotOf(driver.machine);
     expect(formatOf(bytes)).toBe(2);
     const copy = restore([bytes], 3);
-    expect(copy.barred()).toEqual(['n1', 'n2']);
+    expect(copy.bannedIds()).toEqual(['n1', 'n2']);
     expect(copy.digest()).toEqual(driver.machine.digest());
     const other = new Driver({ entryBytes: 0 });
     other.control(bar('n1'));
@@ -108,7 +115,7 @@ describe('a node’s zone and cordon', () => {
       const driver = new Driver({ entryBytes: 0 });
       driver.control(add('n1', 'u1', { formatVersionMax: 10 }));
       driver.control(control);
-      const bytes = sealed(driver.machine);
+      const bytes = snapshotOf(driver.machine);
       const copy = restore([bytes], 2);
       expect(copy.nodes()).toEqual(driver.machine.nodes());
       expect(copy.digest()).toEqual(driver.machine.digest());
@@ -239,7 +246,7 @@ describe('nodes', () => {
     const driver = new Driver();
     driver.control(add('n1', 'u1', { nodeId: 'n1' }));
     const { machine } = driver;
-    machine.seal();
+    machine.beginSnapshot();
     driver.control(update('u1', { leaving: true }));
     const copy = restore(scanAll(machine), 1);
     expect(copy.nodes()).toMatchObject([{ nodeId: 'n1', leaving: false }]);

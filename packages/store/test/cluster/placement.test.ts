@@ -1,7 +1,7 @@
 /** Group 0's table of shard replicas. */
 import { Code, type ControlOp, formatOfGroups } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { Driver, restore, sealed } from '../support/driver.js';
+import { Driver, restore, snapshotOf } from '../support/driver.js';
 
 const node = (nodeId: string, replicaId: number) => ({
   nodeId,
@@ -41,7 +41,7 @@ describe('replica placements', () => {
 
   it('missing from an older release’s snapshot make the restore fail', () => {
     const { machine } = bootstrapped();
-    const bytes = sealed(machine);
+    const bytes = snapshotOf(machine);
     const format = formatOfGroups(3);
     bytes[bytes.indexOf(Buffer.from([0x08, format])) + 1] = format - 1;
     expect(() => restore([bytes], machine.appliedIndex)).toThrow('every group on every node');
@@ -106,7 +106,7 @@ describe('replica placements', () => {
     other.entry({});
     expect(other.machine.digest()).not.toEqual(driver.machine.digest());
     expect([high, low]).not.toEqual([driver.machine.digest().high, driver.machine.digest().low]);
-    const copy = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    const copy = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);
     expect(copy.placement()).toEqual(driver.machine.placement());
     expect(copy.digest()).toEqual(driver.machine.digest());
   });

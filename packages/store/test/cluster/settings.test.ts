@@ -14,7 +14,7 @@ import {
   EVICTIONS_PER_ENTRY_MAX,
   SESSIONS_EVICTED_PER_STEP_MAX,
 } from '../../src/index.js';
-import { counted, Driver, restore, sealed, setOp } from '../support/driver.js';
+import { counted, Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 
 function change(driver: Driver, changes: SettingsChanges, revision = 0): Code {
   const { code } = driver.control({ kind: 'changeSettings', changes, revision });
@@ -62,7 +62,7 @@ describe('settings of earlier releases', () => {
 
   it('keep their snapshot bytes; an unknown eviction policy is rejected', () => {
     const driver = new Driver({ ...settings, eviction: 'noeviction' });
-    const snapshot = sealed(driver.machine).toString('hex');
+    const snapshot = snapshotOf(driver.machine).toString('hex');
     expect(snapshot).toContain(`${inHeader}20f00101`);
     const restored = restore([Buffer.from(snapshot, 'hex')], 0);
     expect(restored.settings()).toEqual(driver.machine.settings());
@@ -113,7 +113,7 @@ describe('settings', () => {
     change(other, { entriesMax: 16 });
     expect(one.machine.digest()).not.toEqual(other.machine.digest());
     const { machine } = one;
-    const restored = restore([sealed(machine)], machine.appliedIndex);
+    const restored = restore([snapshotOf(machine)], machine.appliedIndex);
     expect(restored.settings()).toEqual(machine.settings());
     expect(restored.settingsRevision()).toBe(2);
   });
@@ -122,13 +122,15 @@ describe('settings', () => {
     const driver = new Driver({ entryBytes: 0 });
     const hash = driver.machine.settingsHash();
     // Skips the header's tag and length to read its first field.
-    const firstOf = () => [...sealed(driver.machine).subarray(2, 4)];
+    const firstOf = () => [...snapshotOf(driver.machine).subarray(2, 4)];
     expect(firstOf()).toEqual([0x08, 1]);
     change(driver, { defaultTtlMs: 5 });
     expect(driver.machine.settingsHash()).not.toBe(hash);
     expect(firstOf()).toEqual([0x08, 3]);
     const { machine } = driver;
-    expect(restore([sealed(machine)], machine.appliedIndex).settings()).toEqual(machine.settings());
+    expect(restore([snapshotOf(machine)], machine.appliedIndex).settings()).toEqual(
+      machine.settings(),
+    );
     change(driver, { defaultTtlMs: 0 });
     expect([driver.machine.settingsHash(), ...firstOf()]).toEqual([hash, 0x08, 1]);
     change(driver, { entryBytes: 72 });
@@ -191,7 +193,7 @@ describe('a lowered limit', () => {
     change(driver, { entriesMax: 10 });
     driver.clock(0);
     const { machine } = driver;
-    const restored = restore([sealed(machine)], machine.appliedIndex);
+    const restored = restore([snapshotOf(machine)], machine.appliedIndex);
     driver.clock(1);
     driver.set('x', 'y');
     for (const data of driver.log.slice(-2)) {
@@ -284,7 +286,7 @@ describe('the access policy', () => {
     set(other, { ...policy, tokens: [] }, 1);
     expect(one.machine.digest()).not.toEqual(other.machine.digest());
     const { machine } = one;
-    const restored = restore([sealed(machine)], machine.appliedIndex);
+    const restored = restore([snapshotOf(machine)], machine.appliedIndex);
     expect(restored.access()).toEqual(policy);
     expect(restored.accessRevision()).toBe(2);
     expect(restored.digest()).toEqual(machine.digest());

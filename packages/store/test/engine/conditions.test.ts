@@ -2,7 +2,7 @@
 // the same response when retried.
 import { CONDITIONS_FORMAT, Code, formatOf, opFor, provided } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { Driver, restore, sealed, setOp } from '../support/driver.js';
+import { Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 
 const unmet = (index: number, revision: number) => {
   return { index, code: Code.CONDITION_FAILED, message: '', revision };
@@ -53,7 +53,7 @@ describe('a cached CONDITION_FAILED response', () => {
     const driver = new Driver();
     driver.write([provided(setOp('a', 'two'), { ifPresent: true })]);
     const { appliedIndex } = driver.machine;
-    const restored = restore([sealed(driver.machine)], appliedIndex);
+    const restored = restore([snapshotOf(driver.machine)], appliedIndex);
     expect(restored.digest()).toEqual(driver.machine.digest());
   });
 });

@@ -12,14 +12,14 @@ it.each([1, 2, 3])('matches a model, also in snapshots taken meanwhile: seed %d'
   driver.session = driver.open();
   const { machine } = driver;
   for (let snapshot = 0; snapshot < 8; snapshot++) {
-    const [index, sealedContents] = [machine.appliedIndex, model.contents()];
+    const [index, snapshotContents] = [machine.appliedIndex, model.contents()];
     const chunks: Uint8Array[] = [];
-    machine.seal();
+    machine.beginSnapshot();
     for (let step = 0, isDone = false; step < 40; step++) {
       driver.clusterTimeMs += random(5);
       model.advance(driver.clusterTimeMs);
       commit(driver, model.change(), model.change());
-      const chunk = isDone ? undefined : machine.scanSealed(500);
+      const chunk = isDone ? undefined : machine.scanSnapshot(500);
       if (chunk === undefined) isDone = true;
       else chunks.push(chunk);
       if (step === 39 && !isDone) chunks.push(...scanAll(machine));
@@ -28,7 +28,7 @@ it.each([1, 2, 3])('matches a model, also in snapshots taken meanwhile: seed %d'
     expect(contentsOf(machine)).toEqual(model.contents());
     const replica = restore(chunks, index);
     checkInvariants(replica);
-    expect(contentsOf(replica)).toEqual(sealedContents);
+    expect(contentsOf(replica)).toEqual(snapshotContents);
     for (const data of driver.log.slice(index)) {
       replica.apply(replica.appliedIndex + 1, data, undefined);
     }

@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { checkInvariants, EXPIRE_PER_ENTRY_MAX, StateMachineError } from '../../src/index.js';
 import { readHeader } from '../../src/snapshot/header.js';
 import { bodyOf, MessageBuffer } from '../../src/snapshot/message-buffer.js';
-import { Driver, restore, sealed, setOp } from '../support/driver.js';
+import { Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 import { commit, contentsOf, effectFor, largeHash } from '../support/effects.js';
 
 function opened(...settings: ConstructorParameters<typeof Driver>): Driver {
@@ -14,7 +14,7 @@ function opened(...settings: ConstructorParameters<typeof Driver>): Driver {
 
 function formatOf({ machine }: Driver): number {
   const buffer = new MessageBuffer();
-  buffer.push(sealed(machine));
+  buffer.push(snapshotOf(machine));
   return readHeader(bodyOf(buffer.take()!)).formatVersion;
 }
 
@@ -108,7 +108,7 @@ describe('a flush', () => {
     expect(machine.stats().entries).toBeGreaterThan(11);
     expect(machine.nextExpiryMs()).toBe(0);
     const index = machine.appliedIndex;
-    const replica = restore([sealed(machine)], index);
+    const replica = restore([snapshotOf(machine)], index);
     // The keys of this second flush are behind the walk.
     commit(driver, [effectFor.flush(2)]);
     driver.clock(1);
@@ -146,7 +146,7 @@ describe('a scan of the key view', () => {
     commit(driver, puts(0, 300));
     const first = driver.machine.keyView(0).scan(0, 0, 100);
     commit(driver, puts(1, 4000));
-    const view = restore([sealed(driver.machine)], driver.machine.appliedIndex).keyView(0);
+    const view = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex).keyView(0);
     const keys = [...first.keys];
     for (let { cursor } = first; cursor !== 0; ) {
       const page = view.scan(0, cursor, 100);
@@ -161,7 +161,7 @@ describe('a scan of the key view', () => {
     const driver = opened();
     commit(driver, puts(1 - small, 30_000));
     commit(driver, puts(small, 200));
-    const restored = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    const restored = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);
     for (const machine of [driver.machine, restored]) {
       const { cursor, keys } = machine.keyView(0).scan(small, 0, 200);
       expect([cursor, keys.length]).toEqual([0, 200]);

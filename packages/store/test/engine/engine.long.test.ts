@@ -29,10 +29,10 @@ function contentOf({ pages }: Engine, record: number): string {
 }
 
 /** Scans the rest of the snapshot, mapping each record with `show`. */
-function sealed<T>(engine: Engine, show: (engine: Engine, record: number) => T): T[] {
+function snapshotOf<T>(engine: Engine, show: (engine: Engine, record: number) => T): T[] {
   const shown: T[] = [];
   const { list } = engine;
-  for (let record = list.nextSealed(); record !== NONE; record = list.nextSealed()) {
+  for (let record = list.nextInSnapshot(); record !== NONE; record = list.nextInSnapshot()) {
     shown.push(show(engine, record));
   }
   return shown;
@@ -42,10 +42,10 @@ describe('pre-images of an aborted snapshot', () => {
   it('are dropped in bounded steps', () => {
     const keys = Array.from({ length: 20_000 }, (_, at) => `k${at}`);
     const engine = engineOf(keys);
-    engine.seal();
+    engine.beginSnapshot();
     for (const key of keys) engine.use(DecodedOp.of(opFor.get(key)));
     expect(engine.list.preImageCount).toBe(20_000);
-    engine.list.unseal();
+    engine.list.endSnapshot();
     engine.maintain();
     expect(engine.list.preImageCount).toBe(20_000 - 8192);
     engine.maintain();
@@ -55,12 +55,12 @@ describe('pre-images of an aborted snapshot', () => {
 
   it('do not appear in the next snapshot', () => {
     const engine = engineOf(['a', 'b']);
-    engine.seal();
+    engine.beginSnapshot();
     put(engine, 'a', 'w');
     engine.delete(DecodedOp.of(opFor.delete('b')));
-    engine.list.unseal();
-    engine.seal();
-    expect(sealed(engine, keyOf)).toEqual(['a']);
+    engine.list.endSnapshot();
+    engine.beginSnapshot();
+    expect(snapshotOf(engine, keyOf)).toEqual(['a']);
     expect(engine.list.preImageCount).toBe(0);
   });
 });
@@ -68,14 +68,14 @@ describe('pre-images of an aborted snapshot', () => {
 describe('repeatedly aborted snapshots', () => {
   it('never return the pre-images of another snapshot', () => {
     const engine = engineOf(['a', 'b', 'c']);
-    for (let seals = 0; seals < 1000; seals++) {
-      engine.seal();
-      put(engine, 'b', `v${seals}`);
-      engine.list.unseal();
+    for (let snapshots = 0; snapshots < 1000; snapshots++) {
+      engine.beginSnapshot();
+      put(engine, 'b', `v${snapshots}`);
+      engine.list.endSnapshot();
     }
-    engine.seal();
+    engine.beginSnapshot();
     put(engine, 'b', 'new');
-    expect(sealed(engine, contentOf)).toEqual(['v', 'v', 'v999']);
+    expect(snapshotOf(engine, contentOf)).toEqual(['v', 'v', 'v999']);
     expect(engine.list.preImageCount).toBe(0);
   });
 });
@@ -83,15 +83,15 @@ describe('repeatedly aborted snapshots', () => {
 describe('a TTL restart during a snapshot', () => {
   it('does not affect the snapshot’s TTLs or order', () => {
     const engine = engineOf(['a', 'b', 'c']);
-    engine.seal();
+    engine.beginSnapshot();
     engine.nowMs = 40;
     engine.restartLeases();
     engine.maintain();
     const lease = ({ ttlTable, records }: Engine, record: number): number =>
       ttlTable.expireAtMs(records.ttlIdOf(record));
-    expect(sealed(engine, lease)).toEqual([100, 100, 100]);
-    engine.seal();
-    expect(sealed(engine, keyOf)).toEqual(['a', 'b', 'c']);
+    expect(snapshotOf(engine, lease)).toEqual([100, 100, 100]);
+    engine.beginSnapshot();
+    expect(snapshotOf(engine, keyOf)).toEqual(['a', 'b', 'c']);
     expect(engine.nextExpiryMs()).toBe(140);
   });
 });
@@ -144,10 +144,10 @@ describe('pages', () => {
 
   it('are not overwritten while a snapshot may still need the old value', () => {
     const engine = engineOf(['a']);
-    engine.seal();
+    engine.beginSnapshot();
     engine.use(DecodedOp.of(opFor.get('a')));
     put(engine, 'a', 'w');
-    expect(sealed(engine, contentOf)).toEqual(['v']);
+    expect(snapshotOf(engine, contentOf)).toEqual(['v']);
   });
 
   it('are compacted when sparse, keeping every value', () => {
@@ -171,11 +171,11 @@ describe('pages', () => {
     const count = 60_000;
     for (let at = 0; at < count; at++) put(engine, `k${at}`, `value${at}`.padEnd(200));
     const before = engine.pages.allocated;
-    engine.seal();
+    engine.beginSnapshot();
     for (let at = 0; at < count; at++) engine.use(DecodedOp.of(opFor.get(`k${at}`)));
     for (let at = 1; at < count; at++) engine.delete(DecodedOp.of(opFor.delete(`k${at}`)));
     for (let round = 0; round < 10; round++) engine.maintain();
-    expect(sealed(engine, contentOf)).toEqual(
+    expect(snapshotOf(engine, contentOf)).toEqual(
       Array.from({ length: count }, (_, at) => `value${at}`.padEnd(200)),
     );
     engine.maintain();

@@ -12,7 +12,7 @@ import {
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { checkInvariants, EXPIRE_PER_ENTRY_MAX, RecencyHints } from '../../src/index.js';
-import { counted, Driver, restore, sealed, setOp } from '../support/driver.js';
+import { counted, Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 import { holds } from '../support/holds.js';
 
 const getOp = (key: string): DecodedOp => DecodedOp.of(opFor.get(key));
@@ -141,7 +141,7 @@ describe('volatile-lru', () => {
     expect(formatVersionOf({ kind: 'changeSettings', changes, revision: 0 })).toBe(17);
     change(driver, changes);
     driver.write([...'pab'].map((key) => setOp(key, '1', key === 'p' ? 0 : HOUR_MS)));
-    const copy = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    const copy = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);
     driver.set('c', '1', HOUR_MS);
     copy.apply(copy.appliedIndex + 1, driver.log.at(-1)!, undefined);
     expect(held(driver, 'pabc')).toBe('pbc');

@@ -2,7 +2,7 @@
 // when retried.
 import { COUNT_MAX, COUNT_MIN, Code, formatOf, type IncrementInput, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { batchOf, Driver, restore, sealed, setOp } from '../support/driver.js';
+import { batchOf, Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 
 function count(driver: Driver, step: IncrementInput = {}, ttlMs?: number | null): unknown[] {
   const { exceptions } = driver.write([opFor.increment('n', step, ttlMs)]);
@@ -80,7 +80,7 @@ describe('an increment', () => {
     const driver = new Driver();
     count(driver, {}, 100);
     const { appliedIndex } = driver.machine;
-    const restored = restore([sealed(driver.machine)], appliedIndex);
+    const restored = restore([snapshotOf(driver.machine)], appliedIndex);
     expect(restored.digest()).toEqual(driver.machine.digest());
   });
 });
@@ -127,7 +127,7 @@ describe('a 64-bit increment', () => {
     const driver = new Driver();
     const first = driver.write([opFor.increment('n', { by: beyond + 1n })]);
     expect(first.exceptions).toMatchObject([{ code: done, counted: { count: beyond + 1n } }]);
-    const bytes = sealed(driver.machine);
+    const bytes = snapshotOf(driver.machine);
     const restored = restore([bytes], driver.machine.appliedIndex);
     expect(restored.digest()).toEqual(driver.machine.digest());
     driver.machine = restored;

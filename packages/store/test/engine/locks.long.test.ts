@@ -2,7 +2,7 @@ import { asLock, Code, DecodedOp, encodeTransaction, opFor, tagged } from '@cash
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { checkInvariants, SavedEntries } from '../../src/index.js';
-import { Driver, restore, scanAll, sealed, setOp } from '../support/driver.js';
+import { Driver, restore, scanAll, setOp, snapshotOf } from '../support/driver.js';
 
 const lockOp = (key: string, ttlMs = 10_000) => asLock(setOp(key, 'owner', ttlMs));
 
@@ -40,7 +40,7 @@ describe('a lock', () => {
     driver.write([lockOp('lock')]);
     const index = driver.machine.appliedIndex;
     const { sequence } = driver;
-    driver.machine.seal();
+    driver.machine.beginSnapshot();
     driver.delete('lock');
     driver.machine = restore(scanAll(driver.machine), index);
     driver.sequence = sequence;
@@ -141,7 +141,7 @@ it('a replica restored from a snapshot treats locks like one that applied the lo
           driver.write(ops, { restartLeases });
           checkInvariants(driver.machine);
         }
-        restored.machine = restore([sealed(restored.machine)], restored.machine.appliedIndex);
+        restored.machine = restore([snapshotOf(restored.machine)], restored.machine.appliedIndex);
         expect(restored.machine.digest()).toEqual(straight.machine.digest());
       }
     }),
@@ -158,6 +158,6 @@ it('a ttl read reports the revision, by which holders check their locks', () => 
 it('a backup of an idle shard has the TTLs that are left when it is taken', () => {
   const driver = new Driver();
   driver.write([setOp('short', 'x', 1_000), setOp('long', 'x', 60_000)]);
-  const saved = new SavedEntries(45_000).push(sealed(driver.machine));
+  const saved = new SavedEntries(45_000).push(snapshotOf(driver.machine));
   expect(saved.map(({ ttlMs }) => ttlMs)).toEqual([15_000]);
 });

@@ -14,7 +14,7 @@ import {
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
-import { batchOf, Driver, restore, sealed, setOp, text } from '../support/driver.js';
+import { batchOf, Driver, restore, setOp, snapshotOf, text } from '../support/driver.js';
 
 const MIB = 1024 * 1024;
 const take = (key: string) => returningPrevious(opFor.delete(key));
@@ -72,7 +72,7 @@ describe('a write that returns the previous value', () => {
     driver.set('a', 'one');
     driver.write([take('a')]);
     const { appliedIndex } = driver.machine;
-    const restored = restore([sealed(driver.machine)], appliedIndex);
+    const restored = restore([snapshotOf(driver.machine)], appliedIndex);
     expect(restored.digest()).toEqual(driver.machine.digest());
     checkInvariants(restored);
   });

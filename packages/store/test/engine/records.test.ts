@@ -10,7 +10,7 @@ import {
   NONE,
   PAGE_NUMBER_MAX,
   Records,
-  SEAL_NUMBER_MAX,
+  SNAPSHOT_NUMBER_MAX,
 } from '../../src/engine/records.js';
 
 const counter = fc.oneof(
@@ -22,14 +22,14 @@ const fields = fc.record({
   revision: counter,
   version: counter,
   page: fc.nat(PAGE_NUMBER_MAX),
-  seal: fc.nat(SEAL_NUMBER_MAX),
+  snapshotNumber: fc.nat(SNAPSHOT_NUMBER_MAX),
 });
 
 it('stores and hashes every field, also when a record is reused', () => {
   const records = new Records();
   const property = fc.property(fields, (given) => {
     const record = records.create();
-    records.setSeal(record, given.seal);
+    records.setSnapshotNumber(record, given.snapshotNumber);
     records.setCounter(record, Counter.version, given.version - 1);
     records.setPlace(record, given.page, 5);
     records.append(NONE, record, given.stamp);
@@ -39,7 +39,7 @@ it('stores and hashes every field, also when a record is reused', () => {
       revision: records.counter(record, Counter.revision),
       version: records.counter(record, Counter.version),
       page: records.pageOf(record),
-      seal: records.sealOf(record),
+      snapshotNumber: records.snapshotNumberOf(record),
     }).toEqual(given);
     const [hash, expected] = [new Hash64(), new Hash64()];
     records.hashInto(record, hash);

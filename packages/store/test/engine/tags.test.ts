@@ -11,7 +11,7 @@ import {
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants, SavedEntries } from '../../src/index.js';
-import { Driver, restore, sealed, setOp, text } from '../support/driver.js';
+import { Driver, restore, setOp, snapshotOf, text } from '../support/driver.js';
 
 const set = (driver: Driver, key: string, ...tags: string[]): void => {
   driver.write([tagged(setOp(key, key), tags)]);
@@ -91,7 +91,7 @@ describe('an invalidated tag', () => {
     driver.set('new', '');
     expect(machine.stats()).toMatchObject({ entries: 3001, evictions: 0 });
     const { appliedIndex } = machine;
-    const restored = restore([sealed(machine)], appliedIndex);
+    const restored = restore([snapshotOf(machine)], appliedIndex);
     checkInvariants(restored);
     driver.entry({});
     restored.apply(appliedIndex + 1, driver.log.at(-1)!, undefined);
@@ -107,7 +107,7 @@ describe('an invalidated tag', () => {
     set(driver, 'a', 'x');
     set(driver, 'b', 'y');
     invalidate(driver, 'x');
-    const saved = new SavedEntries().push(sealed(driver.machine));
+    const saved = new SavedEntries().push(snapshotOf(driver.machine));
     expect(saved.map(({ key, tags }) => [Buffer.from(key).toString(), tags])).toEqual([
       ['b', ['y']],
     ]);

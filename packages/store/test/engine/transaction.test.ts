@@ -13,7 +13,7 @@ import {
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
-import { counted, Driver, restore, sealed, setOp, text } from '../support/driver.js';
+import { counted, Driver, restore, setOp, snapshotOf, text } from '../support/driver.js';
 
 const { get, increment, touch } = opFor;
 
@@ -163,7 +163,7 @@ describe('a transaction', () => {
     // A restore inserts TTLs into the heap in LRU order, not in write order.
     const hints = names.map((name) => `${name}.24`).toReversed();
     driver.entry({ recencyHints: hints.map(keySpanOf) });
-    const restored = restore([sealed(driver.machine)], appliedIndex + 1);
+    const restored = restore([snapshotOf(driver.machine)], appliedIndex + 1);
     driver.clock(9);
     restored.apply(appliedIndex + 2, driver.log.at(-1)!, undefined);
     expect(driver.machine.stats().entries).toBe(500);
@@ -175,7 +175,7 @@ describe('a transaction', () => {
     driver.set('{t}a', 'one');
     const response = run(driver, { ops: [get('{t}a'), setOp('{t}a', 'two')] });
     const { appliedIndex } = driver.machine;
-    const restored = restore([sealed(driver.machine)], appliedIndex);
+    const restored = restore([snapshotOf(driver.machine)], appliedIndex);
     expect(restored.digest()).toEqual(driver.machine.digest());
     const log = driver.log.at(-1)!;
     for (const machine of [driver.machine, restored]) {

@@ -5,7 +5,7 @@ import {
   EXPIRE_PER_ENTRY_MAX,
   TTL_RESTARTS_PER_ENTRY_MAX,
 } from '../../src/index.js';
-import { Driver, restore, scanAll, sealed, setOp } from '../support/driver.js';
+import { Driver, restore, scanAll, setOp, snapshotOf } from '../support/driver.js';
 
 function fill(driver: Driver, count: number, ttlMs: number): void {
   const perBatch = 1000;
@@ -207,8 +207,8 @@ describe('an expired key that has not been reclaimed', () => {
     driver.set('third', 'v', 60);
     driver.clock(100);
     expect(driver.machine.stats().entries).toBe(2);
-    expect(sealed(driver.machine).includes('second')).toBe(false);
-    expect(sealed(driver.machine).includes('third')).toBe(true);
+    expect(snapshotOf(driver.machine).includes('second')).toBe(false);
+    expect(snapshotOf(driver.machine).includes('third')).toBe(true);
   });
 });
 
@@ -287,7 +287,7 @@ describe('a TTL restart', () => {
   it('continues on a replica restored half way', () => {
     const driver = restarted();
     const { machine } = driver;
-    machine.seal();
+    machine.beginSnapshot();
     const { appliedIndex } = machine;
     for (const timeMs of [5003, 5004, 5999, 6000]) driver.clock(timeMs);
     const copy = restore(scanAll(machine, 5000), appliedIndex);

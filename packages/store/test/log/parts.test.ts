@@ -1,7 +1,7 @@
 import { Code, CodecError, LARGE_FORMAT } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { decodeEntry, decodeForApply, encodeEntry, partsOf } from '../../src/index.js';
-import { batchOf, Driver, payloadOf, restore, sealed, setOp } from '../support/driver.js';
+import { batchOf, Driver, payloadOf, restore, setOp, snapshotOf } from '../support/driver.js';
 
 const PART_BYTES = 100;
 
@@ -62,7 +62,7 @@ describe('an entry in parts', () => {
   it.each(cuts)('is completed on a snapshot that was taken after %d parts', (count) => {
     const { driver, parts, apply, values } = prepared();
     parts.slice(0, count).forEach(apply);
-    const snapshot = sealed(driver.machine);
+    const snapshot = snapshotOf(driver.machine);
     expect([...snapshot.subarray(2, 5)]).toContain(LARGE_FORMAT);
     driver.machine = restore([snapshot], driver.machine.appliedIndex);
     expect(values()).toEqual(nothing);

@@ -43,14 +43,14 @@ interface Step {
   readonly restartLeases: boolean;
   readonly ops: readonly PlainOp[];
   /** A concurrent snapshot action: start, write a chunk, abort, or restore. */
-  readonly beside: 'nothing' | 'seal' | 'piece' | 'unseal' | 'restore';
+  readonly beside: 'nothing' | 'beginSnapshot' | 'piece' | 'endSnapshot' | 'restore';
 }
 
 const step: fc.Arbitrary<Step> = fc.record({
   elapsedMs: fc.constantFrom(0, 0, 3, 10),
   restartLeases: fc.integer({ min: 0, max: 19 }).map((dice) => dice === 0),
   ops: fc.array(op, { minLength: 1, maxLength: 8 }),
-  beside: fc.constantFrom('nothing', 'nothing', 'seal', 'piece', 'unseal', 'restore'),
+  beside: fc.constantFrom('nothing', 'nothing', 'beginSnapshot', 'piece', 'endSnapshot', 'restore'),
 });
 
 const requested: fc.Arbitrary<Requested> = fc.record({
@@ -65,7 +65,7 @@ const requested: fc.Arbitrary<Requested> = fc.record({
 class Replica {
   readonly driver: Driver;
   readonly model: Model;
-  private isSealed = false;
+  private hasSnapshotPoint = false;
 
   constructor(entriesMax: number) {
     this.driver = new Driver({ entriesMax });
@@ -88,17 +88,18 @@ class Replica {
   private doBeside(what: Step['beside']): void {
     const { driver } = this;
     const { machine } = driver;
-    if (what === 'unseal' || what === 'restore') {
-      if (this.isSealed) machine.unseal();
-      this.isSealed = false;
+    if (what === 'endSnapshot' || what === 'restore') {
+      if (this.hasSnapshotPoint) machine.endSnapshot();
+      this.hasSnapshotPoint = false;
     }
-    if (what === 'seal' && !this.isSealed) {
-      machine.seal();
-      this.isSealed = true;
+    if (what === 'beginSnapshot' && !this.hasSnapshotPoint) {
+      machine.beginSnapshot();
+      this.hasSnapshotPoint = true;
     }
-    if (what === 'piece' && this.isSealed) this.isSealed = machine.scanSealed(40) !== undefined;
+    if (what === 'piece' && this.hasSnapshotPoint)
+      this.hasSnapshotPoint = machine.scanSnapshot(40) !== undefined;
     if (what === 'restore') {
-      machine.seal();
+      machine.beginSnapshot();
       driver.machine = restore(scanAll(machine), machine.appliedIndex);
     }
   }

@@ -13,8 +13,8 @@ import {
   defaultSettings,
   restore,
   scanAll,
-  sealed,
   setOp,
+  snapshotOf,
   text,
 } from '../support/driver.js';
 import { nameOf, once, queryOf, rangeOf, scanAllPages } from '../support/scanning.js';
@@ -106,14 +106,14 @@ describe('the scan index', () => {
     for (const driver of [scanned, twin]) driver.write([setOp('a', '1'), opFor.delete('k/000007')]);
     expect(scanned.machine.digest()).toEqual(twin.machine.digest());
     expect(scanned.machine.stats()).toEqual(twin.machine.stats());
-    expect(sealed(scanned.machine).equals(sealed(twin.machine))).toBe(true);
+    expect(snapshotOf(scanned.machine).equals(snapshotOf(twin.machine))).toBe(true);
   });
 
   it('is rebuilt after a restore, and cursors remain valid', () => {
     const driver = filled(3000);
     const query = queryOf({ limit: 2 });
     const { cursor } = once(() => driver.machine.scan(query, 0));
-    driver.machine.seal();
+    driver.machine.beginSnapshot();
     const twin = restore(scanAll(driver.machine), driver.machine.appliedIndex);
     expect(twin.scan(query, 0)).toBeUndefined();
     const { keys } = once(() => twin.scan({ ...query, start: cursor! }, 0));

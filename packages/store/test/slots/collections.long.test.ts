@@ -2,7 +2,7 @@
 import { Code, LARGE_FORMAT } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
-import { restore, sealed } from '../support/driver.js';
+import { restore, snapshotOf } from '../support/driver.js';
 import { EffectModel } from '../support/effect-model.js';
 import { commit, contentsOf, effectFor, largeHash, numbered } from '../support/effects.js';
 import { Migration } from '../support/migration.js';
@@ -18,7 +18,7 @@ it.each([1, 2, 3, 4])('moves the final state of randomly changing keys: seed %d'
     if (step === 100) migration.begin();
     if (step >= 100) expect(migration.copy(1 + random(8))).toBe(Code.OK);
     if (step === 200)
-      target.machine = restore([sealed(target.machine)], target.machine.appliedIndex);
+      target.machine = restore([snapshotOf(target.machine)], target.machine.appliedIndex);
   }
   expect(migration.finish()).toBe(Code.OK);
   expect(contentsOf(target.machine)).toEqual(model.contents());

@@ -10,7 +10,7 @@ import {
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
 import { MIGRATION_CHUNK_BYTES } from '../../src/limits.js';
-import { Driver, restore, sealed } from '../support/driver.js';
+import { Driver, restore, snapshotOf } from '../support/driver.js';
 import { commit, contentsOf, effectFor, largeHash } from '../support/effects.js';
 import { Migration } from '../support/migration.js';
 
@@ -31,7 +31,7 @@ describe('a budget', () => {
     while (!migration.isAtEnd) {
       migration.copy(2);
       const digest = target.machine.digest();
-      target.machine = restore([sealed(target.machine)], target.machine.appliedIndex);
+      target.machine = restore([snapshotOf(target.machine)], target.machine.appliedIndex);
       expect(target.machine.digest()).toEqual(digest);
       target.clock(0);
     }
@@ -80,7 +80,7 @@ describe('the size of a database', () => {
     );
     migration.begin();
     migration.copy();
-    target.machine = restore([sealed(target.machine)], target.machine.appliedIndex);
+    target.machine = restore([snapshotOf(target.machine)], target.machine.appliedIndex);
     expect(sizes()).toEqual([2, 1, 3, 0, 0, 0]);
     commit(source, [effectFor.flush(3)], [effectFor.delete('b')]);
     expect(sizes()).toEqual([1, 0, 1, 0, 0, 0]);

@@ -19,14 +19,19 @@ const nothing = { attempt: 0, portions: 0, revision: 0 };
 type Action =
   | { readonly do: 'set'; readonly key: string; readonly ttlMs: number }
   | { readonly do: 'delete' | 'use'; readonly key: string }
-  | { readonly do: 'wait' | 'copy' | 'seal' | 'scan'; readonly amount: number };
+  | { readonly do: 'wait' | 'copy' | 'beginSnapshot' | 'scan'; readonly amount: number };
 
 const key = fc.constantFrom(...KEYS);
 const action: fc.Arbitrary<Action> = fc.oneof(
   fc.record({ do: fc.constant('set' as const), key, ttlMs: fc.constantFrom(0, 0, 5, 50) }),
   fc.record({ do: fc.constantFrom('delete' as const, 'use' as const), key }),
   fc.record({
-    do: fc.constantFrom('wait' as const, 'copy' as const, 'seal' as const, 'scan' as const),
+    do: fc.constantFrom(
+      'wait' as const,
+      'copy' as const,
+      'beginSnapshot' as const,
+      'scan' as const,
+    ),
     amount: fc.integer({ min: 1, max: 6 }),
   }),
 );
@@ -39,7 +44,7 @@ class Pair {
   #portions = 0;
   #attempt = 0;
   #written = 0;
-  #isSealed = false;
+  #hasSnapshotPoint = false;
 
   constructor(entriesMax: number) {
     this.from = new Driver({ entriesMax });
@@ -89,10 +94,11 @@ class Pair {
       // The groups' clocks are unrelated, except that they advance at the same rate.
       to.clock(to.clusterTimeMs + step.amount);
     } else if (step.do === 'scan') {
-      if (this.#isSealed) this.#isSealed = from.machine.scanSealed(20) !== undefined;
-    } else if (!this.#isSealed) {
-      from.machine.seal();
-      this.#isSealed = true;
+      if (this.#hasSnapshotPoint)
+        this.#hasSnapshotPoint = from.machine.scanSnapshot(20) !== undefined;
+    } else if (!this.#hasSnapshotPoint) {
+      from.machine.beginSnapshot();
+      this.#hasSnapshotPoint = true;
     }
   }
 
@@ -111,8 +117,8 @@ class Pair {
 
   finish(): void {
     this.#walk?.stop();
-    if (this.#isSealed) this.from.machine.unseal();
-    this.#isSealed = false;
+    if (this.#hasSnapshotPoint) this.from.machine.endSnapshot();
+    this.#hasSnapshotPoint = false;
   }
 }
 
@@ -152,7 +158,7 @@ function movesAll(script: readonly Action[], isGivenUp: boolean, entriesMax: num
   expect(to.machine.stats().revision).toBeGreaterThanOrEqual(from.machine.stats().revision);
   for (const { machine } of [from, to]) {
     checkInvariants(machine);
-    machine.seal();
+    machine.beginSnapshot();
     expect(restore(scanAll(machine), machine.appliedIndex).digest()).toEqual(machine.digest());
   }
 }

@@ -2,7 +2,7 @@
 import { type Bytes, CodecError, storedKeyOf } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants, SavedEntries, StateMachineError } from '../../src/index.js';
-import { Driver, restore, sealed } from '../support/driver.js';
+import { Driver, restore, snapshotOf } from '../support/driver.js';
 import { commit, contentsOf, effectFor, largeHash } from '../support/effects.js';
 import { seeded } from '../support/random.js';
 
@@ -15,7 +15,7 @@ commit(driver, [
   effectFor.copy('tree', storedKeyOf(1, 'copy')),
 ]);
 const { machine } = driver;
-const snapshot = sealed(machine);
+const snapshot = snapshotOf(machine);
 const contents = contentsOf(machine);
 
 /** Returns the number of elements of each key, or of values for a string. */

@@ -1,7 +1,7 @@
 import { EffectKind, encodeEffect, encodeLibraries, LibraryTable } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { SavedEntries } from '../../src/index.js';
-import { Driver, restore, sealed } from '../support/driver.js';
+import { Driver, restore, snapshotOf } from '../support/driver.js';
 import { commit, effectFor } from '../support/effects.js';
 
 function withLibrary(code: string): Driver {
@@ -16,7 +16,7 @@ function withLibrary(code: string): Driver {
 
 it('function libraries outlast a flush, and are in snapshots and backups', () => {
   const { machine } = withLibrary('code\xff');
-  const snapshot = sealed(machine);
+  const snapshot = snapshotOf(machine);
   const { libraries } = restore([snapshot], machine.appliedIndex).keyView(0);
   expect([libraries.version, libraries.find('F')?.[0].code]).toEqual([3, 'code\xff']);
   expect(libraries.libraries).toEqual(machine.keyView(0).libraries.libraries);

@@ -9,7 +9,7 @@ import {
   StateMachineError,
 } from '../../src/index.js';
 import { RESTORE_BUFFER_BYTES_MAX } from '../../src/limits.js';
-import { batchOf, Driver, restore, scanAll, sealed, setOp, textOf } from '../support/driver.js';
+import { batchOf, Driver, restore, scanAll, setOp, snapshotOf, textOf } from '../support/driver.js';
 
 function filled(count: number, settings = {}): Driver {
   const driver = new Driver(settings);
@@ -25,11 +25,11 @@ describe('a snapshot', () => {
     const driver = filled(3000, { entriesMax: 3000 });
     const { machine } = driver;
     const { appliedIndex } = machine;
-    const expected = sealed(machine);
-    machine.seal();
+    const expected = snapshotOf(machine);
+    machine.beginSnapshot();
     const chunks: Uint8Array[] = [];
     for (let at = 0; at < 3000; at += 100) {
-      const chunk = machine.scanSealed(2000);
+      const chunk = machine.scanSnapshot(2000);
       if (chunk !== undefined) chunks.push(chunk);
       const ops = Array.from({ length: 100 }, (_, offset) => setOp(`k${2999 - at - offset}`, 'w'));
       driver.write([...ops, opFor.delete(`k${at}`), setOp(`new${at}`, 'x'), setOp(`b${at}`, 'y')]);
@@ -51,8 +51,8 @@ describe('a snapshot', () => {
     }
     const { machine } = driver;
     const { appliedIndex } = machine;
-    machine.seal();
-    const chunks = [1, 2, 3].map(() => machine.scanSealed(1)!);
+    machine.beginSnapshot();
+    const chunks = [1, 2, 3].map(() => machine.scanSnapshot(1)!);
     driver.sequence = 4;
     driver.set('a', '2');
     chunks.push(...scanAll(machine, 1));
@@ -62,19 +62,19 @@ describe('a snapshot', () => {
   it('runs one at a time and can be aborted', () => {
     const driver = filled(10);
     const { machine } = driver;
-    expect(() => machine.scanSealed(100)).toThrow(StateMachineError);
-    machine.seal();
-    expect(() => machine.seal()).toThrow(StateMachineError);
+    expect(() => machine.scanSnapshot(100)).toThrow(StateMachineError);
+    machine.beginSnapshot();
+    expect(() => machine.beginSnapshot()).toThrow(StateMachineError);
     driver.set('k1', 'changed');
-    machine.unseal();
-    machine.unseal();
-    expect(sealed(machine).includes('changed')).toBe(true);
+    machine.endSnapshot();
+    machine.endSnapshot();
+    expect(snapshotOf(machine).includes('changed')).toBe(true);
     checkInvariants(machine);
   });
 
   it('is written in chunks of about the requested size', () => {
     const driver = filled(2000);
-    driver.machine.seal();
+    driver.machine.beginSnapshot();
     const chunks = scanAll(driver.machine, 4096);
     expect(chunks.length).toBeGreaterThan(10);
     expect(Math.max(...chunks.map((chunk) => chunk.length))).toBeLessThan(4096 + 100);
@@ -86,7 +86,7 @@ describe('a restore', () => {
     const driver = filled(50);
     driver.set('big', 'x'.repeat(20_000));
     const { machine } = driver;
-    const bytes = sealed(machine);
+    const bytes = snapshotOf(machine);
     for (const size of [1, 2, 7, 1000, bytes.length]) {
       const chunks: Uint8Array[] = [];
       for (let at = 0; at < bytes.length; at += size) chunks.push(bytes.subarray(at, at + size));
@@ -99,7 +99,7 @@ describe('a restore', () => {
   it('inserts a bounded number of records per step', () => {
     const driver = filled(2 * RESTORE_PER_STEP_MAX);
     const restorer = createRestorer();
-    restorer.push(sealed(driver.machine));
+    restorer.push(snapshotOf(driver.machine));
     // Reading the header and presizing the index take separate steps.
     const steps = Array.from({ length: 5 }, () => restorer.step());
     expect(steps).toEqual([false, false, false, false, true]);
@@ -111,7 +111,7 @@ describe('a restore', () => {
     driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
     driver.entry({ recencyHints: ['a'].map(keySpanOf) });
     const { appliedIndex } = driver.machine;
-    const bytes = sealed(driver.machine);
+    const bytes = snapshotOf(driver.machine);
     driver.machine = restore([bytes], appliedIndex);
     driver.set('d', '1');
     expect([driver.get('a'), driver.get('b')]).toEqual(['1', undefined]);
@@ -120,7 +120,7 @@ describe('a restore', () => {
   it('keeps expiries', () => {
     const driver = new Driver();
     driver.write([setOp('a', '1', 10), setOp('b', '1', 20), setOp('c', '1')]);
-    driver.machine = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    driver.machine = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);
     expect(driver.machine.nextExpiryMs()).toBe(10);
     driver.clock(10);
     expect(driver.machine.nextExpiryMs()).toBe(20);
@@ -143,13 +143,13 @@ describe('a restore', () => {
     ['of nothing', () => new Uint8Array(0)],
   ])('rejects a snapshot %s', (_name, damage) => {
     const { machine } = filled(10);
-    const bytes = damage(sealed(machine));
+    const bytes = damage(snapshotOf(machine));
     expect(() => restore([bytes], machine.appliedIndex)).toThrow(StateMachineError);
   });
 
   it('rejects an index other than the snapshot’s', () => {
     const { machine } = filled(1);
-    const bytes = sealed(machine);
+    const bytes = snapshotOf(machine);
     expect(() => restore([bytes], machine.appliedIndex + 1)).toThrow(StateMachineError);
   });
 
@@ -164,7 +164,7 @@ describe('a restore', () => {
     'survives a damaged byte with an error or the right state (step %d)',
     (step) => {
       const { machine } = filled(20);
-      const good = sealed(machine);
+      const good = snapshotOf(machine);
       let rejected = 0;
       for (let at = 0; at < good.length; at += step) {
         const bytes = Buffer.from(good);

@@ -176,13 +176,13 @@ export class Driver {
 
 export function scanAll(machine: StateMachine, bytesMax = 256): Uint8Array[] {
   const chunks: Uint8Array[] = [];
-  let chunk = machine.scanSealed(bytesMax);
-  for (; chunk !== undefined; chunk = machine.scanSealed(bytesMax)) chunks.push(chunk);
+  let chunk = machine.scanSnapshot(bytesMax);
+  for (; chunk !== undefined; chunk = machine.scanSnapshot(bytesMax)) chunks.push(chunk);
   return chunks;
 }
 
-export function sealed(machine: StateMachine): Buffer {
-  machine.seal();
+export function snapshotOf(machine: StateMachine): Buffer {
+  machine.beginSnapshot();
   return Buffer.concat(scanAll(machine));
 }
 

@@ -81,7 +81,7 @@ function watchGc(): { longestMs(): Promise<number> } {
 function restoreCopy(machine: StateMachine, scans: Stopwatch, steps: Stopwatch): number {
   const restorer = createRestorer();
   let cpuNs = 0;
-  machine.seal();
+  machine.beginSnapshot();
   for (let chunk = scanned(machine, scans); chunk !== undefined; chunk = scanned(machine, scans)) {
     restorer.push(chunk);
     for (let isDone = false; !isDone; ) {
@@ -98,7 +98,7 @@ function restoreCopy(machine: StateMachine, scans: Stopwatch, steps: Stopwatch):
 function scanned(machine: StateMachine, scans: Stopwatch): Uint8Array | undefined {
   let chunk: Uint8Array | undefined;
   scans.time(() => {
-    chunk = machine.scanSealed(CHUNK_BYTES);
+    chunk = machine.scanSnapshot(CHUNK_BYTES);
   });
   return chunk;
 }

@@ -76,7 +76,7 @@ export const storeMutants: readonly Mutant[] = [
     name: 'removed-id-returns',
     breaks: "a new node can join under a removed node's id without being readmitted",
     test: 'cannot be used by a new node until they are readmitted',
-    find: 'if (this.barred.includes(nodeId)) return bannedId(nodeId);',
+    find: 'if (this.bannedIds.includes(nodeId)) return bannedId(nodeId);',
     put: '',
   },
   {

@@ -154,7 +154,7 @@ async function newHistory(
     lastIncludedTerm: Math.max(hardState.currentTerm, lastTerm) + TERM_STEP,
     configuration: { voters: [replicaId], votersOutgoing: [], learners: [], replicaIdMax },
   };
-  store.seal();
+  store.beginSnapshot();
   const file = await new Promise<string>((resolve, reject) => {
     writeSnapshot(snapshots, store, group, meta, (writeError, name) => {
       if (writeError !== undefined) {

@@ -91,7 +91,7 @@ async function killedNode(change: (entry: Entry) => Entry): Promise<string> {
     if (index !== SNAPSHOT_INDEX) continue;
     const configuration = { voters: [1], votersOutgoing: [], learners: [], replicaIdMax: 1 };
     const meta = { lastIncludedIndex: index, lastIncludedTerm: 1, configuration };
-    const file = await writeSnapshot(snapshots, 0, meta, sealed(store));
+    const file = await writeSnapshot(snapshots, 0, meta, snapshotOf(store));
     await append(wal, records(0, { snapshot: { meta, file, replacesLog: false } }));
   }
   await append(wal, records(0, { hardState: hardState(2, 1, COMMIT_INDEX) }));
@@ -102,11 +102,11 @@ async function killedNode(change: (entry: Entry) => Entry): Promise<string> {
   return killed;
 }
 
-function sealed(store: StateMachine): Uint8Array[] {
+function snapshotOf(store: StateMachine): Uint8Array[] {
   const chunks: Uint8Array[] = [];
-  store.seal();
+  store.beginSnapshot();
   for (;;) {
-    const chunk = store.scanSealed(4 * KIB);
+    const chunk = store.scanSnapshot(4 * KIB);
     if (chunk === undefined) return chunks;
     chunks.push(chunk.slice());
   }

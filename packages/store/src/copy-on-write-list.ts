@@ -1,6 +1,6 @@
 /**
- * An LRU list of objects with copy-on-write snapshots: `seal` fixes a snapshot point in O(1), and
- * the list can then be scanned as of that point while it keeps changing.
+ * An LRU list of objects with copy-on-write snapshots: `beginSnapshot` fixes a snapshot point in
+ * O(1), and the list can then be scanned as of that point while it keeps changing.
  *
  * Every node has a stamp, a sequence number assigned when it last moved, so the list is sorted by
  * stamp. `scanned < stamp <= boundary` therefore identifies the nodes that belong to the snapshot
@@ -27,15 +27,15 @@ export interface Linked<N> {
   preImageOf: number;
 }
 
-export class SealableList<N extends Linked<N>> {
+export class CopyOnWriteList<N extends Linked<N>> {
   /** The most recently assigned stamp, the sequence number that a node gets when it is appended. */
   moves: number;
   private head: N | undefined = undefined;
   private tail: N | undefined = undefined;
   /** Where `coldest` starts searching. No live node comes before it. */
   private coldestCursor: N | undefined = undefined;
-  private sealing = false;
-  private sealNumber = 0;
+  private isScanning = false;
+  private snapshotNumber = 0;
   private boundary = 0;
   private scanned = 0;
   /**
@@ -52,8 +52,8 @@ export class SealableList<N extends Linked<N>> {
     return this.preImages;
   }
 
-  get isSealed(): boolean {
-    return this.sealing;
+  get hasSnapshotPoint(): boolean {
+    return this.isScanning;
   }
 
   first(): N | undefined {
@@ -108,11 +108,11 @@ export class SealableList<N extends Linked<N>> {
    * changed.
    */
   needsPreImage(node: N): boolean {
-    return this.sealing && node.stamp <= this.boundary && node.stamp > this.scanned;
+    return this.isScanning && node.stamp <= this.boundary && node.stamp > this.scanned;
   }
 
   leavePreImage(node: N): void {
-    node.preImageOf = this.sealNumber;
+    node.preImageOf = this.snapshotNumber;
     this.preImages++;
   }
 
@@ -130,34 +130,34 @@ export class SealableList<N extends Linked<N>> {
     else next.prev = clone;
   }
 
-  seal(): void {
-    this.sealing = true;
-    this.sealNumber++;
+  beginSnapshot(): void {
+    this.isScanning = true;
+    this.snapshotNumber++;
     this.boundary = this.moves;
     this.scanned = 0;
     this.scanCursor = this.head;
   }
 
   /** Returns the snapshot's next node, least recently used first, or undefined at the end. */
-  nextSealed(): N | undefined {
+  nextInSnapshot(): N | undefined {
     let node = this.scanCursor;
-    while (this.sealing && node !== undefined && node.stamp <= this.boundary) {
+    while (this.isScanning && node !== undefined && node.stamp <= this.boundary) {
       const { preImageOf, stamp, next } = node;
       this.scanCursor = next;
       if (preImageOf !== 0) this.dropPreImage(node);
-      if (stamp > this.scanned && (preImageOf === 0 || preImageOf === this.sealNumber)) {
+      if (stamp > this.scanned && (preImageOf === 0 || preImageOf === this.snapshotNumber)) {
         this.scanned = stamp;
         return node;
       }
       node = next;
     }
-    this.sealing = false;
+    this.isScanning = false;
     this.scanCursor = undefined;
     return undefined;
   }
 
-  unseal(): void {
-    this.sealing = false;
+  endSnapshot(): void {
+    this.isScanning = false;
   }
 
   /**
@@ -165,7 +165,7 @@ export class SealableList<N extends Linked<N>> {
    * nodes.
    */
   sweep(visitsMax: number): void {
-    if (this.sealing || this.scanCursor === undefined) return;
+    if (this.isScanning || this.scanCursor === undefined) return;
     let node: N | undefined = this.scanCursor;
     for (let visits = 0; visits < visitsMax && node !== undefined && this.preImages > 0; visits++) {
       const next: N | undefined = node.next;

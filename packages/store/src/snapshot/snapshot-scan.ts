@@ -47,9 +47,9 @@ const FRAMING_BYTES = 4096;
 
 /**
  * The parts of the store that a snapshot reads. The engine and the session list must already be in
- * copy-on-write mode (`seal`).
+ * copy-on-write mode (`beginSnapshot`).
  */
-interface SealSource {
+interface ScanSource {
   readonly genesis: StoreGenesis;
   readonly appliedIndex: number;
   readonly roundFormat: number;
@@ -57,7 +57,7 @@ interface SealSource {
   readonly sessions: SessionTable;
   readonly staged: StagedEntry;
   nodes(): readonly NodeRecord[];
-  barred(): readonly string[];
+  bannedIds(): readonly string[];
   placement(): readonly PlacedReplica[];
   groups(): GroupsState;
   readonly slots: Pick<SlotTable, 'state' | 'isInitial'>;
@@ -69,10 +69,10 @@ interface SealSource {
 }
 
 /** Serializes a snapshot chunk by chunk. The constructor captures the snapshot point cheaply. */
-export class SealedScan {
+export class SnapshotScan {
   private readonly header: SnapshotHeader;
   private readonly nodes: readonly NodeRecord[];
-  private readonly barred: readonly string[];
+  private readonly bannedIds: readonly string[];
   private readonly placement: readonly PlacedReplica[];
   private readonly invalidTags: readonly InvalidTag[];
   /**
@@ -95,11 +95,11 @@ export class SealedScan {
   private tree: ElementTree | undefined = undefined;
   private rank = 0;
 
-  constructor(source: SealSource) {
+  constructor(source: ScanSource) {
     this.engine = source.engine;
     this.sessions = source.sessions;
     this.nodes = source.nodes();
-    this.barred = source.barred();
+    this.bannedIds = source.bannedIds();
     this.placement = source.placement();
     this.invalidTags = source.engine.tags.invalidTags();
     const groups = source.groups();
@@ -121,7 +121,7 @@ export class SealedScan {
       writeHeader(writer, this.header);
       writeAccess(writer, this.access);
       for (const node of this.nodes) writeNode(writer, node);
-      for (const nodeId of this.barred) writeBanned(writer, nodeId);
+      for (const nodeId of this.bannedIds) writeBanned(writer, nodeId);
       for (const replica of this.placement) writeReplica(writer, replica);
       for (const tag of this.invalidTags) writeInvalidTag(writer, tag);
       if (this.slots !== undefined) writeSlots(writer, this.slots);
@@ -139,7 +139,7 @@ export class SealedScan {
         this.writeNextElements(writer, this.tree);
         continue;
       }
-      const record = this.engine.list.nextSealed();
+      const record = this.engine.list.nextInSnapshot();
       if (record === NONE) break;
       writeRecord(writer, this.engine, record);
       this.tree = this.engine.collections.treeOf(record)?.fork();
@@ -162,7 +162,7 @@ export class SealedScan {
       writeBatch(writer, batch);
       return;
     }
-    const session = this.sessions.list.nextSealed();
+    const session = this.sessions.list.nextInSnapshot();
     if (session === undefined) {
       this.sessionsDone = true;
       return;
@@ -173,18 +173,18 @@ export class SealedScan {
   }
 }
 
-function isInitial(source: SealSource): boolean {
+function isInitial(source: ScanSource): boolean {
   return source.slots.isInitial && source.groups().count === source.genesis.groupCount;
 }
 
-function headerOf(source: SealSource): SnapshotHeader {
+function headerOf(source: ScanSource): SnapshotHeader {
   const { engine, genesis, sessions } = source;
   const { high, low } = source.sum();
   const settings = source.settings();
   return {
     // Declare the oldest sufficient format, so that nodes on an older release can read it too.
     formatVersion: Math.max(
-      source.barred().length > 0 ? 2 : 1,
+      source.bannedIds().length > 0 ? 2 : 1,
       formatOfValues(settingsInUse(settings), settings),
       formatOfGroups(genesis.groupCount),
       isInitial(source) ? 1 : SLOTS_FORMAT,
