@@ -37,6 +37,7 @@ generate_proto() { # $1: directory that stands for the repository root
   buf build proto --as-file-descriptor-set -o "$scratch/descriptor.json"
   node scripts/generate-admin.mjs "$scratch/descriptor.json" "$1/packages/client/src/admin/gen"
   node scripts/generate-rest.mjs "$scratch/descriptor.json" "$1/packages/server/src/frontends/rest/gen"
+  node scripts/generate-codecs.mjs "$scratch/descriptor.json" "$1/packages"
 }
 
 build_baseline() { # $1: image file
@@ -47,9 +48,9 @@ check_proto() {
   buf lint
   buf breaking proto --against proto/baseline.binpb
   generate_proto "$scratch/check"
-  for part in proto/src client/src/admin/gen server/src/frontends/rest/gen; do
-    diff -rq "$scratch/check/packages/$part" "packages/$part" >&2 ||
-      fail "packages/$part is not what proto/ generates; run ./gen.sh proto"
+  for part in $(cd "$scratch/check" && find packages -type d -name gen) packages/proto/src; do
+    diff -rq "$scratch/check/$part" "$part" >&2 ||
+      fail "$part is not what proto/ generates; run ./gen.sh proto"
   done
 }
 

@@ -230,13 +230,9 @@ export {
   type MovedKeys,
   MovedKeysWriter,
 } from './log/moved-keys.js';
-export {
-  type ClearPage,
-  type ClearRange,
-  decodeClearPage,
-  decodeClearRange,
-  encodeClearPage,
-  encodeClearRange,
+export type {
+  ClearPage,
+  ClearRange,
 } from './ops/clear.js';
 export {
   COUNT_MAX,
@@ -248,12 +244,24 @@ export {
 } from './ops/counter.js';
 export { DecodedOp } from './ops/decoded-op.js';
 export {
+  decodeClearPage,
+  decodeClearRange,
+  decodeCountPage,
+  decodeScanPage,
+  decodeScanRange,
+  decodeStepArguments,
+  decodeTransactionResult,
+  decodeWatchPart,
+  encodeClearPage,
+  encodeClearRange,
+  encodeCountPage,
+  encodeStep,
+} from './ops/gen/values.js';
+export {
   countOf,
   decodeStep,
-  encodeStep,
   type IncrementInput,
   isWide,
-  readStep,
   type Step,
   stepError,
 } from './ops/increment.js';
@@ -302,10 +310,6 @@ export {
 export { encodedOpBytes, OpsEncoder } from './ops/ops-encoder.js';
 export {
   type CountPage,
-  decodeCountPage,
-  decodeScanPage,
-  decodeScanRange,
-  encodeCountPage,
   encodeScanPage,
   type RangeInput,
   type ScannedKey,
@@ -314,7 +318,6 @@ export {
 } from './ops/scan.js';
 export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
 export {
-  decodeTransactionResult,
   encodeTransaction,
   encodeTransactionResult,
   type KeyCondition,
@@ -325,18 +328,16 @@ export {
   transactionError,
 } from './ops/transaction.js';
 export { stepName } from './ops/transaction-reader.js';
+export type { ChangeKind, GapReason } from './ops/value-enums.js';
 export {
   type Change,
-  type ChangeKind,
   type ChangePosition,
   type ChangesQuery,
   changeBytes,
   decodeChangesQuery,
-  decodeWatchPart,
   decodeWatchQuery,
   encodeWatchPart,
   encodeWatchQuery,
-  type GapReason,
   type GroupPosition,
   positionsIn,
   positionsInCluster,
@@ -359,8 +360,9 @@ export {
   type ForwardResponse,
   type Origin,
 } from './session/forward.js';
-export { hintBytesMax, readHint, writeHints } from './session/read-keys.js';
-export { parseCounter, withPayload, writeException } from './session/response-bodies.js';
+export { writeOpException } from './session/gen/bodies.js';
+export { exceptionFields, exceptionOf, withPayload } from './session/op-exception.js';
+export { hintBytesMax } from './session/read-keys.js';
 export {
   decodeSessionRequest,
   decodeSessionResponse,

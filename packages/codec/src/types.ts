@@ -1,9 +1,8 @@
 /**
  * Types of log entries and Session stream messages. Field meanings, units and limits are documented
- * in `proto/cashe/v1/kv.proto` and `proto/cashe/raft/v1/log.proto`; the hand-written codecs are
- * byte-compatible with the generated ones. uint64 fields are numbers up to 2^53 - 1, checked on
- * decode; counters are int64. `bytes` fields are views into the decoded buffer, so copy any that
- * must outlive it.
+ * in `proto/cashe/v1/kv.proto` and `proto/cashe/raft/v1/log.proto`. uint64 fields are numbers up to
+ * 2^53 - 1, checked on decode; counters are int64. `bytes` fields are views into the decoded
+ * buffer, so copy any that must outlive it.
  */
 
 import type { AccessPolicy } from './access/access-policy.js';

@@ -11,9 +11,9 @@ import { type CallEnd, type CallTarget, GrpcCall } from './call.js';
 import { Connection } from './connection.js';
 import { endpointOf } from './endpoint.js';
 import { explained } from './explain.js';
+import { decodeTopology } from './gen/topology.js';
 import type { TlsSettings, TlsSource } from './tls-source.js';
 import { type Authorization, authorizationOf, type TokenSource } from './token.js';
-import { decodeTopology } from './topology.js';
 
 export const sessionPath = '/cashe.v1.KV/Session';
 export const watchTopologyPath = '/cashe.v1.Cluster/WatchTopology';

@@ -11,8 +11,8 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { endpointOf } from '../../src/transport/endpoint.js';
 import { FrameReader, framed } from '../../src/transport/framing.js';
+import { decodeTopology } from '../../src/transport/gen/topology.js';
 import { sessionPath, watchTopologyPath } from '../../src/transport/session-connector.js';
-import { decodeTopology } from '../../src/transport/topology.js';
 
 it('the paths match the service definitions', () => {
   expect(sessionPath).toBe(KVService.session.path);

@@ -1,6 +1,7 @@
 /**
  * Codec of one chunk of a slot migration: keys that are read from the source group's state and
- * written to the target group's log. Decoded offsets point into the input buffer.
+ * written to the target group's log. It is hand-written, because it returns offsets into the input
+ * buffer instead of two views per key.
  */
 
 import { EXTENDED_KEY_MARK } from '../cluster/slot.js';

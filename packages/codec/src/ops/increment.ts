@@ -2,9 +2,8 @@
 
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX } from '../limits.js';
-import { WireReader } from '../wire/wire-reader.js';
-import { WireWriter } from '../wire/wire-writer.js';
 import { COUNT_MAX, COUNT_MIN, type Count, countOfText } from './counter.js';
+import { decodeStepArguments, encodeStep } from './gen/values.js';
 
 export interface IncrementInput {
   /** The delta; default 1. */
@@ -22,9 +21,7 @@ export type Step = {
   readonly [Field in keyof IncrementInput]-?: NonNullable<IncrementInput[Field]>;
 };
 
-/** The numeric arguments, which have protobuf field numbers 1 to 4 in this order. */
 const numbers = ['by', 'initial', 'min', 'max'] as const;
-const RENEW_TTL = 5;
 /** Minimum encoded size, with its tag, of a number that is negative or above 2^53 - 1. */
 const LARGE_NUMBER_BYTES = 9;
 
@@ -71,16 +68,6 @@ export function isWideStep(bytes: Uint8Array): boolean {
   return step !== undefined && isWide(step);
 }
 
-export function encodeStep(step: IncrementInput): Uint8Array {
-  const writer = new WireWriter(16);
-  for (const [at, name] of numbers.entries()) {
-    const value = step[name];
-    if (value !== undefined) writer.int64Always(at + 1, value);
-  }
-  writer.bool(RENEW_TTL, step.renewTtl === true);
-  return writer.finish();
-}
-
 /**
  * Accepts only the canonical output of `encodeStep`, so that every replica reads the same
  * arguments. Returns undefined otherwise.
@@ -95,24 +82,11 @@ export function decodeStep(bytes: Uint8Array): Step | undefined {
 
 function readIfStep(bytes: Uint8Array): IncrementInput | undefined {
   try {
-    return readStep(bytes);
+    return decodeStepArguments(bytes);
   } catch (error) {
     if (error instanceof CodecError) return undefined;
     throw error;
   }
-}
-
-/** Reads arguments from a client, accepting any valid protobuf encoding. */
-export function readStep(bytes: Uint8Array): IncrementInput {
-  const input: { -readonly [Field in keyof IncrementInput]: IncrementInput[Field] } = {};
-  const reader = new WireReader(bytes);
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    const name = tag % 8 === 0 ? numbers[(tag >>> 3) - 1] : undefined;
-    if (name !== undefined) input[name] = reader.int64();
-    else if (tag === 8 * RENEW_TTL) input.renewTtl = reader.bool();
-    else reader.skip(tag);
-  }
-  return input;
 }
 
 /** Parses a stored value as a decimal int64. Returns undefined if it is not one. */

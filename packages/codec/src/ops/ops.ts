@@ -5,7 +5,8 @@
  */
 
 import { COMMANDS_FORMAT } from '../commands/effects.js';
-import { decodeStep, encodeStep, type IncrementInput, isWideStep } from './increment.js';
+import { encodeStep } from './gen/values.js';
+import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 

@@ -1,4 +1,7 @@
-/** Parses the conditions and nested ops of a transaction op. */
+/**
+ * Parses the conditions and nested ops of a transaction op. It is hand-written, because its errors
+ * are part of cached responses and must not change.
+ */
 
 import { CodecError } from '../errors.js';
 import { TRANSACTION_CONDITIONS_MAX, TRANSACTION_OPS_MAX } from '../limits.js';

@@ -16,6 +16,7 @@ import { ownedBytes } from '../wire/memory.js';
 import { WireReader } from '../wire/wire-reader.js';
 import { WireWriter } from '../wire/wire-writer.js';
 import type { Count } from './counter.js';
+import { writeKeyCondition, writeTransactionResult } from './gen/values.js';
 import { validateKey } from './key.js';
 import { isWrite, type Op, opRule } from './ops.js';
 import { OpsEncoder } from './ops-encoder.js';
@@ -61,6 +62,7 @@ export interface TransactionResult {
 }
 
 /** Protobuf field numbers in the transaction message. */
+const CONDITIONS = 1;
 const OPS = 2;
 const ELSE_OPS = 3;
 const GET_TAG: number = opRule('get').tag;
@@ -126,7 +128,11 @@ function stepErrorOf(op: Op): string | undefined {
 
 export function encodeTransaction({ conditions, ops, elseOps }: Transaction): Uint8Array {
   const writer = new WireWriter(256);
-  for (const condition of conditions) writeCondition(writer, condition);
+  for (const condition of conditions) {
+    writer.begin(CONDITIONS, condition.value?.length);
+    writeKeyCondition(writer, condition);
+    writer.end();
+  }
   const encoder = new OpsEncoder();
   for (const [field, list] of [[OPS, ops] as const, [ELSE_OPS, elseOps] as const]) {
     for (const op of list) {
@@ -138,17 +144,6 @@ export function encodeTransaction({ conditions, ops, elseOps }: Transaction): Ui
     }
   }
   return writer.finish();
-}
-
-function writeCondition(writer: WireWriter, condition: KeyCondition): void {
-  const { exists, key, revision, value, version } = condition;
-  writer.begin(1, key.length + (value?.length ?? 0));
-  writer.string(1, key);
-  if (exists !== undefined) writer.uintAlways(2, exists ? 1 : 0);
-  if (revision !== undefined) writer.uintAlways(3, revision);
-  if (version !== undefined) writer.uintAlways(4, version);
-  if (value !== undefined) writer.bytesAlways(5, value);
-  writer.end();
 }
 
 /**
@@ -175,53 +170,6 @@ export function opWeight({ kind, returnPrevious, value }: Op): number {
  */
 export function encodeTransactionResult(result: TransactionResult): Uint8Array {
   const writer = new WireWriter(256);
-  writer.bool(1, result.succeeded);
-  writer.uint(2, result.revision);
-  for (const step of result.results) {
-    const { count, found, revision, ttlMs, value, version } = step;
-    writer.begin(3, value.length);
-    writer.bool(1, found);
-    writer.bytes(2, value);
-    writer.uint(3, revision);
-    writer.uint(4, version);
-    if (ttlMs !== undefined) writer.uintAlways(5, ttlMs);
-    if (count !== undefined) writer.int64Always(6, count);
-    writer.end();
-  }
+  writeTransactionResult(writer, result);
   return ownedBytes(writer.finish());
-}
-
-/** Values are views into `bytes`. Throws a CodecError on malformed input. */
-export function decodeTransactionResult(bytes: Uint8Array): TransactionResult {
-  const reader = new WireReader(bytes);
-  const results: StepResult[] = [];
-  let succeeded = false;
-  let revision = 0;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x08) succeeded = reader.bool();
-    else if (tag === 0x10) revision = reader.uint();
-    else if (tag === 0x1a) results.push(readStep(reader));
-    else reader.skip(tag);
-  }
-  return { succeeded, revision, results };
-}
-
-function readStep(reader: WireReader): StepResult {
-  const outer = reader.enter();
-  let found = false;
-  let value: Uint8Array = new Uint8Array(0);
-  let [revision, version] = [0, 0];
-  let ttlMs: number | undefined;
-  let count: Count | undefined;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x08) found = reader.bool();
-    else if (tag === 0x12) value = reader.view();
-    else if (tag === 0x18) revision = reader.uint();
-    else if (tag === 0x20) version = reader.uint();
-    else if (tag === 0x28) ttlMs = reader.uint();
-    else if (tag === 0x30) count = reader.int64();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  return { found, value, revision, version, ttlMs, count };
 }

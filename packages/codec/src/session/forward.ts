@@ -18,28 +18,28 @@ import { decodeOneof, encodeOneof } from '../wire/oneof.js';
 import { utf8Bytes } from '../wire/utf8.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import { WireWriter } from '../wire/wire-writer.js';
-import { hintBytesMax, readHint, writeHints } from './read-keys.js';
 import {
   REQUEST_BASE_BYTES_MAX,
+  readResponseBytesMax,
+  writeResponseBytesMax,
+} from './body-sizes.js';
+import {
   readCloseSession,
   readOpenSession,
   readReadBatch,
+  readReadResponse,
+  readSessionCallResponse,
   readWriteBatch,
+  readWriteResponse,
   writeCloseSession,
   writeOpenSession,
   writeReadBatch,
-  writeWriteBatch,
-} from './request-bodies.js';
-import {
-  readReadResponse,
-  readResponseBytesMax,
-  readSessionCallResponse,
-  readWriteResponse,
   writeReadResponse,
-  writeResponseBytesMax,
   writeSessionCallResponse,
+  writeWriteBatch,
   writeWriteResponse,
-} from './response-bodies.js';
+} from './gen/bodies.js';
+import { hintBytesMax, readHint, writeHints } from './read-keys.js';
 
 /** The client behind a request, as reported by the node that the client connected to. */
 export interface Origin {

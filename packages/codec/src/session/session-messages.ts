@@ -8,34 +8,32 @@ import type { SessionRequest, SessionResponse } from '../types.js';
 import { decodeOneof, encodeOneof } from '../wire/oneof.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import {
-  readGroupLeader,
-  readServerHello,
-  writeGroupLeader,
-  writeServerHello,
-} from './node-bodies.js';
-import {
   REQUEST_BASE_BYTES_MAX,
+  readResponseBytesMax,
+  writeResponseBytesMax,
+} from './body-sizes.js';
+import {
   readClientHello,
   readCloseSession,
+  readGroupLeader,
   readOpenSession,
   readReadBatch,
+  readReadResponse,
+  readServerHello,
+  readSessionCallResponse,
   readWriteBatch,
+  readWriteResponse,
   writeClientHello,
   writeCloseSession,
+  writeGroupLeader,
   writeOpenSession,
   writeReadBatch,
-  writeWriteBatch,
-} from './request-bodies.js';
-import {
-  readReadResponse,
-  readResponseBytesMax,
-  readSessionCallResponse,
-  readWriteResponse,
   writeReadResponse,
-  writeResponseBytesMax,
+  writeServerHello,
   writeSessionCallResponse,
+  writeWriteBatch,
   writeWriteResponse,
-} from './response-bodies.js';
+} from './gen/bodies.js';
 
 /** Initial buffer size for small messages; the writer grows if necessary. */
 const SMALL_BYTES_HINT = 256;

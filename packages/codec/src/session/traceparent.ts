@@ -1,4 +1,5 @@
 /** W3C Trace Context, version 00: `00-<32 hex trace id>-<16 hex span id>-<2 hex flags>`. */
+import { CodecError } from '../errors.js';
 
 /** The length of every valid traceparent, which is ASCII. */
 export const TRACEPARENT_BYTES = 55;
@@ -23,4 +24,10 @@ export function parseTraceparent(text: string): TraceContext | undefined {
 
 export function formatTraceparent({ traceId, spanId, sampled }: TraceContext): string {
   return `00-${traceId}-${spanId}-${sampled ? '01' : '00'}`;
+}
+
+/** Checks only the length of a received traceparent. The tracing code validates the contents. */
+export function checkedTraceparent(text: string): string {
+  if (text.length > TRACEPARENT_BYTES) throw new CodecError('traceparent is too long');
+  return text;
 }

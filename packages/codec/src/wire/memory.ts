@@ -14,6 +14,7 @@ export function allocate(bytes: number): Uint8Array {
  */
 export function ownedBytes(view: Uint8Array): Uint8Array {
   const { buffer, byteOffset, byteLength } = view;
-  if (byteLength * 2 < buffer.byteLength) return new Uint8Array(view);
+  // Decoders share one empty buffer, which a caller must not be able to transfer.
+  if (byteLength === 0 || byteLength * 2 < buffer.byteLength) return new Uint8Array(view);
   return new Uint8Array(buffer, byteOffset, byteLength);
 }

@@ -51,6 +51,10 @@ export class WireWriter {
     if (value) this.uintAlways(field, 1);
   }
 
+  boolAlways(field: number, value: boolean): void {
+    this.uintAlways(field, value ? 1 : 0);
+  }
+
   fixed32(field: number, value: number): void {
     if (value === 0) return;
     this.#reserve(SCALAR_BYTES_MAX);

@@ -6,11 +6,11 @@ import {
   createReader,
   createWriter,
   decodeStep,
+  decodeStepArguments,
   encodeStep,
   formatOf,
   isWide,
   opFor,
-  readStep,
   stepError,
 } from '@cashe/codec';
 import { Step } from '@cashe/proto';
@@ -45,7 +45,9 @@ describe('increment arguments', () => {
       fc.property(fc.uint8Array({ maxLength: 24 }), (bytes) => {
         const step = decodeStep(bytes);
         if (step === undefined) return;
-        expect(encodeStep(isWide(step) ? readStep(bytes) : Step.decode(bytes))).toEqual(bytes);
+        expect(encodeStep(isWide(step) ? decodeStepArguments(bytes) : Step.decode(bytes))).toEqual(
+          bytes,
+        );
       }),
       { numRuns: 1_000 },
     );
@@ -67,8 +69,8 @@ describe('increment arguments', () => {
 
   it('from a client are accepted in any valid encoding', () => {
     const unknown = Uint8Array.of(0x08, 0x82, 0x80, 0x00, 0x72, 1, 7);
-    expect([readStep(unknown), decodeStep(unknown)]).toEqual([{ by: 2 }, undefined]);
-    expect(() => readStep(Uint8Array.of(0x08, 0xff))).toThrow('truncated');
+    expect([decodeStepArguments(unknown), decodeStep(unknown)]).toEqual([{ by: 2 }, undefined]);
+    expect(() => decodeStepArguments(Uint8Array.of(0x08, 0xff))).toThrow('truncated');
   });
 
   it('must be integers in range', () => {

@@ -1,4 +1,4 @@
-import { CodecError, type WireReader } from '@cashe/codec';
+import { CodecError } from '@cashe/codec';
 import type { GroupState } from '@cashe/host';
 import { GroupState as Message } from '@cashe/proto';
 import { errorText } from '../net/errors.js';
@@ -16,20 +16,9 @@ export function encodeGroupState(state: GroupState): Uint8Array {
   return Message.encode(message).finish();
 }
 
-/** Reads the body of a `GroupNotice`. Throws a CodecError if it is malformed. */
-export function readGroupNotice(reader: WireReader): GroupState {
-  const outer = reader.enter();
-  let state: GroupState | undefined;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 10) state = decodeGroupState(reader.view());
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  if (state === undefined) throw new CodecError("a shard's heartbeat lacks the shard's status");
-  return state;
-}
-
-function decodeGroupState(bytes: Uint8Array): GroupState {
+/** Throws a CodecError if the status is missing or malformed. */
+export function decodeGroupState(bytes: Uint8Array | undefined): GroupState {
+  if (bytes === undefined) throw new CodecError("a shard's heartbeat lacks the shard's status");
   const { group, leader, configuration, ...rest } = decoded(bytes);
   if (configuration === undefined) {
     throw new CodecError("a shard's heartbeat lacks its Raft configuration (voters and learners)");

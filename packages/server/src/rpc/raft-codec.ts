@@ -1,8 +1,9 @@
 /**
- * Hand-written protobuf encoding of the frames on the AppendEntries stream. A frame carries all
+ * Encodes the frames on the AppendEntries stream. A frame carries all
  * groups' messages to one peer from one loop iteration. Encoding allocates the frame once and
  * copies each entry once. Decoded entries stay in the log, so they must not retain the frame.
  */
+
 import {
   CodecError,
   createReader,
@@ -38,14 +39,32 @@ import type {
 import { decodeForApply } from '@cashe/store';
 import { errorText } from '../net/errors.js';
 import { checkMembers, configurationCodec } from './configuration-codec.js';
-import { encodeGroupState, readGroupNotice } from './group-state-codec.js';
-import { isPauseMessage, readPauseMessage, writePauseMessage } from './pause-codec.js';
 import {
+  readAppendResponse,
+  readDigestDecision,
+  readDigestReport,
+  readEntry,
+  readEntryTrace,
+  readGroupNotice,
+  readHeartbeatRequest,
+  readHeartbeatResponse,
+  readPauseNotice,
+  readPauseResponse,
   readReadIndexRequest,
   readReadIndexResponse,
+  writeAppendResponse,
+  writeDigestDecision,
+  writeDigestReport,
+  writeEntryTrace,
+  writeGroupNotice,
+  writeHeartbeatRequest,
+  writeHeartbeatResponse,
+  writePauseNotice,
+  writePauseResponse,
   writeReadIndexRequest,
   writeReadIndexResponse,
-} from './read-index-codec.js';
+} from './gen/peer-messages.js';
+import { decodeGroupState, encodeGroupState } from './group-state-codec.js';
 
 /** The messages sent on the AppendEntries stream. Votes and snapshots use separate RPCs. */
 export type StreamMessage =
@@ -80,11 +99,6 @@ const TRACE_BYTES = TRACEPARENT_BYTES + 16;
 const GROUP_STATE_BYTES = 64;
 const REPLICA_ID_BYTES = 8;
 const HELD_INDEX_BYTES = 20;
-/**
- * A heartbeat lists, for each voter, a committed index that the voter has stored durably. This caps
- * the list when decoding, and is far above any real group's size.
- */
-const HELD_INDEXES_MAX = 1024;
 
 /** The `GroupMessage` field number of each message kind. */
 const fieldOf = {
@@ -181,7 +195,10 @@ function writeGroupMessage(writer: WireWriter, group: number, message: StreamMes
   const bytesHint = frameBytesOf(message);
   // Pause messages have their own field, which older releases skip. An unknown kind of message in
   // field 2 would make them close the stream.
-  writer.begin(isPauseMessage(message) ? 3 : 2, bytesHint);
+  writer.begin(
+    message.kind === 'pauseNotice' || message.kind === 'pauseResponse' ? 3 : 2,
+    bytesHint,
+  );
   writer.uint(1, group);
   writer.uint(2, message.from);
   writer.uint(3, message.to);
@@ -198,28 +215,13 @@ function writeBody(writer: WireWriter, message: StreamMessage): void {
       writeAppendRequest(writer, message);
       return;
     case 'appendEntriesResponse':
-      writer.bool(1, message.success);
-      writer.uint(2, message.matchIndex);
-      writer.uint(3, message.prevLogIndex);
-      writer.uint(4, message.hintIndex);
-      writer.uint(5, message.hintTerm);
-      if (message.appliedIndex !== undefined) writer.uintAlways(6, message.appliedIndex);
-      writer.bool(7, message.rolledBack === true);
+      writeAppendResponse(writer, message);
       return;
     case 'heartbeatRequest':
-      writer.uint(1, message.leaderCommit);
-      writer.uint(2, message.readRound);
-      writer.uint(3, message.clusterTime);
-      writer.uint(4, message.commitIndex);
-      if (message.heldIndexes !== undefined) writeHeldIndexes(writer, message.heldIndexes);
-      if (message.caughtUpIndex !== undefined) writer.uintAlways(6, message.caughtUpIndex);
-      writer.bool(9, message.servesReadIndex === true);
+      writeHeartbeatRequest(writer, message);
       return;
     case 'heartbeatResponse':
-      writer.uint(1, message.readRound);
-      if (message.appliedIndex !== undefined) writer.uintAlways(2, message.appliedIndex);
-      writer.uint(3, message.promisedMs);
-      writer.bool(4, message.rolledBack === true);
+      writeHeartbeatResponse(writer, message);
       return;
     case 'readIndexRequest':
       writeReadIndexRequest(writer, message);
@@ -227,47 +229,24 @@ function writeBody(writer: WireWriter, message: StreamMessage): void {
     case 'readIndexResponse':
       writeReadIndexResponse(writer, message);
       return;
-    case 'goneNotice':
-      return;
     case 'digestReport':
-      writeDigest(writer, message.digest);
+      writeDigestReport(writer, message);
       return;
     case 'digestVerdict':
-      writeDigest(writer, message.digest);
-      writer.bool(2, message.agreed);
+      writeDigestDecision(writer, message);
       return;
     case 'pauseNotice':
+      writePauseNotice(writer, message);
+      return;
     case 'pauseResponse':
-      writePauseMessage(writer, message);
+      writePauseResponse(writer, message);
       return;
     case 'groupNotice':
-      writer.bytesAlways(1, encodeGroupState(message.about));
+      writeGroupNotice(writer, { state: encodeGroupState(message.about) });
+      return;
+    case 'goneNotice':
       return;
   }
-}
-
-type HeldIndex = NonNullable<HeartbeatRequest['heldIndexes']>[number];
-
-function writeHeldIndexes(writer: WireWriter, heldIndexes: readonly HeldIndex[]): void {
-  for (const { replicaId, index } of heldIndexes) {
-    writer.begin(5, HELD_INDEX_BYTES);
-    writer.uint(1, replicaId);
-    writer.uint(2, index);
-    writer.end();
-  }
-}
-
-function readHeldIndex(reader: WireReader): HeldIndex {
-  const outer = reader.enter();
-  let replicaId = 0;
-  let index = 0;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 8) replicaId = reader.uint();
-    else if (tag === 16) index = reader.uint();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  return { replicaId, index };
 }
 
 function writeAppendRequest(
@@ -286,10 +265,9 @@ function writeAppendRequest(
     writer.end();
   }
   if (!('traces' in message)) return;
-  for (const { index, traceparent } of message.traces) {
+  for (const trace of message.traces) {
     writer.begin(6, TRACE_BYTES);
-    writer.uint(1, index);
-    writer.string(2, traceparent);
+    writeEntryTrace(writer, trace);
     writer.end();
   }
 }
@@ -323,6 +301,7 @@ function readGroupMessage(reader: WireReader): GroupedMessage {
 }
 
 function readBody(reader: WireReader, tag: number, head: Head): StreamMessage {
+  const { from, to, term } = head;
   switch (tag) {
     case 42:
       return readAppendRequest(reader, head);
@@ -333,26 +312,34 @@ function readBody(reader: WireReader, tag: number, head: Head): StreamMessage {
     case 66:
       return readHeartbeatResponse(reader, head);
     case 74:
-      return readGoneNotice(reader, head);
+      reader.skip(tag);
+      return { kind: 'goneNotice', from, to, term };
     case 82:
-      return readDigestMessage(reader, head, false);
-    case 90:
-      return readDigestMessage(reader, head, true);
+      return { kind: 'digestReport', from, to, term, digest: digestOf(readDigestReport(reader)) };
+    case 90: {
+      const body = readDigestDecision(reader);
+      return { kind: 'digestVerdict', from, to, term, digest: digestOf(body), agreed: body.agreed };
+    }
     case 98:
-      return { kind: 'groupNotice', ...head, about: readGroupNotice(reader) };
+      return {
+        kind: 'groupNotice',
+        ...head,
+        about: decodeGroupState(readGroupNotice(reader).state),
+      };
     case 114:
       return readReadIndexRequest(reader, head);
     case 122:
       return readReadIndexResponse(reader, head);
     case 162:
-      return readPauseMessage(reader, 'pauseNotice', head);
+      return readPauseNotice(reader, head);
     case 170:
-      return readPauseMessage(reader, 'pauseResponse', head);
+      return readPauseResponse(reader, head);
     default:
       throw new CodecError(`unknown message kind (tag ${tag})`);
   }
 }
 
+/** Hand-written, because it numbers and validates each entry as it reads it. */
 function readAppendRequest(reader: WireReader, head: Head): StreamMessage {
   const outer = reader.enter();
   let prevLogIndex = 0;
@@ -362,7 +349,7 @@ function readAppendRequest(reader: WireReader, head: Head): StreamMessage {
   const entries: Entry[] = [];
   let traces: EntryTrace[] | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 42) entries.push(readEntry(reader, prevLogIndex + entries.length + 1));
+    if (tag === 42) entries.push(readEntryAt(reader, prevLogIndex + entries.length + 1));
     else if (tag === 8) prevLogIndex = readPrevLogIndex(reader, entries.length);
     else if (tag === 16) prevLogTerm = reader.uint();
     else if (tag === 24) leaderCommit = reader.uint();
@@ -392,15 +379,7 @@ function readAppendRequest(reader: WireReader, head: Head): StreamMessage {
 
 /** Reads the trace context of one log entry. That entry must come earlier in the same message. */
 function readTrace(reader: WireReader, prevLogIndex: number, entryCount: number): EntryTrace {
-  const outer = reader.enter();
-  let index = 0;
-  let traceparent = '';
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 8) index = reader.uint();
-    else if (tag === 18) traceparent = reader.string();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
+  const { index, traceparent } = readEntryTrace(reader);
   const isHere = index > prevLogIndex && index <= prevLogIndex + entryCount;
   if (!isHere) throw new CodecError('a trace refers to an entry outside the message');
   if (traceparent.length > TRACEPARENT_BYTES) throw new CodecError('traceparent is too long');
@@ -413,158 +392,17 @@ function readPrevLogIndex(reader: WireReader, entryCount: number): number {
   return reader.uint();
 }
 
-function readEntry(reader: WireReader, index: number): Entry {
-  const outer = reader.enter();
-  let term = 0;
-  let kind: EntryKind | undefined;
-  let data: Uint8Array = reader.bytes.subarray(0, 0);
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 8) term = reader.uint();
-    else if (tag === 16) kind = entryKinds[reader.uint()];
-    else if (tag === 26) data = reader.view();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
+function readEntryAt(reader: WireReader, index: number): Entry {
+  const { term, kind: number, data } = readEntry(reader);
+  const kind = entryKinds[number];
   if (kind === undefined) throw new CodecError('missing or unknown entry kind');
   if (term === 0) throw new CodecError('an entry has no term');
   return receivedEntry(term, index, kind, ownedBytes(data));
 }
 
-function readAppendResponse(reader: WireReader, head: Head): StreamMessage {
-  const outer = reader.enter();
-  let success = false;
-  let matchIndex = 0;
-  let prevLogIndex = 0;
-  let hintIndex = 0;
-  let hintTerm = 0;
-  let rolledBack: true | undefined;
-  let appliedIndex: number | undefined;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 8) success = reader.bool();
-    else if (tag === 16) matchIndex = reader.uint();
-    else if (tag === 24) prevLogIndex = reader.uint();
-    else if (tag === 32) hintIndex = reader.uint();
-    else if (tag === 40) hintTerm = reader.uint();
-    else if (tag === 48) appliedIndex = reader.uint();
-    else if (tag === 56) rolledBack = reader.bool() || undefined;
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  return {
-    kind: 'appendEntriesResponse',
-    from: head.from,
-    to: head.to,
-    term: head.term,
-    success,
-    matchIndex,
-    prevLogIndex,
-    hintIndex,
-    hintTerm,
-    appliedIndex,
-    rolledBack,
-  };
-}
-
-function readHeartbeatRequest(reader: WireReader, head: Head): StreamMessage {
-  const outer = reader.enter();
-  let leaderCommit = 0;
-  let readRound = 0;
-  let clusterTime = 0;
-  let commitIndex = 0;
-  let heldIndexes: HeldIndex[] | undefined;
-  let caughtUpIndex: number | undefined;
-  let servesReadIndex: true | undefined;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 8) leaderCommit = reader.uint();
-    else if (tag === 16) readRound = reader.uint();
-    else if (tag === 24) clusterTime = reader.uint();
-    else if (tag === 32) commitIndex = reader.uint();
-    else if (tag === 48) caughtUpIndex = reader.uint();
-    else if (tag === 72) servesReadIndex = reader.bool() || undefined;
-    else if (tag === 42) {
-      heldIndexes ??= [];
-      if (heldIndexes.length === HELD_INDEXES_MAX)
-        throw new CodecError('heartbeat lists too many voters');
-      heldIndexes.push(readHeldIndex(reader));
-    } else reader.skip(tag);
-  }
-  reader.leave(outer);
-  const { from, to, term } = head;
-  const progress = { leaderCommit, commitIndex, readRound, clusterTime };
-  return {
-    kind: 'heartbeatRequest',
-    from,
-    to,
-    term,
-    ...progress,
-    heldIndexes,
-    caughtUpIndex,
-    servesReadIndex,
-  };
-}
-
-function readHeartbeatResponse(reader: WireReader, head: Head): StreamMessage {
-  const outer = reader.enter();
-  let readRound = 0;
-  let appliedIndex: number | undefined;
-  let promisedMs = 0;
-  let rolledBack: true | undefined;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 8) readRound = reader.uint();
-    else if (tag === 16) appliedIndex = reader.uint();
-    else if (tag === 24) promisedMs = reader.uint();
-    else if (tag === 32) rolledBack = reader.bool() || undefined;
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  const { from, to, term } = head;
-  const response = { readRound, appliedIndex, promisedMs, rolledBack };
-  return { kind: 'heartbeatResponse', from, to, term, ...response };
-}
-
-function readGoneNotice(reader: WireReader, head: Head): StreamMessage {
-  reader.view();
-  return { kind: 'goneNotice', from: head.from, to: head.to, term: head.term };
-}
-
-function readDigestMessage(reader: WireReader, head: Head, checked: boolean): StreamMessage {
-  const outer = reader.enter();
-  let digest: Digest | undefined;
-  let agreed = false;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 10) digest = readDigest(reader);
-    else if (tag === 16 && checked) agreed = reader.bool();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
+function digestOf({ digest }: { readonly digest: Digest | undefined }): Digest {
   if (digest === undefined) throw new CodecError('the digest message has no digest');
-  const { from, to, term } = head;
-  if (!checked) return { kind: 'digestReport', from, to, term, digest };
-  return { kind: 'digestVerdict', from, to, term, digest, agreed };
-}
-
-/** Writes a state digest as a nested `StateDigest` message. */
-function writeDigest(writer: WireWriter, digest: Digest): void {
-  writer.begin(1);
-  writer.uint(1, digest.index);
-  writer.fixed32(2, digest.high);
-  writer.fixed32(3, digest.low);
-  writer.end();
-}
-
-function readDigest(reader: WireReader): Digest {
-  const outer = reader.enter();
-  let index = 0;
-  let high = 0;
-  let low = 0;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 8) index = reader.uint();
-    else if (tag === 21) high = reader.fixed32();
-    else if (tag === 29) low = reader.fixed32();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  return { index, high, low };
+  return digest;
 }
 
 /**

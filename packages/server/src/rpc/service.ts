@@ -1,6 +1,6 @@
 /**
  * The Raft gRPC service with raw bytes as its messages. Handlers do their own decoding, so they can
- * use the hand-written codecs and a malformed message never throws inside grpc-js.
+ * use strict codecs and a malformed message never throws inside grpc-js.
  */
 import { RaftService } from '@cashe/proto';
 import {

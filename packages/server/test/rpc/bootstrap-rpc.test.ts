@@ -2,10 +2,10 @@ import { FoundRequest, FoundResponse, GenesisRecord } from '@cashe/proto';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import {
   decodeBootstrapRequest,
-  decodeBootstrapResponse,
   encodeBootstrapRequest,
   encodeBootstrapResponse,
 } from '../../src/rpc/bootstrap-rpc.js';
+import { decodeFoundResponse } from '../../src/rpc/gen/peer-messages.js';
 import { InitialMemberUnreachableError } from '../../src/rpc/index.js';
 import { TestNodes } from './support/nodes.js';
 
@@ -63,6 +63,6 @@ describe('initial members', () => {
     const bare = { ...request, genesis: undefined };
     expect(encodeBootstrapRequest(bare).equals(FoundRequest.encode(bare).finish())).toBe(true);
     expect(decodeBootstrapRequest(wireRequest)).toEqual(request);
-    expect(decodeBootstrapResponse(wireResponse)).toEqual(response);
+    expect(decodeFoundResponse(wireResponse)).toEqual(response);
   });
 });

@@ -1,8 +1,9 @@
 /**
  * Codec of the control op in a log entry's header: sessions, membership, placement, splits,
- * settings and the access policy. Control ops are rare, so they use generated code. The exception
+ * settings and the access policy. Control ops are rare, so they use ts-proto's code. The exception
  * is `moveKeys`, which carries all the data of a slot migration and is decoded without copying.
  */
+
 import {
   type ChangeableSetting,
   CodecError,
@@ -14,7 +15,6 @@ import {
   type SettingValue,
   SLOT_COUNT,
   type SlotStep,
-  seenOnce,
   settingNumber,
   settingRules,
   settingValue,
@@ -29,6 +29,7 @@ import { checkRun } from '../collections/packed.js';
 import { STRING_TYPE } from '../engine/records.js';
 import { policyMessage, policyOf } from './access-policy.js';
 import { decodeCanonical, withCodecErrors } from './canonical.js';
+import { readMoveKeysCommand, writeMoveKeysCommand } from './gen/stored.js';
 
 type MoveKeys = Extract<ControlOp, { kind: 'moveKeys' }>;
 /** The proto keeps its released name for a control op, `command`. */
@@ -149,25 +150,13 @@ function changesOf(message: ChangesMessage): SettingsChanges {
 function encodeMoveKeys({ attempt, portion, keys }: MoveKeys): Uint8Array {
   const writer = createWriter(MOVE_KEYS_FRAMING_BYTES + keys.length);
   writer.begin(MOVE_KEYS_FIELD, keys.length);
-  writer.uint(1, attempt);
-  writer.uint(2, portion);
-  writer.bytes(3, keys);
+  writeMoveKeysCommand(writer, { attempt, portion, keys });
   writer.end();
   return writer.finish();
 }
 
 function readMoveKeys(reader: WireReader): MoveKeys {
-  let keys: Uint8Array = new Uint8Array(0);
-  let [attempt, portion, seen] = [0, 0, 0];
-  const outer = reader.enter();
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    seen = seenOnce(seen, tag);
-    if (tag === 0x08) attempt = reader.uint();
-    else if (tag === 0x10) portion = reader.uint();
-    else if (tag === 0x1a) keys = reader.view();
-    else throw new CodecError(`MoveKeysCommand: tag ${tag} is unknown`);
-  }
-  reader.leave(outer);
+  const { attempt, portion, keys } = readMoveKeysCommand(reader);
   // Validate now: an entry that cannot be applied must never enter a log.
   for (const { bytes, type, valueStart, valueEnd } of decodeMovedKeys(keys).keys) {
     if (type !== STRING_TYPE) checkRun(bytes.subarray(valueStart, valueEnd));

@@ -1,17 +1,17 @@
 /**
  * Codec of a normal Raft log entry: the leader's header followed by each batch's unmodified bytes.
- * It is hand-written because every write passes through it; control ops use generated code.
+ * The header is hand-written, because it keeps the recently read keys as offsets into the entry.
  *
  * Decoding is strict, because every replica and every later replay must read exactly what the
  * leader wrote. An unknown field means a newer format, which this release must not apply. See
  * docs/internals.md#format-versions.
  */
+
 import {
   type BatchEnvelope,
   COMMANDS_FORMAT,
   CodecError,
   type ControlOp,
-  codeOf,
   createReader,
   createWriter,
   ENTRY_OPS_MAX,
@@ -24,16 +24,21 @@ import {
   isStoredKey,
   type KeySpan,
   LARGE_FORMAT,
-  type LoggedRejection,
   ownedBytes,
   RECENCY_HINTS_MAX,
-  type StateDigest,
   seenOnce,
   utf8Bytes,
   type WireReader,
-  type WireWriter,
 } from '@cashe/codec';
 import { encodeControl, readControl } from './control-ops.js';
+import {
+  readBatchEnvelope,
+  readEntryPart,
+  readStateDigest,
+  writeBatchEnvelope,
+  writeEntryPart,
+  writeStateDigest,
+} from './gen/stored.js';
 
 /** Upper bound on an entry's fixed overhead: framing, the header's scalar fields and the digest. */
 const BASE_BYTES_MAX = 112;
@@ -100,15 +105,28 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   writer.uint(1, header.formatVersion);
   writer.uint(2, header.clusterTimeMs);
   writer.bool(3, header.restartLeases);
-  for (const envelope of header.envelopes) writeEnvelope(writer, 4, envelope);
+  for (const envelope of header.envelopes) {
+    writer.begin(4);
+    writeBatchEnvelope(writer, envelope);
+    writer.end();
+  }
   const hintsField = header.recencyHints.some(isExtended) ? 25 : 5;
   for (const key of header.recencyHints) writer.keyAlways(hintsField, key);
-  if (header.digest !== undefined) writeStateDigest(writer, 6, header.digest);
+  if (header.digest !== undefined) {
+    writer.begin(6);
+    writeStateDigest(writer, header.digest);
+    writer.end();
+  }
   if (control !== undefined) writer.raw(control);
   writer.uint(24, header.evaluatedAfter ?? 0);
   writer.end();
   for (const batch of payload.batches) writer.bytesAlways(2, batch);
-  if (payload.part !== undefined) writePart(writer, 3, payload.part);
+  if (payload.part !== undefined) {
+    // The part's bytes end the entry.
+    writer.begin(3, payload.part.bytes.length);
+    writeEntryPart(writer, payload.part);
+    writer.end();
+  }
   return ownedBytes(writer.finish());
 }
 
@@ -121,7 +139,7 @@ export function decodeEntry(data: Uint8Array): EntryPayload {
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a && header === undefined) header = readHeader(reader);
     else if (tag === 0x12) batches.push(reader.view());
-    else if (tag === 0x1a && part === undefined) part = readPart(reader);
+    else if (tag === 0x1a && part === undefined) part = readEntryPart(reader);
     else throw new CodecError(`entry: tag ${tag} is unknown or repeated`);
   }
   if (header === undefined) throw new CodecError('entry: no header');
@@ -146,7 +164,7 @@ function readHeader(reader: WireReader): EntryHeader {
     if (tag === 0x08) formatVersion = readFormatVersion(reader);
     else if (tag === 0x10) clusterTimeMs = reader.uint();
     else if (tag === 0x18) restartLeases = reader.bool();
-    else if (tag === 0x22) envelopes.push(readEnvelope(reader));
+    else if (tag === 0x22) envelopes.push(readBatchEnvelope(reader));
     else if (tag === 0x2a) recencyHints.push(reader.key());
     else if (tag === 0xca) recencyHints.push(readStoredHint(reader));
     else if (tag === 0x32) digest = readStateDigest(reader);
@@ -217,121 +235,4 @@ function checkEntry({ header, batches, part }: EntryPayload): void {
 
 function check(holds: boolean, rule: string): void {
   if (!holds) throw new CodecError(`invalid log entry: expected ${rule}`);
-}
-
-function writeEnvelope(writer: WireWriter, field: number, envelope: BatchEnvelope): void {
-  writer.begin(field);
-  writer.uint(1, envelope.session);
-  writer.uint(2, envelope.sequence);
-  writer.uint(3, envelope.firstOutstanding);
-  writer.uint(4, envelope.crc);
-  writer.string(5, envelope.principal);
-  writer.uint(6, envelope.opCount);
-  for (const { index, code } of envelope.rejections) {
-    writer.begin(7);
-    writer.uint(1, index);
-    writer.uint(2, code);
-    writer.end();
-  }
-  writer.end();
-}
-
-/** The part's bytes end the entry. */
-function writePart(writer: WireWriter, field: number, part: EntryPart): void {
-  writer.begin(field, part.bytes.length);
-  writer.uint(1, part.offset);
-  writer.uint(2, part.totalBytes);
-  writer.uint(3, part.effectCount);
-  writer.bytesAlways(4, part.bytes);
-  writer.end();
-}
-
-function readPart(reader: WireReader): EntryPart {
-  let offset = 0;
-  let totalBytes = 0;
-  let effectCount = 0;
-  let bytes = reader.bytes.subarray(0, 0);
-  let seen = 0;
-  const outer = reader.enter();
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    seen = seenOnce(seen, tag);
-    if (tag === 0x08) offset = reader.uint32();
-    else if (tag === 0x10) totalBytes = reader.uint32();
-    else if (tag === 0x18) effectCount = reader.uint32();
-    else if (tag === 0x22) bytes = reader.view();
-    else throw unknownField('EntryPart', tag);
-  }
-  reader.leave(outer);
-  return { offset, totalBytes, effectCount, bytes };
-}
-
-function writeStateDigest(writer: WireWriter, field: number, digest: StateDigest): void {
-  writer.begin(field);
-  writer.uint(1, digest.index);
-  writer.fixed32(2, digest.high);
-  writer.fixed32(3, digest.low);
-  writer.end();
-}
-
-function readEnvelope(reader: WireReader): BatchEnvelope {
-  const rejections: LoggedRejection[] = [];
-  let session = 0;
-  let sequence = 0;
-  let firstOutstanding = 0;
-  let crc = 0;
-  let principal = '';
-  let opCount = 0;
-  let seen = 0;
-  const outer = reader.enter();
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag !== 0x3a) seen = seenOnce(seen, tag);
-    if (tag === 0x08) session = reader.uint();
-    else if (tag === 0x10) sequence = reader.uint();
-    else if (tag === 0x18) firstOutstanding = reader.uint();
-    else if (tag === 0x20) crc = reader.uint32();
-    else if (tag === 0x2a) principal = reader.string();
-    else if (tag === 0x30) opCount = reader.uint32();
-    else if (tag === 0x3a) rejections.push(readRejection(reader));
-    else throw unknownField('BatchEnvelope', tag);
-  }
-  reader.leave(outer);
-  return { session, sequence, firstOutstanding, crc, principal, opCount, rejections };
-}
-
-function readRejection(reader: WireReader): LoggedRejection {
-  let index = 0;
-  let number = 0;
-  let seen = 0;
-  const outer = reader.enter();
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    seen = seenOnce(seen, tag);
-    if (tag === 0x08) index = reader.uint32();
-    else if (tag === 0x10) number = reader.uint32();
-    else throw unknownField('LoggedRejection', tag);
-  }
-  reader.leave(outer);
-  const code = codeOf(number);
-  if (code === undefined) throw new CodecError(`LoggedRejection: code ${number} is unknown`);
-  return { index, code };
-}
-
-function readStateDigest(reader: WireReader): StateDigest {
-  let index = 0;
-  let high = 0;
-  let low = 0;
-  let seen = 0;
-  const outer = reader.enter();
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    seen = seenOnce(seen, tag);
-    if (tag === 0x08) index = reader.uint();
-    else if (tag === 0x15) high = reader.fixed32();
-    else if (tag === 0x1d) low = reader.fixed32();
-    else throw unknownField('StateDigest', tag);
-  }
-  reader.leave(outer);
-  return { index, high, low };
-}
-
-function unknownField(message: string, tag: number): CodecError {
-  return new CodecError(`${message}: tag ${tag} is unknown`);
 }

@@ -16,22 +16,22 @@
  * match the header's digest. Any change here requires a new FORMAT_VERSION.
  * See docs/internals.md#on-disk-formats.
  *
- * Nodes and the access policy use generated code. Records and sessions are hand-written for speed,
- * and the other messages because they are private to this package and have no .proto definition.
+ * The messages that are private to snapshots have no .proto definition, and are hand-written.
  */
+
 import {
   type AccessPolicy,
   Code,
   CodecError,
   createReader,
   type createWriter,
+  exceptionFields,
+  exceptionOf,
   isStoredKey,
   keyBytesOf,
   type OpException,
-  parseCounter,
   valueTypes,
-  withPayload,
-  writeException,
+  writeOpException,
 } from '@cashe/codec';
 import { NodeRecord as NodeMessage } from '@cashe/proto/log';
 import type { Engine } from '../engine/engine.js';
@@ -40,6 +40,8 @@ import type { InvalidTag } from '../engine/tags.js';
 import type { RestoredRecord } from '../engine/written.js';
 import { encodeAccessPolicy } from '../log/access-policy.js';
 import { decodeCanonical } from '../log/canonical.js';
+import { readOpException } from '../log/gen/stored.js';
+import { knownCode } from '../log/known-code.js';
 import { type CachedBatch, Session } from '../sessions/session.js';
 import type { BatchResponse, NodeRecord, PlacedReplica } from '../types.js';
 import type { SnapshotMessage } from './message-buffer.js';
@@ -72,7 +74,6 @@ const LOCK_HOLDER_FIELD = 18;
 const TYPE_FIELD = 19;
 const TREE_SIZE_FIELD = 20;
 const noTags: readonly string[] = [];
-const codes: ReadonlySet<number> = new Set(Object.values(Code));
 
 export interface SnapshotRecord extends RestoredRecord {
   /** An index of `valueTypes`. */
@@ -195,7 +196,11 @@ export function writeBatch(writer: Writer, batch: CachedBatch): void {
   writer.fixed32(1, crc);
   writer.uint(2, response.code);
   writer.uint(3, response.firstRevision);
-  for (const exception of response.exceptions) writeException(writer, 4, exception);
+  for (const exception of response.exceptions) {
+    writer.begin(4, (exception.previous?.value ?? exception.result)?.length);
+    writeOpException(writer, exceptionFields(exception));
+    writer.end();
+  }
   writer.end();
 }
 
@@ -206,7 +211,7 @@ export function readBatch(body: Uint8Array): { crc: number; response: BatchRespo
   let [crc, firstRevision] = [0, 0];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0d) crc = reader.fixed32();
-    else if (tag === 0x10) code = readCode(reader);
+    else if (tag === 0x10) code = knownCode(reader.uint32());
     else if (tag === 0x18) firstRevision = reader.uint();
     else if (tag === 0x22) exceptions.push(readException(reader));
     else throw unknownField('batch', tag);
@@ -299,41 +304,13 @@ export function unknownField(message: string, tag: number): CodecError {
   return new CodecError(`snapshot ${message}: tag ${tag} is unknown`);
 }
 
+/** Copies the values, which would otherwise pin the buffer that the snapshot is read into. */
 function readException(reader: Reader): OpException {
-  const outer = reader.enter();
-  let index = 0;
-  let code: Code = Code.UNSPECIFIED;
-  let message = '';
-  let revision = 0;
-  let count = '';
-  let ttlMs: number | undefined;
-  let result: Uint8Array | undefined;
-  let value: Uint8Array | undefined;
-  let valueRevision = 0;
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x08) index = reader.uint32();
-    else if (tag === 0x10) code = readCode(reader);
-    else if (tag === 0x1a) message = reader.string();
-    else if (tag === 0x20) revision = reader.uint();
-    else if (tag === 0x2a) count = reader.string();
-    else if (tag === 0x30) ttlMs = reader.uint();
-    else if (tag === 0x3a) value = new Uint8Array(reader.view());
-    else if (tag === 0x40) valueRevision = reader.uint();
-    else if (tag === 0x8a) result = new Uint8Array(reader.view());
-    else throw unknownField('exception', tag);
-  }
-  reader.leave(outer);
-  const counted = count === '' ? undefined : { count: parseCounter(count), ttlMs };
-  const previous = value && { value, revision: valueRevision };
-  return withPayload({ index, code, message, revision }, { counted, previous, result });
-}
-
-function readCode(reader: Reader): Code {
-  const value = reader.uint32();
-  if (!isCode(value)) throw new CodecError(`snapshot: ${value} is not a known status code`);
-  return value;
-}
-
-function isCode(value: number): value is Code {
-  return codes.has(value);
+  const fields = readOpException(reader);
+  const { previous, result } = fields;
+  const copies = {
+    previous: previous && new Uint8Array(previous),
+    result: result && new Uint8Array(result),
+  };
+  return exceptionOf({ ...fields, ...copies });
 }

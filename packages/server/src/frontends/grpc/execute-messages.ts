@@ -19,7 +19,7 @@ const TRANSACTION = 0x1a;
 const WATCHES = 0x22;
 const DATABASE = 0x28;
 
-/** Takes the bytes of `args` as they are. The generated decoder would replace invalid UTF-8. */
+/** Hand-written, because one limit covers both lists of arguments. `args` may hold any bytes. */
 export function decodeExecute(bytes: Uint8Array): ExecuteInput {
   const reader = createReader(bytes);
   const transaction: Bytes[][] = [];

@@ -56,18 +56,17 @@ import {
 import { invalidationOp, transactionOp, transactionResultOf } from '../shared/transactions.js';
 import { decodeExecute, executeResponse } from './execute-messages.js';
 import {
-  decodeClear,
-  decodeDelete,
-  decodeDeleteMany,
-  decodeIncrement,
-  decodeInvalidateTag,
-  decodeRead,
-  decodeReadMany,
-  decodeScan,
-  decodeSet,
-  decodeSetMany,
-  decodeTransactionRequest,
-} from './kv-requests.js';
+  decodeClearRequest,
+  decodeDeleteManyRequest,
+  decodeDeleteRequest,
+  decodeGetManyRequest,
+  decodeGetRequest,
+  decodeInvalidateTagRequest,
+  decodeScanRequest,
+  decodeSetManyRequest,
+  decodeSetRequest,
+} from './gen/requests.js';
+import { decodeIncrement, decodeTransactionRequest } from './kv-requests.js';
 import {
   deleteManyResults,
   deleteResponse,
@@ -85,18 +84,18 @@ import type { ServeBytes, UnaryHandler, UnaryMethods } from './unary-methods.js'
 import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
 
 const definition = {
-  get: receiving(KVService.get, decodeRead),
-  set: receiving(KVService.set, decodeSet),
-  delete: receiving(KVService.delete, decodeDelete),
+  get: receiving(KVService.get, decodeGetRequest),
+  set: receiving(KVService.set, decodeSetRequest),
+  delete: receiving(KVService.delete, decodeDeleteRequest),
   // TouchRequest uses the same field numbers as SetRequest.
-  touch: receiving(KVService.touch, decodeSet),
-  getAndTouch: receiving(KVService.getAndTouch, decodeSet),
+  touch: receiving(KVService.touch, decodeSetRequest),
+  getAndTouch: receiving(KVService.getAndTouch, decodeSetRequest),
   increment: receivingBytes(KVService.increment, decodeIncrement, encodeCounted),
-  has: receiving(KVService.has, decodeRead),
-  ttl: receiving(KVService.ttl, decodeRead),
-  getMany: receiving(KVService.getMany, decodeReadMany),
-  setMany: receiving(KVService.setMany, decodeSetMany),
-  deleteMany: receiving(KVService.deleteMany, decodeDeleteMany),
+  has: receiving(KVService.has, decodeGetRequest),
+  ttl: receiving(KVService.ttl, decodeGetRequest),
+  getMany: receiving(KVService.getMany, decodeGetManyRequest),
+  setMany: receiving(KVService.setMany, decodeSetManyRequest),
+  deleteMany: receiving(KVService.deleteMany, decodeDeleteManyRequest),
   // Decoded with the op codec, exactly as the shard's replicas will decode it.
   transaction: receivingBytes(
     KVService.transaction,
@@ -104,12 +103,12 @@ const definition = {
     encodeTransactionResult,
   ),
   execute: receivingBytes(KVService.execute, decodeExecute, KVService.execute.responseSerialize),
-  invalidateTag: receiving(KVService.invalidateTag, decodeInvalidateTag),
-  scan: receiving(KVService.scan, decodeScan),
+  invalidateTag: receiving(KVService.invalidateTag, decodeInvalidateTagRequest),
+  scan: receiving(KVService.scan, decodeScanRequest),
   watch: watchMethod,
   subscribe: subscribeMethod,
-  clear: receiving(KVService.clear, decodeClear),
-  count: receiving(KVService.count, decodeScan),
+  clear: receiving(KVService.clear, decodeClearRequest),
+  count: receiving(KVService.count, decodeScanRequest),
 };
 
 interface KvServiceOptions {

@@ -1,7 +1,7 @@
 /**
  * The KV.Session method, served directly on its HTTP/2 stream. With many clients a batch is one op,
- * and grpc-js's promises, copies and object streams would cost more than the op. Frames use the
- * hand-written codec, so a batch's op bytes stay a view of the received message.
+ * and grpc-js's promises, copies and object streams would cost more than the op. A batch's op bytes
+ * stay a view of the received message.
  */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { FrameReader, OversizedMessage, type Scheduler } from '@cashe/client/core';

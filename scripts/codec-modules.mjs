@@ -1,0 +1,226 @@
+// The modules that generate-codecs.mjs writes, by their path in packages/.
+//
+// A module lists its `imports` and its `exports`. For a message M, `readM` and `writeM` handle a
+// nested message, and `decodeM` and `encodeM` a whole buffer. Readers skip unknown fields, unless
+// the module `isStrict`: then they reject those, and also a singular field that occurs twice.
+//
+// `messages` adapts a message to the type that the program uses:
+//
+//   proto            its name in proto/, if that differs
+//   kind             the value of an added `kind` property
+//   inherits         numbers that `readM` copies from its second argument
+//   only             the fields to read, if not all
+//   fields           for some fields:
+//     name             the name of the property
+//     kind, type       the scalar kind or the message to use instead of the declared one
+//     isOptional       false if an absent field is zero
+//     zeroIsAbsent     zero, false, '' and [] are undefined
+//     isOmitted        an absent field has no property, rather than an undefined one
+//     decode, encode   imported functions that convert a value
+//     max              an imported limit on the number of items
+//     acceptsUnpacked  also read repeated integers that are not packed
+//
+// Replicas decode ops and log entries when they apply them. A change in how a field of these is
+// read therefore needs a new log format.
+
+const names = (text) => text.trim().split(/\s+/);
+const each = (verbs, messages) =>
+  names(messages).flatMap((message) => names(verbs).map((verb) => verb + message));
+
+const view = { kind: 'bytes' };
+const absentIfZero = { zeroIsAbsent: true };
+const omittedIfZero = { zeroIsAbsent: true, isOmitted: true };
+const zeroIfAbsent = { isOptional: false };
+const code = { decode: 'readCode' };
+const traceparent = { ...omittedIfZero, decode: 'checkedTraceparent' };
+const collectionType = { ...omittedIfZero, decode: 'collectionTypeOf' };
+const replicaRole = { decode: 'roleOf' };
+const consistency = { decode: 'knownConsistency' };
+
+const codecImports = [
+  "import { createReader, createWriter } from '../../wire/wire.js';",
+  "import type { WireReader } from '../../wire/wire-reader.js';",
+  "import type { WireWriter } from '../../wire/wire-writer.js';",
+];
+
+const sessionBodies = {
+  imports: [
+    ...codecImports.with(0, "import { createReader } from '../../wire/wire.js';"),
+    "import { CodecError } from '../../errors.js';",
+    "import { BATCH_OPS_MAX } from '../../limits.js';",
+    "import { readCode, readConsistency, readOutcome } from '../../wire/enums.js';",
+    "import { exceptionFields, exceptionOf } from '../op-exception.js';",
+    "import { checkedTraceparent } from '../traceparent.js';",
+  ],
+  exports: [
+    ...each('read write', 'ClientHello WriteBatch ReadBatch OpenSession CloseSession'),
+    ...each('read write', 'ServerHello WriteResponse ReadResponse SessionCallResponse GroupLeader'),
+    'writeOpException',
+  ],
+  messages: {
+    ClientHello: {
+      kind: 'hello',
+      fields: { protocolVersions: { acceptsUnpacked: true }, acceptsLargeMessages: omittedIfZero },
+    },
+    WriteBatch: { kind: 'write', fields: { traceparent } },
+    ReadBatch: {
+      kind: 'read',
+      fields: { traceparent, consistency: { decode: 'readConsistency' } },
+    },
+    OpenSession: { kind: 'open' },
+    CloseSession: { kind: 'close' },
+    ServerHello: { kind: 'hello', fields: { limits: zeroIfAbsent, servesWaits: omittedIfZero } },
+    WriteResponse: {
+      proto: 'WriteAnswer',
+      kind: 'write',
+      fields: {
+        code,
+        outcome: { decode: 'readOutcome' },
+        exceptions: { max: 'BATCH_OPS_MAX', decode: 'exceptionOf', encode: 'exceptionFields' },
+      },
+    },
+    OpException: { fields: { code, result: view } },
+    ReadResponse: {
+      proto: 'ReadAnswer',
+      kind: 'read',
+      fields: { code, results: { max: 'BATCH_OPS_MAX' } },
+    },
+    ReadResult: { fields: { code } },
+    SessionCallResponse: { proto: 'SessionAnswer', kind: 'session', fields: { code } },
+    GroupLeader: { kind: 'leader', fields: { pauseMs: { isOmitted: true } } },
+  },
+};
+
+const opValues = {
+  imports: [
+    ...codecImports,
+    "import { changeKindNumber, changeKindOf, collectionTypeOf, gapReasonNumber, gapReasonOf } from '../value-enums.js';",
+  ],
+  exports: [
+    ...each('decode encode', 'ClearRange ClearPage CountPage ChangesRange WatchRequest'),
+    ...each('decode write', 'ScanPage WatchPart TransactionResult'),
+    ...names('decodeScanRange encodeTextRange decodeStepArguments encodeStep writeKeyCondition'),
+  ],
+  messages: {
+    ClearPage: { proto: 'ClearResponse' },
+    Step: { fields: { renewTtl: absentIfZero } },
+    StepArguments: { proto: 'Step', fields: { renewTtl: absentIfZero } },
+    TextRange: { proto: 'ScanRange' },
+    ScanRange: { fields: { start: view, end: view, delimiter: view } },
+    ScanPage: { proto: 'ScanResponse', fields: { cursor: view, slots: omittedIfZero } },
+    ScannedKey: { fields: { key: view, type: collectionType } },
+    CountPage: { proto: 'CountResponse', fields: { cursor: view, slots: omittedIfZero } },
+    WatchPart: { proto: 'WatchResponse' },
+    Change: {
+      fields: {
+        kind: { decode: 'changeKindOf', encode: 'changeKindNumber' },
+        key: view,
+        type: collectionType,
+      },
+    },
+    WatchGap: { fields: { reason: { decode: 'gapReasonOf', encode: 'gapReasonNumber' } } },
+    TransactionResult: { proto: 'TransactionResponse' },
+  },
+};
+
+const stored = {
+  isStrict: true,
+  imports: [
+    "import { CodecError, seenOnce, type WireReader, type WireWriter } from '@cashe/codec';",
+    "import { knownCode } from '../known-code.js';",
+  ],
+  exports: [
+    ...each('read write', 'BatchEnvelope StateDigest EntryPart MoveKeysCommand'),
+    'readOpException',
+  ],
+  messages: {
+    BatchEnvelope: { fields: { verdicts: { name: 'rejections', type: 'LoggedRejection' } } },
+    LoggedRejection: { proto: 'Verdict', fields: { code: { decode: 'knownCode' } } },
+    OpException: { fields: { code: { decode: 'knownCode' }, result: view } },
+    EntryPart: { fields: { data: { name: 'bytes' } } },
+    MoveKeysCommand: { fields: { keys: { ...view, ...zeroIfAbsent } } },
+  },
+};
+
+const topology = {
+  imports: [
+    "import { createReader, type WireReader } from '@cashe/codec';",
+    "import { roleOf } from '../replica-role.js';",
+  ],
+  exports: ['decodeTopology'],
+  messages: {
+    Topology: {
+      proto: 'WatchTopologyResponse',
+      only: names('clusterId appliedIndex members leaders replicas slots'),
+    },
+    Member: {
+      only: names('nodeId nodeUid clientAddress role leaving zone cordoned'),
+      fields: { role: replicaRole },
+    },
+    GroupLeader: { only: names('group term nodeId'), fields: { nodeId: absentIfZero } },
+    ReplicaPlace: {
+      only: names('group nodeId role leaving leader'),
+      fields: { role: replicaRole },
+    },
+  },
+};
+
+const unaryRequests = {
+  imports: [
+    "import { createReader, type WireReader } from '@cashe/codec';",
+    "import { knownConsistency } from '../consistency.js';",
+  ],
+  exports: [
+    ...each('decode', 'GetRequest SetRequest DeleteRequest ScanRequest ClearRequest'),
+    ...each('decode', 'GetManyRequest SetManyRequest DeleteManyRequest InvalidateTagRequest'),
+  ],
+  messages: {
+    GetRequest: { fields: { consistency } },
+    GetManyRequest: { fields: { consistency } },
+  },
+};
+
+const groupMessage = (kind, fields = {}) => ({ kind, inherits: ['from', 'to', 'term'], fields });
+
+const peerMessages = {
+  imports: [
+    "import { binaryOf, bytesOfBinary, CodecError, createReader, createWriter, RECENCY_HINTS_MAX, type WireReader, type WireWriter } from '@cashe/codec';",
+    "import { HELD_INDEXES_MAX, ownCopy } from '../peer-fields.js';",
+  ],
+  exports: [
+    ...each('read write', 'AppendResponse HeartbeatRequest HeartbeatResponse EntryTrace'),
+    ...each('read write', 'ReadIndexRequest ReadIndexResponse PauseNotice PauseResponse'),
+    ...each('read write', 'DigestReport DigestDecision GroupNotice'),
+    ...each('decode encode', 'FoundRequest FoundResponse'),
+    'readEntry',
+  ],
+  messages: {
+    AppendResponse: groupMessage('appendEntriesResponse', { rolledBack: absentIfZero }),
+    HeartbeatRequest: groupMessage('heartbeatRequest', {
+      clusterTimeMs: { name: 'clusterTime' },
+      heldIndexes: { ...absentIfZero, max: 'HELD_INDEXES_MAX' },
+      servesReadIndex: absentIfZero,
+    }),
+    HeartbeatResponse: groupMessage('heartbeatResponse', { rolledBack: absentIfZero }),
+    ReadIndexRequest: groupMessage('readIndexRequest', {
+      recencyHints: { max: 'RECENCY_HINTS_MAX', decode: 'binaryOf', encode: 'bytesOfBinary' },
+    }),
+    ReadIndexResponse: groupMessage('readIndexResponse'),
+    PauseNotice: groupMessage('pauseNotice'),
+    PauseResponse: groupMessage('pauseResponse'),
+    DigestDecision: { proto: 'DigestVerdict' },
+    GroupNotice: { fields: { state: view } },
+    // The genesis record stays encoded, so that the fields of a newer release are not dropped.
+    FoundRequest: { fields: { genesis: { ...view, decode: 'ownCopy' } } },
+    FoundResponse: { fields: { genesis: { ...view, decode: 'ownCopy' } } },
+  },
+};
+
+export const codecModules = {
+  'codec/src/session/gen/bodies.ts': sessionBodies,
+  'codec/src/ops/gen/values.ts': opValues,
+  'store/src/log/gen/stored.ts': stored,
+  'client/src/transport/gen/topology.ts': topology,
+  'server/src/frontends/grpc/gen/requests.ts': unaryRequests,
+  'server/src/rpc/gen/peer-messages.ts': peerMessages,
+};
