@@ -15,6 +15,7 @@ export function allocate(bytes: number): Uint8Array {
 export function ownedBytes(view: Uint8Array): Uint8Array {
   const { buffer, byteOffset, byteLength } = view;
   // Decoders share one empty buffer, which a caller must not be able to transfer.
-  if (byteLength === 0 || byteLength * 2 < buffer.byteLength) return new Uint8Array(view);
+  if (byteLength === 0) return new Uint8Array(0);
+  if (byteLength * 2 < buffer.byteLength) return new Uint8Array(view);
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
