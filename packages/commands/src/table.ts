@@ -57,6 +57,18 @@ const describeCommand: Command = {
   run: (context, args) => context.describe(args[1]!),
 };
 
+/** Internal, and not listed: the console describes a page of keys with it. */
+const describeManyCommand: Command = {
+  ...describeCommand,
+  name: 'cashe.mdescribe',
+  summary: 'Describes several keys.',
+  syntax: 'key [key ...]',
+  arity: -2,
+  keys: ALL_KEYS,
+  fansOut: true,
+  run: (context, args) => args.slice(1).map((key) => context.describe(key)),
+};
+
 export const commands: readonly Command[] = [
   ...stringCommands,
   ...keyCommands,
@@ -74,6 +86,7 @@ const byName: ReadonlyMap<string, Command> = new Map(
     ...commands,
     shardCommand,
     describeCommand,
+    describeManyCommand,
     restoreGroupCommand,
     copyLibrariesCommand,
     wokenCommand(resolveCommand),

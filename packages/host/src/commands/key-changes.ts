@@ -28,7 +28,7 @@ export class KeyChanges {
   }
 
   readonly #changed: KeyListener = (kind, { bytes, keyStart, keyEnd }, isEffect) => {
-    const key = kind === 'flush' ? '' : binaryOf(bytes, keyStart, keyEnd);
+    const key = binaryOf(bytes, keyStart, keyEnd);
     for (const listener of this.#listeners) listener(kind, key, isEffect);
   };
 }

@@ -1,8 +1,8 @@
 /**
- * The keys that changed recently in a shard, recorded by its leader while nodes read them to
- * invalidate their clients' caches. See docs/internals.md#client-side-caching.
+ * The keys that changed recently in a shard, recorded by its leader while nodes read them for
+ * client-side caching or the console. See docs/internals.md#client-side-caching.
  */
-import { type Bytes, keyOfStored } from '@cashe/codec';
+import { type Bytes, databaseOfStored, keyOfStored } from '@cashe/codec';
 import type { KeyChangeListener, KeyChanges } from './key-changes.js';
 
 /** A reader that falls further behind gets a gap. */
@@ -19,9 +19,11 @@ export interface FeedPosition {
 }
 
 export interface ChangedKey {
-  /** Without its database, which Redis's client-side caching ignores. Empty for a flush. */
+  /** The name of a `KeyEvent`. A leader of a later release may report further kinds. */
+  readonly kind: string;
+  readonly database: number;
+  /** Empty for a flush. */
   readonly key: Bytes;
-  readonly isFlush: boolean;
   /** The `writer` of the request whose command made the change, or 0. */
   readonly writer: number;
 }
@@ -130,7 +132,7 @@ export class KeyFeed {
   readonly #record: KeyChangeListener = (kind, stored, isEffect) => {
     const isAttributed = isEffect && this.#writers.size > 0;
     const writer = isAttributed ? (this.#writers.get(this.#owner.store.revision) ?? 0) : 0;
-    const change = { key: keyOfStored(stored), isFlush: kind === 'flush', writer };
+    const change = { kind, database: databaseOfStored(stored), key: keyOfStored(stored), writer };
     this.#changes.push(change);
     this.#bytes += bytesOf(change);
     if (this.#bytes > FEED_BYTES_MAX) this.#drop(this.#changes.length >> 1);

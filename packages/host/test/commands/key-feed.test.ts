@@ -28,12 +28,12 @@ describe('the feed of changed keys', () => {
     const first = feed.read('a', START);
     expect(first).toMatchObject({ hasGap: true, changes: [] });
     change('\xff\x03in database 3');
-    change('', 'flush');
+    change('\xff\x02', 'flush');
     const second = feed.read('a', first.next);
     expect(second.hasGap).toBe(false);
     expect(second.changes).toEqual([
-      { key: 'in database 3', isFlush: false, writer: 0 },
-      { key: '', isFlush: true, writer: 0 },
+      { kind: 'set', database: 3, key: 'in database 3', writer: 0 },
+      { kind: 'flush', database: 2, key: '', writer: 0 },
     ]);
     feed.tick(11_000);
     expect(isRecording()).toBe(false);

@@ -19,6 +19,8 @@ import { GrpcServer } from '../frontends/grpc/grpc-server.js';
 import { defaultGrpcLimits, type GrpcLimits } from '../frontends/grpc/limits.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
 import type { RedisLimits } from '../frontends/redis/limits.js';
+import { ChangedKeys } from '../frontends/shared/changed-keys/changed-keys.js';
+import { changedKeysPoll } from '../frontends/shared/changed-keys/poll.js';
 import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
@@ -125,6 +127,7 @@ export class NodeRuntime implements RunningNode {
   readonly #observation: Observation;
   readonly #activity: Activity;
   readonly #overview: Overview;
+  readonly #changedKeys: ChangedKeys;
   readonly #stopping: AbortController = new AbortController();
   readonly #pausing: Pausing = {
     signal: this.#stopping.signal,
@@ -212,6 +215,7 @@ export class NodeRuntime implements RunningNode {
     });
     this.#activity = activity;
     this.#overview = overview;
+    this.#changedKeys = new ChangedKeys(this.#calls, changedKeysPoll(this.#calls, relay));
     const dispatcher = this.#dispatcher;
     this.#transport = createTransport({
       identity: this.#addresses,
@@ -307,6 +311,8 @@ export class NodeRuntime implements RunningNode {
       subscriptions: this.#subscriptions,
       transport: this.#transport,
       overview: this.#overview,
+      changedKeys: this.#changedKeys,
+      pubsub: this.#pubsub,
       observation: this.#observation,
       material: this.#material,
       genesisRecord: () => this.#admission?.genesis.bytes,
@@ -327,6 +333,7 @@ export class NodeRuntime implements RunningNode {
       relay: (...args) => this.#transport.relay(...args),
       material: this.#material,
       pubsub: this.#pubsub,
+      changedKeys: this.#changedKeys,
       portLimits: this.#limits,
       tuning,
     });

@@ -109,7 +109,7 @@ function applyRun(
     case EffectKind.COPY:
       return copy(engine, effect);
     case EffectKind.FLUSH:
-      engine.flush(effect.first, effect);
+      engine.flush(effect.first);
       return 0;
     case EffectKind.TAG:
       return retag(engine, effect);

@@ -358,12 +358,13 @@ export class Engine {
     this.capacity.settle();
   }
 
-  /** Logically deletes all keys of the database. `effect` is only passed on to the listener. */
-  flush(database: number, effect: KeySpan): void {
+  /** Logically deletes all keys of the database. */
+  flush(database: number): void {
     this.onFlush?.(database);
     this.databases.flush(database);
     this.slotCounts.clear(database);
-    this.keyListener?.('flush', effect, true);
+    const bytes = Uint8Array.of(EXTENDED_KEY_MARK, database);
+    this.keyListener?.('flush', { bytes, keyStart: 0, keyEnd: bytes.length }, true);
   }
 
   /** Returns the next logically deleted record to reclaim, earliest expiry first, or NONE. */

@@ -5,6 +5,7 @@ export type KeyEvent = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush'
 
 /**
  * Called during each change of a key, so it must not read the engine or keep `key`. `isEffect` is
- * true if a Redis command made the change. A flush is reported once, with no key.
+ * true if a Redis command made the change. A flush is reported once, with the empty key of its
+ * database.
  */
 export type KeyListener = (kind: KeyEvent, key: KeySpan, isEffect: boolean) => void;

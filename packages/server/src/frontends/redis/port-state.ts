@@ -14,8 +14,7 @@ import { ANONYMOUS, grantedText, type Logger, Quotas } from '@cashe/host';
 import type { ClusterMode } from '../../config/options.js';
 import { realClock } from '../../system/real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
-import { ClusterReader } from '../shared/changed-keys/cluster-reader.js';
-import type { ChangedKeysPoll } from '../shared/changed-keys/poll.js';
+import type { ChangedKeys } from '../shared/changed-keys/changed-keys.js';
 import { FanOut } from '../shared/commands/fan-out.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { LargeInputs } from './large-inputs.js';
@@ -34,7 +33,7 @@ export interface PortStateOptions {
   readonly limits: RedisLimits;
   readonly isTls: boolean;
   readonly clusterMode: ClusterMode;
-  readonly pollChangedKeys: ChangedKeysPoll;
+  readonly changedKeys: ChangedKeys;
 }
 
 /** Bytes reserved in a request for everything except its routing key and its commands. */
@@ -78,7 +77,7 @@ export class PortState {
   #policy: AccessPolicy | undefined;
 
   constructor(options: PortStateOptions) {
-    const { dispatcher, log, portLimits, limits, isTls, pollChangedKeys } = options;
+    const { dispatcher, log, portLimits, limits, isTls, changedKeys } = options;
     this.clusterMode = options.clusterMode;
     this.dispatcher = dispatcher;
     this.log = log;
@@ -92,7 +91,7 @@ export class PortState {
     this.input = new Quotas('portBytes', () => portLimits.traffic.totalBytesMax);
     this.largeInputs = new LargeInputs(() => portLimits.traffic.totalBytesMax / LARGE_FRACTION);
     this.tracking = new TrackingTable(
-      (listener) => new ClusterReader(dispatcher.calls, pollChangedKeys, listener),
+      (listener) => changedKeys.follow(listener),
       () => portLimits.traffic.totalBytesMax / TRACKING_FRACTION,
     );
     this.#checks = new AccessChecks(isTls);

@@ -1,6 +1,8 @@
 import type { Origin } from '@cashe/codec';
 import type { AdminResponse, Logger, Requester } from '@cashe/host';
+import type { PubSub } from '../../pubsub/pubsub.js';
 import type { RelaySink } from '../../wire/relay.js';
+import type { ChangedKeys } from '../shared/changed-keys/changed-keys.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { Overview } from '../shared/overview/overview.js';
 import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
@@ -16,6 +18,8 @@ export interface RestNode {
   /** Software version. */
   readonly version: string;
   readonly overview: Pick<Overview, 'collect'>;
+  readonly changedKeys: ChangedKeys;
+  readonly pubsub: Pick<PubSub, 'channels' | 'counts'>;
   /** Streams the backup of a group from its leader. */
   backup(group: number, origin: Origin, sink: RelaySink): void;
   /** Adds the node that was started with `--wait-for-join` at this Raft address. */

@@ -7,7 +7,9 @@ import { addBackupRoute } from './backup-route.js';
 import { addBatchRoute } from './batch-route.js';
 import type { BrowserPolicy } from './browser-guard.js';
 import { addClusterRoutes } from './cluster-routes.js';
-import { addConsoleRoutes } from './console-routes.js';
+import { addChangesRoute } from './console/changes-route.js';
+import { addChannelsRoute } from './console/channels-route.js';
+import { addConsoleRoutes } from './console/routes.js';
 import { addDescribeRoute } from './describe-route.js';
 import { addDesiredStateRoutes } from './desired-state-routes.js';
 import { addExecuteRoute } from './execute-route.js';
@@ -81,6 +83,12 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
     app.register(scope(addOpenApiRoute));
   });
   app.register(v1, { prefix: '/v1' });
+  const forConsole = scope((app) => {
+    served.authenticate(app);
+    addChangesRoute(app, parts, options.tls !== undefined);
+    addChannelsRoute(app, parts);
+  });
+  app.register(forConsole);
   if (!compat) return;
   const replaced = scope((app) => {
     served.authenticate(app);

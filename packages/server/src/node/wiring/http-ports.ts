@@ -3,10 +3,12 @@
 import type { Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
 import { serveBackup } from '../../frontends/grpc/backup-stream.js';
+import type { ChangedKeys } from '../../frontends/shared/changed-keys/changed-keys.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import type { Overview } from '../../frontends/shared/overview/overview.js';
 import type { Subscriptions } from '../../frontends/shared/subscriptions/subscriptions.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
+import type { PubSub } from '../../pubsub/pubsub.js';
 import type { PeerTransport } from '../../rpc/index.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import { packageVersion } from '../../system/version.js';
@@ -22,6 +24,8 @@ interface HttpPortsOptions {
   readonly subscriptions: Subscriptions;
   readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt' | 'relay'>;
   readonly overview: Overview;
+  readonly changedKeys: ChangedKeys;
+  readonly pubsub: PubSub;
   readonly observation: Observation;
   /** Undefined without TLS. */
   readonly material: TlsMaterial | undefined;
@@ -118,6 +122,8 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     tls: material && { material, clientAuth: http.clientAuth },
     version: packageVersion(),
     overview: ports.overview,
+    changedKeys: ports.changedKeys,
+    pubsub: ports.pubsub,
     backup: (group, origin, sink) =>
       serveBackup(dispatcher, { group, acceptsParts: true }, origin, sink, (...args) =>
         transport.relay(...args),

@@ -11,7 +11,7 @@ import { RedisMembers } from '../../frontends/redis/members.js';
 import { pubsubCommands } from '../../frontends/redis/pubsub.js';
 import { RedisServer } from '../../frontends/redis/redis-server.js';
 import { settingParameters } from '../../frontends/redis/setting-parameters.js';
-import { changedKeysPoll } from '../../frontends/shared/changed-keys/poll.js';
+import type { ChangedKeys } from '../../frontends/shared/changed-keys/changed-keys.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
@@ -34,6 +34,7 @@ interface RedisWiring {
   readonly log: Logger;
   readonly dispatcher: Dispatcher;
   readonly relay: Relay;
+  readonly changedKeys: ChangedKeys;
   readonly pubsub: PubSub;
   readonly material: TlsMaterial | undefined;
   readonly portLimits: PortLimits;
@@ -60,7 +61,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     onSentinelName: (name) => events.noteName(name),
     clusterMode,
     pubsub,
-    pollChangedKeys: changedKeysPoll(dispatcher.calls, wiring.relay),
+    changedKeys: wiring.changedKeys,
     members,
     commands: [...pubsubCommands(pubsub), ...blockingCommands(dispatcher.blocking)],
     parameters: settingParameters(dispatcher.calls),

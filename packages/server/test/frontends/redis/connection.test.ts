@@ -299,7 +299,7 @@ describe('limits', () => {
 
 describe('a transaction loses no invalidation if it contains', () => {
   const changeAll = ({ port }) => {
-    port.tracking.changed(['in', 'after'].map((key) => ({ key, isFlush: false, writer: 0 })));
+    port.tracking.changed(['in', 'after'].map((key) => ({ key, kind: 'set', writer: 0 })));
     return 1;
   };
 

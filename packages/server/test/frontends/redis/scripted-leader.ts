@@ -10,6 +10,7 @@ import {
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
 import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
+import { ChangedKeys } from '../../../src/frontends/shared/changed-keys/changed-keys.js';
 import { OutputBudget } from '../../../src/frontends/shared/output-budget.js';
 import { realClock, realScheduler } from '../../../src/system/real-time.js';
 import { fakeLogger } from '../../support/fake-logger.js';
@@ -80,6 +81,7 @@ export async function scriptedLeader({
     portLimits: { ...defaultGrpcLimits, callDeadlineMs: 60_000, ...portLimits },
     commands,
     parameters: [],
+    changedKeys: new ChangedKeys(dispatcher.calls),
   });
   const port = await server.bind([{ host: '127.0.0.1', port: 0 }]);
   return {

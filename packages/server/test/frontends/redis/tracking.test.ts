@@ -5,7 +5,7 @@ import { TrackingTable } from '../../../src/frontends/redis/tracking/tracking-ta
 import { ShardReader } from '../../../src/frontends/shared/changed-keys/shard-reader.js';
 import { plain } from '../../support/resp-client.js';
 
-const change = (key) => ({ key, isFlush: false, writer: 0 });
+const change = (key) => ({ key, kind: 'set', writer: 0 });
 
 describe('tracking connections', () => {
   const source = { catchUp: (done) => done(), stop: () => undefined };

@@ -4,6 +4,7 @@
  */
 import { type Bytes, detached } from '@cashe/codec';
 import type { ChangedKey } from '@cashe/host';
+import type { ChangeSource } from '../../shared/changed-keys/changed-keys.js';
 import type { ChangedKeysListener } from '../../shared/changed-keys/shard-reader.js';
 
 export interface Tracker {
@@ -13,11 +14,6 @@ export interface Tracker {
   invalidateAll(): void;
   /** Sends the invalidations so far. */
   flush(): void;
-}
-
-interface ChangeSource {
-  catchUp(done: () => void): void;
-  stop(): void;
 }
 
 interface Tracked {
@@ -114,8 +110,8 @@ export class TrackingTable implements ChangedKeysListener {
 
   changed(changes: readonly ChangedKey[]): void {
     const notified = new Set<Tracker>();
-    for (const { key, isFlush, writer } of changes) {
-      if (isFlush) {
+    for (const { key, kind, writer } of changes) {
+      if (kind === 'flush') {
         this.missed();
         continue;
       }

@@ -3,7 +3,7 @@ import type { Calls } from '@cashe/host';
 import type { ChangedKeysPoll } from './poll.js';
 import { type ChangedKeysListener, ShardReader } from './shard-reader.js';
 
-type ReaderCalls = Pick<Calls, 'groupsWith' | 'onLeader' | 'onTopology'>;
+export type ReaderCalls = Pick<Calls, 'groupsWith' | 'onLeader' | 'onTopology'>;
 
 export class ClusterReader {
   readonly #shards = new Map<number, ShardReader>();

@@ -816,7 +816,7 @@ export interface ScriptUse {
 
 /**
  * ChangedKeysRequest polls a group's leader for the keys that changed after a position. Nodes use
- * it to invalidate the caches of Redis clients.
+ * it to invalidate the caches of Redis clients, and for the live view of the console.
  */
 export interface ChangedKeysRequest {
   group: number;
@@ -843,9 +843,11 @@ export interface ChangedKeysResponse {
 export interface ChangedKey {
   /** Without its database. Empty for a flush. */
   key: Uint8Array;
-  isFlush: boolean;
+  /** set, delete, expire, evict, touch (a change of the TTL) or flush. */
+  kind: string;
   /** The cashe.v1.CommandRequest.writer that made the change, or 0. */
   writer: number;
+  database: number;
 }
 
 /** NodeReport is one node's part of a cashe.v1.GetOverviewResponse. */
@@ -8281,7 +8283,7 @@ export const ChangedKeysResponse: MessageFns<ChangedKeysResponse> = {
 };
 
 function createBaseChangedKey(): ChangedKey {
-  return { key: new Uint8Array(0), isFlush: false, writer: 0 };
+  return { key: new Uint8Array(0), kind: "", writer: 0, database: 0 };
 }
 
 export const ChangedKey: MessageFns<ChangedKey> = {
@@ -8289,11 +8291,14 @@ export const ChangedKey: MessageFns<ChangedKey> = {
     if (message.key.length !== 0) {
       writer.uint32(10).bytes(message.key);
     }
-    if (message.isFlush !== false) {
-      writer.uint32(16).bool(message.isFlush);
+    if (message.kind !== "") {
+      writer.uint32(18).string(message.kind);
     }
     if (message.writer !== 0) {
       writer.uint32(24).uint64(message.writer);
+    }
+    if (message.database !== 0) {
+      writer.uint32(32).uint32(message.database);
     }
     return writer;
   },
@@ -8320,11 +8325,11 @@ export const ChangedKey: MessageFns<ChangedKey> = {
             continue;
           }
           case 2: {
-            if (tag !== 16) {
+            if (tag !== 18) {
               break;
             }
 
-            message.isFlush = reader.bool();
+            message.kind = reader.string();
             continue;
           }
           case 3: {
@@ -8333,6 +8338,14 @@ export const ChangedKey: MessageFns<ChangedKey> = {
             }
 
             message.writer = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.database = reader.uint32();
             continue;
           }
         }
@@ -8350,12 +8363,9 @@ export const ChangedKey: MessageFns<ChangedKey> = {
   fromJSON(object: any): ChangedKey {
     return {
       key: isSet(object.key) ? bytesFromBase64(object.key) : new Uint8Array(0),
-      isFlush: isSet(object.isFlush)
-        ? globalThis.Boolean(object.isFlush)
-        : isSet(object.is_flush)
-        ? globalThis.Boolean(object.is_flush)
-        : false,
+      kind: isSet(object.kind) ? globalThis.String(object.kind) : "",
       writer: isSet(object.writer) ? globalThis.Number(object.writer) : 0,
+      database: isSet(object.database) ? globalThis.Number(object.database) : 0,
     };
   },
 
@@ -8364,11 +8374,14 @@ export const ChangedKey: MessageFns<ChangedKey> = {
     if (message.key.length !== 0) {
       obj.key = base64FromBytes(message.key);
     }
-    if (message.isFlush !== false) {
-      obj.isFlush = message.isFlush;
+    if (message.kind !== "") {
+      obj.kind = message.kind;
     }
     if (message.writer !== 0) {
       obj.writer = Math.round(message.writer);
+    }
+    if (message.database !== 0) {
+      obj.database = Math.round(message.database);
     }
     return obj;
   },
@@ -8379,8 +8392,9 @@ export const ChangedKey: MessageFns<ChangedKey> = {
   fromPartial(object: DeepPartial<ChangedKey>): ChangedKey {
     const message = createBaseChangedKey();
     message.key = object.key ?? new Uint8Array(0);
-    message.isFlush = object.isFlush ?? false;
+    message.kind = object.kind ?? "";
     message.writer = object.writer ?? 0;
+    message.database = object.database ?? 0;
     return message;
   },
 };

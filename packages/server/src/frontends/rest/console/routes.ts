@@ -1,11 +1,16 @@
-/** Serves the web console's files at `/console/`. They are public; its API calls are not. */
+/** Serves the web console's files at `/console/`, and the command table. Both are public. */
+import { commands } from '@cashe/commands';
 import type { FastifyInstance } from 'fastify';
-import { type ConsoleFiles, loadConsoleFiles } from './console-files.js';
+import { type ConsoleFiles, loadConsoleFiles } from './files.js';
 
 export function addConsoleRoutes(scope: FastifyInstance): void {
   let loading: Promise<ConsoleFiles> | undefined;
-  // The location is relative, so that the console also works behind a proxy that adds a prefix.
+  // The locations are relative, so that the console also works behind a proxy that adds a prefix.
+  scope.get('/', (_request, reply) => reply.redirect('console/', 302));
   scope.get('/console', (_request, reply) => reply.redirect('console/', 302));
+  scope.get('/console/api/commands', async () =>
+    commands.map(({ name, summary, syntax, reply }) => ({ name, summary, syntax, reply })),
+  );
   scope.get('/console/*', async (request, reply) => {
     loading ??= loadConsoleFiles().catch((error: unknown) => {
       loading = undefined;
