@@ -2,6 +2,10 @@
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { Api, hasCode, messageOf } from './api/client.js';
+import { ChannelsPage } from './channels/channels-page.js';
+import { CommandsPage } from './commands/commands-page.js';
+import { clearHistory } from './commands/history.js';
+import { Shell } from './commands/shell.js';
 import { KeysPage } from './keys/keys-page.js';
 import { LivePage } from './live/live-page.js';
 import { Login } from './login.js';
@@ -14,6 +18,8 @@ import { type Polled, useOverview } from './use-overview.js';
 const titles: Readonly<Record<string, string>> = {
   overview: 'Overview',
   keys: 'Keys',
+  commands: 'Commands',
+  channels: 'Pub/sub',
   live: 'Live',
 };
 const TOKEN_ITEM = 'cashe.token';
@@ -24,6 +30,7 @@ export function App(): VNode {
   const api = useMemo(() => new Api(token), [token]);
   const changeToken = (next: string): void => {
     sessionStorage.setItem(TOKEN_ITEM, next);
+    clearHistory();
     setToken(next);
   };
   // A new `key` prop remounts Session, which discards all data loaded with the previous token.
@@ -34,6 +41,9 @@ function Session({ api, setToken }: { api: Api; setToken(token: string): void })
   const route = useRoute();
   const page = Object.hasOwn(titles, route.page) ? route.page : 'overview';
   const polled = useOverview(api, page);
+  const shell = useMemo(() => new Shell(api), [api]);
+  // A command that is still running would never show its reply on another page.
+  useEffect(() => () => shell.cancel(), [shell, page]);
   const main = useRef<HTMLElement>(null);
   const isRejected = hasCode(polled.error, 'UNAUTHENTICATED', 'PERMISSION_DENIED');
   const showsLogin = isRejected || route.page === 'login';
@@ -88,6 +98,8 @@ function Session({ api, setToken }: { api: Api; setToken(token: string): void })
             <Problems {...polled} />
             {page === 'overview' && <OverviewPage api={api} overview={polled.overview} />}
             {page === 'keys' && <KeysPage api={api} route={route} />}
+            {page === 'commands' && <CommandsPage shell={shell} />}
+            {page === 'channels' && <ChannelsPage api={api} />}
             {page === 'live' && <LivePage api={api} overview={polled.overview} />}
           </div>
         )}

@@ -7,6 +7,8 @@ interface Call {
   readonly query?: Query;
   readonly body?: object;
   readonly signal?: AbortSignal | undefined;
+  /** The request changes nothing. Default: true for GET. */
+  readonly isRead?: boolean;
 }
 
 export class ApiError extends Error {
@@ -28,9 +30,13 @@ export class Api {
     this.token = token;
   }
 
-  /** Rejects with an ApiError unless the response is a success. */
-  async send(path: string, { method = 'GET', query = {}, body, signal }: Call): Promise<Response> {
-    const url = new URL(`../v1/${path}`, document.baseURI);
+  /**
+   * Rejects with an ApiError unless the response is a success. `path` is below `/v1/`, or below the
+   * console's own URL if it starts with `./`.
+   */
+  async send(path: string, call: Call): Promise<Response> {
+    const { method = 'GET', query = {}, body, signal, isRead = method === 'GET' } = call;
+    const url = new URL(path.startsWith('./') ? path : `../v1/${path}`, document.baseURI);
     for (const [name, value] of Object.entries(query)) {
       if (value !== undefined) url.searchParams.set(name, String(value));
     }
@@ -43,15 +49,17 @@ export class Api {
       body: body ? JSON.stringify(body) : null,
       signal: signal ?? null,
     };
-    const unsure = method === 'GET' ? 'not_committed' : 'unknown';
+    const unsure = isRead ? 'not_committed' : 'unknown';
     const response = await fetch(url, init).catch(() => {
       throw new ApiError('UNREACHABLE', 'The node does not respond', unsure);
     });
     if (response.ok) return response;
     const failure = await response.json().catch(() => ({}));
     const { code = 'UNKNOWN', message = `HTTP status ${response.status}` } = failure;
-    const outcome = method === 'GET' ? unsure : (response.headers.get('cashe-outcome') ?? unsure);
-    throw new ApiError(code, message, outcome);
+    const outcome = isRead ? unsure : (response.headers.get('cashe-outcome') ?? unsure);
+    // A transaction that was rejected as a whole has the cause at the end of its message.
+    const cause = message.replace(/^EXECABORT .*? because of: /, '');
+    throw new ApiError(cause.startsWith('NOPERM ') ? 'PERMISSION_DENIED' : code, cause, outcome);
   }
 
   async json<Result>(path: string, call: Call = {}): Promise<Result> {

@@ -1,86 +1,87 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
-import type { Api } from '../api/client.js';
-import { deleteKey, type KeyState, readKey } from '../api/keys.js';
-import { Dialog } from '../ui/dialog.js';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Database } from '../api/execute.js';
+import { type KeyState, readKey } from '../api/keys.js';
+import type { Bytes } from '../ui/bytes.js';
 import { duration, size } from '../ui/format.js';
-import { Badge, Failure, Stored, TypeBadge } from '../ui/parts.js';
+import { Badge, Failure, Name, TypeBadge } from '../ui/parts.js';
 import { useLoad } from '../ui/use-load.js';
 import { Collection } from './collection.js';
-import { EDITABLE_BYTES_MAX, Editor } from './editor.js';
+import { DeleteKey, EditString, EditTtl } from './key-dialogs.js';
+import { LargeValue } from './large-value.js';
 import { StringValue } from './string-value.js';
 
 interface KeyDetailProps {
-  readonly api: Api;
-  readonly name: string;
+  readonly db: Database;
+  readonly name: Bytes;
   /** The key reloads only when this changes, so that an edit is based on what is shown. */
   readonly version: number;
+  /** The link back to the list, which a narrow window does not show next to the key. */
+  readonly listLink: string;
   reload(): void;
   onDeleted(): void;
 }
 
-export function KeyDetail({ api, name, version, reload, onDeleted }: KeyDetailProps): VNode {
-  const { value: shown, error } = useLoad((signal) => readKey(api, name, signal), [version]);
-  const [open, setOpen] = useState<{ kind: 'edit' | 'delete'; on: KeyState } | undefined>(
-    undefined,
-  );
-  const close = (): void => setOpen(undefined);
+export function KeyDetail(props: KeyDetailProps): VNode {
+  const { db, name, version, reload } = props;
+  const { value: shown, error } = useLoad((signal) => readKey(db, name, signal), [version]);
+  const [open, setOpen] = useState<{ kind: string; on: KeyState } | undefined>(undefined);
+  const back = useRef<HTMLAnchorElement>(null);
+  // In a narrow window the list, which had the focus, has just been hidden. In a wide one, this
+  // link is hidden and cannot take the focus.
+  useLayoutEffect(() => back.current?.focus(), []);
+  const action = (kind: string, title: string, style = ''): VNode | undefined =>
+    shown && (
+      <button type="button" class={`small ${style}`} onClick={() => setOpen({ kind, on: shown })}>
+        {title}
+      </button>
+    );
+  const dialog = open && { db, shown: open.on, onDone: reload, onClose: () => setOpen(undefined) };
   return (
     <section class="card stack" aria-label="Selected key">
+      <a ref={back} class="back" href={props.listLink}>
+        Back to the keys
+      </a>
       <div class="row">
-        {shown && <TypeBadge type={shown.type} />}
-        <h2 class="grow">
-          <Stored text={name} />
-        </h2>
-        <button type="button" class="small" onClick={reload}>
-          Reload
-        </button>
-        {shown?.value && shown.value.length <= EDITABLE_BYTES_MAX && (
-          <button type="button" class="small" onClick={() => setOpen({ kind: 'edit', on: shown })}>
-            Edit
+        <div class="key-title">
+          {shown && <TypeBadge type={shown.type} />}
+          <h2>
+            <Name bytes={name} />
+          </h2>
+        </div>
+        <div class="row">
+          <button type="button" class="small" onClick={reload}>
+            Reload
           </button>
-        )}
-        {shown && (
-          <button
-            type="button"
-            class="small danger"
-            onClick={() => setOpen({ kind: 'delete', on: shown })}
-          >
-            Delete
-          </button>
-        )}
+          {shown?.type === 'string' &&
+            action('edit', shown.value === undefined ? 'Replace' : 'Edit')}
+          {action('ttl', 'Set TTL')}
+          {action('delete', 'Delete', 'danger')}
+        </div>
       </div>
       <Failure error={error} />
       {shown && <Facts shown={shown} />}
-      {shown?.value && <StringValue value={shown.value} />}
+      {shown?.type === 'string' &&
+        (shown.value === undefined ? (
+          <LargeValue key={shown.revision} db={db} shown={shown} />
+        ) : (
+          <StringValue value={shown.value} />
+        ))}
       {shown && shown.type !== 'string' && (
-        <Collection key={shown.revision} api={api} name={name} type={shown.type} />
+        <Collection key={shown.type} db={db} shown={shown} type={shown.type} reload={reload} />
       )}
-      {open?.kind === 'edit' && (
-        <Editor api={api} shown={open.on} onSaved={reload} onClose={close} />
-      )}
-      {open?.kind === 'delete' && (
-        <Dialog
-          title="Delete key"
-          action="Delete"
-          isDangerous
-          confirm={() => deleteKey(api, open.on).then(onDeleted)}
-          onClose={close}
-        >
-          <p>
-            Deletes <Stored text={name} /> only if it is still at revision {open.on.revision}.
-          </p>
-        </Dialog>
-      )}
+      {dialog && open.kind === 'edit' && <EditString {...dialog} />}
+      {dialog && open.kind === 'ttl' && <EditTtl {...dialog} />}
+      {dialog && open.kind === 'delete' && <DeleteKey {...dialog} onDone={props.onDeleted} />}
     </section>
   );
 }
 
 function Facts({ shown }: { shown: KeyState }): VNode {
-  const { revision, bytes, ttl_ms: ttlMs, tags } = shown;
+  const { revision, bytes, ttlMs, tags } = shown;
   const tagList = tags.map((tag) => (
     <Badge key={tag}>
-      <Stored text={tag} />
+      <Name bytes={tag} />
     </Badge>
   ));
   const facts = {

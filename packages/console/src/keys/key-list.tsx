@@ -1,80 +1,150 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
-import type { Api } from '../api/client.js';
-import { counted, duration } from '../ui/format.js';
-import { Failure, Stored, TypeBadge } from '../ui/parts.js';
+import { useMemo, useState } from 'preact/hooks';
+import type { Database } from '../api/execute.js';
+import { type Description, describeAll } from '../api/keys.js';
+import { counted, duration, size } from '../ui/format.js';
+import { Failure, Name, SignInLink, TypeBadge } from '../ui/parts.js';
+import { typedPrefix } from '../ui/patterns.js';
 import { linkTo, type Route } from '../ui/route.js';
 import { useLoad } from '../ui/use-load.js';
-import { type ListedKey, listKeys } from './listing.js';
+import { extend, type Listing, NOTHING_LISTED, type Row, rowsOf } from './listing.js';
 import { Pager } from './pager.js';
 
 interface KeyListProps {
-  readonly api: Api;
+  readonly db: Database;
   readonly route: Route;
   readonly delimiter: string;
-  /** The list reloads when this changes. */
+  /** The number of keys in the database, including those that the user may not read. */
+  readonly total: number | undefined;
+  /** The types, TTLs and sizes reload when this changes. */
   readonly version: number;
 }
 
-/** Render it with a `key` that changes with the prefix, the search and the delimiter. */
-export function KeyList({ api, route, delimiter, version }: KeyListProps): VNode {
-  const { prefix, search } = route;
-  const [trail, setTrail] = useState<readonly string[]>([]);
-  const start = trail.at(-1);
-  const { value, error, isLoading } = useLoad<Awaited<ReturnType<typeof listKeys>>>(
-    (signal, show) => listKeys(api, { prefix, search, delimiter, start }, signal, show),
-    [start, version],
+const PAGE_ROWS = 100;
+const NAME_BYTES_MAX = 300;
+
+/** Render it with a `key` that changes whenever the scan must start again. */
+export function KeyList({ db, route, delimiter, total, version }: KeyListProps): VNode {
+  const [start, setStart] = useState(NOTHING_LISTED);
+  const [page, setPage] = useState(0);
+  const scan = useLoad<Listing>(
+    (signal, show) => extend(start, { db, filter: route, delimiter }, signal, show),
+    [start],
   );
-  const keys = value?.keys ?? [];
-  const searched = `${counted(value?.examinedCount ?? 0, 'key')} searched`;
-  const more = value?.next === undefined ? '' : '; Next continues';
+  const listing = scan.value ?? start;
+  const rows = useMemo(() => rowsOf(listing), [listing]);
+  const onPage = rows.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS);
+  const keys = onPage.flatMap(({ name, keyCount }) => (keyCount === undefined ? [name] : []));
+  const { value: described, error } = useLoad(
+    (signal) => describeAll(db, keys, signal),
+    [JSON.stringify(keys), version],
+  );
+  // Keys that were deleted or have expired since the scan are left out.
+  const shown = onPage.filter(
+    ({ name, keyCount }) => keyCount !== undefined || !described?.has(name) || described.get(name),
+  );
+  const found = rows.reduce(
+    (sum, { keyCount = 1 }) => sum + keyCount,
+    shown.length - onPage.length,
+  );
+  const pageCount = Math.ceil(rows.length / PAGE_ROWS);
+  const isComplete = listing.next === undefined;
+  const share = Math.min(99, Math.floor((100 * (listing.next?.examined ?? 0)) / (total || 1)));
+  const progress = total ? `About ${share}% of the database is scanned.` : '';
   return (
     <>
-      <Failure error={error} />
-      {keys.length > 0 && (
-        <ul class="keys" aria-label="Keys" onKeyDown={moveFocus}>
-          {keys.map((listed) => (
-            <KeyRow key={listed.key} listed={listed} route={route} />
-          ))}
-        </ul>
+      <Failure error={scan.error ?? error} />
+      {!isComplete && !scan.isLoading && scan.error === undefined && (
+        <div class="row notice info">
+          <span class="grow">There may be more keys. {progress}</span>
+          <button type="button" class="small" onClick={() => setStart(listing)}>
+            Scan more
+          </button>
+        </div>
       )}
-      {keys.length === 0 && error === undefined && (
-        <p class="empty">{isLoading ? 'Loading…' : 'No keys found.'}</p>
+      {shown.length > 0 && (
+        <div key={page} class="scroll keys">
+          <table aria-label="Keys" onKeyDown={moveFocus}>
+            <thead>
+              <tr>
+                <th scope="col">Type</th>
+                <th scope="col">Key</th>
+                <th scope="col" class="number">
+                  TTL
+                </th>
+                <th scope="col" class="number">
+                  Size
+                </th>
+              </tr>
+            </thead>
+            <tbody>
+              {shown.map((row) => (
+                <KeyRow
+                  key={`${row.keyCount === undefined} ${row.name}`}
+                  row={row}
+                  description={described?.get(row.name)}
+                  route={route}
+                />
+              ))}
+            </tbody>
+          </table>
+        </div>
       )}
-      <Pager
-        label="keys"
-        trail={trail}
-        next={isLoading ? undefined : value?.next}
-        setTrail={setTrail}
-      >
-        {search === '' ? `Page ${trail.length + 1}` : searched + (isLoading ? '…' : more)}
-      </Pager>
+      {shown.length === 0 && isComplete && <NoKeys route={route} total={total} />}
+      {scan.isLoading && <p class="notice info">Scanning… {progress}</p>}
+      {rows.length > 0 && (
+        <Pager
+          label="keys"
+          previous={page > 0 ? () => setPage(page - 1) : undefined}
+          next={page + 1 < pageCount ? () => setPage(page + 1) : undefined}
+        >
+          {`${counted(found, 'key')}${isComplete ? '' : ' so far'}`}
+          {pageCount > 1 && ` · page ${page + 1} of ${pageCount}`}
+        </Pager>
+      )}
     </>
   );
 }
 
-function KeyRow({ listed, route }: { listed: ListedKey; route: Route }): VNode {
-  const { key, is_folder: isFolder, type = 'string', ttl_ms: ttlMs } = listed;
+function NoKeys({ route, total }: { route: Route; total: number | undefined }): VNode {
+  if (total === 0) return <p class="empty">Database {route.db} is empty.</p>;
+  if (route.prefix + route.search + route.type !== '') {
+    return <p class="empty">No key that you may read matches.</p>;
+  }
   return (
-    <li>
-      <a
-        href={linkTo(isFolder ? { page: 'keys', prefix: key } : { ...route, key })}
-        aria-current={!isFolder && key === route.key ? 'true' : undefined}
-      >
-        <TypeBadge type={isFolder ? 'folder' : type} />
-        <span class="grow">
-          <Stored text={key} />
-        </span>
-        {ttlMs !== undefined && <small class="muted">{duration(ttlMs)}</small>}
-      </a>
-    </li>
+    <p class="empty">
+      Database {route.db} has no key that you may read. <SignInLink />
+    </p>
+  );
+}
+
+function KeyRow(props: { row: Row; description: Description | undefined; route: Route }): VNode {
+  const { row, route } = props;
+  const { name, keyCount } = row;
+  const isFolder = keyCount !== undefined;
+  const { type, ttlMs, bytes } = (isFolder ? undefined : props.description) ?? {};
+  const target = isFolder ? { prefix: typedPrefix(name), key: undefined } : { key: name };
+  const isCurrent = !isFolder && name === route.key;
+  return (
+    <tr class={isCurrent ? 'current' : ''}>
+      <td>{isFolder ? <TypeBadge type="folder" /> : type && <TypeBadge type={type} />}</td>
+      <td class="name">
+        <a href={linkTo({ ...route, ...target })} aria-current={isCurrent ? 'true' : undefined}>
+          <Name bytes={name} bytesMax={NAME_BYTES_MAX} />
+        </a>
+      </td>
+      <td class="number muted ttl">{ttlMs !== undefined && duration(ttlMs)}</td>
+      <td class="number muted">
+        {isFolder ? counted(keyCount, 'key') : bytes !== undefined && size(bytes)}
+      </td>
+    </tr>
   );
 }
 
 /** The arrow keys move between the rows. */
 function moveFocus(event: KeyboardEvent): void {
   if (event.key !== 'ArrowDown' && event.key !== 'ArrowUp') return;
-  const row = (event.target as HTMLElement).closest('li');
+  const row = (event.target as HTMLElement).closest('tr');
   const next = event.key === 'ArrowDown' ? row?.nextElementSibling : row?.previousElementSibling;
   next?.querySelector('a')?.focus();
   event.preventDefault();

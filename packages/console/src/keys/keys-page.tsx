@@ -1,130 +1,141 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
-import { onFields, Stored } from '../ui/parts.js';
-import { goTo, linkTo, type Route } from '../ui/route.js';
-import { DeletePrefix } from './delete-prefix.js';
-import { Editor } from './editor.js';
+import { DATABASE_COUNT, Database } from '../api/execute.js';
+import type { Bytes } from '../ui/bytes.js';
+import { Name } from '../ui/parts.js';
+import { prefixOf, typedPrefix } from '../ui/patterns.js';
+import { goTo, linkTo, type Route, routeToKey } from '../ui/route.js';
+import { useLoad } from '../ui/use-load.js';
+import { DeleteMatching } from './delete-matching.js';
 import { KeyDetail } from './key-detail.js';
+import { KeyFilterForm } from './key-filter.js';
 import { KeyList } from './key-list.js';
+import { NewKey } from './new-key.js';
+
+function countKeys(api: Api, signal: AbortSignal): Promise<number[]> {
+  const countOf = async (_: unknown, index: number): Promise<number> =>
+    Number(await new Database(api, index).read(['DBSIZE'], signal));
+  return Promise.all(Array.from({ length: DATABASE_COUNT }, countOf));
+}
 
 export function KeysPage({ api, route }: { api: Api; route: Route }): VNode {
-  const { prefix, search, key } = route;
+  const { prefix, search, type, key } = route;
+  const db = useMemo(() => new Database(api, route.db), [api, route.db]);
   const [delimiter, setDelimiter] = useState(':');
   const [version, setVersion] = useState(0);
-  const [dialog, setDialog] = useState<'new' | 'deletePrefix' | undefined>(undefined);
+  const [scanCount, setScanCount] = useState(0);
+  const [deletionCount, setDeletionCount] = useState(0);
+  const [dialog, setDialog] = useState<'new' | 'delete' | undefined>(undefined);
+  const { value: counts } = useLoad(
+    (signal) => countKeys(api, signal),
+    [scanCount, deletionCount, db],
+  );
   const reload = (): void => setVersion((before) => before + 1);
-  const select = (selected: string): void => {
-    goTo({ ...route, key: selected });
+  const rescan = (): void => {
+    setScanCount((before) => before + 1);
     reload();
   };
-  const prefixInput = useRef<HTMLInputElement>(null);
-  const searchInput = useRef<HTMLInputElement>(null);
-  const crumbs = useRef<HTMLElement>(null);
-  useLayoutEffect(() => {
-    prefixInput.current!.value = prefix;
-    searchInput.current!.value = search;
-    // Opening a folder removes its link, which had the focus.
-    if (document.activeElement === document.body && prefix !== '') crumbs.current?.focus();
-  }, [prefix, search]);
-  const find = onFields((field) => {
-    goTo({ page: 'keys', prefix: field('prefix'), search: field('search') });
-    reload();
-  });
+  const listRoute = { ...route, key: undefined };
   return (
-    <>
+    <div class={key === undefined ? 'stack' : 'stack has-key'}>
       <div class="row">
         <h1 class="grow">Keys</h1>
         <button
           type="button"
-          class="danger"
-          disabled={prefix === ''}
-          onClick={() => setDialog('deletePrefix')}
+          class="danger list-only"
+          disabled={prefix + search + type === ''}
+          onClick={() => setDialog('delete')}
         >
-          Delete prefix
+          Delete matching
         </button>
         <button type="button" class="primary" onClick={() => setDialog('new')}>
           New key
         </button>
       </div>
+      <KeyFilterForm
+        route={route}
+        counts={counts}
+        delimiter={delimiter}
+        setDelimiter={setDelimiter}
+        onRepeated={rescan}
+      />
       <div class="browser">
-        <div class="card stack">
-          <form class="row fields" onSubmit={find}>
-            <label class="grow">
-              Prefix
-              <input ref={prefixInput} name="prefix" placeholder="All keys" autocomplete="off" />
-            </label>
-            <label class="grow">
-              Contains
-              <input ref={searchInput} name="search" autocomplete="off" />
-            </label>
-            <label>
-              Folders
-              <select
-                value={delimiter}
-                onInput={(event) => setDelimiter(event.currentTarget.value)}
-              >
-                <option value=":">by :</option>
-                <option value="/">by /</option>
-                <option value=".">by .</option>
-                <option value="">none</option>
-              </select>
-            </label>
-            <button type="submit">Find</button>
-          </form>
-          <nav ref={crumbs} class="row crumbs" aria-label="Folders above" tabIndex={-1}>
-            <a href={linkTo({ page: 'keys' })}>All keys</a>
-            {foldersOf(prefix, delimiter).map(({ name, path }) => (
-              <a key={path} href={linkTo({ page: 'keys', prefix: path })}>
-                <Stored text={name} />
-              </a>
-            ))}
-          </nav>
+        <div class="card stack list-only">
+          <Crumbs route={listRoute} delimiter={delimiter} />
           <KeyList
-            key={JSON.stringify([prefix, search, delimiter])}
-            api={api}
+            key={JSON.stringify([db.index, prefix, search, type, delimiter, scanCount])}
+            db={db}
             route={route}
             delimiter={delimiter}
+            total={counts?.[db.index]}
             version={version}
           />
         </div>
-        {key === '' ? (
-          <p class="card empty">Select a key to see its value.</p>
+        {key === undefined ? (
+          <p class="card empty no-key">Select a key to see its value.</p>
         ) : (
           <KeyDetail
-            key={key}
-            api={api}
+            key={`${db.index} ${key}`}
+            db={db}
             name={key}
             version={version}
+            listLink={linkTo(listRoute)}
             reload={reload}
-            onDeleted={() => select('')}
+            onDeleted={() => {
+              goTo(listRoute);
+              setDeletionCount((before) => before + 1);
+              reload();
+            }}
           />
         )}
       </div>
       {dialog === 'new' && (
-        <Editor
-          api={api}
-          shown={undefined}
-          prefix={prefix}
-          onSaved={select}
+        <NewKey
+          db={db}
+          prefix={prefixOf(prefix) ?? ''}
+          onCreated={(created) => {
+            goTo(routeToKey(db.index, created));
+            rescan();
+          }}
           onClose={() => setDialog(undefined)}
         />
       )}
-      {dialog === 'deletePrefix' && (
-        <DeletePrefix
-          api={api}
-          prefix={prefix}
+      {dialog === 'delete' && (
+        <DeleteMatching
+          db={db}
+          filter={route}
           onClose={() => {
             setDialog(undefined);
-            reload();
+            rescan();
           }}
         />
       )}
-    </>
+    </div>
   );
 }
 
-function foldersOf(prefix: string, delimiter: string): { name: string; path: string }[] {
+function Crumbs({ route, delimiter }: { route: Route; delimiter: string }): VNode {
+  const crumbs = useRef<HTMLElement>(null);
+  useLayoutEffect(() => {
+    // Opening a folder removes its link, which had the focus.
+    if (document.activeElement === document.body && route.prefix !== '') crumbs.current?.focus();
+  }, [route.prefix]);
+  const linkToFolder = (path: Bytes): string =>
+    linkTo({ ...route, search: '', prefix: typedPrefix(path) });
+  return (
+    <nav ref={crumbs} class="row crumbs" aria-label="Folders above" tabIndex={-1}>
+      <a href={linkToFolder('')}>All keys</a>
+      {foldersOf(prefixOf(route.prefix) ?? '', delimiter).map(({ name, path }) => (
+        <a key={path} href={linkToFolder(path)}>
+          <Name bytes={name} />
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+function foldersOf(prefix: Bytes, delimiter: string): { name: Bytes; path: Bytes }[] {
   const parts = delimiter === '' ? [prefix] : prefix.split(delimiter);
   const names = parts.map((part, at) => (at < parts.length - 1 ? part + delimiter : part));
   return names

@@ -1,60 +1,62 @@
-/** Lists and searches keys in bounded steps, so that the size of the cache does not matter. */
-import type { Api } from '../api/client.js';
+/** Collects the keys that a scan finds into a sorted list of folders and keys. */
+import type { Database } from '../api/execute.js';
+import { type KeyFilter, SCAN_START, type ScanPosition, scanStep } from '../api/scan.js';
+import type { Bytes } from '../ui/bytes.js';
+import { prefixOf } from '../ui/patterns.js';
 
-export interface ListedKey {
-  readonly key: string;
-  readonly is_folder?: boolean;
-  readonly type?: string;
-  readonly ttl_ms?: number;
+export interface Listing {
+  /** The number of keys in each folder. */
+  readonly folders: ReadonlyMap<Bytes, number>;
+  /** The keys outside of folders. */
+  readonly keys: ReadonlySet<Bytes>;
+  /** Where the scan continues; undefined once it is complete. */
+  readonly next: ScanPosition | undefined;
 }
 
-interface Listing {
-  readonly keys: readonly ListedKey[];
-  readonly examinedCount: number;
-  /** Where the next page starts; undefined at the end. */
-  readonly next: string | undefined;
+export interface Row {
+  readonly name: Bytes;
+  /** Undefined unless this is a folder. */
+  readonly keyCount: number | undefined;
 }
 
-interface ListQuery {
-  readonly prefix: string;
-  /** Only keys that contain this text after the prefix, in any case. A search shows no folders. */
-  readonly search: string;
-  readonly delimiter: string;
-  readonly start: string | undefined;
-}
+export const NOTHING_LISTED: Listing = { folders: new Map(), keys: new Set(), next: SCAN_START };
 
-/** The first scan of a shard builds its index, which takes seconds for millions of keys. */
-export const SCAN_MS = 60_000;
-const PAGE_KEYS = 100;
-const SEARCH_STEP_KEYS = 1_024;
-/** After this many requests a page ends, however few keys it has. */
-const REQUESTS_MAX = 250;
+/** The scan waits for the user after this many new rows, or steps. */
+const ROUND_ROWS = 5_000;
+const ROUND_STEPS = 250;
 
-export async function listKeys(
-  api: Api,
-  { prefix, search, delimiter, start }: ListQuery,
+/** Continues a listing. There are folders only below a plain prefix, and not in a search. */
+export async function extend(
+  before: Listing,
+  { db, filter, delimiter }: { db: Database; filter: KeyFilter; delimiter: string },
   signal: AbortSignal,
   show: (listing: Listing) => void,
 ): Promise<Listing> {
-  const wanted = search.toLowerCase();
-  const matches = ({ key }: ListedKey): boolean =>
-    key.slice(prefix.length).toLowerCase().includes(wanted);
-  const range =
-    search === ''
-      ? { limit: PAGE_KEYS, delimiter: delimiter || undefined }
-      : { limit: SEARCH_STEP_KEYS };
-  let listing: Listing = { keys: [], examinedCount: 0, next: start };
-  for (let requests = 1; ; requests++) {
-    const query = { prefix, start: listing.next, keys_only: true, timeout: SCAN_MS, ...range };
-    const page = await api.json<{ keys: ListedKey[]; cursor?: string }>('keys', { query, signal });
-    const keys = [...listing.keys, ...page.keys.filter(matches)];
-    listing = {
-      keys: keys.slice(0, PAGE_KEYS),
-      examinedCount: listing.examinedCount + page.keys.length,
-      next: keys[PAGE_KEYS]?.key ?? page.cursor,
-    };
-    const isFull = keys.length >= PAGE_KEYS || requests === REQUESTS_MAX;
-    if (isFull || listing.next === undefined) return listing;
-    if (search !== '') show(listing);
+  const folders = new Map(before.folders);
+  const keys = new Set(before.keys);
+  const prefix = delimiter === '' || filter.search !== '' ? undefined : prefixOf(filter.prefix);
+  const rowsMax = folders.size + keys.size + ROUND_ROWS;
+  let { next } = before;
+  for (let steps = 0; steps < ROUND_STEPS && folders.size + keys.size < rowsMax; steps++) {
+    if (next === undefined) break;
+    if (steps > 0) show({ folders, keys, next });
+    const step = await scanStep(db, filter, next, signal);
+    for (const key of step.keys) {
+      const folder = key.slice(
+        0,
+        prefix === undefined ? 0 : key.indexOf(delimiter, prefix.length) + 1,
+      );
+      if (folder === '') keys.add(key);
+      else folders.set(folder, (folders.get(folder) ?? 0) + 1);
+    }
+    next = step.next;
   }
+  return { folders, keys, next };
+}
+
+export function rowsOf({ folders, keys }: Listing): Row[] {
+  return [
+    ...[...folders.keys()].sort().map((name) => ({ name, keyCount: folders.get(name) })),
+    ...[...keys].sort().map((name) => ({ name, keyCount: undefined })),
+  ];
 }

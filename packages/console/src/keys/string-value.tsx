@@ -1,7 +1,7 @@
-/** Shows a string as text, JSON or hex. */
+/** Shows a string, or a part of one, as text, JSON or hex. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { hexDump, textOf, visible } from '../ui/bytes.js';
+import { type Bytes, hexDump, readable, textOf, visible } from '../ui/bytes.js';
 import { size } from '../ui/format.js';
 import { indentedJson } from '../ui/json.js';
 import { Scroll } from '../ui/parts.js';
@@ -9,21 +9,26 @@ import { Scroll } from '../ui/parts.js';
 type View = 'Text' | 'JSON' | 'Hex';
 
 /** A long value is shown in parts, because a browser takes seconds to lay out megabytes. */
-const PART_BYTES = 64 * 1024;
+export const PART_BYTES: number = 64 * 1024;
 
-export function StringValue({ value }: { value: Uint8Array }): VNode {
+/** `start` is given for a part of a value, and is its offset. */
+export function StringValue({ value, start }: { value: Bytes; start?: number }): VNode {
   const [chosen, setChosen] = useState<View | undefined>(undefined);
-  const [shownBytes, setShownBytes] = useState(PART_BYTES);
+  // A part can be longer by the rest of a character.
+  const [shownBytes, setShownBytes] = useState(PART_BYTES * (start === undefined ? 1 : 2));
   const text = useMemo(() => textOf(value), [value]);
-  const json = useMemo(() => (text === undefined ? undefined : indentedJson(text)), [text]);
+  const json = useMemo(
+    () => (text === undefined || start !== undefined ? undefined : indentedJson(text)),
+    [text, start],
+  );
   const views: View[] = json === undefined ? ['Text', 'Hex'] : ['Text', 'JSON', 'Hex'];
   let view: View = text === undefined ? 'Hex' : 'Text';
   if (json !== undefined && json.length > 1) view = 'JSON';
   if (chosen !== undefined && views.includes(chosen)) view = chosen;
   const content = useMemo((): ComponentChildren => {
-    const part = value.subarray(0, shownBytes);
-    if (view === 'Hex') return hexDump(part);
-    if (view === 'Text') return visible(new TextDecoder().decode(part), '\n\t');
+    const part = value.slice(0, shownBytes);
+    if (view === 'Hex') return hexDump(part, start ?? 0);
+    if (view === 'Text') return readable(part, '\n\t');
     let left = shownBytes;
     return json?.flatMap(({ kind, text: word }, at) => {
       if (left <= 0) return [];
@@ -37,7 +42,7 @@ export function StringValue({ value }: { value: Uint8Array }): VNode {
         </span>
       );
     });
-  }, [value, json, view, shownBytes]);
+  }, [value, start, json, view, shownBytes]);
   return (
     <>
       <fieldset class="switch" aria-label="View as">

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import type { Api } from '../api/client.js';
 import { type KeyName, keyCountOf, type Overview, type Samples } from '../api/overview.js';
+import { bytesOfText, unescaped } from '../ui/bytes.js';
 import { compact, count, latency, size, timeOfDay } from '../ui/format.js';
-import { Badge, Card, Stored, Table, TypeBadge } from '../ui/parts.js';
-import { linkToKey } from '../ui/route.js';
+import { Badge, Card, KeyLink, Table, TypeBadge } from '../ui/parts.js';
 import { WatchCard } from './watch-card.js';
 
 export function LivePage({ api, overview }: { api: Api; overview: Overview | undefined }): VNode {
@@ -25,16 +25,12 @@ export function LivePage({ api, overview }: { api: Api; overview: Overview | und
   );
 }
 
-/**
- * A key's name, with a bar of width `share` (0 to 1) below it. The name is a link only for text
- * keys of database 0, because the console cannot open others.
- */
+/** A key's name, with a bar of width `share` (0 to 1) below it. */
 function KeyCell({ name: key, share }: { name: KeyName; share?: number }): VNode {
   const { name, escaped, database } = key;
-  const text = <Stored text={name} />;
   return (
     <>
-      {escaped || database > 0 || name === '' ? text : <a href={linkToKey(name)}>{text}</a>}{' '}
+      <KeyLink db={database} name={escaped ? unescaped(name) : bytesOfText(name)} />{' '}
       {database > 0 && <Badge>db {database}</Badge>}
       {share !== undefined && <div class="bar" style={{ width: `${100 * share}%` }} />}
     </>

@@ -1,107 +1,100 @@
-/** Shows the latest changes of the keys with a prefix. */
+/** Shows the latest changes of keys, in all databases and by any client. */
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
-import { type Change, watchPrefix } from '../api/watch.js';
-import { bytesOfBase64 } from '../ui/bytes.js';
-import { counted, timeOfDay } from '../ui/format.js';
-import {
-  Badge,
-  Card,
-  type Column,
-  Failure,
-  onFields,
-  Stored,
-  Table,
-  TypeBadge,
-} from '../ui/parts.js';
+import { FeedTable, feedStatus } from '../ui/feed-table.js';
+import { DatabaseSelect, TextField } from '../ui/fields.js';
+import { size } from '../ui/format.js';
+import { Badge, Card, Clipped, Failure, KeyLink, onFields, TypeBadge } from '../ui/parts.js';
+import { patternsOf } from '../ui/patterns.js';
+import { type FeedSource, useFeed } from '../ui/use-feed.js';
+import { type Change, type LatestValue, useLatestValues } from './use-latest-values.js';
 
-interface Row extends Change {
-  readonly number: number;
-  readonly timeMs: number;
+interface Batch {
+  readonly hasGap: boolean;
+  readonly skipped: number;
+  readonly changes: readonly Change[];
 }
 
-const ROWS_MAX = 100;
-const RENDER_MS = 250;
-/** A multiple of 4, so that the shortened base64 stays valid. */
-const PREVIEW_CHARACTERS = 88;
+const GAP = 'Some changes may be missing here, for example because a leader changed.';
+const PREVIEW_BYTES = 80;
+const eventNames: Readonly<Record<string, string>> = { set: 'write', touch: 'TTL' };
+const tones: Readonly<Record<string, 'good' | 'info' | 'bad'>> = {
+  set: 'good',
+  touch: 'info',
+  flush: 'bad',
+};
 
-const columns: readonly Column<Row>[] = [
-  { title: 'Time', cell: ({ timeMs }) => <span class="muted">{timeOfDay(timeMs)}</span> },
-  {
-    title: 'Event',
-    cell: ({ kind }) => <Badge tone={kind === 'set' ? 'good' : 'warn'}>{kind}</Badge>,
-  },
-  {
-    title: 'Key',
-    cell: ({ key }) => (key === undefined ? 'Some changes were missed.' : <Stored text={key} />),
-  },
-  {
-    title: 'Value',
-    class: 'wide',
-    cell: ({ type, value = '' }) =>
-      type ? <TypeBadge type={type} /> : <Stored text={previewOf(value)} />,
-  },
-  { title: 'Revision', class: 'number', cell: ({ revision }) => revision },
-];
-
-function previewOf(base64: string): string {
-  const text = new TextDecoder().decode(bytesOfBase64(base64.slice(0, PREVIEW_CHARACTERS)));
-  return base64.length > PREVIEW_CHARACTERS ? `${text}…` : text;
+function changesOf(api: Api, database: string, typed: string): FeedSource<Change> {
+  const body = {
+    database: database === '' ? undefined : Number(database),
+    match: typed === '' ? [] : patternsOf(typed),
+  };
+  return {
+    open: (signal) => api.send('./api/changes', { method: 'POST', body, signal, isRead: true }),
+    onEvent: (name, json, feed) => {
+      if (name === 'started') return feed.started();
+      const { hasGap, skipped, changes }: Batch = JSON.parse(json);
+      feed.skip(skipped);
+      for (const change of changes) feed.add(change);
+      if (hasGap) feed.note(GAP);
+    },
+  };
 }
 
 export function WatchCard({ api }: { api: Api }): VNode {
-  const [prefix, setPrefix] = useState<string | undefined>(undefined);
-  const [rows, setRows] = useState<readonly Row[]>([]);
-  const [isConnected, setConnected] = useState(false);
-  const [error, setError] = useState<unknown>(undefined);
-  useEffect(() => {
-    if (prefix === undefined) return undefined;
-    const watch = new AbortController();
-    const latest: Row[] = [];
-    let number = 0;
-    const changed = (change: Change): void => {
-      latest.unshift({ ...change, number: ++number, timeMs: Date.now() });
-      latest.length = Math.min(latest.length, ROWS_MAX);
-    };
-    setRows([]);
-    setError(undefined);
-    setConnected(false);
-    const show = (): void => setRows((before) => (before[0] === latest[0] ? before : [...latest]));
-    const timer = setInterval(show, RENDER_MS);
-    watchPrefix(api, prefix, { changed, connected: setConnected }, watch.signal).catch(
-      (failure) => {
-        setError(failure);
-        setPrefix(undefined);
-      },
-    );
-    return () => {
-      watch.abort();
-      clearInterval(timer);
-    };
-  }, [api, prefix]);
-  const isWatching = prefix !== undefined;
-  const state = isConnected
-    ? `Watching · ${counted(rows[0]?.number ?? 0, 'change')}`
-    : 'Connecting…';
+  const [source, setSource] = useState<FeedSource<Change> | undefined>(undefined);
+  const feed = useFeed(source);
+  const latest = useLatestValues(api, feed.rows);
+  const isWatching = feed.state !== 'stopped';
+  const toggle = onFields((field) =>
+    setSource(isWatching ? undefined : changesOf(api, field('db'), field('prefix'))),
+  );
   return (
-    <Card title="Watch" note={isWatching ? state : ''}>
-      <form
-        class="row fields"
-        onSubmit={onFields((field) => setPrefix(isWatching ? undefined : field('prefix')))}
-      >
-        <label class="grow">
-          Prefix
-          <input name="prefix" placeholder="All keys" readOnly={isWatching} autocomplete="off" />
-        </label>
+    <Card title="Watch" note={feedStatus(feed, 'Watching', 'change')}>
+      <form class="row fields" onSubmit={toggle}>
+        <DatabaseSelect offersAll isDisabled={isWatching} />
+        <TextField
+          label="Prefix or pattern"
+          name="prefix"
+          placeholder="All keys"
+          readOnly={isWatching}
+        />
         <button type="submit" class={isWatching ? '' : 'primary'}>
           {isWatching ? 'Stop' : 'Watch'}
         </button>
       </form>
-      <Failure error={error} />
-      {(isWatching || rows.length > 0) && (
-        <Table label="Changes" columns={columns} rows={rows} empty="No changes yet." />
-      )}
+      <Failure error={feed.error} />
+      <FeedTable
+        label="Changes"
+        feed={feed}
+        columns={[
+          {
+            title: 'Event',
+            cell: ({ kind }) => (
+              <Badge tone={tones[kind] ?? 'warn'}>{eventNames[kind] ?? kind}</Badge>
+            ),
+          },
+          { title: 'Database', cell: ({ database }) => <span class="muted">db {database}</span> },
+          {
+            title: 'Key',
+            class: 'half',
+            cell: ({ kind, database, key }) =>
+              kind === 'flush' ? 'All keys' : <KeyLink db={database} name={key} />,
+          },
+          { title: 'Latest value', class: 'half', cell: (change) => valueCell(latest(change)) },
+        ]}
+      />
     </Card>
+  );
+}
+
+function valueCell(latest: LatestValue | undefined): VNode | undefined {
+  if (latest === undefined) return undefined;
+  if (latest.value !== undefined) return <Clipped bytes={latest.value} bytesMax={PREVIEW_BYTES} />;
+  return (
+    <>
+      <TypeBadge type={latest.type} /> <span class="muted">{size(latest.bytes)}</span>
+    </>
   );
 }

@@ -4,6 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
 import type { NodeOverview, ShardOverview } from '../api/overview.js';
 import { Dialog } from '../ui/dialog.js';
+import { saveFile } from '../ui/download.js';
 import { size } from '../ui/format.js';
 
 export type Action =
@@ -17,8 +18,6 @@ interface ActionProps {
 }
 
 const DRAIN_MS = 600_000;
-/** How long the browser gets to start saving a downloaded backup. */
-const SAVE_MS = 60_000;
 
 export function ActionDialog({ action, ...props }: ActionProps & { action: Action }): VNode {
   switch (action.kind) {
@@ -123,11 +122,7 @@ function Backup({ api, onClose }: ActionProps): VNode {
       throw new Error('The download was interrupted, and nothing was saved. Try again.');
     });
     const name = /filename="(.+)"/.exec(response.headers.get('content-disposition') ?? '')?.[1];
-    const link = document.createElement('a');
-    link.href = URL.createObjectURL(file);
-    link.download = name ?? 'cashe.backup';
-    link.click();
-    setTimeout(() => URL.revokeObjectURL(link.href), SAVE_MS);
+    saveFile(file, name ?? 'cashe.backup');
   };
   return (
     <Dialog title="Download a backup" action="Download" onClose={onClose} confirm={confirm}>

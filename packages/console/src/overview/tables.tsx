@@ -59,7 +59,7 @@ export function Nodes({ overview, act }: TableProps): VNode {
     measure('Version', (node) => node.version),
     {
       title: 'Actions',
-      class: 'number',
+      class: 'actions',
       cell: (node) => (
         <div class="cell-row">
           <ActionButton
@@ -117,7 +117,7 @@ export function Shards({ overview, act }: TableProps): VNode {
     { title: 'Term', class: 'number', cell: (shard) => shard.term },
     {
       title: 'Actions',
-      class: 'number',
+      class: 'actions',
       cell: (shard) =>
         shard.leader === '' ? (
           <Badge tone="bad">No leader</Badge>

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { Failure, onFields } from './parts.js';
+import { Failure, type Field, onFields } from './parts.js';
 
 interface DialogProps {
   readonly title: string;
@@ -9,7 +9,7 @@ interface DialogProps {
   readonly isDangerous?: boolean;
   readonly isDisabled?: boolean;
   /** The dialog closes if this resolves, and shows the error if it rejects. */
-  confirm(field: (name: string) => string): Promise<unknown>;
+  confirm(field: Field): Promise<unknown>;
   onClose(): void;
   readonly children: ComponentChildren;
 }

@@ -1,8 +1,9 @@
 /** Small components that all pages share. */
 import type { ComponentChildren, VNode } from 'preact';
 import { hasCode, messageOf } from '../api/client.js';
-import { visible } from './bytes.js';
-import { linkTo } from './route.js';
+import { type Bytes, escaped, readable, visible } from './bytes.js';
+import { size } from './format.js';
+import { linkTo, routeToKey } from './route.js';
 
 type Tone = 'good' | 'warn' | 'bad' | 'info' | '';
 
@@ -28,12 +29,54 @@ export function Stored({ text }: { text: string }): VNode {
   return <bdi class="mono">{visible(text)}</bdi>;
 }
 
+/** Shortens bytes without cutting a UTF-8 character. */
+function startOf(bytes: Bytes, bytesMax: number): Bytes {
+  return bytes.slice(0, bytesMax) + /^[\x80-\xbf]{0,3}/.exec(bytes.slice(bytesMax))![0];
+}
+
+/** Shows the name of a key or a channel, as it can be typed. */
+export function Name({
+  bytes,
+  bytesMax = bytes.length,
+}: {
+  bytes: Bytes;
+  bytesMax?: number;
+}): VNode {
+  if (bytes === '') return <span class="muted">(empty)</span>;
+  const start = startOf(bytes, bytesMax);
+  return <Stored text={escaped(start) + (start === bytes ? '' : '…')} />;
+}
+
+/** Shows the start of a value. `length` is that of the whole value, if `bytes` is only a part. */
+export function Clipped(props: { bytes: Bytes; bytesMax: number; length?: number }): VNode {
+  const { bytes, length = bytes.length } = props;
+  if (bytes === '') return <span class="muted">(empty)</span>;
+  const start = startOf(bytes, props.bytesMax);
+  return (
+    <>
+      <bdi class="mono">{readable(start, '\n')}</bdi>
+      {length > start.length && <span class="muted">… {size(length)} in all</span>}
+    </>
+  );
+}
+
+export function KeyLink({ db, name }: { db: number; name: Bytes }): VNode {
+  return (
+    <a href={linkTo(routeToKey(db, name))}>
+      <Name bytes={name} bytesMax={300} />
+    </a>
+  );
+}
+
+export function SignInLink(): VNode {
+  return <a href={linkTo({ page: 'login' })}>Sign in</a>;
+}
+
 export function Failure({ error }: { error: unknown }): VNode | null {
   if (error === undefined) return null;
   return (
     <p class="notice bad" role="alert">
-      {visible(messageOf(error))}{' '}
-      {hasCode(error, 'PERMISSION_DENIED') && <a href={linkTo({ page: 'login' })}>Sign in</a>}
+      {visible(messageOf(error))} {hasCode(error, 'PERMISSION_DENIED') && <SignInLink />}
     </p>
   );
 }
@@ -66,7 +109,8 @@ export function Scroll(props: {
 
 export interface Column<Row> {
   readonly title: string;
-  readonly class?: 'number' | 'wide';
+  /** `wide` and `half` wrap, and take a line of their own in a narrow window. */
+  readonly class?: 'number' | 'wide' | 'half' | 'actions';
   cell(row: Row): ComponentChildren;
 }
 
@@ -76,10 +120,13 @@ interface TableProps<Row> {
   readonly rows: readonly Row[];
   /** Keeps the focus on its row when rows move. Default: the row's position. */
   readonly idOf?: (row: Row) => string | number;
+  /** Returns the text of a row that has a note in place of cells. */
+  readonly noteOf?: (row: Row) => string | undefined;
   readonly empty: string;
 }
 
-export function Table<Row>({ label, columns, rows, idOf, empty }: TableProps<Row>): VNode {
+export function Table<Row>(props: TableProps<Row>): VNode {
+  const { label, columns, rows, idOf, noteOf, empty } = props;
   if (rows.length === 0) return <p class="empty">{empty}</p>;
   return (
     <Scroll label={label} class="scroll tall">
@@ -88,7 +135,7 @@ export function Table<Row>({ label, columns, rows, idOf, empty }: TableProps<Row
           <tr>
             {columns.map((column) => (
               <th key={column.title} class={column.class} scope="col">
-                {column.title}
+                <span class={column.class === 'actions' ? 'hidden' : ''}>{column.title}</span>
               </th>
             ))}
           </tr>
@@ -96,11 +143,17 @@ export function Table<Row>({ label, columns, rows, idOf, empty }: TableProps<Row
         <tbody>
           {rows.map((row, at) => (
             <tr key={idOf?.(row) ?? at}>
-              {columns.map((column) => (
-                <td key={column.title} class={column.class}>
-                  {column.cell(row)}
+              {noteOf?.(row) === undefined ? (
+                columns.map((column) => (
+                  <td key={column.title} class={column.class} data-title={column.title}>
+                    {column.cell(row)}
+                  </td>
+                ))
+              ) : (
+                <td class="wide warn" colSpan={columns.length}>
+                  {noteOf(row)}
                 </td>
-              ))}
+              )}
             </tr>
           ))}
         </tbody>
@@ -109,10 +162,11 @@ export function Table<Row>({ label, columns, rows, idOf, empty }: TableProps<Row
   );
 }
 
+/** Returns the value of a form's field, or '' if it has no such field. */
+export type Field = (name: string) => string;
+
 /** Returns a submit handler that passes the form's fields to `submit`. */
-export function onFields(
-  submit: (field: (name: string) => string) => void,
-): (event: SubmitEvent) => void {
+export function onFields(submit: (field: Field) => void): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();
     const { elements } = event.target as HTMLFormElement;

@@ -1,7 +1,28 @@
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { base64Of, bytesOfBase64, bytesOfHex, hexOf, visible } from '../../src/ui/bytes.js';
+import {
+  bytesOfHex,
+  bytesOfText,
+  escaped,
+  hexOf,
+  readable,
+  unescaped,
+  visible,
+} from '../../src/ui/bytes.js';
 import { indentedJson } from '../../src/ui/json.js';
+import { patternsOf, typedPrefix } from '../../src/ui/patterns.js';
+
+/** Bytes that are rich in escapes, wildcards, and valid and broken UTF-8. */
+const anyBytes = fc
+  .array(
+    fc.oneof(
+      fc.constantFrom('\\', 'x', 'u', '41', '*', '[', '\xe2\x80\xae', '\xc2\x85', '\xed\xa0\x80'),
+      fc.nat(255).map((byte) => String.fromCharCode(byte)),
+      fc.string({ unit: 'binary', maxLength: 2 }).map(bytesOfText),
+    ),
+    { size: 'medium' },
+  )
+  .map((parts) => parts.join(''));
 
 const indented = (text: string) =>
   indentedJson(text)
@@ -22,10 +43,11 @@ it('keeps large numbers and duplicate names, and rejects other text', () => {
   expect(indented('{a:1}')).toBeUndefined();
 });
 
-it('converts bytes to hex and base64 and back', () => {
-  const property = fc.property(fc.uint8Array(), (bytes) => {
-    expect(bytesOfHex(hexOf(bytes))).toEqual(bytes);
-    expect(bytesOfBase64(base64Of(bytes))).toEqual(bytes);
+it('converts bytes to hex and to escaped text, and back', () => {
+  const property = fc.property(anyBytes, (bytes) => {
+    expect(bytesOfHex(hexOf(bytes))).toBe(bytes);
+    expect(unescaped(escaped(bytes))).toBe(bytes);
+    expect(escaped(bytes)).not.toMatch(/[\p{Cc}\p{Bidi_Control}]/u);
   });
   void fc.assert(property, { seed: 1 });
   expect(() => bytesOfHex('abc')).toThrow('pairs of hex digits');
@@ -34,4 +56,18 @@ it('converts bytes to hex and base64 and back', () => {
 
 it('makes control and reordering characters visible', () => {
   expect(visible('a\0\u202eb\né', '\n')).toBe('a\\x00\\u202eb\né');
+  expect(readable('\xc3\xa9\xc3\xc2\x85')).toBe('é\\xc3\\u0085');
+  expect(escaped('App\\Models\\x41')).toBe('App\\Models\\x5cx41');
+});
+
+it.each([
+  ['', ['*']],
+  ['user:', ['user:*']],
+  ['App\\User', ['App\\\\User*']],
+  ['user:*:é', ['user:*:\xc3\xa9']],
+  ['\\xff\\x2a*', ['\xff\\**']],
+  ['/page?id', ['/page\\?id*', '/page?id']],
+  [typedPrefix('a[*]?'), ['a\\[\\*\\]\\?*']],
+])('reads %j as the patterns %j', (typed, patterns) => {
+  expect(patternsOf(typed)).toEqual(patterns);
 });

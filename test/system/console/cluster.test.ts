@@ -1,97 +1,30 @@
-// The web console in Chromium, against a real cluster. Needs `chromium` on the PATH. The tests
-// share the cluster and the page, and the last one takes the nodes away.
-import { existsSync, readFileSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+// The web console against a cluster of three nodes: its overview, strings, access and failures.
+// The tests share the cluster and the page, and the last one takes the nodes away.
+import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
-import { source as axeSource } from 'axe-core';
-import { type Browser, chromium, type Page } from 'playwright-core';
 import {
   consolePolicy,
+  eventually,
   startConsoleCluster,
-} from '../../packages/server/test/support/console-cluster.js';
-import type { RedisNodes } from '../../packages/server/test/support/redis-nodes.js';
+} from '../../../packages/server/test/support/console-cluster.js';
+import type { RedisNodes } from '../../../packages/server/test/support/redis-nodes.js';
+import { type ConsoleTab, DESKTOP, markup, numbered, openConsole, PHONE } from './browser.js';
 
 jest.setTimeout(180_000);
 
-const offlineFlags = [
-  '--disable-gpu',
-  '--disable-quic',
-  '--no-first-run',
-  '--disable-background-networking',
-  '--disable-component-update',
-  '--disable-sync',
-];
-const markup = '<img src=x onerror=alert(1)><b>bold';
 const markupKey = `app:${markup}`;
 
 let cluster: RedisNodes;
-let browser: Browser;
-let page: Page;
-let origin = '';
-/** Script errors, policy violations, alerts and requests to other servers. */
-const incidents: string[] = [];
+let tab: ConsoleTab;
 
-function rest(method: string, path: string, body?: object | string | Buffer, headers = {}) {
-  const isRaw = typeof body !== 'object' || Buffer.isBuffer(body);
-  return fetch(`${origin}/v1/${path}`, {
-    method,
-    headers: {
-      authorization: 'Bearer admin-secret',
-      ...(!isRaw && { 'content-type': 'application/json' }),
-      ...headers,
-    },
-    body: isRaw ? body : JSON.stringify(body),
-  });
-}
 const keyPath = (key: string): string => `keys/${encodeURIComponent(key)}`;
-const stored = async (key: string) => (await rest('GET', keyPath(key))).text();
-const execute = (...args: (string | number)[]) => rest('POST', 'execute', { args });
-const numbered = <T>(count: number, item: (at: number) => T): T[] =>
-  Array.from({ length: count }, (_, at) => item(at));
-
-const open = (hash: string) => page.goto(`${origin}/console/#/${hash}`);
-const button = (name: string) => page.getByRole('button', { name, exact: true });
-const region = (name: string) => page.getByRole('region', { name, exact: true });
-const dialog = () => page.getByRole('dialog');
-const sees = (text: string | RegExp, within = page.locator('body')) =>
-  within.getByText(text).first().waitFor();
-
-async function openKey(key: string): Promise<void> {
-  await open(`keys?${new URLSearchParams({ prefix: 'app:', key })}`);
-  await page.getByRole('heading', { name: key, exact: true }).waitFor();
-  await sees('Revision', region('Selected key'));
-}
-
-async function confirm(name: string): Promise<void> {
-  await dialog().getByRole('button', { name, exact: true }).click();
-  await dialog().waitFor({ state: 'detached' });
-}
-
-async function expectAccessible(): Promise<void> {
-  const violations = await page.evaluate(`
-    if (window.axe === undefined) { ${axeSource} }
-    axe.run({ preload: false, resultTypes: ['violations'] }).then(({ violations }) =>
-      violations.map(({ id, nodes }) => id + ': ' + nodes[0].html + nodes[0].failureSummary))`);
-  expect(violations).toEqual([]);
-}
+const stored = async (key: string) => (await tab.rest('GET', keyPath(key))).text();
+const execute = (...args: (string | number)[]) => tab.rest('POST', 'execute', { args });
 
 beforeAll(async () => {
-  const folders = (process.env['PATH'] ?? '').split(delimiter);
-  const executablePath = folders.map((folder) => join(folder, 'chromium')).find(existsSync);
-  if (executablePath === undefined) throw new Error('chromium is not on the PATH');
-  browser = await chromium.launch({ executablePath, args: offlineFlags });
   cluster = await startConsoleCluster(true);
-  origin = `http://${cluster.nodes[0]?.restAddress}`;
-  page = await browser.newPage({ viewport: { width: 1280, height: 900 }, locale: 'en-US' });
-  page.setDefaultTimeout(60_000);
-  page.on('pageerror', (error) => incidents.push(String(error)));
-  page.on('dialog', (alert) => incidents.push(alert.message()));
-  page.on('console', (message) => {
-    if (!message.text().startsWith('Failed to load resource')) incidents.push(message.text());
-  });
-  page.on('request', (request) => {
-    if (new URL(request.url()).origin !== origin) incidents.push(request.url());
-  });
+  tab = await openConsole(cluster.nodes[0]?.restAddress);
+  const { rest } = tab;
   const tags = { 'cashe-tags': encodeURIComponent('<i>tag') };
   await Promise.all([
     rest('PUT', `${keyPath(markupKey)}?ttl=3600000`, `</pre><script>alert(2)</script>`, tags),
@@ -101,25 +34,21 @@ beforeAll(async () => {
     execute('MSET', ...numbered(1_250, (at) => [`bulk:${10_000 + at}`, at]).flat()),
     execute('HSET', 'app:hash', markup, markup),
     execute('SADD', 'app:set', ...numbered(600, (at) => `m${at}`)),
-    execute('RPUSH', 'app:list', ...numbered(60, (at) => `item${at}`)),
-    execute('ZADD', 'app:zset', ...numbered(60, (at) => [at + 0.5, `player${at}`]).flat()),
-    rest('POST', 'execute', {
-      transaction: numbered(51, (at) => ['XADD', 'app:stream', `${at + 1}-0`, 'n', at]),
-    }),
   ]);
 });
 
-afterEach(() => expect(incidents.splice(0)).toEqual([]));
+afterEach(() => expect(tab.incidents.splice(0)).toEqual([]));
 
 afterAll(async () => {
-  await browser?.close();
+  await tab?.close();
   await cluster?.stop();
 });
 
-it('shows the nodes and charts, in light, dark and a narrow window', async () => {
-  await open('overview');
+it('leads from / to the nodes and charts, in light, dark and a narrow window', async () => {
+  const { button, expectAccessible, open, page, region, sees } = tab;
+  await page.goto(tab.origin);
   await sees('Healthy');
-  await sees('3 nodes · 1 shard · 1,259 keys');
+  await sees('3 nodes · 1 shard · 1,256 keys');
   expect(await region('Nodes').getByText('Follower').count()).toBe(2);
   expect(await page.locator('canvas').count()).toBe(5);
   await expectAccessible();
@@ -127,7 +56,7 @@ it('shows the nodes and charts, in light, dark and a narrow window', async () =>
   const light = await background();
   await page.emulateMedia({ colorScheme: 'dark' });
   expect(await background()).not.toBe(light);
-  await page.setViewportSize({ width: 360, height: 700 });
+  await page.setViewportSize(PHONE);
   for (const [hash, text] of [
     ['live', 'keys examined'],
     ['keys?prefix=app:&key=app:json', '12345678901234567890'],
@@ -138,13 +67,14 @@ it('shows the nodes and charts, in light, dark and a narrow window', async () =>
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360);
     await expectAccessible();
   }
-  await page.setViewportSize({ width: 1280, height: 900 });
+  await page.setViewportSize(DESKTOP);
   await button('Light theme').click();
   await button('Dark theme').waitFor();
   expect(await background()).toBe(light);
 });
 
 it('renders keys, values, tags and elements as text', async () => {
+  const { button, open, openKey, page, region, rest, sees } = tab;
   await openKey(markupKey);
   expect(await region('Value').textContent()).toBe('</pre><script>alert(2)</script>');
   await sees('<i>tag');
@@ -158,15 +88,18 @@ it('renders keys, values, tags and elements as text', async () => {
   await button('Watch').click();
   await sees('Watching');
   await rest('PUT', keyPath(`${markupKey}2`), markup);
+  await region('Changes').getByText(markup, { exact: true }).waitFor();
   await rest('DELETE', keyPath(`${markupKey}2`));
   await sees('2 changes');
   for (const list of ['Changes', 'Hottest keys', 'Largest keys']) await sees(markup, region(list));
-  expect(await page.locator('main :is(img, b, i, script)').count()).toBe(0);
-  await expectAccessible();
+  await tab.expectNoMarkup();
+  await tab.expectAccessible();
 });
 
-it('pages through keys and collections, and searches', async () => {
+it('pages through keys, and searches', async () => {
+  const { button, open, page, sees } = tab;
   await open('keys?prefix=bulk:');
+  await sees('1,250 keys · page 1 of 13');
   await sees('bulk:10099');
   await button('Next keys').click();
   await sees('bulk:10100');
@@ -174,24 +107,12 @@ it('pages through keys and collections, and searches', async () => {
   await sees('bulk:10000');
   await page.getByLabel('Contains').fill('11249');
   await page.keyboard.press('Enter');
-  await sees('1,250 keys searched');
-  expect(await page.getByRole('listitem').allTextContents()).toEqual(['stringbulk:11249']);
-  for (const [key, total, onSecondPage] of [
-    ['app:list', 60, 'item59'],
-    ['app:zset', 60, '59.5'],
-    ['app:stream', 51, '51-0'],
-    ['app:set', 600, /^m\d+$/],
-  ] as const) {
-    await openKey(key);
-    await sees(`Page 1 · ${total} elements`);
-    await button('Next elements').click();
-    await sees(`Page 2 · ${total} elements`);
-    await sees(onSecondPage, region('Elements'));
-  }
-  await expectAccessible();
+  await sees(/^1 key$/);
+  await sees('bulk:11249');
 });
 
 it('edits and deletes only the revision that is shown', async () => {
+  const { button, confirm, dialog, expectAccessible, openKey, page, region, rest, sees } = tab;
   await openKey('app:json');
   await rest('PUT', keyPath('app:json'), 'changed meanwhile');
   await button('Edit').click();
@@ -203,6 +124,7 @@ it('edits and deletes only the revision that is shown', async () => {
   await button('Delete').click();
   await dialog().getByRole('button', { name: 'Delete' }).click();
   await sees('Nothing was changed', dialog());
+  await button('Delete anyway').waitFor();
   await button('Cancel').click();
   expect(await stored('app:json')).toBe('changed meanwhile');
   await button('Reload').click();
@@ -229,6 +151,7 @@ it('edits and deletes only the revision that is shown', async () => {
 });
 
 it('works with the keyboard alone, and an edit keeps the TTL and tags', async () => {
+  const { dialog, open, page, region, rest, sees } = tab;
   const tabTo = async (text: string): Promise<void> => {
     for (let presses = 0; presses < 60; presses++) {
       await page.keyboard.press('Tab');
@@ -241,12 +164,13 @@ it('works with the keyboard alone, and an edit keeps the TTL and tags', async ()
   await sees('Healthy');
   await tabTo('Keys');
   await page.keyboard.press('Enter');
-  await sees('bulk:');
-  await tabTo('string..');
-  await page.keyboard.press('ArrowDown');
+  await sees('1,250 keys');
+  await sees('secret:');
+  await tabTo('bulk:');
+  await page.keyboard.press('ArrowUp');
   await page.keyboard.press('Enter');
-  await sees(markupKey);
-  await tabTo('stringapp:binary');
+  await sees(/^4 keys$/);
+  await tabTo('app:binary');
   await page.keyboard.press('ArrowUp');
   await page.keyboard.press('Enter');
   await sees('<i>tag');
@@ -264,17 +188,19 @@ it('works with the keyboard alone, and an edit keeps the TTL and tags', async ()
 });
 
 it('counts the keys of a prefix before it deletes them', async () => {
+  const { button, confirm, open, sees } = tab;
   await open('keys?prefix=bulk:');
   await sees('bulk:10000');
-  await button('Delete prefix').click();
+  await button('Delete matching').click();
   await button('Delete 1,250 keys').waitFor();
   expect(await stored('bulk:10007')).toBe('7');
   await confirm('Delete 1,250 keys');
-  await sees('No keys found.');
+  await sees('No key that you may read matches.');
   expect(await stored('app:binary')).toBe('ok');
 });
 
 it("asks for a token, and applies the token's permissions", async () => {
+  const { button, dialog, expectAccessible, open, openKey, page, region, rest, sees } = tab;
   const signIn = async (token: string): Promise<void> => {
     await page.getByLabel('Access token').fill(token);
     await page.keyboard.press('Enter');
@@ -297,8 +223,29 @@ it("asks for a token, and applies the token's permissions", async () => {
   await page.getByRole('link', { name: 'Live' }).click();
   await sees('app:set', region('Largest keys'));
   expect(await page.content()).not.toContain('secret');
+  await button('Watch').click();
+  await sees('Watching');
+  await execute('MSET', 'secret:2', 'x', 'app:seen', 'x');
+  await sees('app:seen', region('Changes'));
+  await sees(/ 1 change$/);
+  await open('keys');
+  await sees(/^app:$/);
+  expect(await page.content()).not.toContain('secret');
   await open('keys?prefix=app:&key=secret:1');
   await sees(/token\/reader needs read/, region('Selected key'));
+  await openKey('app:hash');
+  await button(`Edit ${markup}`).click();
+  await button('Save').click();
+  await sees(/token\/reader needs write/, dialog());
+  await page.keyboard.press('Escape');
+  await button('Set TTL').click();
+  await dialog().getByLabel('Expiry').selectOption('never');
+  await button('Save').click();
+  await sees(/token\/reader needs write/, dialog());
+  await page.keyboard.press('Escape');
+  await open('channels');
+  await button('Subscribe').click();
+  await sees(/token\/reader needs read/);
   await open('overview');
   await button('Cordon n1').click();
   await button('Cordon').click();
@@ -314,6 +261,7 @@ it("asks for a token, and applies the token's permissions", async () => {
 });
 
 it('downloads a backup, cordons a node and transfers leadership', async () => {
+  const { button, confirm, dialog, page, sees } = tab;
   await button('Download backup').click();
   const [download] = await Promise.all([page.waitForEvent('download'), confirm('Download')]);
   expect(readFileSync(await download.path(), 'latin1')).toMatch(/^cashe backup 2\n.*secret:1/s);
@@ -329,12 +277,17 @@ it('downloads a backup, cordons a node and transfers leadership', async () => {
 });
 
 it('keeps watching when the leader stops, drains it, and explains a lost majority', async () => {
+  const { button, confirm, dialog, expectAccessible, open, region, rest, sees } = tab;
   await open('live');
   await button('Watch').click();
   await sees('Watching');
   await cluster.nodes[1]?.stop();
-  await rest('PUT', keyPath('app:after'), 'failover');
-  await sees('failover', region('Changes'));
+  await sees('Some changes may be missing', region('Changes'));
+  // A write that comes before the view has reached the new leader is part of the gap.
+  await eventually(async () => {
+    await rest('PUT', keyPath('app:after'), 'failover');
+    await region('Changes').getByText('failover').waitFor({ timeout: 3_000 });
+  });
   await sees('Node n1 does not respond.');
 
   await open('overview');

@@ -1,0 +1,54 @@
+/** The dialog that adds, edits or removes one element of a collection. */
+import type { VNode } from 'preact';
+import type { Element } from '../api/collections.js';
+import { type CollectionKey, changeElement } from '../api/elements.js';
+import type { Database } from '../api/execute.js';
+import { Dialog } from '../ui/dialog.js';
+import { Clipped, type Field, Name } from '../ui/parts.js';
+import { ElementFields, elementIn } from './element-fields.js';
+
+export interface ElementAction {
+  readonly kind: 'Add' | 'Edit' | 'Remove';
+  /** Absent for `Add`. */
+  readonly element?: Element;
+}
+
+interface ElementDialogProps {
+  readonly db: Database;
+  readonly collection: CollectionKey;
+  readonly action: ElementAction;
+  onDone(): void;
+  onClose(): void;
+}
+
+const nouns = { hash: 'field', list: 'element', set: 'member', zset: 'member', stream: 'entry' };
+
+export function ElementDialog(props: ElementDialogProps): VNode {
+  const { db, collection, onDone, onClose } = props;
+  const { kind, element: shown } = props.action;
+  const { key, type } = collection;
+  const isRemoval = kind === 'Remove';
+  const confirm = async (field: Field): Promise<void> => {
+    const next = isRemoval ? undefined : elementIn(field, type);
+    await changeElement(db, collection, { shown, next });
+    onDone();
+  };
+  return (
+    <Dialog
+      title={`${kind} ${nouns[type]}`}
+      action={isRemoval ? 'Remove' : 'Save'}
+      isDangerous={isRemoval}
+      confirm={confirm}
+      onClose={onClose}
+    >
+      {isRemoval ? (
+        <p>
+          Removes the {nouns[type]} <Clipped bytes={shown?.name ?? ''} bytesMax={200} /> from{' '}
+          <Name bytes={key} />.
+        </p>
+      ) : (
+        <ElementFields type={type} shown={shown} />
+      )}
+    </Dialog>
+  );
+}
