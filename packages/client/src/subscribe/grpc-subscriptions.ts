@@ -27,7 +27,7 @@ export function grpcSubscriptions(
   };
   const keepalive = { intervalMs: KEEPALIVE_MS, isExcused };
   const connector = new StreamConnector(method, tls, token, keepalive);
-  return new Subscriptions({ core, connector, time: realTimers, fraction: Math.random });
+  return new Subscriptions({ core, connector, time: realTimers, fraction: () => Math.random() });
 }
 
 function encodeQuery(query: SubscriptionQuery): Uint8Array {
