@@ -32,7 +32,7 @@ async function loadedBy(...args: readonly string[]): Promise<readonly string[]> 
 }
 
 const ofNodes =
-  /^(zod|yaml|fastify|winston|prom-client|(host|raft|store)\/.+|server\/dist\/(node|rpc|wal))$/;
+  /^(zod|yaml|fastify|winston|prom-client|(host|raft|store|wal|lua)\/.+|server\/dist\/(node|rpc))$/;
 
 it.each([
   [['get', 'k'], /^@grpc/],

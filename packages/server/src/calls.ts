@@ -10,7 +10,7 @@ export { formatAddress, parseAddress } from './net/address.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './net/errors.js';
 export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
-export { describeFailure } from './node/failure.js';
+export { describeFailure } from './system/failure.js';
 export { readTextFile, unreadable } from './system/text-file.js';
 export {
   BACKUP_FIRST_LINE,

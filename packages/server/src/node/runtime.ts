@@ -35,6 +35,7 @@ import {
   type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
+import { describeFailure } from '../system/failure.js';
 import { realClock, realScheduler, turnScheduler } from '../system/real-time.js';
 import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
@@ -62,7 +63,6 @@ import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
-import { describeFailure } from './failure.js';
 import { keepRecordCurrent, leaveCluster, transferLeaderships } from './membership.js';
 import { mappedPages, releaseFreedMemory } from './page-memory.js';
 import { ScriptReadiness } from './script-readiness.js';
