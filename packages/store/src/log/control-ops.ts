@@ -72,7 +72,7 @@ export function readControl(reader: WireReader, tag: number): ControlOp {
     if (control === undefined) throw unknownControl(tag);
     return fromMessage(control);
   };
-  return decodeCanonical(`command ${tag >>> 3}`, field.finish(), decode, encodeControl);
+  return decodeCanonical(`control op ${tag >>> 3}`, field.finish(), decode, encodeControl);
 }
 
 function unknownControl(tag: number): CodecError {

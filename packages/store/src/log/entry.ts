@@ -170,7 +170,7 @@ function readHeader(reader: WireReader): EntryHeader {
     else if (tag === 0x32) digest = readStateDigest(reader);
     else if (tag === 0xc0) evaluatedAfter = reader.uint();
     else if (control === undefined) control = readControl(reader, tag);
-    else throw new CodecError('entry: more than one command');
+    else throw new CodecError('entry: more than one control op');
   }
   reader.leave(outer);
   const header = {
@@ -200,23 +200,23 @@ function readFormatVersion(reader: WireReader): number {
 function checkEntry({ header, batches, part }: EntryPayload): void {
   const { envelopes, recencyHints, control, formatVersion } = header;
   check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'a known format version');
-  check(formatVersion >= formatVersionOf(control), 'a format that supports the command');
+  check(formatVersion >= formatVersionOf(control), 'a format that supports the control op');
   check(formatVersion >= formatOfHints(recencyHints), 'a format that supports extended keys');
   if (header.evaluatedAfter !== undefined) {
     check(formatVersion >= COMMANDS_FORMAT, 'a format that supports Redis commands');
     check(
       control === undefined && !header.restartLeases,
-      'no header command or TTL reset together with Redis commands',
+      'no control op or TTL reset together with Redis commands',
     );
   }
   if (part !== undefined) {
     check(formatVersion >= LARGE_FORMAT, 'a format that supports parts');
-    check(control === undefined && batches.length === 0, 'no command or batches with a part');
+    check(control === undefined && batches.length === 0, 'no control op or batches with a part');
     const { offset, totalBytes, bytes } = part;
     check(bytes.length > 0 && offset + bytes.length <= totalBytes, 'a part within its entry');
   }
   check(envelopes.length === batches.length, 'one envelope per batch');
-  check(control === undefined || batches.length === 0, 'no batches with a command');
+  check(control === undefined || batches.length === 0, 'no batches with a control op');
   check(recencyHints.length <= RECENCY_HINTS_MAX, `at most ${RECENCY_HINTS_MAX} recency hints`);
   let ops = 0;
   for (const { opCount, rejections } of envelopes) {

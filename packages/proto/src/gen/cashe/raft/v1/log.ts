@@ -150,7 +150,7 @@ export interface EntryHeader {
   digest:
     | StateDigest
     | undefined;
-  /** At most one command. An entry with a command carries no batches. */
+  /** At most one control op, which is unrelated to Redis commands. Its entry carries no batches. */
   command:
     | //
     /** Opens a session; its id is this entry's index. */
