@@ -7,7 +7,11 @@ import {
   decodeCommandWait,
   encodeCommandWait,
   isCommandWait,
+  OpsEncoder,
+  opFor,
   WAIT_KEYS_MAX,
+  waitBatch,
+  waitIn,
 } from '../../src/index.js';
 
 const wait: CommandWait = {
@@ -54,4 +58,20 @@ it('a damaged wait decodes or throws a CodecError', () => {
     }),
     { numRuns: 500 },
   );
+});
+
+it('finds a wait in a batch only if it is the whole batch', () => {
+  const { ops } = waitBatch(wait, 'ключ', 0, 1);
+  expect(decodeCommandWait(waitIn(ops))).toEqual(wait);
+  for (let end = 0; end < ops.length; end++) expect(waitIn(ops.subarray(0, end))).toBeUndefined();
+  const encoded = encodeCommandWait(wait);
+  for (const others of [
+    [opFor.query('k', encoded), opFor.get('k')],
+    [opFor.query('k', Uint8Array.of(0x1a, 0))],
+    [opFor.set('k', encoded, 0, false, false)],
+  ]) {
+    const encoder = new OpsEncoder();
+    for (const op of others) encoder.add(op);
+    expect(waitIn(encoder.finish(undefined))).toBeUndefined();
+  }
 });

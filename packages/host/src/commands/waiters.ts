@@ -209,7 +209,8 @@ export class Waiters {
       return consumes && reservedIn === undefined && addresses.has(origin.address);
     });
     for (const waiter of [...late, ...fellows]) waiter.isAbsent = true;
-    for (const waiter of late) this.#release(waiter);
+    for (const waiter of late) this.#unreserve(waiter);
+    for (const queue of new Set(late.flatMap(({ queues }) => queues))) this.#wakeConsumers(queue);
     for (const waiter of fellows) this.#respond(waiter, false);
   }
 
@@ -296,9 +297,13 @@ export class Waiters {
    * arrival order.
    */
   #release(waiter: Waiter): void {
+    this.#unreserve(waiter);
+    for (const queue of waiter.queues) this.#wakeConsumers(queue);
+  }
+
+  #unreserve(waiter: Waiter): void {
     if (waiter.reservedIn !== undefined) waiter.reservedIn.reserved--;
     waiter.reservedIn = undefined;
-    for (const queue of waiter.queues) this.#wakeConsumers(queue);
   }
 
   #wakeConsumers(queue: KeyQueue): void {
@@ -307,7 +312,7 @@ export class Waiters {
     const count = this.takeable(queue) ?? Number.POSITIVE_INFINITY;
     if (count === 0) queue.heldSinceMs = undefined;
     for (const waiter of queue.consumers) {
-      if (queue.reserved >= count) return;
+      if (queue.reserved >= Math.min(count, queue.consumers.size)) return;
       if (waiter.isAbsent || waiter.reservedIn !== undefined) continue;
       // An element is reserved even for a client that is between two polls, so that it keeps its
       // place in the queue.

@@ -1,5 +1,5 @@
 // Tests blocking commands on virtual time: the leader's queues together with the node's side.
-import { Code, encodeCommandWait, opFor, slotOfKey } from '@cashe/codec';
+import { Code, encodeCommandWait, opFor, slotOfKey, waitBatch } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { type Blocked, BlockedClients } from '../../../server/test/support/blocked-clients.js';
 import { anonymous, originOf } from '../../../server/test/support/origins.js';
@@ -91,6 +91,20 @@ describe('consumers', () => {
     await sim.time.run(GRACE_MS - 50);
     expect(all.map(({ attempts }) => attempts)).toEqual([1, 2, 1]);
     await served(last, 300);
+    expect(last.reply).toEqual(['q', 'x']);
+  });
+
+  it('of one hung connection delay the next one only once', async () => {
+    const { clients, leader, write, served } = await start({ nodes: 1 });
+    const hung = { principal: 'anonymous', address: '10.0.0.1:5000' };
+    const poll = (id) => {
+      const wait = { id, database: 0, keys: ['q'], type: 'list', consumes: true, waitMs: 20_000 };
+      return waitBatch(wait, 'q', 0, 0);
+    };
+    for (const id of 'abcdefgh') leader.calls.read(poll(id), hung, () => undefined);
+    const last = await clients.block(leader, 'blpop q 0');
+    await write('rpush q x');
+    await served(last, 2 * GRACE_MS);
     expect(last.reply).toEqual(['q', 'x']);
   });
 
