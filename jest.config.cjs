@@ -13,6 +13,7 @@ module.exports = {
     '^@cashe/client/admin$': '<rootDir>/packages/client/src/admin/gen/index.ts',
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
+    '^@cashe/codec/api$': '<rootDir>/packages/codec/src/api.ts',
     '^@cashe/host/blocking$': '<rootDir>/packages/host/src/blocking.ts',
     '^@cashe/client/commands$': '<rootDir>/packages/client/src/commands/index.ts',
     '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',

@@ -40,13 +40,13 @@ const serverEntries = 'calls|config|operator|process|runtime';
 /** What each package's sources may import besides their own files. */
 const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['raft', /^(?!)/],
-  ['codec', /^protobufjs\/minimal(\.js)?$/],
+  ['codec', /^(?!)/],
   ['store', /^@cashe\/(codec|proto\/log)$/],
   ['commands', /^@cashe\/codec$/],
   ['host', /^@cashe\/(codec|commands|raft|store)$/],
   ['wal', /^(node:|@cashe\/(host|raft)$)/],
   ['lua', /^(node:|@cashe\/(codec|commands)$)/],
-  ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
+  ['client', /^(?!@cashe\/(?!codec(\/api)?$)|@grpc\/)/],
   [
     'server',
     /^(?!@cashe\/(?!(proto|codec|commands|raft|store|host|wal|lua|client(\/core|\/commands)?)$))/,

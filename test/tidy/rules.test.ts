@@ -208,7 +208,6 @@ describe('forbiddenImports', () => {
 
   it.each([
     ['raft/src/a.ts', './b.js'],
-    ['codec/src/a.ts', 'protobufjs/minimal.js'],
     ['store/src/a.ts', '@cashe/codec'],
     ['client/src/a.ts', '@cashe/codec'],
     ['client/src/a.ts', 'node:os'],

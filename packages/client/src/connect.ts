@@ -1,21 +1,11 @@
-import { quoted, redactAddress } from '@cashe/codec';
-import { Cashe } from './api/cashe.js';
+import { quoted, redactAddress } from '@cashe/codec/api';
+import type { Cashe } from './api/cashe.js';
 import type { ValueFormat } from './api/values.js';
-import { CasheError, type CasheErrorCode, type Core, createCore } from './core/index.js';
-import { realTimers } from './core/real-timers.js';
 import { endpointsFrom } from './options/cluster-file.js';
-import { connectOptionsOf, coreOptionsOf } from './options/connect-options.js';
-import { ignoredVariableHint } from './options/connection-url.js';
+import { connectOptionsOf } from './options/connect-options.js';
 import { invalid } from './options/known-options.js';
 import type { ConnectOptions } from './options/options.js';
-import { NodeRandom, nodeClock, nodeScheduler } from './platform/node-ports.js';
-import { spanStarter } from './platform/tracing.js';
 import { endpointOf } from './transport/endpoint.js';
-import { GrpcConnector } from './transport/session-connector.js';
-import { StreamConnector, watchMethod } from './transport/stream-connector.js';
-import { TlsSource } from './transport/tls-source.js';
-
-export const timeoutMsDefault = 5_000;
 
 /**
  * Connects to a cluster through any of its nodes. Resolves as soon as one node responds, or
@@ -45,50 +35,10 @@ export async function connect(
 ): Promise<Cashe<ValueFormat>> {
   const options = connectOptionsOf(first, second, process.env['CASHE_URL']);
   const endpoints = await endpointsOf(options);
-  const tls = options.tls ? new TlsSource(options.tls) : undefined;
-  // Fails early if the TLS files are unreadable or invalid.
-  await tls?.frame();
-  const coreOptions = coreOptionsOf(options, endpoints);
-  const core = createCore(
-    {
-      clock: nodeClock,
-      scheduler: nodeScheduler(),
-      random: new NodeRandom(),
-      connector: new GrpcConnector(tls, options.token),
-    },
-    coreOptions,
-  );
-  const hint = ignoredVariableHint(endpoints, process.env);
-  // The commands load while the connection opens. Loading them on first use would let a later call
-  // overtake the first command.
-  const [{ createCommands }] = await Promise.all([
-    import('./commands/commands.js'),
-    options.lazy || firstNode(core, options.connectTimeoutMs ?? timeoutMsDefault, hint),
-  ]);
-  return new Cashe(core, {
-    values: options.values ?? 'string',
-    timeoutMs: options.timeoutMs ?? timeoutMsDefault,
-    pauses: options.timeoutMs === undefined ? core.pauses : undefined,
-    closeTimeoutMs: coreOptions.closeTimeoutMs,
-    failOpen: options.failOpen,
-    time: realTimers,
-    startSpan: spanStarter(),
-    watches: {
-      connector: new StreamConnector(watchMethod, tls, options.token),
-      fraction: Math.random,
-    },
-    loadSubscriptions: async () => {
-      const { grpcSubscriptions } = await import('./subscribe/grpc-subscriptions.js');
-      return grpcSubscriptions(core, tls, options.token);
-    },
-    createCommands,
-    loadAdmin: async () => {
-      const { AdminClient } = await import('./admin/admin-client.js');
-      const { token, clusterId, timeoutMs = timeoutMsDefault } = options;
-      const status = () => core.status();
-      return new AdminClient({ endpoints, tls, token, timeoutMs, clusterId, status });
-    },
-  });
+  // The core and the transport load here, so that a program that never connects does not pay for
+  // them.
+  const { openClient } = await import('./open-client.js');
+  return openClient(options, endpoints);
 }
 
 export async function endpointsOf({ endpoints = [], config }: ConnectOptions): Promise<string[]> {
@@ -103,33 +53,4 @@ export async function endpointsOf({ endpoints = [], config }: ConnectOptions): P
   const hint = /^\w+:\/\//.test(unreadable) ? '; pass a cashe:// URL as the first argument' : '';
   const shown = quoted(redactAddress(unreadable));
   throw invalid(`${shown} is not a valid endpoint: use host:port, such as localhost:3000${hint}`);
-}
-
-function firstNode(core: Core, timeoutMs: number, hint: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const fail = (code: CasheErrorCode, message: string): void => {
-      settle();
-      core.close(() => reject(new CasheError(code, message, { outcome: 'notCommitted' })));
-    };
-    const expire = (): void => {
-      const failure = core.lastFailure();
-      const code = failure?.code === 'CLUSTER_MISMATCH' ? failure.code : 'UNAVAILABLE';
-      const reason = failure === undefined ? '' : ` (${failure.message})`;
-      fail(code, `no node responded within ${timeoutMs} ms${reason}${hint}`);
-    };
-    const cancelTimer = realTimers.after(timeoutMs, expire, true);
-    // Fail immediately if the nodes reject the credentials, since retrying cannot help.
-    const unsubscribe = core.onStatus(() => {
-      const rejection = core.rejection();
-      if (rejection !== undefined) fail(rejection.code, rejection.message);
-    });
-    const settle = (): void => {
-      cancelTimer();
-      unsubscribe();
-    };
-    core.onceReady(() => {
-      settle();
-      resolve();
-    });
-  });
 }

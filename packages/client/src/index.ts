@@ -47,15 +47,17 @@ export {
   type CasheErrorCode,
   type CasheErrorDetails,
   type CasheOutcome,
-  type ClientStatus,
-  type ClusterTopology,
-  type LeaderStatus,
-  type MemberStatus,
-  type NodeStatus,
-  type ReplicaRole,
-  type ReplicaStatus,
-  type SlotRange,
-  type StatusEvent,
+} from './core/error.js';
+export type {
+  ClientStatus,
+  ClusterTopology,
+  LeaderStatus,
+  MemberStatus,
+  NodeStatus,
+  ReplicaRole,
+  ReplicaStatus,
+  SlotRange,
+  StatusEvent,
 } from './core/index.js';
 export type {
   CallOptions,

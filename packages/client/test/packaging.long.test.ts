@@ -26,6 +26,8 @@ const root = join(__dirname, '../../..');
 const packages = ['codec', 'client'];
 /** Type instantiations for a program that uses the whole API: the measured 42,666 plus 10%. */
 const instantiationsMax = 46_900;
+/** The CPU time of an import grows with its number of files, whatever their size. */
+const importedFilesMax = 80;
 const published = [
   'codec',
   'proto',
@@ -181,26 +183,28 @@ describe('the packed client', () => {
     expect(Number(count)).toBeLessThan(instantiationsMax);
   });
 
-  it('has a small install size, and loads optional parts lazily', async () => {
+  it('has a small install size', async () => {
     const project = await makeProject();
     expect(
       bytesOf(packages.map((name) => join(project, 'node_modules/@cashe', name))),
     ).toBeLessThan(installedBytesMax);
-    const loaded = join(project, 'loaded.cjs');
-    writeFileSync(
-      loaded,
-      "require('@cashe/client');\nconsole.log(Object.keys(require.cache).join('\\n'));\n",
-    );
-    const { stdout } = await run(process.execPath, [loaded]);
-    expect(stdout).not.toMatch(/node_modules\/(yaml|zod|@opentelemetry|@grpc)\//);
-    const hook = `export async function load(url, context, next) {
-      if (/\\/admin\\/(?!gen\\/admin\\.js)/.test(url.split('/dist')[1])) throw new Error(url);
-      return next(url, context);
-    }`;
-    const hookUrl = JSON.stringify(`data:text/javascript,${encodeURIComponent(hook)}`);
-    const program = `require('node:module').register(${hookUrl}); import('@cashe/client');`;
-    // The hook fails the import if it loads the admin client.
-    await run(process.execPath, ['-e', program], { cwd: project });
+  });
+
+  it.each([
+    ['import', ['--input-type=module', '-e', "import '@cashe/client'"]],
+    ['require', ['-e', "require('@cashe/client')"]],
+  ])('loads only what its exports need on %s', async (_how, args) => {
+    const project = await makeProject();
+    const listing = join(project, 'loaded');
+    const env = { ...process.env, NODE_V8_COVERAGE: listing };
+    await run(process.execPath, args, { cwd: project, env });
+    const { result } = JSON.parse(readFileSync(join(listing, readdirSync(listing)[0]), 'utf8'));
+    const files = result.flatMap(({ url }) => url.split('/node_modules/').slice(1).slice(-1));
+    expect(files).toContain('@cashe/client/dist/api/cashe.js');
+    expect(files.filter((file) => !/^@cashe\/(client|codec)\//.test(file))).toEqual([]);
+    const lazy = /client\/dist\/(commands\/|core\/core|transport\/connection|admin\/admin-client)/;
+    expect(files.filter((file) => lazy.test(file))).toEqual([]);
+    expect(files.length).toBeLessThanOrEqual(importedFilesMax);
   });
 });
 

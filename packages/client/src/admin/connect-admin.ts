@@ -1,5 +1,5 @@
-import { endpointsOf, timeoutMsDefault } from '../connect.js';
-import { connectOptionsOf } from '../options/connect-options.js';
+import { endpointsOf } from '../connect.js';
+import { connectOptionsOf, timeoutMsDefault } from '../options/connect-options.js';
 import type { ConnectOptions } from '../options/options.js';
 import { TlsSource } from '../transport/tls-source.js';
 import { AdminClient } from './admin-client.js';

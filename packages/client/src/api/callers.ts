@@ -1,5 +1,6 @@
-import { Code, type OpPayload, type ReadResult } from '@cashe/codec';
-import { type AnnouncedPauses, type Caller, type CallTrace, CasheError } from '../core/index.js';
+import { Code, type OpPayload, type ReadResult } from '@cashe/codec/api';
+import { CasheError } from '../core/error.js';
+import type { AnnouncedPauses, Caller, CallTrace } from '../core/index.js';
 
 /**
  * Converts an op's result into the value that the API method resolves to. One instance is shared by

@@ -1,5 +1,5 @@
 /** The steps that all API methods share: validating the options and submitting the ops. */
-import { type Op, opRule } from '@cashe/codec';
+import { type Op, opRule } from '@cashe/codec/api';
 import type { AnnouncedPauses, Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, requireKey } from '../options/known-options.js';

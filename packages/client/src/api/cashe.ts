@@ -1,4 +1,4 @@
-import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec';
+import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec/api';
 import { type Admin, createAdmin } from '../admin/gen/admin.js';
 import type { AdminInvoker } from '../admin/types.js';
 import type { createCommands } from '../commands/commands.js';

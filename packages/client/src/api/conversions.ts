@@ -7,8 +7,8 @@ import {
   type OpPayload,
   ownedBytes,
   type ReadResult,
-} from '@cashe/codec';
-import { CasheError } from '../core/index.js';
+} from '@cashe/codec/api';
+import { CasheError } from '../core/error.js';
 import type {
   DeleteResult,
   Entry,

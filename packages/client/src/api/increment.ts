@@ -1,5 +1,12 @@
 /** Builds and validates increment ops, which use numbers, or bigints for 64-bit counters. */
-import { COUNT_MAX, COUNT_MIN, type IncrementInput, type Op, opFor, stepError } from '@cashe/codec';
+import {
+  COUNT_MAX,
+  COUNT_MIN,
+  type IncrementInput,
+  type Op,
+  opFor,
+  stepError,
+} from '@cashe/codec/api';
 import { invalid } from '../options/known-options.js';
 import type { IncrementOptions } from '../options/options.js';
 

@@ -1,12 +1,6 @@
 import type { Op, OpPayload, ReadResult } from '@cashe/codec';
-import {
-  type AnnouncedPauses,
-  type Caller,
-  CasheError,
-  type CasheOutcome,
-  type Core,
-  type OpCall,
-} from '../core/index.js';
+import { CasheError, type CasheOutcome } from '../core/error.js';
+import type { AnnouncedPauses, Caller, Core, OpCall } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
 import {
   absent,

@@ -1,8 +1,8 @@
-import { quoted } from '@cashe/codec';
+import { quoted } from '@cashe/codec/api';
 import { checked, checkedCodec } from '../codecs/checked-codec.js';
 import { jsonCodec } from '../codecs/codecs.js';
 import { LossError } from '../codecs/json-values.js';
-import { CasheError } from '../core/index.js';
+import { CasheError } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type {

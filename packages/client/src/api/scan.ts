@@ -1,4 +1,4 @@
-import { decodeScanPage, type RangeInput } from '@cashe/codec';
+import { decodeScanPage, type RangeInput } from '@cashe/codec/api';
 import type { ScannedEntry, ScanOptions } from '../options/options.js';
 import { textOf, type ValueFormat } from './values.js';
 

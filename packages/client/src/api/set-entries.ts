@@ -1,5 +1,5 @@
 /** Builds set and delete ops from the arguments of `set`, `setMany`, `delete` and `deleteMany`. */
-import { type Op, opFor, provided, returningPrevious, tagged, tagsError } from '@cashe/codec';
+import { type Op, opFor, provided, returningPrevious, tagged, tagsError } from '@cashe/codec/api';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type {
   Condition,

@@ -7,8 +7,8 @@ import {
   opFor,
   type StepResult,
   transactionError,
-} from '@cashe/codec';
-import { CasheError } from '../core/index.js';
+} from '@cashe/codec/api';
+import { CasheError } from '../core/error.js';
 import {
   checkedOptions,
   invalid,

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { CasheError } from '../core/index.js';
+import { CasheError } from '../core/error.js';
 
 /** The type in which values are returned: a string or a Uint8Array. Writes accept both. */
 export type ValueFormat = 'string' | 'bytes';

@@ -1,4 +1,4 @@
-import { BATCH_BYTES_TARGET, transferMs } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, transferMs } from '@cashe/codec/api';
 import type { Clock, Random, Scheduler, TimerHandle } from './ports.js';
 
 /** Exponential backoff with jitter. Each delay is 50 to 100 % of the current step. */

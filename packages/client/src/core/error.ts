@@ -1,4 +1,4 @@
-import { printable, redactSecrets } from '@cashe/codec';
+import { printable, redactSecrets } from '@cashe/codec/api';
 
 /** The kind of failure that a CasheError reports. */
 export type CasheErrorCode =

@@ -3,7 +3,7 @@
  * program can share one object between calls. The exception is a property that would silently
  * change the result if ignored, such as `ttl` written instead of `ttlMs`.
  */
-import { misspelledOption, quoted } from '@cashe/codec';
+import { misspelledOption, quoted } from '@cashe/codec/api';
 import { CasheError } from './error.js';
 
 /** Returned by `OptionRule.read` for a value of the wrong type or out of range. */

@@ -7,8 +7,8 @@ import {
   lineAt,
   TextInputError,
   yamlError,
-} from '@cashe/codec';
-import { CasheError } from '../core/index.js';
+} from '@cashe/codec/api';
+import { CasheError } from '../core/error.js';
 
 /**
  * Reads the nodes' client addresses from a JSON or YAML file. The file has either a

@@ -2,8 +2,7 @@
  * Validates the options of `connect` by hand, because a schema library would be larger than the
  * rest of this package.
  */
-import { CLIENT_NAME_BYTES_MAX } from '@cashe/codec';
-import { breakAfterMsOf, type CoreOptions, coreDefaults } from '../core/index.js';
+import { CLIENT_NAME_BYTES_MAX } from '@cashe/codec/api';
 import {
   DELAY_MS_MAX,
   numberRule,
@@ -12,10 +11,13 @@ import {
   rule,
   timeoutRule,
 } from '../core/option-check.js';
+import { breakAfterMsOf, type CoreOptions, coreDefaults } from '../core/options.js';
 import type { TlsOptions } from '../transport/tls-source.js';
 import { LOCAL_URL, parseConnectionUrl } from './connection-url.js';
 import { checkedOptions, flag, format, invalid, text } from './known-options.js';
 import type { ConnectOptions } from './options.js';
+
+export const timeoutMsDefault = 5_000;
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 const isPath = (value: unknown): boolean => typeof value === 'string' || value instanceof URL;

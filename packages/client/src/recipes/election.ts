@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { CasheError, type CasheErrorCode } from '../core/index.js';
+import { CasheError, type CasheErrorCode } from '../core/error.js';
 import { invalid } from '../options/known-options.js';
 import type {
   CallOptions,

@@ -4,7 +4,7 @@
  * not use a watch per lock, which would use up the node's watch streams and keep the process from
  * exiting.
  */
-import { CasheError } from '../core/index.js';
+import { CasheError } from '../core/error.js';
 import type { Time } from '../platform/time.js';
 
 /**

@@ -7,8 +7,8 @@
  * before the key expires.
  */
 import { randomUUID } from 'node:crypto';
-import { type LockFlagged, lockFlag } from '@cashe/codec';
-import { CasheError } from '../core/index.js';
+import { type LockFlagged, lockFlag } from '@cashe/codec/api';
+import { CasheError } from '../core/error.js';
 import type {
   DeleteOptions,
   Entry,

@@ -3,7 +3,7 @@
  * neither serves or stores a value from before such a write. A write is reported whatever its
  * outcome: one that fails may still take effect, and dropping a cached value is always safe.
  */
-import { type Op, opRule } from '@cashe/codec';
+import { type Op, opRule } from '@cashe/codec/api';
 
 /** What a write affects: one key, all keys with a prefix, or all keys with a tag. */
 export type WriteScope = 'key' | 'prefix' | 'tag';

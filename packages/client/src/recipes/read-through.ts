@@ -6,10 +6,10 @@
  * period. It is stale once its remaining TTL is within the grace period, so no clocks are compared.
  */
 import { randomUUID } from 'node:crypto';
-import { hashTag } from '@cashe/codec';
+import { hashTag } from '@cashe/codec/api';
 import { type CallPolicy, isUnavailable } from '../api/callers.js';
 import { bytesOf, type ValueFormat, type ValueOf } from '../api/values.js';
-import { CasheError, type CasheErrorCode } from '../core/index.js';
+import { CasheError, type CasheErrorCode } from '../core/error.js';
 import { invalid } from '../options/known-options.js';
 import type {
   Entry,

@@ -10,12 +10,13 @@ import {
   resumeToken,
   type WatchPart,
   type WatchQuery,
-} from '@cashe/codec';
+} from '@cashe/codec/api';
 import { watchSignal } from '../api/callers.js';
 import type { Convert } from '../api/conversions.js';
 import type { ValueFormat } from '../api/values.js';
 import { Backoff } from '../core/backoff.js';
-import { CasheError, type CasheErrorCode, type Core } from '../core/index.js';
+import { CasheError, type CasheErrorCode } from '../core/error.js';
+import type { Core } from '../core/index.js';
 import type { LinkFailure, WatchConnector, WatchStream } from '../core/ports.js';
 import { realTimers } from '../core/real-timers.js';
 import { invalid } from '../options/known-options.js';

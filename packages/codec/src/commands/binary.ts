@@ -3,40 +3,27 @@
  * them for all keys, arguments and values, because they compare bytewise with `<`, work as Map
  * keys, and are cheap to slice and concatenate.
  */
-import protobuf from 'protobufjs/minimal.js';
 import { allocate } from '../wire/memory.js';
+import { nativeBuffer } from '../wire/native.js';
 import { isUtf8, textAt, utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 
 /** A binary string. */
 export type Bytes = string;
 
-/** Native methods of Node's Buffer, which accept any Uint8Array. */
-interface NativeLatin1 {
-  latin1Slice?(this: Uint8Array, start: number, end: number): string;
-  latin1Write?(this: Uint8Array, text: string, start: number, length: number): number;
-}
-
-const nativeBuffer: unknown = protobuf.util.Buffer;
-const { latin1Slice, latin1Write } = (nativeBuffer as { prototype: NativeLatin1 } | null)
-  ?.prototype ?? { latin1Slice: undefined, latin1Write: undefined };
+const { latin1Slice, latin1Write } = nativeBuffer.prototype;
 
 /** Up to this length a loop is faster than a native call. */
 const LOOP_BYTES_MAX = 24;
 const HIGH_BYTE = /[\x80-\uffff]/;
 
 export function binaryOf(bytes: Uint8Array, start: number = 0, end: number = bytes.length): Bytes {
-  if (latin1Slice !== undefined) return latin1Slice.call(bytes, start, end);
-  let text = '';
-  for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at]!);
-  return text;
+  return latin1Slice.call(bytes, start, end);
 }
 
 /** Writes the binary string at `pos`, and returns the position after it. */
 export function writeBinary(text: Bytes, bytes: Uint8Array, pos: number): number {
   const { length } = text;
-  if (length > LOOP_BYTES_MAX && latin1Write !== undefined) {
-    return pos + latin1Write.call(bytes, text, pos, length);
-  }
+  if (length > LOOP_BYTES_MAX) return pos + latin1Write.call(bytes, text, pos, length);
   for (let at = 0; at < length; at++) bytes[pos + at] = text.charCodeAt(at);
   return pos + length;
 }

@@ -1,6 +1,5 @@
 /** Merges the scan pages of all shards into one sorted page. */
-import protobuf from 'protobufjs/minimal.js';
-import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
+import { textAt, utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 import type { ScannedKey, ScanPage } from './scan.js';
 
 /**
@@ -53,7 +52,7 @@ function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
 
 /** Returns the smallest string above all strings with this prefix, or undefined if none exists. */
 function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
-  const points = Array.from(protobuf.util.utf8.read(prefix, 0, prefix.length));
+  const points = Array.from(textAt(prefix, 0, prefix.length));
   for (let last = points.pop(); last !== undefined; last = points.pop()) {
     const point = last.codePointAt(0)!;
     if (point === LAST_POINT) continue;

@@ -1,11 +1,11 @@
-import protobuf from 'protobufjs/minimal.js';
+import { nativeBuffer } from './native.js';
 
 /**
- * Returns uninitialized bytes, which the caller must fill before exposing them. Under Node, small
+ * Returns uninitialized bytes, which the caller must fill before exposing them. Small
  * allocations are slices of the Buffer pool and cost a quarter as much as zeroed ones.
  */
 export function allocate(bytes: number): Uint8Array {
-  return protobuf.util.newBuffer(bytes);
+  return nativeBuffer.allocUnsafe(bytes);
 }
 
 /**

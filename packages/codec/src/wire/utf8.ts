@@ -1,10 +1,10 @@
 /**
- * UTF-8 helpers. They avoid TextEncoder, TextDecoder and Buffer, because this package uses no
- * platform APIs. Keys are short and mostly ASCII, and these loops beat the native calls up to about
- * 60 bytes.
+ * UTF-8 helpers. Keys are short and mostly ASCII, and the loops that validate and encode them beat
+ * the native calls up to about 60 bytes.
  */
-import protobuf from 'protobufjs/minimal.js';
+import { nativeBuffer } from './native.js';
 
+const { utf8Slice } = nativeBuffer.prototype;
 const REPLACEMENT = 0xfffd;
 
 /** Returns the string's UTF-8 size. A lone surrogate counts as the three bytes of U+FFFD. */
@@ -125,23 +125,5 @@ function sequenceBytes(bytes: Uint8Array, pos: number, end: number): number {
 
 /** Decodes a byte range without validating it; call `isUtf8` first. */
 export function textAt(bytes: Uint8Array, start: number, end: number): string {
-  return protobuf.util.utf8.read(bytes, start, end);
-}
-
-/**
- * Decodes length-prefixed strings with protobufjs, which reads a Buffer natively. For a typical key
- * that is three times as fast as a JavaScript loop.
- */
-export class StringReader {
-  readonly #reader: protobuf.Reader;
-
-  constructor(bytes: Uint8Array) {
-    this.#reader = protobuf.Reader.create(bytes);
-  }
-
-  /** `prefix` is the offset of the string's length varint. Check bounds and `isUtf8` first. */
-  read(prefix: number): string {
-    this.#reader.pos = prefix;
-    return this.#reader.string();
-  }
+  return utf8Slice.call(bytes, start, end);
 }

@@ -1,7 +1,7 @@
 import { CodecError } from '../errors.js';
 import type { Count } from '../ops/counter.js';
 import type { KeySpan } from '../ops/key-span.js';
-import { isUtf8, StringReader } from './utf8.js';
+import { isUtf8, textAt } from './utf8.js';
 import { type Cursor, readInt64, readLength, readVarint } from './varint.js';
 
 export const UINT32_MAX = 0xffffffff;
@@ -20,7 +20,6 @@ export class WireReader implements Cursor {
   readonly bytes: Uint8Array;
   pos: number;
   #end: number;
-  #strings: StringReader | undefined;
 
   constructor(bytes: Uint8Array, start: number = 0, end: number = bytes.length) {
     this.bytes = bytes;
@@ -80,10 +79,8 @@ export class WireReader implements Cursor {
   }
 
   string(): string {
-    const prefix = this.pos;
-    this.#textStart();
-    this.#strings ??= new StringReader(this.bytes);
-    return this.#strings.read(prefix);
+    const start = this.#textStart();
+    return textAt(this.bytes, start, this.pos);
   }
 
   /** Reads a `string` field as offsets, without decoding it. */

@@ -23,7 +23,7 @@ async function untilBlocked(count) {
   for (const observer of observers) observer.close();
 }
 
-describe('as in memory', () => blockingContract(open));
+describe('as in memory', () => blockingContract(open, 3000));
 
 it('serves SDK and Redis clients in arrival order', async () => {
   const cashe = await open();

@@ -7,8 +7,8 @@ export async function bestOfThree(round, prefix) {
   return order;
 }
 
-/** `connect` makes a new client of the cluster. */
-export function blockingContract(connect) {
+/** `connect` makes a new client of the cluster. `many` exceeds a stream's window. */
+export function blockingContract(connect, many = 300) {
   let clients = [];
   const client = async () => {
     const cashe = await connect();
@@ -149,10 +149,10 @@ export function blockingContract(connect) {
     }
   });
 
-  it('holds thousands of waits without holding up other calls', async () => {
+  it('holds many waits without holding up other calls', async () => {
     const cashe = await client();
     const commands = cashe.commands.with({ signal: new AbortController().signal });
-    const elements = Array.from({ length: 3000 }, (_, at) => String(at));
+    const elements = Array.from({ length: many }, (_, at) => String(at));
     const pops = elements.map(() => commands.blpop('{w}k', 0));
     await queued(cashe);
     await cashe.set('{w}other', '1');

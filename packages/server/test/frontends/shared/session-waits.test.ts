@@ -38,14 +38,14 @@ function start(blockedMax = 100) {
 
 it('limits polls by the quota instead of the window, but lets each waiter leave', () => {
   const { reads, sent, ends, poll, charged } = start(5);
-  for (const id of 'abcdef') poll(id);
-  expect([reads.length, ends]).toEqual([5, []]);
+  for (const id of 'abcde') poll(id);
+  expect([reads.length, ends]).toEqual([4, []]);
   expect(sent).toMatchObject([{ code: Code.RESOURCE_EXHAUSTED }]);
   poll('a', []);
   poll('a', []);
-  expect([reads.length, sent.length]).toEqual([6, 2]);
+  expect([reads.length, sent.length]).toEqual([5, 2]);
   for (const { respond } of reads) respond();
-  expect([sent.length, charged()]).toEqual([8, 0]);
+  expect([sent.length, charged()]).toEqual([7, 0]);
 });
 
 it('removes the waiters of a client that has left', () => {

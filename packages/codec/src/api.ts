@@ -1,0 +1,48 @@
+// @cashe/codec/api is internal. It has what the SDK needs before it connects, so that importing the
+// SDK loads only half of this package.
+export { hashTag } from './cluster/slot.js';
+export { Code } from './code.js';
+export { BATCH_BYTES_TARGET, CLIENT_NAME_BYTES_MAX, transferMs } from './limits.js';
+export type { ClearPage } from './ops/clear.js';
+export { COUNT_MAX, COUNT_MIN, type Count } from './ops/counter.js';
+export {
+  decodeClearPage,
+  decodeCountPage,
+  decodeScanPage,
+  decodeTransactionResult,
+} from './ops/gen/values.js';
+export { type IncrementInput, stepError } from './ops/increment.js';
+export { tagsError } from './ops/key.js';
+export {
+  asLock,
+  type LockFlagged,
+  lockFlag,
+  type Op,
+  opFor,
+  opRule,
+  provided,
+  returningPrevious,
+  tagged,
+} from './ops/ops.js';
+export type { RangeInput } from './ops/scan.js';
+export {
+  encodeTransaction,
+  type KeyCondition,
+  type StepResult,
+  transactionError,
+} from './ops/transaction.js';
+export {
+  type Change,
+  type GroupPosition,
+  positionsIn,
+  resumeToken,
+  type WatchPart,
+  type WatchQuery,
+} from './ops/watch.js';
+export { misspelledOption } from './text/misspelling.js';
+export { quoted } from './text/quoted.js';
+export { printable, redactAddress, redactSecrets } from './text/safe-text.js';
+export { decodeText, lineAt, TextInputError } from './text/text-input.js';
+export { checkJson, checkYamlDepth, decodeYaml, yamlError } from './text/text-syntax.js';
+export type { OpPayload, ReadResult } from './types.js';
+export { ownedBytes } from './wire/memory.js';
