@@ -3,8 +3,10 @@
  * stored directly in its record's value.
  */
 import type { Capacity } from '../engine/capacity.js';
+import type { PageAllocator } from '../types.js';
 import type { ElementTree } from './element-tree.js';
-import { SpareBuffers } from './spare-buffers.js';
+import { LeafCompaction } from './leaf-compaction.js';
+import { LeafMemory } from './leaf-memory.js';
 
 interface Attached {
   readonly tree: ElementTree;
@@ -16,8 +18,10 @@ interface Attached {
 }
 
 export class Collections {
+  /** Every tree that is to be stored here takes its leaves from this. */
+  readonly memory: LeafMemory;
   private readonly capacity: Capacity;
-  private readonly spares: SpareBuffers = new SpareBuffers();
+  private readonly compaction: LeafCompaction;
   private readonly byRecord: Map<number, Attached> = new Map();
   /**
    * The trees as they were when the snapshot in progress began. The map's key is the number of the
@@ -25,8 +29,10 @@ export class Collections {
    */
   private readonly preImages: Map<number, ElementTree> = new Map();
 
-  constructor(capacity: Capacity) {
+  constructor(capacity: Capacity, allocatePage?: PageAllocator) {
     this.capacity = capacity;
+    this.memory = new LeafMemory(allocatePage);
+    this.compaction = new LeafCompaction(this.memory, this.byRecord);
   }
 
   get size(): number {
@@ -48,9 +54,12 @@ export class Collections {
   replace(record: number, tree: ElementTree | undefined): void {
     const bytes = tree?.bytes ?? 0;
     this.capacity.treeBytes += bytes - this.bytesOf(record);
-    tree?.recycleIn(this.spares);
     if (tree !== undefined) this.byRecord.set(record, { tree, bytes });
     else if (this.size > 0) this.byRecord.delete(record);
+  }
+
+  compact(): void {
+    this.compaction.step(this.capacity.treeBytes);
   }
 
   copyToPreImage(record: number, preImage: number): void {

@@ -7,8 +7,8 @@ import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';
 import { Branch, lastLeaf, type Node } from './branch.js';
 import { LEAF_BYTES_MAX, Leaf, type Owner } from './leaf.js';
+import type { LeafMemory } from './leaf-memory.js';
 import { countEntries, elementAt, skipEntries, unpack, valueAt } from './packed.js';
-import type { SpareBuffers } from './spare-buffers.js';
 
 /**
  * A collection up to this size is stored as its record's value. This and the two overheads below
@@ -26,14 +26,14 @@ export class ElementTree implements OrderedMap {
   root: Node;
   private owner: Owner;
 
-  private constructor(root: Node, isStored: boolean) {
+  private constructor(root: Node, isStored: boolean, memory?: LeafMemory) {
     this.root = root;
-    this.owner = { isStored, spares: undefined };
+    this.owner = { isStored, memory };
   }
 
   /** Returns an empty tree that keeps a digest and may be stored. */
-  static stored(): ElementTree {
-    return new ElementTree(new Leaf(undefined, new Uint8Array(0)), true);
+  static stored(memory?: LeafMemory): ElementTree {
+    return new ElementTree(new Leaf(undefined, new Uint8Array(0)), true, memory);
   }
 
   /**
@@ -150,16 +150,9 @@ export class ElementTree implements OrderedMap {
   }
 
   fork(): ElementTree {
-    const { isStored, spares } = this.owner;
-    this.owner = { isStored, spares };
-    const fork = new ElementTree(this.root, isStored);
-    fork.owner.spares = spares;
-    return fork;
-  }
-
-  /** Makes this tree and its later forks reuse the buffers in `spares`, and add to them. */
-  recycleIn(spares: SpareBuffers): void {
-    this.owner.spares = spares;
+    const { isStored, memory } = this.owner;
+    this.owner = { isStored, memory };
+    return new ElementTree(this.root, isStored, memory);
   }
 
   /**
@@ -208,9 +201,9 @@ export class ElementTree implements OrderedMap {
   }
 
   /** Returns this tree, or a long-lived copy if it is short-lived (see `Owner.isStored`). */
-  toStored(): ElementTree {
+  toStored(memory: LeafMemory): ElementTree {
     if (this.owner.isStored) return this;
-    const tree = ElementTree.stored();
+    const tree = ElementTree.stored(memory);
     const run = new Uint8Array(this.root.bytes);
     this.pack(run, 0);
     tree.putRun(run);

@@ -4,8 +4,8 @@
  */
 import { allocate, type Bytes } from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
+import { GROWTH_BYTES, type LeafMemory } from './leaf-memory.js';
 import { compareElement, digestOfRun, entryBytes, skipEntries, writeEntry } from './packed.js';
-import { GROWTH_BYTES, type SpareBuffers } from './spare-buffers.js';
 
 /** The size limit of a leaf. Only a leaf with a single entry may be larger. */
 export const LEAF_BYTES_MAX = 4096;
@@ -19,7 +19,7 @@ export interface Owner {
    * take their memory from a shared pool, which a long-lived leaf would pin.
    */
   readonly isStored: boolean;
-  spares: SpareBuffers | undefined;
+  readonly memory: LeafMemory | undefined;
 }
 
 /** A subtree's number of entries, their size and, as the inherited `DigestSum`, their digest. */
@@ -178,7 +178,7 @@ export class Leaf extends Totals {
 
   /** Called when `owner`'s tree drops this leaf. Recycles the buffer if no other tree has it. */
   release(owner: Owner): void {
-    if (this.owner === owner) owner.spares?.add(this.run);
+    if (this.owner === owner) owner.memory?.recycle(this.run);
   }
 
   /** Replaces the `count` entries between two offsets with a gap, which the caller fills. */
@@ -195,7 +195,7 @@ export class Leaf extends Totals {
       leaf.run = bufferFor(owner, length);
       if (start > 0) leaf.run.set(run.subarray(0, start));
       if (end < bytes) leaf.run.set(run.subarray(end, bytes), start + gap);
-      if (isOwned) owner.spares?.add(run);
+      if (isOwned) owner.memory?.recycle(run);
     }
     if (leaf.lastOffset > start) leaf.cacheLookup(0, 0, false);
     leaf.size -= count;
@@ -228,5 +228,5 @@ export class Leaf extends Totals {
 function bufferFor(owner: Owner, bytes: number): Uint8Array {
   const length = Math.ceil(bytes / GROWTH_BYTES) * GROWTH_BYTES;
   if (!owner.isStored) return allocate(length);
-  return owner.spares?.take(length) ?? new Uint8Array(length);
+  return owner.memory?.take(length) ?? new Uint8Array(length);
 }

@@ -232,7 +232,7 @@ function editCollection(
       const value = binaryOf(effect.bytes, effect.valueStart, effect.valueEnd);
       addedBytes += element.length + value.length;
       elements.put(element, value);
-      if (!elements.isSmall) elements = elements.toStored();
+      if (!elements.isSmall) elements = elements.toStored(engine.collections.memory);
     } else if (effect.second <= elements.size) elements.deleteRange(effect.first, effect.second);
     else throw new StateMachineError('an effect deletes elements that do not exist');
   }

@@ -119,7 +119,7 @@ export class Engine {
     this.tags = new Tags(this.records, this.capacity);
     this.locks = new Locks(this.capacity);
     this.digests = new RecordDigests(this.records, this.ttlTable, this.tags, this.locks);
-    this.collections = new Collections(this.capacity);
+    this.collections = new Collections(this.capacity, allocatePage);
     this.list = new RecencyList(
       this.records,
       this.ttlTable,
@@ -462,6 +462,7 @@ export class Engine {
       this.pages.unhold();
     }
     this.pages.clean(VALUES_MOVED_PER_ENTRY_MAX);
+    this.collections.compact();
   }
 
   beginSnapshot(): void {

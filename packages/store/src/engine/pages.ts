@@ -17,12 +17,12 @@ import type { PageAllocator } from '../types.js';
 import { NONE, PAGE_BYTES_MAX, PAGE_NUMBER_MAX, type Records } from './records.js';
 
 /** Leaves space for the `malloc` header, so that a page occupies exactly one kernel huge page. */
-const PAGE_BYTES: number = PAGE_BYTES_MAX - 4096;
+export const PAGE_BYTES: number = PAGE_BYTES_MAX - 4096;
 /**
  * Larger items get a dedicated page, so at most 1/16 of a shared page is wasted. This must stay
  * below LONG_VALUE.
  */
-const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 16;
+export const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 16;
 const ITEM_HEADER_BYTES = 8;
 /** With the prefix of an extended key. */
 const SHORT_STORED_KEY_BYTES_MAX: number = SHORT_KEY_BYTES_MAX + 2;
@@ -40,7 +40,7 @@ const LINE_WORDS = 16;
  * Compaction keeps at least this fraction of page memory live. Under random overwrites the sparsest
  * page is then two thirds full, so two bytes are copied for each byte freed.
  */
-const LIVE_PART_MIN = 0.8;
+export const LIVE_PART_MIN = 0.8;
 /**
  * Unused page memory that is tolerated without compaction. It allows for the page being filled and
  * for one that is nearly empty.
@@ -426,7 +426,7 @@ export class Pages {
   }
 }
 
-const ordinaryPage: PageAllocator = (bytes) => new Uint8Array(bytes);
+export const ordinaryPage: PageAllocator = (bytes) => new Uint8Array(bytes);
 
 const unitsOf = (size: number): number => 1 + ((size / BYTES_PER_UNIT) | 0);
 

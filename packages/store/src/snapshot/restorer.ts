@@ -215,7 +215,8 @@ class SnapshotRestorer implements Restorer {
   private queueRecord(record: SnapshotRecord): void {
     if (record.treeSize > 0) {
       this.restoreRecords();
-      this.large = { record: { ...record, ...itemFor(record, 0) }, tree: ElementTree.stored() };
+      const tree = ElementTree.stored(this.store?.engine.collections.memory);
+      this.large = { record: { ...record, ...itemFor(record, 0) }, tree };
     } else if (this.records.push(record) === RECORD_BATCH_MAX) this.restoreRecords();
   }
 

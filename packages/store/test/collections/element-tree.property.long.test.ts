@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ElementTree } from '../../src/collections/element-tree.js';
-import { SpareBuffers } from '../../src/collections/spare-buffers.js';
+import { LeafMemory } from '../../src/collections/leaf-memory.js';
 import { checkTree } from '../../src/collections/tree-check.js';
 import { MapModel } from '../support/map-model.js';
 import { seeded } from '../support/random.js';
@@ -29,8 +29,7 @@ function expectSame(tree: ElementTree, model: MapModel): void {
 
 it.each(Object.keys(shapes))('matches a sorted array, with forks: %s elements', (shape) => {
   const random = seeded(shape.length);
-  let tree = ElementTree.stored();
-  tree.recycleIn(new SpareBuffers());
+  let tree = ElementTree.stored(new LeafMemory());
   const model = new MapModel();
   const forks: [ElementTree, MapModel][] = [];
   for (let step = 0; step < 8000; step++) {

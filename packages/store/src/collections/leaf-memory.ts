@@ -1,0 +1,76 @@
+/**
+ * Allocates the buffers of a group's leaves. Those of a large group are cut from pages, because
+ * `malloc` cannot return many small buffers to the system. The GC frees a page once no leaf uses
+ * it. See docs/internals.md#collections.
+ */
+import { ordinaryPage, PAGE_BYTES, SHARED_ITEM_BYTES_MAX } from '../engine/pages.js';
+import type { PageAllocator } from '../types.js';
+
+/** A leaf's buffer is a multiple of this size, and shrinks when twice this much is unused. */
+export const GROWTH_BYTES = 256;
+/** The number of buffer sizes that are kept. The largest fits a leaf that is about to split. */
+const SIZES = 20;
+/** The limit on spare buffers of each size. It keeps a group's spare buffers below 2 MiB. */
+const SPARES_PER_SIZE_MAX = 32;
+/** This much is not worth returning to the system, so it needs no pages. */
+const ORDINARY_BYTES: number = 4 * PAGE_BYTES;
+
+export class LeafMemory {
+  /** Only grows. */
+  allocatedBytes = 0;
+  /** False while compaction empties pages, because a spare buffer could lie in one of them. */
+  isRecycling = true;
+  /** An estimate of the memory in use, which includes recent garbage. */
+  private heldBytes = 0;
+  private readonly allocatePage: PageAllocator;
+  /**
+   * Buffers that leaves have outgrown, by size. Only a major GC frees an old buffer, so without
+   * reuse a growing collection leaves ten times its size in garbage.
+   */
+  private readonly spares: Uint8Array[][] = Array.from({ length: SIZES }, () => []);
+  private readonly pages: WeakSet<ArrayBufferLike> = new WeakSet();
+  private current: Uint8Array = new Uint8Array(0);
+  private used = 0;
+
+  constructor(allocatePage: PageAllocator = ordinaryPage) {
+    this.allocatePage = allocatePage;
+  }
+
+  /** Returns a buffer of exactly this length, with arbitrary content. */
+  take(length: number): Uint8Array {
+    return this.spares[length / GROWTH_BYTES - 1]?.pop() ?? this.allocate(length);
+  }
+
+  /** Takes back a buffer that no leaf uses. */
+  recycle(buffer: Uint8Array): void {
+    const spares = this.spares[buffer.length / GROWTH_BYTES - 1];
+    if (spares === undefined || spares.length === SPARES_PER_SIZE_MAX) return;
+    if (this.isRecycling) spares.push(buffer);
+  }
+
+  /** Drops the spare buffers, each of which may be all that keeps its page alive. */
+  forgetGarbage(liveBytes: number): void {
+    this.heldBytes = liveBytes;
+    for (const spares of this.spares) spares.length = 0;
+  }
+
+  /** Whether `buffer` is a page that several leaves may share, and no longer being filled. */
+  isFullPage(buffer: ArrayBufferLike): boolean {
+    return this.pages.has(buffer) && buffer !== this.current.buffer;
+  }
+
+  private allocate(length: number): Uint8Array {
+    const isOrdinary = this.heldBytes < ORDINARY_BYTES;
+    this.heldBytes += length;
+    this.allocatedBytes += length;
+    if (isOrdinary) return new Uint8Array(length);
+    if (length > SHARED_ITEM_BYTES_MAX) return this.allocatePage(length);
+    if (this.used + length > this.current.length) {
+      this.current = this.allocatePage(PAGE_BYTES);
+      this.used = 0;
+      this.pages.add(this.current.buffer);
+    }
+    this.used += length;
+    return this.current.subarray(this.used - length, this.used);
+  }
+}
