@@ -47,6 +47,9 @@ function tableSource() {
       (some) => `  ['${some}', ${traits}],\n`,
     ),
   );
+  const reading = commands
+    .filter(({ readingSubcommands }) => readingSubcommands !== undefined)
+    .map(({ name, readingSubcommands }) => `  ['${name}', ['${readingSubcommands.join("', '")}']],\n`);
   return `${header}/**
  * Commands with the same traits. The flags are w (writes), f (fans out), g (covers all shards),
  * s (its keys follow STREAMS), d (a destination may follow STORE), and t or T (blocks, with its
@@ -61,6 +64,10 @@ export const commandTable: readonly (readonly [
   countAt: number,
 ])[] = [
 ${rows.join('')}];
+
+/** The subcommands that only read, although their command has the flag w. */
+export const readingSubcommands: ReadonlyMap<string, readonly string[]> = new Map([
+${reading.join('')}]);
 `;
 }
 

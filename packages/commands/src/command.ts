@@ -36,6 +36,8 @@ export interface Command {
    * entry.
    */
   readonly access: 'read' | 'write';
+  /** The subcommands that only read, although `access` is 'write'. In lower case. */
+  readonly readingSubcommands?: readonly string[];
   readonly keys: KeySpec;
   /** The type of a successful reply in RESP3, from which the SDK's return type is derived. */
   readonly reply: ReplyName;
@@ -91,6 +93,10 @@ export const NO_KEYS: KeySpec = { first: 0, last: 0, step: 0 };
 export const ONE_KEY: KeySpec = { first: 1, last: 1, step: 1 };
 export const TWO_KEYS: KeySpec = { first: 1, last: 2, step: 1 };
 export const ALL_KEYS: KeySpec = { first: 1, last: -1, step: 1 };
+
+export function isWrite({ access, readingSubcommands }: Command, args: CommandArgs): boolean {
+  return access === 'write' && !readingSubcommands?.includes(args[1]?.toLowerCase() ?? '');
+}
 
 export function keysOf({ keys }: Command, args: CommandArgs): readonly Bytes[] {
   if (keys.find !== undefined) return keys.find(args);

@@ -8,6 +8,7 @@ export {
   type Command,
   type CommandContext,
   type EventClass,
+  isWrite,
   keysOf,
 } from './command.js';
 export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';

@@ -1,10 +1,10 @@
 /** What the SDK knows about a command, from the table that `npm run docs` generates. */
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import type { WaitPlan } from './blocking/blocked-command.js';
-import { commandTable } from './gen/table.js';
+import { commandTable, readingSubcommands } from './gen/table.js';
 
 interface CommandInfo {
-  readonly isWrite: boolean;
+  isWrite(args: CommandArgs): boolean;
   readonly fansOut: boolean;
   readonly isGlobal: boolean;
   /** Undefined if the command does not wait. The server validates the arguments. */
@@ -15,11 +15,11 @@ interface CommandInfo {
 const infos: ReadonlyMap<string, CommandInfo> = new Map(
   commandTable.flatMap(([names, flags, first, last, step, countAt]) => {
     const info: CommandInfo = {
-      isWrite: flags.includes('w'),
+      isWrite: (args) => flags.includes('w') && !isReadingSubcommand(args),
       fansOut: flags.includes('f'),
       isGlobal: flags.includes('g'),
       waitOf: (args) => {
-        if (flags.includes('s')) return streamWaitOf(args, info.isWrite);
+        if (flags.includes('s')) return streamWaitOf(args, info.isWrite(args));
         if (!/t/i.test(flags)) return undefined;
         // With a fixed number of keys, the second one is a destination.
         const keys = info.keysOf(args).slice(0, last > 0 ? 1 : undefined);
@@ -42,12 +42,16 @@ const infos: ReadonlyMap<string, CommandInfo> = new Map(
  * write, and its first argument is its key.
  */
 const unknown: CommandInfo = {
-  isWrite: true,
+  isWrite: () => true,
   fansOut: false,
   isGlobal: false,
   waitOf: () => undefined,
   keysOf: (args) => args.slice(1, 2),
 };
+
+function isReadingSubcommand(args: CommandArgs): boolean {
+  return readingSubcommands.get(args[0]!.toLowerCase())?.includes(args[1]?.toLowerCase() ?? '') ?? false;
+}
 
 export function commandNames(): Iterable<string> {
   return infos.keys();

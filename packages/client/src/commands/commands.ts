@@ -201,7 +201,7 @@ class CommandClient {
     convert: ReplyConverter = valueOfReply,
   ): Value {
     const infos = unit.commands.map(infoOf);
-    const isWrite = infos.some((info) => info.isWrite);
+    const isWrite = infos.some((info, at) => info.isWrite(unit.commands[at]!));
     const error = errorTextOf(reply);
     if (error === undefined) return convert(reply, as, isWrite ? 'committed' : 'notCommitted');
     const isSplit = !unit.isTransaction && (infos[0]!.fansOut || infos[0]!.isGlobal);

@@ -106,7 +106,7 @@ export class UnitRunner {
     const { signal, script, attempt, waiterId, database = 0 } = options;
     if (signal?.aborted) throw abortedError(signal, undefined);
     const infos = unit.commands.map(infoOf);
-    const isWrite = infos.some((info) => info.isWrite);
+    const isWrite = infos.some((info, at) => info.isWrite(unit.commands[at]!));
     const isGlobal = infos.some((info) => info.isGlobal);
     if (isGlobal && unit.isTransaction && this.isSharded) return errorReply(GLOBAL_IN_TRANSACTION);
     const keys = unit.commands.flatMap((args, at) => infos[at]!.keysOf(args));

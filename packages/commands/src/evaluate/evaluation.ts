@@ -29,6 +29,7 @@ import {
   type Command,
   type CommandContext,
   type EventClass,
+  isWrite,
   type Keyspace,
   keysOf,
 } from '../command.js';
@@ -217,7 +218,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       return errorReply('ERR Wrong number of args calling Redis command from script');
     }
     if (command.isNoScript) return errorReply('ERR This Redis command is not allowed from script');
-    if (isReadOnly && command.access === 'write') {
+    if (isReadOnly && isWrite(command, args)) {
       return errorReply('ERR Write commands are not allowed from read-only scripts.');
     }
     const outer = this.protocol;
@@ -259,8 +260,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   /** Returns an error if the caller may not run the command. Throws if its slots are wrong. */
   #rejection(command: Command, args: CommandArgs, isReadOnly: boolean): Bytes | undefined {
-    const isWrite = command.access === 'write';
-    if (isWrite && isReadOnly) return `READONLY '${command.name}' writes, so it cannot be a query`;
+    const writes = isWrite(command, args);
+    if (writes && isReadOnly) return `READONLY '${command.name}' writes, so it cannot be a query`;
     const { authorizer } = this.#caller;
     const { isSharded } = this;
     if (authorizer === undefined && !isSharded) return undefined;
@@ -272,10 +273,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (isSharded) for (const key of keys) this.useKey(key);
     // The commands that a script calls are checked one by one.
     if (authorizer === undefined || command.group === 'scripting') return undefined;
-    const needsRead = !isWrite || command.isBlind?.(args) !== true;
-    for (const key of command.isGlobal && isWrite ? [''] : keys) {
+    const needsRead = !writes || command.isBlind?.(args) !== true;
+    for (const key of command.isGlobal && writes ? [''] : keys) {
       const missing =
-        (isWrite ? authorizer.check('write', key) : undefined) ??
+        (writes ? authorizer.check('write', key) : undefined) ??
         (needsRead ? authorizer.check('read', key) : undefined);
       if (missing !== undefined) return `NOPERM ${missing}`;
     }

@@ -11,6 +11,7 @@ import {
   encodeReply,
   errorReply,
 } from '@cashe/codec';
+import { isWrite } from '../command.js';
 import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
@@ -281,7 +282,10 @@ export class Evaluator {
  * command counts as a read, because it only gets an error.
  */
 export function isReadOnlyUnit({ commands }: CommandUnit): boolean {
-  return commands.every((args) => commandNamed(args[0]!)?.access !== 'write');
+  return commands.every((args) => {
+    const command = commandNamed(args[0]!);
+    return command === undefined || !isWrite(command, args);
+  });
 }
 
 function isWatch({ commands, isTransaction }: CommandUnit): boolean {

@@ -206,6 +206,7 @@ export const functionCommands: readonly Command[] = [
     arity: -2,
     subcommands: Object.fromEntries(Object.entries(subcommands).map(([key, [n]]) => [key, n])),
     access: 'write',
+    readingSubcommands: ['list', 'stats', 'dump', 'kill', 'help'],
     keys: NO_KEYS,
     reply: 'any',
     isGlobal: true,

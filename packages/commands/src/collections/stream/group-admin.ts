@@ -121,6 +121,7 @@ export const groupCommand: Command = {
   arity: -2,
   subcommands: { create: -5, setid: -5, destroy: 4, createconsumer: 5, delconsumer: 5, help: 2 },
   access: 'write',
+  readingSubcommands: ['help'],
   keys: KEY_AFTER_SUBCOMMAND,
   reply: 'any',
   replyWith: {
@@ -150,6 +151,7 @@ export const restoreGroupCommand: Command = {
     'PENDING group consumer id time deliveries',
   arity: -6,
   access: 'write',
+  readingSubcommands: ['help'],
   keys: ONE_KEY,
   reply: 'status',
   isNoScript: true,

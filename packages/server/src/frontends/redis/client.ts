@@ -48,6 +48,9 @@ export interface ConnectionCommand<Target = Client>
   readonly run: (client: Target, args: CommandArgs) => Reply | Later;
 }
 
+/** Set by CLIENT REPLY. Replies are dropped unless it is `on`. */
+export type ReplyMode = 'on' | 'off' | 'skipNext' | 'skipping';
+
 export type SubscriptionCounts = Readonly<Record<SubscriptionKind, number>>;
 
 export const noSubscriptions: SubscriptionCounts = { channel: 0, pattern: 0, shard: 0 };
@@ -57,6 +60,7 @@ export interface Client {
   readonly origin: Origin;
   readonly protocol: Protocol;
   readonly database: number;
+  readonly replyMode: ReplyMode;
   /** The number of channels and patterns. Above 0, a RESP2 connection is in subscriber mode. */
   readonly subscriptions: number;
   subscriptionCounts: SubscriptionCounts;

@@ -19,6 +19,7 @@ import {
   type ConnectionCommand,
   type Later,
   noSubscriptions,
+  type ReplyMode,
   type Responder,
   type SubscriptionCounts,
 } from './client.js';
@@ -60,8 +61,7 @@ export class Connection implements Client, PipelineOwner {
   protocol: Protocol = 2;
   database = 0;
   subscriptionCounts: SubscriptionCounts = noSubscriptions;
-  /** Set by CLIENT REPLY. Replies are dropped unless it is `on`. */
-  replyMode: 'on' | 'off' | 'skipNext' | 'skipping' = 'on';
+  replyMode: ReplyMode = 'on';
   unblock: Client['unblock'] = undefined;
   name: Bytes = '';
   libraryName: Bytes = '';

@@ -3,7 +3,7 @@
  * needs to send it.
  */
 import type { Bytes, CommandArgs, CommandUnit } from '@cashe/codec';
-import { type Command, keysOf } from '@cashe/commands';
+import { type Command, isWrite, keysOf } from '@cashe/commands';
 import { ARGUMENT_BYTES } from './parser.js';
 import type { Script, ScriptCache } from './script-cache.js';
 import type { CommandStatistics } from './statistics.js';
@@ -45,7 +45,7 @@ export class PendingUnit implements CommandUnit {
 
   /** Adds a command whose arity has been checked. EVAL becomes EVALSHA. */
   add(command: Command, args: CommandArgs, cache: ScriptCache): void {
-    if (command.access === 'write') this.isReadOnly = false;
+    if (isWrite(command, args)) this.isReadOnly = false;
     if (command.fansOut || command.isGlobal) this.mayFanOut = true;
     // This node does not know the code of a function.
     if (command.group === 'pubsub' || command.name === 'fcall') this.mayPublish = true;

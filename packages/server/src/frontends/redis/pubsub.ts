@@ -97,7 +97,7 @@ class ClientSubscriber implements Subscriber {
     pubsub.confirm(() => {
       const held = this.#held ?? '';
       this.#held = undefined;
-      responder.replyEncoded(replies + held);
+      this.#confirm(replies + held, responder);
     });
   }
 
@@ -112,7 +112,14 @@ class ClientSubscriber implements Subscriber {
     this.#updateMode();
     // Reply only once the other nodes know of the change, so that their subscriber counts are
     // exact.
-    this.#pubsub.confirm(() => responder.replyEncoded(replies));
+    this.#pubsub.confirm(() => this.#confirm(replies, responder));
+  }
+
+  /** Confirmations are messages, which CLIENT REPLY does not suppress. */
+  #confirm(messages: Bytes, responder: Responder): void {
+    const isMuted = this.#client.replyMode !== 'on';
+    if (isMuted) this.#client.push(messages);
+    responder.replyEncoded(isMuted ? '' : messages);
   }
 
   /** Redis counts shard channels apart from channels and patterns. */

@@ -89,6 +89,18 @@ it('serves the reads in a pipeline of a principal that may not write', async () 
   ).toEqual(['+OK', null, expect.stringMatching(/^-NOPERM/), null]);
 });
 
+it('lets a principal that may not write run the subcommands that only read', async () => {
+  const lines = ['FUNCTION list', 'FUNCTION DUMP', 'FUNCTION STATS', 'XGROUP HELP', 'FUNCTION FLUSH'];
+  expect(await cluster.connect(undefined, tls).pipeline('AUTH reader-secret', ...lines)).toEqual([
+    '+OK',
+    [],
+    expect.not.stringMatching(/^-/),
+    expect.arrayContaining(['engines']),
+    expect.any(Array),
+    expect.stringMatching(/^-NOPERM/),
+  ]);
+});
+
 it('identifies a client by its certificate, and hides other principals from it', async () => {
   const [client, other] = [{ ...tls, ...ca.client('app') }, tls].map((options) =>
     cluster.connect(undefined, options),
