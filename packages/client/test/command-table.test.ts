@@ -1,4 +1,4 @@
-import { commands, keysOf } from '@cashe/commands';
+import { commands, isWrite as writes, keysOf } from '@cashe/commands';
 import { commandNames, infoOf } from '../src/commands/command-info.js';
 
 /** Arguments in the form of the command's syntax, with two keys wherever their number varies. */
@@ -22,15 +22,20 @@ describe("the SDK's command table (run `npm run docs` to regenerate it)", () => 
     expect([...commandNames()].sort()).toEqual(commands.map(({ name }) => name).sort());
   });
 
+  it('knows the subcommands that only read', () => {
+    const calls = ['list', 'DUMP', 'flush'].map((name) => ['FUNCTION', name]);
+    expect(calls.map((args) => infoOf(args).isWrite(args))).toEqual([false, false, true]);
+  });
+
   it('agrees with the server on access, keys, fan-out and blocking', () => {
     for (const command of commands) {
       const args = sampleOf(command);
       const { isWrite, fansOut, isGlobal, ...info } = infoOf(args);
       const { type, ...wait } = info.waitOf(args) ?? {};
       if (type) expect(type).toBe(command.group === 'sorted-set' ? 'zset' : command.group);
-      expect([args, isWrite, fansOut, isGlobal, wait, info.keysOf(args)]).toEqual([
+      expect([args, isWrite(args), fansOut, isGlobal, wait, info.keysOf(args)]).toEqual([
         args,
-        command.access === 'write',
+        writes(command, args),
         command.fansOut === true,
         command.isGlobal === true,
         command.blocking?.(args) ?? {},

@@ -30,6 +30,7 @@ export { partsOf, StagedEntry } from './log/parts.js';
 export { encodeOutcomes, type OpOutcome, OUTCOME_OVERHEAD_BYTES } from './log/round.js';
 export { RecencyHints } from './recency-hints.js';
 export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
+export { smallPreviousBytesMax } from './sessions/large-previous.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';
 export type { GroupsState, KeyWalk, SlotPart, SlotState, Split } from './slots/types.js';
 export { createRestorer } from './snapshot/restorer.js';

@@ -562,7 +562,8 @@ export class Store implements StateMachine {
       let response = this.sessions.admit(envelope, this.engine.nowMs);
       if (response === undefined) {
         response = executeBatch(this, envelope, ops[at]!);
-        this.sessions.cacheResponse(envelope, response, this.engine.nowMs);
+        const isWhole = this.sessions.cacheResponse(envelope, response, this.engine.nowMs);
+        if (!isWhole) response = { ...response, hasUncachedValues: true };
       }
       responses.push(response);
     }

@@ -65,6 +65,8 @@ export interface BatchResponse {
   readonly code: Code;
   readonly firstRevision: number;
   readonly exceptions: readonly OpException[];
+  /** The session table has an error in place of some previous value. */
+  readonly hasUncachedValues?: true;
 }
 
 /** The result of applying one log entry. */

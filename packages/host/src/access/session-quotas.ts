@@ -18,7 +18,7 @@ import {
   opRule,
   type WriteBatch,
 } from '@cashe/codec';
-import { mostWithPrevious, type SessionWatcher, type StateMachine } from '@cashe/store';
+import { mostWithPrevious, type SessionWatcher, smallPreviousBytesMax, type StateMachine } from '@cashe/store';
 import { ANONYMOUS, originAt, Quotas } from './quotas.js';
 
 /** Upper bounds on the size of cached responses (see sessions/response-bytes.ts in the store). */
@@ -29,6 +29,11 @@ const REJECTED_TRANSACTION_BYTES = 192;
 /** The size of one transaction op's result, excluding its value. */
 const STEP_RESULT_BYTES = 32;
 const PREVIOUS_BYTES = 112;
+/**
+ * Large previous values need not fit the session table. A batch reserves at most this part of it
+ * for them, which still limits how many are in flight.
+ */
+const LARGE_VALUES_PART_MAX = 1 / 4;
 /** The most idle sessions evicted at once to free space for a rejected request's retry. */
 const EVICTED_MAX = 64;
 
@@ -244,16 +249,21 @@ function transactionBytes(op: DecodedOp, store: Pick<StateMachine, 'valueBytes'>
 export function responseBytesMax(
   ops: readonly (DecodedOp | undefined)[],
   rejectedCount: number,
-  store: Pick<StateMachine, 'settings' | 'valueBytes'>,
+  store: Pick<StateMachine, 'settings' | 'sessionBytesMax' | 'valueBytes'>,
 ): number {
   const setBytes = store.settings().eviction === 'noeviction' ? REJECTED_OP_BYTES : 0;
   let bytes = RESPONSE_BYTES + rejectedCount * REJECTED_OP_BYTES;
+  let largeBytes = 0;
   for (const op of ops) {
     if (op?.kind === 'transaction') bytes += transactionBytes(op, store);
     else if (op !== undefined) bytes += Math.max(setBytes, exceptionBytesMax(op));
+    if (!op?.returnPrevious) continue;
     // Estimate the returned previous value from its current size. It may grow before the op runs,
     // so the state machine checks again.
-    if (op?.returnPrevious) bytes += store.valueBytes(op);
+    const valueBytes = store.valueBytes(op);
+    const smallBytesMax = smallPreviousBytesMax(store.settings().valueBytesMax, store.sessionBytesMax());
+    if (valueBytes > smallBytesMax) largeBytes += valueBytes;
+    else bytes += valueBytes;
   }
-  return bytes;
+  return bytes + Math.min(largeBytes, store.sessionBytesMax() * LARGE_VALUES_PART_MAX);
 }

@@ -1,7 +1,8 @@
 /**
  * The results of Redis commands that are too large for the log and the session table. Those hold an
- * error in place of each large reply. The leader keeps the real result in its memory, for the
- * response and for retries that reach it soon. See docs/internals.md#large-payloads.
+ * error in place of each large reply, as the table may for a large previous value. The leader keeps
+ * the real result in its memory, for the response and for retries that reach it soon. See
+ * docs/internals.md#large-payloads.
  */
 import {
   type Bytes,
@@ -12,6 +13,7 @@ import {
   encodeCommandResult,
   encodeReply,
   errorReply,
+  type OpException,
   type WriteBatch,
 } from '@cashe/codec';
 import type { BatchResponse, StateMachine } from '@cashe/store';
@@ -61,7 +63,10 @@ function lost({ length }: Bytes): Bytes {
   return encodeReply(errorReply(text), 2);
 }
 
-interface Kept extends UnloggedResult {
+interface Kept extends Omit<UnloggedResult, 'result'> {
+  /** Replaces these fields of the cached result. */
+  readonly real: Partial<OpException>;
+  readonly bytes: number;
   /** Undefined until the next tick. */
   untilMs: number | undefined;
 }
@@ -71,12 +76,29 @@ export class UnloggedResults {
 
   /** Call this when the results' log entry has taken effect, before `restore`. */
   keep(results: readonly UnloggedResult[]): void {
+    this.#add(
+      results.map(({ result, ...op }) => {
+        return { ...op, real: { result }, bytes: result.length, untilMs: undefined };
+      }),
+    );
+  }
+
+  /** Keeps the previous values of a response that the session table has not cached whole. */
+  keepPrevious({ session, sequence }: WriteBatch, { exceptions }: BatchResponse): void {
+    this.#add(
+      exceptions.flatMap((real) => {
+        const bytes = real.previous?.value.length ?? 0;
+        return bytes === 0 ? [] : { session, sequence, index: real.index, real, bytes, untilMs: undefined };
+      }),
+    );
+  }
+
+  #add(added: readonly Kept[]): void {
     let bytes = 0;
-    const last = this.#kept.findLastIndex(({ result }) => {
-      bytes += result.length;
+    const last = this.#kept.findLastIndex((kept) => {
+      bytes += kept.bytes;
       return bytes > KEPT_BYTES_MAX;
     });
-    const added = results.map((result) => ({ ...result, untilMs: undefined }));
     this.#kept = [...this.#kept.slice(last + 1), ...added];
   }
 
@@ -92,7 +114,7 @@ export class UnloggedResults {
     if (own.length === 0) return response;
     const exceptions = response.exceptions.map((exception) => {
       const kept = own.find(({ index }) => index === exception.index);
-      return kept === undefined ? exception : { ...exception, result: kept.result };
+      return kept === undefined ? exception : { ...exception, ...kept.real };
     });
     return { ...response, exceptions };
   }

@@ -402,7 +402,9 @@ export class Writes {
       if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
     }
     for (const [i, write] of waiter.writes.entries()) {
-      const response = this.#unlogged.restore(write.batch, result.responses[i] as BatchResponse);
+      const applied = result.responses[i] as BatchResponse;
+      if (applied.hasUncachedValues) this.#unlogged.keepPrevious(write.batch, applied);
+      const response = this.#unlogged.restore(write.batch, applied);
       this.#completeWrite(write, responseOf(write, response));
     }
     this.#completeControl(waiter.control, controlResult(result, index));

@@ -1,4 +1,4 @@
-import { Code, FORMAT_VERSION } from '@cashe/codec';
+import { Code, FORMAT_VERSION, returningPrevious } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { byNode } from '../../src/requests/calls.js';
 import { execute, multi, query, repliesOf, startCommands } from '../support/command-client.js';
@@ -19,6 +19,20 @@ const state = query('get n', 'strlen a', 'llen list');
 function admin({ client, leader }, call) {
   return client.wait((done) => leader.calls.admin(call, byNode(leader.nodeId), 5000, done));
 }
+
+it('returns previous values that exceed the session table, also to a retry', async () => {
+  const cluster = await startCommands({});
+  const { leader, client } = cluster;
+  const changes = { valueBytesMax: 2 ** 24, sessionBytesMax: 2 ** 20 };
+  await admin(cluster, { kind: 'changeSettings', changes });
+  await client.write(leader, [set('a', text(1100))]);
+  const swap = [returningPrevious(set('a', text(1100)))];
+  for (const numbers of [{}, {}, { sequence: 3 }]) {
+    const { code, exceptions } = await client.write(leader, swap, numbers);
+    expect([code, exceptions[0]?.previous?.value.length]).toEqual([Code.OK, 1100 * KIB]);
+  }
+  expect(leader.replica.store.stats().sessionBytes).toBeLessThan(KIB);
+});
 
 describe('a change in parts', () => {
   const victims = {

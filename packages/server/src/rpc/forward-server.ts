@@ -1,10 +1,9 @@
 import {
-  BATCH_BYTES_TARGET,
   Code,
   CodecError,
   decodeForwardRequest,
   encodeForwardResponse,
-  type ReadResult,
+  Outcome,
 } from '@cashe/codec';
 import {
   chargeOf,
@@ -70,7 +69,9 @@ class ForwardStream {
   /** Abort controllers of the admin requests in flight, by request id (`transmission`). */
   readonly #callers = new Map<number, AbortController>();
   #inFlight = 0;
-  #responseBytes = 0;
+  /** The unsent responses. Large ones never end the stream, which many clients share. */
+  #smallBytes = 0;
+  #largeBytes = 0;
   #ended = false;
 
   constructor(
@@ -152,10 +153,7 @@ class ForwardStream {
       if (call.kind === 'admin') this.#callers.delete(transmission);
       this.#inFlight--;
       if (this.#inFlight < forwardsInFlightMax && this.#call.isPaused()) this.#call.resume();
-      this.#respond(
-        transmission,
-        this.#isBacklogged(response) ? notServed(call, Code.RETRY, BACKLOG) : response,
-      );
+      this.#respond(transmission, call, response);
     });
   }
 
@@ -167,33 +165,58 @@ class ForwardStream {
     return { ...call, signal: caller.signal };
   }
 
-  /** Whether this is a large read response that must wait for earlier output to be sent. */
-  #isBacklogged(response: ForwardedResponse): boolean {
-    if (this.#responseBytes < this.#options.limits.forwardAnswerBytesMax / 2) return false;
-    return response.kind === 'read' && response.results.some(isLarge);
+  #respond(transmission: number, call: ForwardedCall, response: ForwardedResponse): void {
+    if (this.#ended) return;
+    const bytesMax = this.#options.limits.forwardAnswerBytesMax;
+    const bytes = valueBytesOf(response);
+    if (bytes <= SMALL_BYTES_MAX) this.#sendSmall(transmission, response);
+    else if (response.kind === 'read' && this.#largeBytes >= bytesMax * READ_BACKLOG_FACTOR) {
+      this.#sendSmall(transmission, notServed(call, Code.RETRY, BACKLOG));
+    } else if (response.kind === 'write' && this.#largeBytes >= bytesMax * WRITE_BACKLOG_FACTOR) {
+      const unknown = { code: Code.BUSY, outcome: Outcome.UNKNOWN, message: BACKLOG };
+      this.#sendSmall(transmission, { ...response, ...unknown, firstRevision: 0, exceptions: [] });
+    } else {
+      this.#largeBytes += bytes;
+      this.#call.write(encodeForwardedResponse(response, transmission), () => {
+        this.#largeBytes -= bytes;
+      });
+    }
   }
 
-  #respond(transmission: number, response: ForwardedResponse): void {
-    if (this.#ended) return;
+  #sendSmall(transmission: number, response: ForwardedResponse): void {
     const frame = encodeForwardedResponse(response, transmission);
     const { forwardAnswerBytesMax } = this.#options.limits;
     const bytes = chargeOf(frame.length, forwardAnswerBytesMax);
-    this.#responseBytes += bytes;
-    if (this.#responseBytes > forwardAnswerBytesMax) {
+    this.#smallBytes += bytes;
+    if (this.#smallBytes > forwardAnswerBytesMax) {
       const details = 'the peer is not reading its responses';
       this.reject({ code: status.RESOURCE_EXHAUSTED, details });
       return;
     }
     this.#call.write(frame, () => {
-      this.#responseBytes -= bytes;
+      this.#smallBytes -= bytes;
     });
   }
 }
 
+/** As many responses of this size as a peer can wait for stay well below the limit on small ones. */
+const SMALL_BYTES_MAX = 8 * 1024;
+/**
+ * A large response is replaced with a request to retry once the unsent ones take this multiple of
+ * the limit. A read is simply repeated, but the leader keeps few results for the retries of writes.
+ */
+const READ_BACKLOG_FACTOR = 1 / 2;
+const WRITE_BACKLOG_FACTOR = 4;
 const BACKLOG = 'too many large responses are being forwarded: retry';
 
-function isLarge({ value }: ReadResult): boolean {
-  return value.length > BATCH_BYTES_TARGET;
+function valueBytesOf(response: ForwardedResponse): number {
+  let bytes = 0;
+  if (response.kind === 'read') for (const { value } of response.results) bytes += value.length;
+  if (response.kind !== 'write') return bytes;
+  for (const { previous, result } of response.exceptions) {
+    bytes += (previous?.value.length ?? 0) + (result?.length ?? 0);
+  }
+  return bytes;
 }
 
 type Decoded =

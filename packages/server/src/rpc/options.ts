@@ -52,7 +52,7 @@ export interface TransportLimits extends ConnectionLimits {
   readonly snapshotFinishMsMax: number;
   readonly forwardsInFlightMax: number;
   readonly forwardBytesMax: number;
-  /** Unsent response bytes allowed per forwarding stream. Exceeding this ends the stream. */
+  /** Unsent bytes of small responses per forwarding stream. Exceeding this ends the stream. */
   readonly forwardAnswerBytesMax: number;
   /** How long past the client's deadline a forwarding node still waits for the response. */
   readonly forwardGraceMs: number;

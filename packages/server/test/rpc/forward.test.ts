@@ -106,6 +106,29 @@ describe('a forwarded call', () => {
     ]);
   });
 
+  it('is told to retry if too many large responses are unsent, and no other call is lost', async () => {
+    const [one, two] = await nodes.startConnected(2, { limits: { forwardAnswerBytesMax: 100_000 } });
+    const calls = [...Array(5).fill(writeCall), readCall, writeCall];
+    const answers = calls.map((call) => forward(one!, call));
+    await until(() => two!.handler.forwarded.length === calls.length, 'the calls');
+    const value = new Uint8Array(100_000);
+    const exceptions = [{ index: 0, code: Code.OK, message: '', revision: 0, result: value }];
+    const read = { kind: 'read', code: Code.OK, message: '', revision: 3, ageMs: 0 };
+    const responses = [
+      ...Array(5).fill({ ...writeResponse, exceptions }),
+      { ...read, transmission: 0, results: [{ found: true, value }] },
+      writeResponse,
+    ];
+    for (const [at, { answer }] of two!.handler.forwarded.entries()) answer(responses[at]);
+    await until(() => answers.every((list) => list.length === 1), 'the responses');
+    expect(answers.map(([one]) => [one?.code, one?.outcome])).toEqual([
+      ...Array(4).fill([Code.OK, Outcome.COMMITTED]),
+      [Code.BUSY, Outcome.UNKNOWN],
+      [Code.RETRY, undefined],
+      [Code.OK, Outcome.COMMITTED],
+    ]);
+  });
+
   it('has an unknown outcome if its response is lost', async () => {
     const [one, two] = await nodes.startConnected(2);
     const responses = forward(one!, writeCall);

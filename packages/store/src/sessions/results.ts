@@ -38,6 +38,10 @@ export const notACount = 'the value is no integer that can be counted';
 export const noRoomForPrevious =
   'sessions remember too much for the value before it: await answers, or ask for fewer at once';
 
+/** Cached in place of a large previous value. */
+export const previousLost =
+  'the write has run, but its previous value was too large to keep for a retry after a failover';
+
 /** Builds the response to a batch that was not executed. */
 export function rejectionOf(code: Code): BatchResponse {
   return { code, firstRevision: 0, exceptions: noExceptions };

@@ -49,6 +49,7 @@ import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import { SESSIONS_EVICTED_PER_STEP_MAX } from '../limits.js';
 import type { BatchResponse, NumberedBatch, SessionPosition, SessionWatcher } from '../types.js';
+import { responseToCache } from './large-previous.js';
 import { mostWithPrevious, responseBytes, SESSION_OVERHEAD_BYTES } from './response-bytes.js';
 import { rejectionOf } from './results.js';
 import { type CachedBatch, Session } from './session.js';
@@ -195,17 +196,22 @@ export class SessionTable {
     return this.makeRoom(session, first, nowMs) ? undefined : rejectionOf(Code.RESOURCE_EXHAUSTED);
   }
 
-  /** Caches the response of a batch that was admitted and executed. */
-  cacheResponse(envelope: BatchEnvelope, response: BatchResponse, nowMs: number): void {
+  /**
+   * Caches the response of a batch that was admitted and executed. Returns false if it left out a
+   * large previous value.
+   */
+  cacheResponse(envelope: BatchEnvelope, response: BatchResponse, nowMs: number): boolean {
     const found = this.sessions.get(envelope.session);
     if (found === undefined) throw new StateMachineError('an executed batch has no session');
     const bytesBefore = this.bytes;
     const session = this.take(found);
     this.forgetBelow(session, Math.max(session.firstOutstanding, envelope.firstOutstanding));
     session.appliedSequence = envelope.sequence;
-    this.addBatch(session, envelope.sequence, envelope.crc, response);
+    const cached = response.exceptions.length === 0 ? response : responseToCache(response, this.settings, this.bytes);
+    this.addBatch(session, envelope.sequence, envelope.crc, cached);
     this.putBack(session, nowMs);
     this.reportGrowth(session, bytesBefore);
+    return cached === response;
   }
 
   /** Appends a response to the session's cache. Also used when restoring a snapshot. */
