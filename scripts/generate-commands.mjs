@@ -49,7 +49,9 @@ function tableSource() {
   );
   const reading = commands
     .filter(({ readingSubcommands }) => readingSubcommands !== undefined)
-    .map(({ name, readingSubcommands }) => `  ['${name}', ['${readingSubcommands.join("', '")}']],\n`);
+    .map(
+      ({ name, readingSubcommands }) => `  ['${name}', ['${readingSubcommands.join("', '")}']],\n`,
+    );
   return `${header}/**
  * Commands with the same traits. The flags are w (writes), f (fans out), g (covers all shards),
  * s (its keys follow STREAMS), d (a destination may follow STORE), and t or T (blocks, with its

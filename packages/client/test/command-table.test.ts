@@ -1,4 +1,4 @@
-import { commands, isWrite as writes, keysOf } from '@cashe/commands';
+import { commands, keysOf, isWrite as writes } from '@cashe/commands';
 import { commandNames, infoOf } from '../src/commands/command-info.js';
 
 /** Arguments in the form of the command's syntax, with two keys wherever their number varies. */

@@ -50,7 +50,9 @@ const unknown: CommandInfo = {
 };
 
 function isReadingSubcommand(args: CommandArgs): boolean {
-  return readingSubcommands.get(args[0]!.toLowerCase())?.includes(args[1]?.toLowerCase() ?? '') ?? false;
+  return (
+    readingSubcommands.get(args[0]!.toLowerCase())?.includes(args[1]?.toLowerCase() ?? '') ?? false
+  );
 }
 
 export function commandNames(): Iterable<string> {

@@ -18,7 +18,12 @@ import {
   opRule,
   type WriteBatch,
 } from '@cashe/codec';
-import { mostWithPrevious, type SessionWatcher, smallPreviousBytesMax, type StateMachine } from '@cashe/store';
+import {
+  mostWithPrevious,
+  type SessionWatcher,
+  type StateMachine,
+  smallPreviousBytesMax,
+} from '@cashe/store';
 import { ANONYMOUS, originAt, Quotas } from './quotas.js';
 
 /** Upper bounds on the size of cached responses (see sessions/response-bytes.ts in the store). */
@@ -261,7 +266,10 @@ export function responseBytesMax(
     // Estimate the returned previous value from its current size. It may grow before the op runs,
     // so the state machine checks again.
     const valueBytes = store.valueBytes(op);
-    const smallBytesMax = smallPreviousBytesMax(store.settings().valueBytesMax, store.sessionBytesMax());
+    const smallBytesMax = smallPreviousBytesMax(
+      store.settings().valueBytesMax,
+      store.sessionBytesMax(),
+    );
     if (valueBytes > smallBytesMax) largeBytes += valueBytes;
     else bytes += valueBytes;
   }

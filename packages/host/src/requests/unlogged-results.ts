@@ -88,7 +88,9 @@ export class UnloggedResults {
     this.#add(
       exceptions.flatMap((real) => {
         const bytes = real.previous?.value.length ?? 0;
-        return bytes === 0 ? [] : { session, sequence, index: real.index, real, bytes, untilMs: undefined };
+        return bytes === 0
+          ? []
+          : { session, sequence, index: real.index, real, bytes, untilMs: undefined };
       }),
     );
   }

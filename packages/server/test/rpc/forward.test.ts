@@ -107,7 +107,9 @@ describe('a forwarded call', () => {
   });
 
   it('is told to retry if too many large responses are unsent, and no other call is lost', async () => {
-    const [one, two] = await nodes.startConnected(2, { limits: { forwardAnswerBytesMax: 100_000 } });
+    const [one, two] = await nodes.startConnected(2, {
+      limits: { forwardAnswerBytesMax: 100_000 },
+    });
     const calls = [...Array(5).fill(writeCall), readCall, writeCall];
     const answers = calls.map((call) => forward(one!, call));
     await until(() => two!.handler.forwarded.length === calls.length, 'the calls');

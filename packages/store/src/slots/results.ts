@@ -89,7 +89,9 @@ function takeCollection(engine: Engine, key: MovedKey, sourceMs: number): boolea
     return (evictsAnyKey || (evictsOnlyTtls && key.ttlMs > 0)) && engine.evictions > 0;
   }
   const { memory } = engine.collections;
-  const elements = key.isEdit ? engine.editable(record).toStored(memory) : ElementTree.stored(memory);
+  const elements = key.isEdit
+    ? engine.editable(record).toStored(memory)
+    : ElementTree.stored(memory);
   const { deleted } = key;
   for (let at = 0; at < deleted.length; at += 2) {
     elements.deleteRange(deleted[at]!, Math.min(deleted[at + 1]!, elements.size));

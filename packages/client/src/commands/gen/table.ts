@@ -54,3 +54,9 @@ export const commandTable: readonly (readonly [
   ['ping echo select time unwatch', '', 0, 0, 0, 0],
   ['publish spublish', 'w', 0, 0, 0, 0],
 ];
+
+/** The subcommands that only read, although their command has the flag w. */
+export const readingSubcommands: ReadonlyMap<string, readonly string[]> = new Map([
+  ['xgroup', ['help']],
+  ['function', ['list', 'stats', 'dump', 'kill', 'help']],
+]);

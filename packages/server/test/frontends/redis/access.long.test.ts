@@ -90,7 +90,13 @@ it('serves the reads in a pipeline of a principal that may not write', async () 
 });
 
 it('lets a principal that may not write run the subcommands that only read', async () => {
-  const lines = ['FUNCTION list', 'FUNCTION DUMP', 'FUNCTION STATS', 'XGROUP HELP', 'FUNCTION FLUSH'];
+  const lines = [
+    'FUNCTION list',
+    'FUNCTION DUMP',
+    'FUNCTION STATS',
+    'XGROUP HELP',
+    'FUNCTION FLUSH',
+  ];
   expect(await cluster.connect(undefined, tls).pipeline('AUTH reader-secret', ...lines)).toEqual([
     '+OK',
     [],

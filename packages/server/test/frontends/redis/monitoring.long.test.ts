@@ -86,15 +86,18 @@ it('CLIENT REPLY drops the replies, but runs the commands', async () => {
   expect(replies).toEqual([1, 3, '+OK', 7]);
 });
 
-it.each(['OFF', 'SKIP'])('CLIENT REPLY %s keeps the confirmations of subscriptions', async (mode) => {
-  const client = cluster.connect();
-  const mute = `CLIENT REPLY ${mode}`;
-  await client.call('HELLO', 3);
-  client.write(`${[mute, 'SUBSCRIBE a', mute, 'UNSUBSCRIBE', mute, 'ECHO a'].join('\r\n')}\r\n`);
-  client.write('CLIENT REPLY ON\r\n');
-  const replies = [await client.read(), await client.read(), await client.read()];
-  expect(replies).toEqual([['subscribe', 'a', 1], ['unsubscribe', 'a', 0], '+OK']);
-});
+it.each(['OFF', 'SKIP'])(
+  'CLIENT REPLY %s keeps the confirmations of subscriptions',
+  async (mode) => {
+    const client = cluster.connect();
+    const mute = `CLIENT REPLY ${mode}`;
+    await client.call('HELLO', 3);
+    client.write(`${[mute, 'SUBSCRIBE a', mute, 'UNSUBSCRIBE', mute, 'ECHO a'].join('\r\n')}\r\n`);
+    client.write('CLIENT REPLY ON\r\n');
+    const replies = [await client.read(), await client.read(), await client.read()];
+    expect(replies).toEqual([['subscribe', 'a', 1], ['unsubscribe', 'a', 0], '+OK']);
+  },
+);
 
 it('CLIENT LIST omits a killed connection at once, and counts subscriptions by kind', async () => {
   const [client, victim] = [cluster.connect(), cluster.connect()];
