@@ -21,15 +21,15 @@ function admin({ client, leader }, call) {
 }
 
 it('returns previous values that exceed the session table, also to a retry', async () => {
-  const cluster = await startCommands({});
+  const cluster = await startCommands({ config: { unsplitBytesMax: 32 * KIB, partBytes: 32 * KIB } });
   const { leader, client } = cluster;
   const changes = { valueBytesMax: 2 ** 24, sessionBytesMax: 2 ** 20 };
   await admin(cluster, { kind: 'changeSettings', changes });
-  await client.write(leader, [set('a', text(1100))]);
-  const swap = [returningPrevious(set('a', text(1100)))];
+  await client.write(leader, [set('a', text(1000))]);
+  const swap = [returningPrevious(set('a', text(1000)))];
   for (const numbers of [{}, {}, { sequence: 3 }]) {
     const { code, exceptions } = await client.write(leader, swap, numbers);
-    expect([code, exceptions[0]?.previous?.value.length]).toEqual([Code.OK, 1100 * KIB]);
+    expect([code, exceptions[0]?.previous?.value.length]).toEqual([Code.OK, 1000 * KIB]);
   }
   expect(leader.replica.store.stats().sessionBytes).toBeLessThan(KIB);
 });

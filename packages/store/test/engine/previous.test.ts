@@ -90,23 +90,23 @@ describe('the limit on previous values', () => {
   });
 
   it.each([
-    [2 * MIB, 16 * MIB, Code.UNKNOWN_OUTCOME],
+    [MIB, 16 * MIB, Code.UNKNOWN_OUTCOME],
     [8 * MIB, 16 * MIB, Code.OK],
-    [2 * MIB, 8 * MIB, Code.OK],
+    [MIB, 8 * MIB, Code.OK],
   ])(
     'with a table of %i and values of up to %i bytes, a retry gets code %i',
     (sessionBytesMax, valueBytesMax, code) => {
       const driver = new Driver({ sessionBytesMax, valueBytesMax });
-      driver.set('a', 'x'.repeat(1.5 * MIB));
+      driver.set('a', 'x'.repeat(0.75 * MIB));
       driver.set('b', 'small');
       const ops = [take('a'), take('b')];
-      expect(driver.write(ops).exceptions[0].previous.value.length).toBe(1.5 * MIB);
+      expect(driver.write(ops).exceptions[0].previous.value.length).toBe(0.75 * MIB);
       const digest = { ...driver.machine.digest() };
       driver.machine = restore([sealed(driver.machine)], driver.machine.appliedIndex);
       expect(driver.machine.digest()).toEqual(digest);
-      const [again] = driver.entry({ envelopes: [driver.envelope({})] }, [batchOf(ops)]).answers;
+      const [again] = driver.entry({ envelopes: [driver.envelope({ opCount: 2 })] }, [batchOf(ops)]).answers;
       expect(again.exceptions.map((one) => [one.code, one.previous?.value.length])).toEqual([
-        [code, code === Code.OK ? 1.5 * MIB : undefined],
+        [code, code === Code.OK ? 0.75 * MIB : undefined],
         [Code.OK, 5],
       ]);
       checkInvariants(driver.machine);
