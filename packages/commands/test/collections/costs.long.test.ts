@@ -14,6 +14,27 @@ beforeAll(() => {
   for (let at = 1; at <= 250; at++) server.run('xadd', 'stream', at, 'f', 'v');
 });
 
+/** Returns 2 ** `pairs` members with one FNV-1a hash, as combinations of colliding parts. */
+function collidingMembers(pairs: number): string[] {
+  let members = [''];
+  let state = 0x811c9dc5 | 0;
+  while (members.length < 2 ** pairs) {
+    const seen = new Map<number, string>();
+    for (let number = 0; ; number++) {
+      const part = (Math.imul(number, 0x9e3779b1) >>> 0).toString(36);
+      let hash = state;
+      for (const char of part) hash = Math.imul(hash ^ char.charCodeAt(0), 0x01000193);
+      const other = seen.get(hash);
+      seen.set(hash, part);
+      if (other === undefined) continue;
+      members = members.flatMap((member) => [member + part, member + other]);
+      state = hash;
+      break;
+    }
+  }
+  return members;
+}
+
 describe('the log', () => {
   it.each([
     ['hset hash m500 w', 1],
@@ -75,10 +96,8 @@ describe('the work of a command', () => {
     expect(fits(1, 'sintercard', ...keys(100))).toBe(false);
   });
 
-  it('includes the colliding hashes of long members in ZUNION', () => {
-    const members = numbered('x'.repeat(16_400), 1000);
-    for (let at = 0; at < 1000; at += 200)
-      server.run('sadd', 'wide', ...members.slice(at, at + 200));
+  it('includes the colliding hashes of members in ZUNION', () => {
+    server.run('sadd', 'wide', ...collidingMembers(11));
     expect(fits(1, 'sintercard', '1', 'wide')).toBe(true);
     expect(fits(1, 'zunion', '1', 'wide')).toBe(false);
   });

@@ -21,7 +21,9 @@ function admin({ client, leader }, call) {
 }
 
 it('returns previous values that exceed the session table, also to a retry', async () => {
-  const cluster = await startCommands({ config: { unsplitBytesMax: 32 * KIB, partBytes: 32 * KIB } });
+  const cluster = await startCommands({
+    config: { unsplitBytesMax: 32 * KIB, partBytes: 32 * KIB },
+  });
   const { leader, client } = cluster;
   const changes = { valueBytesMax: 2 ** 24, sessionBytesMax: 2 ** 20 };
   await admin(cluster, { kind: 'changeSettings', changes });

@@ -111,7 +111,7 @@ describe('a forwarded call', () => {
       limits: { forwardAnswerBytesMax: 100_000 },
     });
     const calls = [...Array(5).fill(writeCall), readCall, writeCall];
-    const answers = calls.map((call) => forward(one!, call));
+    const received = calls.map((call) => forward(one!, call));
     await until(() => two!.handler.forwarded.length === calls.length, 'the calls');
     const value = new Uint8Array(100_000);
     const exceptions = [{ index: 0, code: Code.OK, message: '', revision: 0, result: value }];
@@ -121,9 +121,9 @@ describe('a forwarded call', () => {
       { ...read, transmission: 0, results: [{ found: true, value }] },
       writeResponse,
     ];
-    for (const [at, { answer }] of two!.handler.forwarded.entries()) answer(responses[at]);
-    await until(() => answers.every((list) => list.length === 1), 'the responses');
-    expect(answers.map(([one]) => [one?.code, one?.outcome])).toEqual([
+    for (const [at, { response }] of two!.handler.forwarded.entries()) response(responses[at]);
+    await until(() => received.every((list) => list.length === 1), 'the responses');
+    expect(received.map(([one]) => [one?.code, one?.outcome])).toEqual([
       ...Array(4).fill([Code.OK, Outcome.COMMITTED]),
       [Code.BUSY, Outcome.UNKNOWN],
       [Code.RETRY, undefined],

@@ -8,9 +8,12 @@ import type { ElementTree } from './element-tree.js';
 import type { Leaf } from './leaf.js';
 import type { LeafMemory } from './leaf-memory.js';
 
-/** A cycle starts once the garbage exceeds this size plus this part of the trees. */
-const GARBAGE_BYTES_MIN: number = 2 * PAGE_BYTES;
-const GARBAGE_PART_MIN = 1 / 8;
+/**
+ * A cycle starts once the garbage exceeds this size plus this part of the trees. It also moves at
+ * most as much, because the old pages are in use until it ends. The next cycle then follows at once.
+ */
+const CYCLE_BYTES_MIN: number = 2 * PAGE_BYTES;
+const CYCLE_PART = 1 / 8;
 /** Work is counted in bytes copied. Visiting a leaf takes about as long as copying this many. */
 const VISIT_BYTES = 256;
 const STEP_BYTES: number = 256 * 1024;
@@ -20,22 +23,24 @@ const WORK_PER_ALLOCATED_BYTE = 8;
 type Trees = ReadonlyMap<number, { readonly tree: ElementTree }>;
 
 /** Keeps no tree, leaf or page alive, because a quiet group may not continue for a long time. */
-interface Walk {
-  readonly isMoving: boolean;
-  readonly liveBytes: WeakMap<ArrayBufferLike, number>;
-  readonly records: Iterator<number, undefined>;
+interface Cycle {
+  isMoving: boolean;
+  records: Iterator<number, undefined>;
   record: number | undefined;
   rank: number;
+  readonly pages: WeakMap<ArrayBufferLike, { liveBytes: number; isChosen: boolean }>;
+  /** How many more live bytes may be chosen for moving. */
+  leftBytes: number;
 }
 
 export class LeafCompaction {
   private readonly memory: LeafMemory;
   private readonly trees: Trees;
-  private walk: Walk | undefined;
+  private cycle: Cycle | undefined;
   /** The garbage since the last cycle started: memory allocated, less the growth of the trees. */
   private garbageBytes = 0;
-  private lastTreeBytes = 0;
-  private lastAllocatedBytes = 0;
+  private treeBytes = 0;
+  private allocatedBytes = 0;
 
   constructor(memory: LeafMemory, trees: Trees) {
     this.memory = memory;
@@ -45,60 +50,78 @@ export class LeafCompaction {
   /** Does a limited amount of work. `treeBytes` is the accounted size of all trees. */
   step(treeBytes: number): void {
     const { memory } = this;
-    const allocated = memory.allocatedBytes - this.lastAllocatedBytes;
-    const grown = treeBytes - this.lastTreeBytes;
-    this.garbageBytes = Math.max(0, this.garbageBytes + allocated - grown);
-    if (this.garbageBytes > GARBAGE_BYTES_MIN + treeBytes * GARBAGE_PART_MIN) {
-      if (this.walk === undefined) {
-        this.garbageBytes = 0;
-        this.startWalk(false, new WeakMap());
-      }
+    const allocated = memory.allocatedBytes - this.allocatedBytes;
+    this.garbageBytes = Math.max(0, this.garbageBytes + allocated - (treeBytes - this.treeBytes));
+    this.treeBytes = treeBytes;
+    if (this.garbageBytes > this.cycleBytes) {
       memory.forgetGarbage(treeBytes);
+      if (this.cycle === undefined) this.start();
     }
-    this.work(STEP_BYTES + WORK_PER_ALLOCATED_BYTE * allocated, treeBytes);
-    this.lastTreeBytes = treeBytes;
-    this.lastAllocatedBytes = memory.allocatedBytes;
+    let left = STEP_BYTES + WORK_PER_ALLOCATED_BYTE * allocated;
+    for (; left > 0 && this.cycle !== undefined; left -= VISIT_BYTES) {
+      const { cycle } = this;
+      const leaf = this.nextLeaf(cycle);
+      if (leaf === undefined) this.endWalk(cycle);
+      else if (cycle.isMoving) left -= this.moveIfSparse(cycle, leaf);
+      else this.measure(cycle, leaf);
+    }
+    this.allocatedBytes = memory.allocatedBytes;
   }
 
-  private work(bytes: number, treeBytes: number): void {
-    for (let left = bytes; left > 0 && this.walk !== undefined; left -= VISIT_BYTES) {
-      const { isMoving, liveBytes } = this.walk;
-      const leaf = this.nextLeaf(this.walk);
-      if (leaf === undefined) {
-        if (isMoving) this.walk = undefined;
-        else this.startWalk(true, liveBytes);
-        this.memory.isRecycling = this.walk === undefined;
-        this.memory.forgetGarbage(treeBytes);
-      } else if (isMoving) left -= this.moveIfSparse(leaf, liveBytes);
-      else if (this.memory.isFullPage(leaf.run.buffer)) {
-        liveBytes.set(leaf.run.buffer, (liveBytes.get(leaf.run.buffer) ?? 0) + leaf.run.length);
-      }
-    }
+  private get cycleBytes(): number {
+    return CYCLE_BYTES_MIN + this.treeBytes * CYCLE_PART;
   }
 
-  private startWalk(isMoving: boolean, liveBytes: Walk['liveBytes']): void {
+  private start(): void {
     const records = this.trees.keys();
-    this.walk = { isMoving, liveBytes, records, record: records.next().value, rank: 0 };
+    const walk = { records, record: records.next().value, rank: 0 };
+    this.cycle = { isMoving: false, ...walk, pages: new WeakMap(), leftBytes: this.cycleBytes };
+    this.garbageBytes = 0;
   }
 
-  private nextLeaf(walk: Walk): Leaf | undefined {
-    while (walk.record !== undefined) {
-      const tree = this.trees.get(walk.record)?.tree;
-      if (tree !== undefined && walk.rank < tree.size) {
-        const { index, leaf } = tree.locate(walk.rank);
-        walk.rank += leaf.size - index;
+  private endWalk(cycle: Cycle): void {
+    this.memory.isRecycling = cycle.isMoving;
+    if (!cycle.isMoving) {
+      this.memory.forgetGarbage(this.treeBytes);
+      cycle.isMoving = true;
+      cycle.records = this.trees.keys();
+      cycle.record = cycle.records.next().value;
+    } else if (cycle.leftBytes <= 0) this.start();
+    else this.cycle = undefined;
+  }
+
+  private nextLeaf(cycle: Cycle): Leaf | undefined {
+    while (cycle.record !== undefined) {
+      const tree = this.trees.get(cycle.record)?.tree;
+      if (tree !== undefined && cycle.rank < tree.size) {
+        const { index, leaf } = tree.locate(cycle.rank);
+        cycle.rank += leaf.size - index;
         return leaf;
       }
-      walk.record = walk.records.next().value;
-      walk.rank = 0;
+      cycle.record = cycle.records.next().value;
+      cycle.rank = 0;
     }
     return undefined;
   }
 
+  private measure({ pages }: Cycle, { run }: Leaf): void {
+    const page = pages.get(run.buffer);
+    if (page !== undefined) page.liveBytes += run.length;
+    else if (this.memory.isFullPage(run.buffer)) {
+      pages.set(run.buffer, { liveBytes: run.length, isChosen: false });
+    }
+  }
+
   /** Returns the bytes copied. The leaf's content stays the same for every tree that shares it. */
-  private moveIfSparse(leaf: Leaf, liveBytes: Walk['liveBytes']): number {
+  private moveIfSparse(cycle: Cycle, leaf: Leaf): number {
     const { run } = leaf;
-    if ((liveBytes.get(run.buffer) ?? PAGE_BYTES) >= LIVE_PART_MIN * PAGE_BYTES) return 0;
+    const page = cycle.pages.get(run.buffer);
+    if (page === undefined || page.liveBytes >= LIVE_PART_MIN * PAGE_BYTES) return 0;
+    if (!page.isChosen) {
+      if (cycle.leftBytes <= 0) return 0;
+      cycle.leftBytes -= page.liveBytes;
+      page.isChosen = true;
+    }
     leaf.run = this.memory.take(run.length);
     leaf.run.set(run);
     return run.length;

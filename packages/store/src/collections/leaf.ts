@@ -128,7 +128,12 @@ export class Leaf extends Totals {
     }
     // The entry gets its own leaf. Sequential inserts thereby leave full leaves behind, and a huge
     // entry is never copied because of its neighbours.
-    const single = new Leaf(owner, bufferFor(owner, length));
+    // A short-lived tree can afford a full buffer for the appends that are likely to follow.
+    const isGrowing = !owner.isStored && index === this.size;
+    const single = new Leaf(
+      owner,
+      bufferFor(owner, Math.max(length, isGrowing ? LEAF_BYTES_MAX : 0)),
+    );
     single.bytes = length;
     single.fill(0, element, value);
     if (isAtEdge) return index === 0 ? [single, this] : [this, single];

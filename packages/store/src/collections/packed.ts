@@ -71,6 +71,41 @@ export function writeEntry(run: Uint8Array, entry: number, element: Bytes, value
   writeBinary(value, run, writeBinary(element, run, start));
 }
 
+/** An element (the argument) and its value, within `bytes`. */
+export interface EntrySpan {
+  readonly bytes: Uint8Array;
+  readonly argumentStart: number;
+  readonly argumentEnd: number;
+  readonly valueStart: number;
+  readonly valueEnd: number;
+}
+
+export function spanBytes({ argumentEnd, argumentStart, valueEnd, valueStart }: EntrySpan): number {
+  const element = argumentEnd - argumentStart;
+  const value = valueEnd - valueStart;
+  return lengthBytes(element) + lengthBytes(value) + element + value;
+}
+
+/** Like `writeEntry`. Returns the offset after the entry. */
+export function writeSpan(run: Uint8Array, entry: number, span: EntrySpan): number {
+  const { argumentEnd, argumentStart, bytes, valueEnd, valueStart } = span;
+  const second = writeLength(run, entry, argumentEnd - argumentStart);
+  const start = writeLength(run, second, valueEnd - valueStart);
+  return copy(
+    bytes,
+    valueStart,
+    valueEnd,
+    run,
+    copy(bytes, argumentStart, argumentEnd, run, start),
+  );
+}
+
+function copy(bytes: Uint8Array, start: number, end: number, run: Uint8Array, to: number): number {
+  if (end - start > LOOPED_BYTES_MAX) run.set(bytes.subarray(start, end), to);
+  else for (let at = start; at < end; at++) run[to + at - start] = bytes[at]!;
+  return to + end - start;
+}
+
 /** Returns at most `bytesMax` leading bytes of the entry's element. */
 export function elementAt(run: Uint8Array, entry: number, bytesMax: number = Infinity): Bytes {
   const start = elementStart(run, entry);
@@ -154,7 +189,7 @@ export function checkRun(run: Uint8Array): void {
 }
 
 /** Whether the element of entry `one` sorts before that of entry `other`. */
-function isBefore(run: Uint8Array, one: number, other: number): boolean {
+export function isBefore(run: Uint8Array, one: number, other: number): boolean {
   const start = elementStart(run, one);
   const otherStart = elementStart(run, other);
   const length = lengthAt(run, one);

@@ -8,6 +8,7 @@ import {
   tagsOfEffect,
 } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
+import { putSorted } from '../collections/sorted-puts.js';
 import { StateMachineError } from '../error.js';
 import { EVICTIONS_PER_ENTRY_MAX } from '../limits.js';
 import { LEGACY_ENTRY_BYTES, TTL_BYTES } from '../record-bytes.js';
@@ -21,6 +22,8 @@ import { type Content, collectionItem, contentOf, itemFor, type Write } from './
  * hold for COPY and PATCH.
  */
 const EFFECT_OVERHEAD_BYTES: number = 2 * LEGACY_ENTRY_BYTES + TTL_BYTES;
+/** Fewer edits of one collection would gain nothing from being applied a leaf at a time. */
+const SORTED_PUTS_MIN = 512;
 const noTags: readonly string[] = [];
 const noEntries: Uint8Array = new Uint8Array(0);
 
@@ -225,7 +228,15 @@ function editCollection(
   const record = isNew ? NONE : existing(engine, first, 'collection');
   let elements = isNew ? ElementTree.over(noEntries) : engine.editable(record);
   let addedBytes = 0;
-  for (let at = isNew ? start + 1 : start; at < end; at++) {
+  let at = isNew ? start + 1 : start;
+  if (end - at >= SORTED_PUTS_MIN) {
+    elements = elements.toStored(engine.collections.memory);
+    for (const sortedEnd = putSorted(elements, effects, at, end); at < sortedEnd; at++) {
+      const { argumentEnd, argumentStart, valueEnd, valueStart } = effects[at]!;
+      addedBytes += argumentEnd - argumentStart + valueEnd - valueStart;
+    }
+  }
+  for (; at < end; at++) {
     const effect = effects[at]!;
     if (effect.kind === EffectKind.PUT_ELEMENT) {
       const element = binaryOf(effect.bytes, effect.argumentStart, effect.argumentEnd);

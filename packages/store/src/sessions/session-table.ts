@@ -207,7 +207,10 @@ export class SessionTable {
     const session = this.take(found);
     this.forgetBelow(session, Math.max(session.firstOutstanding, envelope.firstOutstanding));
     session.appliedSequence = envelope.sequence;
-    const cached = response.exceptions.length === 0 ? response : responseToCache(response, this.settings, this.bytes);
+    const cached =
+      response.exceptions.length === 0
+        ? response
+        : responseToCache(response, this.settings, this.bytes);
     this.addBatch(session, envelope.sequence, envelope.crc, cached);
     this.putBack(session, nowMs);
     this.reportGrowth(session, bytesBefore);

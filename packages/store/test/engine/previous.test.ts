@@ -104,7 +104,9 @@ describe('the limit on previous values', () => {
       const digest = { ...driver.machine.digest() };
       driver.machine = restore([sealed(driver.machine)], driver.machine.appliedIndex);
       expect(driver.machine.digest()).toEqual(digest);
-      const [again] = driver.entry({ envelopes: [driver.envelope({ opCount: 2 })] }, [batchOf(ops)]).answers;
+      const [again] = driver.entry({ envelopes: [driver.envelope({ opCount: 2 })] }, [
+        batchOf(ops),
+      ]).responses;
       expect(again.exceptions.map((one) => [one.code, one.previous?.value.length])).toEqual([
         [code, code === Code.OK ? 0.75 * MIB : undefined],
         [Code.OK, 5],

@@ -9,8 +9,6 @@ import type { CommandContext } from '../../command.js';
 const HASH_BYTES = 4;
 const HASHED_BYTES_PER_STEP = 128;
 const SORTED_BYTES_PER_STEP = 512;
-/** V8 hashes a longer string by its length alone, so all such strings of one length collide. */
-const V8_HASHED_LENGTH_MAX = 16_383;
 /** All hashes are less than this. */
 export const HASH_END: number = 2 ** 31;
 
@@ -66,15 +64,6 @@ export function compareBytes(a: Bytes, b: Bytes): number {
 /** Counts the cost of sorting `count` items with names of `bytes` in total against the budget. */
 export function chargeSort(context: CommandContext, count: number, bytes: number): void {
   context.charge(Math.log2(count + 1) * (count / 4 + bytes / SORTED_BYTES_PER_STEP));
-}
-
-/** Returns a function that counts the cost of looking up an element in one `Map` or `Set`. */
-export function hashTableMeter(context: CommandContext): (element: Bytes) => void {
-  let collisions = 0;
-  return ({ length }) => {
-    if (length > V8_HASHED_LENGTH_MAX) context.charge(collisions++ / 2);
-    context.charge(1 + length / HASHED_BYTES_PER_STEP);
-  };
 }
 
 /** Sorts the entries by name, in place, if there are few. */

@@ -4,7 +4,7 @@ import { integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import type { Collection, Command, CommandContext } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { doubleOf } from '../shared/double.js';
-import { hashTableMeter, nameOf } from '../shared/names.js';
+import { hashOf, nameOf } from '../shared/names.js';
 import { countedKeys, limitOf } from '../shared/options.js';
 import { visitRange } from '../shared/runs.js';
 import { sortByScore, storeResult } from './results.js';
@@ -31,6 +31,8 @@ interface Request {
 }
 
 type Operation = (request: Request) => Scored[];
+
+const COMPARED_BYTES_PER_STEP = 128;
 
 /** Infinity times 0, and the sum of opposite infinities, count as 0. */
 function orZero(score: number): number {
@@ -106,19 +108,39 @@ function smallestFirst(inputs: Input[]): Input[] {
   return inputs.sort((a, b) => a.size - b.size);
 }
 
+interface Total extends Scored {
+  readonly element: Bytes;
+  readonly hash: number;
+  score: number;
+  /** Another member with the same hash. */
+  readonly next: Total | undefined;
+}
+
+/** Finds members by their stored hashes, which is much quicker than a `Map` of strings. */
 function union({ context, inputs, aggregate }: Request): Scored[] {
-  const chargeLookup = hashTableMeter(context);
-  const totals = new Map<Bytes, number>();
+  const byHash = new Map<number, Total>();
+  const totals: Total[] = [];
   for (const input of smallestFirst(inputs)) {
-    visitRange(input.elements, 0, input.size, false, (element, value) => {
+    input.elements.forEach(0, input.size, (element, value) => {
       const score = orZero(weighted(input, value));
-      chargeLookup(element);
-      const total = totals.get(element);
-      totals.set(element, total === undefined ? score : aggregate(total, score));
-      return true;
+      const hash = hashOf(element);
+      const next = byHash.get(hash);
+      let total = next;
+      for (; total !== undefined && total.element !== element; total = total.next) {
+        context.charge(1 + element.length / COMPARED_BYTES_PER_STEP);
+      }
+      if (total !== undefined) total.score = aggregate(total.score, score);
+      else {
+        total = { member: nameOf(element), score, element, hash, next };
+        byHash.set(hash, total);
+        totals.push(total);
+      }
     });
+    context.charge(input.size);
   }
-  return Array.from(totals, ([element, score]) => ({ member: nameOf(element), score }));
+  // Storing is quickest in the order of the hashes. Each input has added one sorted run.
+  context.charge((totals.length / 4) * Math.log2(inputs.length));
+  return totals.sort((a, b) => a.hash - b.hash);
 }
 
 function intersection({ inputs, aggregate, limit }: Request): Scored[] {
@@ -131,7 +153,7 @@ function intersection({ inputs, aggregate, limit }: Request): Scored[] {
       if (otherValue === undefined) return true;
       score = aggregate(score, weighted(other, otherValue));
     }
-    return found.push({ member: nameOf(element), score }) < limit;
+    return found.push({ member: nameOf(element), score, element }) < limit;
   });
   return found;
 }
@@ -140,7 +162,7 @@ function difference({ inputs: [first, ...others] }: Request): Scored[] {
   const found: Scored[] = [];
   visitRange(first!.elements, 0, first!.size, false, (element, value) => {
     if (others.every((other) => other.elements.get(element) === undefined)) {
-      found.push({ member: nameOf(element), score: weighted(first!, value) });
+      found.push({ member: nameOf(element), score: weighted(first!, value), element });
     }
     return true;
   });

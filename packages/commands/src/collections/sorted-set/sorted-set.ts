@@ -14,6 +14,8 @@ import { deleteRanks } from '../shared/runs.js';
 export interface Scored {
   readonly member: Bytes;
   readonly score: number;
+  /** The stored form of the member, if it is at hand. */
+  readonly element?: Bytes;
 }
 
 /**
@@ -101,8 +103,8 @@ export class SortedSet {
 
   /** Adds distinct members to an empty set. `byScore` has them sorted, for quick appends. */
   fill(scored: readonly Scored[], byScore: readonly Scored[]): void {
-    for (const { member, score } of scored) {
-      this.elements.put(elementOf(this.#context, member), encodeScore(score));
+    for (const { element, member, score } of scored) {
+      this.elements.put(element ?? elementOf(this.#context, member), encodeScore(score));
     }
     for (const { member, score } of byScore) {
       this.elements.put(BY_SCORE + encodeScore(score) + member, '');
