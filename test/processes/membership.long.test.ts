@@ -60,9 +60,11 @@ describe('a cluster started by hand', () => {
     await join('raft2', 'raft1');
     await hand.voters('raft0', 'raft0', 'raft1', 'raft2');
     // A single joint-consensus change, so the group never had exactly two voters.
-    const changes = node('raft0').lines.filter(({ message }) => message.includes('membership'));
-    const counts = changes.map((line) => String(line['voters'] ?? '').split(',').length);
-    expect(counts).not.toContain(2);
+    const first = await node('raft0').logged(
+      'membership change',
+      ({ voters }) => voters?.length > 1,
+    );
+    expect([first.kind, first.voters.length]).toEqual(['joint', 3]);
   });
 });
 

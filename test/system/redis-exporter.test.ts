@@ -41,6 +41,7 @@ it('redis_exporter reports true values and logs no error', async () => {
       expired_keys_total: 0,
       rejected_connections_total: 0,
     });
+    expect(log).toMatch(/level=info/);
     expect(log).not.toMatch(/level=error/);
   } finally {
     exporter.kill();

@@ -59,7 +59,8 @@ describe('readFrom', () => {
     const { nodes, readCounts } = start(readFrom);
     expect(readCounts()).toEqual(counts);
     const reads = nodes.flatMap((node) => node.of('read'));
-    expect(reads.every(({ consistency }) => consistency === Consistency.LINEARIZABLE)).toBe(true);
+    const consistencies = new Set(reads.map(({ consistency }) => consistency));
+    expect([...consistencies]).toEqual([Consistency.LINEARIZABLE]);
   });
 
   it('leaves out a node that is cordoned or down', () => {

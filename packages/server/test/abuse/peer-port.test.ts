@@ -106,6 +106,7 @@ describe('rejection reasons for unknown peers', () => {
     const error = await rejectionOf(clientOf(node), change);
     expect(error.code).toBe(status.FAILED_PRECONDITION);
     expect(error.details.length).toBeLessThan(400);
+    expect(node.logger.lines).not.toEqual([]);
     for (const line of node.logger.lines) expect(line.length).toBeLessThan(500);
   });
 

@@ -56,7 +56,9 @@ describe('a delete that returns the previous value', () => {
     await allowSessions(18 * 1024 * 1024);
     for (const key of keys) await cashe.set(key, value);
     const taken = await cashe.deleteMany(keys, { returnPrevious, as: 'bytes' });
-    expect(taken.every(({ previous }) => previous?.value.length === value.length)).toBe(true);
+    expect(taken.map(({ previous }) => previous?.value.length)).toEqual(
+      keys.map(() => value.length),
+    );
     await allowSessions(initialSettings.sessionBytesMax);
   });
 

@@ -299,7 +299,7 @@ describe('invalid chunks', () => {
       [encodeChunk(foreign, 0, four, false)],
       status.FAILED_PRECONDITION,
     ],
-  ])('end the transfer: %s', async (_name, chunks, code) => {
+  ])('end the transfer: %s', async (name, chunks, code) => {
     const [, two] = await pair(undefined);
     const sinks: MemorySink[] = [];
     two.handler.takeSnapshot = () => {
@@ -309,6 +309,9 @@ describe('invalid chunks', () => {
     };
     const error = await upload(two, chunks);
     expect(error?.code).toBe(code);
+    // These are rejected before a sink is opened.
+    const isEarly = /^(no head|garbage|a replica of)/.test(name);
+    expect(sinks).toHaveLength(isEarly ? 0 : 1);
     await until(() => sinks.every((sink) => sink.aborted === 1), 'the sink to be aborted');
     expect(sinks.every((sink) => sink.finished === 0)).toBe(true);
   });

@@ -3,18 +3,13 @@ const POLL_MS = 2;
 const TIMEOUT_MS = 60_000;
 
 /** Waits for a condition. On timeout, the error names `what`. */
-export function until(holds: () => boolean, what = 'a condition'): Promise<void> {
+export async function until(
+  holds: () => boolean | Promise<boolean>,
+  what = 'a condition',
+): Promise<void> {
   const giveUpMs = performance.now() + TIMEOUT_MS;
-  return new Promise((resolve, reject) => {
-    const poll = setInterval(() => {
-      try {
-        if (holds()) resolve();
-        else if (performance.now() > giveUpMs) throw new Error(`waited in vain for ${what}`);
-        else return;
-      } catch (error) {
-        reject(error);
-      }
-      clearInterval(poll);
-    }, POLL_MS);
-  });
+  do {
+    if (performance.now() > giveUpMs) throw new Error(`waited in vain for ${what}`);
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  } while (!(await holds()));
 }

@@ -119,15 +119,12 @@ export function unaryCalls(): Promise<void> {
     const origin = originOf('client/greedy');
     const call = { verb: 'get', origin, leftMs: undefined, traceparent: undefined } as const;
     const onCancelled = (): void => undefined;
+    let served: Promise<unknown> | undefined;
     for (let before = -1; before < dispatcher.openCount; ) {
       before = dispatcher.openCount;
-      const served = dispatcher.serve(
-        'unary',
-        { ...call, onCancelled },
-        () => new Promise(() => {}),
-      );
-      served.catch((error: unknown) => expect(String(error)).toContain('your quota'));
+      served = dispatcher.serve('unary', { ...call, onCancelled }, () => new Promise(() => {}));
     }
+    await expect(served).rejects.toThrow('your quota');
     await expectServed(port);
   });
 }
