@@ -310,7 +310,7 @@ describe('invalid chunks', () => {
     const error = await upload(two, chunks);
     expect(error?.code).toBe(code);
     // These are rejected before a sink is opened.
-    const isEarly = /^(no head|garbage|a replica of)/.test(name);
+    const isEarly = /^(no head|garbage|a chunk above|a replica of)/.test(name);
     expect(sinks).toHaveLength(isEarly ? 0 : 1);
     await until(() => sinks.every((sink) => sink.aborted === 1), 'the sink to be aborted');
     expect(sinks.every((sink) => sink.finished === 0)).toBe(true);
