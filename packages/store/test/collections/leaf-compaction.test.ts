@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
-import { Driver, restore, sealed } from '../support/driver.js';
+import { Driver, restore, snapshotOf } from '../support/driver.js';
 import { commit, effectFor, numbered } from '../support/effects.js';
 
 const MIB = 2 ** 20;
@@ -44,7 +44,7 @@ const sum = (sizes: number[]) => sizes.reduce((total, size) => total + size, 0);
 
 it('keeps large collections in pages, also after a restore', () => {
   const { machine } = filled();
-  for (const store of [machine, restore([sealed(machine)], machine.appliedIndex)]) {
+  for (const store of [machine, restore([snapshotOf(machine)], machine.appliedIndex)]) {
     const sizes = bufferSizes(store);
     expect(sum(sizes)).toBeGreaterThan(34 * MIB);
     expect(sum(sizes.filter((size) => size < MIB))).toBeLessThan(9 * MIB);

@@ -102,7 +102,7 @@ describe('the limit on previous values', () => {
       const ops = [take('a'), take('b')];
       expect(driver.write(ops).exceptions[0].previous.value.length).toBe(0.75 * MIB);
       const digest = { ...driver.machine.digest() };
-      driver.machine = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+      driver.machine = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);
       expect(driver.machine.digest()).toEqual(digest);
       const [again] = driver.entry({ envelopes: [driver.envelope({ opCount: 2 })] }, [
         batchOf(ops),
