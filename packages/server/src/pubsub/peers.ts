@@ -106,8 +106,9 @@ export class Peers<Local> implements PubSubHandler {
   }
 
   /**
-   * Calls `done` once every peer has applied all changes so far, or after `peerWaitMs`. In that
-   * case `onLate` follows when they have, unless the returned function is called first.
+   * Calls `done` once every peer has applied all changes so far, or after `peerWaitMs`. If a peer
+   * may then be publishing without them, `onLate` follows once it has them. Returns a function that
+   * cancels both.
    */
   confirm(done: () => void, onLate?: () => void): () => void {
     const version = this.#version;
@@ -117,7 +118,8 @@ export class Peers<Local> implements PubSubHandler {
     }
     const { scheduler, limits } = this.#options;
     const timer = scheduler.after(limits.peerWaitMs, () => {
-      if (onLate === undefined) this.#confirmations.delete(confirmation);
+      const isLate = [...this.#incoming.values()].some((stream) => stream.isOutdated(version));
+      if (onLate === undefined || !isLate) this.#confirmations.delete(confirmation);
       else confirmation.onAcknowledged = onLate;
       done();
     });

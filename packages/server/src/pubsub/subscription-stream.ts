@@ -38,6 +38,8 @@ export class SubscriptionStream implements FrameReceiver<MessageFrame> {
     shard: new Set(),
   };
   #sentVersion = 0;
+  /** The version of the first complete list that was sent, or 0 before that. */
+  #firstVersion = 0;
   /** A frame is scheduled or being written. */
   #isBusy = false;
   #isClosed = false;
@@ -56,6 +58,16 @@ export class SubscriptionStream implements FrameReceiver<MessageFrame> {
     } else {
       this.#schedule();
     }
+  }
+
+  /**
+   * Whether the peer may be publishing by a list from before `version`. A peer without any list
+   * reports its own gap.
+   */
+  isOutdated(version: number): boolean {
+    return (
+      this.#firstVersion !== 0 && Math.max(this.#firstVersion, this.acknowledgedVersion) < version
+    );
   }
 
   onFrame({ messages, acknowledgedVersion, hasGap, isLast }: MessageFrame): void {
@@ -99,6 +111,7 @@ export class SubscriptionStream implements FrameReceiver<MessageFrame> {
     }
     const version = bytes < limits.frameBytes ? currentVersion() : 0;
     this.#sentVersion = version;
+    this.#firstVersion ||= version;
     sender.send({ subscriptions, version }, () => {
       this.#isBusy = false;
       if (this.#sentVersion !== currentVersion()) this.#schedule();

@@ -35,10 +35,14 @@ describe('a gap', () => {
     expect(listener.gaps).toEqual([0]);
   });
 
-  it('follows a confirmation that a stalled peer had not acknowledged', () => {
+  it.each([
+    ['follows a confirmation that a stalled peer had not acknowledged', true],
+    ['does not follow a confirmation for which a peer was slow to connect', false],
+  ])('%s', (_, isConnected) => {
     const world = new PubSubWorld(2);
     const [a, b] = world.nodes;
     const events = [];
+    if (isConnected) world.subscribe(b, 'channel', 'earlier');
     a.isStalled = true;
     b.pubsub.subscribe(new Listener(), 'channel', ['x']);
     b.pubsub.confirm(
@@ -49,7 +53,18 @@ describe('a gap', () => {
     expect(events).toEqual(['confirmed']);
     a.isStalled = false;
     world.run(200);
-    expect(events).toEqual(['confirmed', 'late']);
+    expect(events).toEqual(isConnected ? ['confirmed', 'late'] : ['confirmed']);
+  });
+
+  it('is sent by a peer that published before it knew the subscriptions', () => {
+    const world = new PubSubWorld(2);
+    const [a, b] = world.nodes;
+    a.isStalled = true;
+    const listener = world.subscribe(b, 'channel', 'x');
+    expect(world.publish(a, 'x', 'lost')).toBe(0);
+    a.isStalled = false;
+    world.run(200);
+    expect([listener.received, listener.gaps]).toEqual([[], [0]]);
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7, 8])('stands at every loss under random faults, seed %i', (seed) => {
