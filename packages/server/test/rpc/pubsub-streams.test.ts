@@ -54,6 +54,8 @@ it('carries binary frames both ways, until the caller is no longer a member', as
       { channel: '', message: '\x80', isSharded: false, key: '' },
     ],
     acknowledgedVersion: 7,
+    hasGap: true,
+    isLast: false,
   };
   one.transport.pubsub.open(two.identity.nodeUid, opener)?.send(frame, () => undefined);
   await until(() => opener.frames.length + (accepted[0]?.frames.length ?? 0) === 2, 'both frames');

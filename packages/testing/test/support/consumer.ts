@@ -140,6 +140,12 @@ export async function firstEvent(cashe: Cashe): Promise<WatchEvent<string> | und
   return undefined;
 }
 
+export async function firstMessage(cashe: Cashe): Promise<string | undefined> {
+  for await (const event of cashe.subscribe('c'))
+    if (event.kind === 'message') return event.message;
+  return undefined;
+}
+
 export async function main(): Promise<string> {
   const cluster = new TestCluster({ capacity: 100 });
   await using local = cluster.connect({ failOpen: true });
