@@ -33,7 +33,8 @@ export function summarize(
   settings: Pick<Settings, 'bytesMax' | 'eviction'> | undefined,
 ): Summary {
   const responses = [...reports.values()].filter((report) => report !== undefined);
-  const slots = unpackSlots(layout.slots);
+  // A node that is not in a cluster yet has no slot map.
+  const slots = layout.slots.length > 0 ? [...unpackSlots(layout.slots)] : [];
   const shards = Array.from({ length: layout.groupCount }, (_, group) =>
     shardOf(group, slots.filter((owner) => owner === group).length, layout, reports),
   );

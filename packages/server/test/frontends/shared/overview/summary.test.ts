@@ -84,3 +84,9 @@ it('lines up histories by age, and merges the rates of a key', () => {
   expect(history).toMatchObject([{ reads: 1 }, { reads: 12, latencyP99Us: 7 }]);
   expect(samples?.hotKeys).toMatchObject([hot('y', 8), hot('x', 5)]);
 });
+
+it('is empty on a node that is not in a cluster yet', () => {
+  const none = { groupCount: 0, members: [], leaders: [], replicas: [], slots: [] };
+  const summary = summarize({ ...none, outdated: new Set() }, new Map(), undefined);
+  expect(summary).toMatchObject({ nodes: [], shards: [] });
+});
