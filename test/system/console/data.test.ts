@@ -41,10 +41,12 @@ async function fill(fields: Record<string, string>): Promise<void> {
   }
 }
 
-async function change(button: string, fields: Record<string, string> = {}): Promise<void> {
+/** With `total`, waits until the rows have moved to their new places. */
+async function change(button: string, fields: Record<string, string>, total?: number) {
   await tab.button(button).click();
   await fill(fields);
   await tab.confirm(button.startsWith('Remove') ? 'Remove' : 'Save');
+  if (total !== undefined) await tab.sees(`Page 1 · ${total} elements`);
 }
 
 async function create(key: string, type: string, fields: Record<string, string>): Promise<void> {
@@ -147,15 +149,15 @@ it('creates and edits hashes and lists, unless the element has changed', async (
   const { button, dialog, open, page, sees } = tab;
   await open('keys?db=7');
   await create(String.raw`h\xff`, 'hash', { Field: markup, Value: 'é' });
-  await change('Add', { Field: String.raw`\x00`, Value: 'zero' });
+  await change('Add', { Field: String.raw`\x00`, Value: 'zero' }, 2);
   await inDatabase(7, 'HSET', 'h\xff', 'other', 'meanwhile');
-  await change(`Edit ${markup}`, { Field: 'renamed' });
+  await change(`Edit ${markup}`, { Field: 'renamed' }, 3);
   await button(String.raw`Edit \x00`).click();
   await fill({ Field: 'other' });
   await button('Save').click();
   await sees('this field exists', dialog());
   await page.keyboard.press('Escape');
-  await change(String.raw`Remove \x00`);
+  await change(String.raw`Remove \x00`, {});
   expect(await inDatabase(7, 'HMGET', 'h\xff', 'renamed', 'other', markup, '\0')).toEqual([
     '\xc3\xa9',
     'meanwhile',
@@ -165,8 +167,8 @@ it('creates and edits hashes and lists, unless the element has changed', async (
 
   await create('l', 'list', { Value: 'same' });
   await change('Add', { Value: 'b' });
-  await change('Add', { Value: 'same' });
-  await change('Remove 2');
+  await change('Add', { Value: 'same' }, 3);
+  await change('Remove 2', {}, 2);
   await change('Edit 1', { Value: 'B' });
   await expectRows('Elements', ['0 same', '1 B']);
   await inDatabase(7, 'LPUSH', 'l', 'first');
@@ -188,10 +190,10 @@ it('creates and edits sets, sorted sets and streams', async () => {
   expect(await inDatabase(8, 'TTL', 's')).toBeGreaterThan(0);
 
   await create('z', 'zset', { Member: 'a', Score: '0' });
-  await change('Add', { Member: 'b', Score: '-inf' });
+  await change('Add', { Member: 'b', Score: '-inf' }, 2);
   await change('Edit a', { Score: '2.5' });
   await expectRows('Elements', ['b -inf', 'a 2.5']);
-  await change('Remove b');
+  await change('Remove b', {});
   expect(await inDatabase(8, 'ZRANGE', 'z', 0, -1, 'WITHSCORES')).toEqual(['a', '2.5']);
 
   await create('x', 'stream', { 'Id (* takes the next one)': '1-1', 'Field 1': 'f' });
@@ -200,7 +202,8 @@ it('creates and edits sets, sorted sets and streams', async () => {
   await fill({ 'Field 1': 'a', 'Value 1': '1', 'Field 2': 'b', 'Value 2': '2' });
   await tab.expectAccessible();
   await confirm('Save');
-  await change('Remove 1-1');
+  await tab.sees('Page 1 · 2 elements');
+  await change('Remove 1-1', {});
   const entries = await inDatabase(8, 'XRANGE', 'x', '-', '+');
   expect(entries).toEqual([[expect.any(String), ['a', '1', 'b', '2']]]);
 });
@@ -313,6 +316,7 @@ it('runs commands, with completion, quoting, history and transactions', async ()
     '(error) WRONGTYPE Operation against a key holding the wrong kind of value',
   );
   await run('get "a', '(error) A quote is not closed, or no space follows it.');
+  await run('info', '(error) INFO needs the Redis port. HELP lists what runs here.');
   await run('multi', 'OK');
   await run('hset h f é', 'QUEUED');
   await run('hgetall h', 'QUEUED');
@@ -358,6 +362,8 @@ it('fits a phone, where a key has a line of its own', async () => {
   await page.setViewportSize(PHONE);
   await open('keys?prefix=user:*');
   const link = page.getByRole('link', { name: 'user:2:cart' });
+  await sees(/^3 keys$/);
+  await sees(/^2 B$/);
   await link.click();
   await sees('Revision');
   expect(await link.isVisible()).toBe(false);

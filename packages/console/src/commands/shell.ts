@@ -25,6 +25,8 @@ const ownCommands: readonly CommandInfo[] = [
   { name: 'help', syntax: '[command]', summary: 'Describes a command, or lists all commands.' },
   { name: 'clear', syntax: '', summary: 'Clears the output.' },
 ];
+/** Commands about a node or a connection. */
+const PORT_COMMAND = /^(acl|auth|client|cluster|command|config|hello|info|latency|role|slowlog)$/;
 const EXCHANGES_MAX = 100;
 /** The longest deadline that a node allows by default. A blocking command then replies nil. */
 const TIMEOUT_MS = 60_000;
@@ -91,8 +93,11 @@ export class Shell {
       this.exchanges = [];
       return '';
     }
-    if (/^[ps]?subscribe$/.test(name)) throw new Error('Subscribe on the Pub/sub page.');
+    if (/^([ps]?subscribe|pubsub)$/.test(name)) throw new Error('Use the Pub/sub page.');
     if (name === 'monitor') throw new Error('The Live page shows the changes of keys.');
+    if (PORT_COMMAND.test(name)) {
+      throw new Error(`${name.toUpperCase()} needs the Redis port. HELP lists what runs here.`);
+    }
     const queued = this.#queued;
     if (name === 'exec' || name === 'discard') {
       if (queued === undefined) throw new Error(`ERR ${name.toUpperCase()} without MULTI`);

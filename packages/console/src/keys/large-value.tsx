@@ -1,6 +1,6 @@
 /** Shows a string of many megabytes, of which it loads only one part at a time. */
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Database } from '../api/execute.js';
 import { type KeyState, readRange, WHOLE_BYTES_MAX } from '../api/keys.js';
 import { arrayOf, type Bytes } from '../ui/bytes.js';
@@ -19,6 +19,10 @@ function continuation(bytes: Bytes): number {
 export function LargeValue({ db, shown }: { db: Database; shown: KeyState }): VNode {
   const [part, setPart] = useState(0);
   const partCount = Math.ceil(shown.bytes / PART_BYTES);
+  const input = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    input.current!.value = String(part + 1);
+  }, [part]);
   const { value, error } = useLoad(
     async (signal) => {
       const start = part * PART_BYTES;
@@ -35,15 +39,7 @@ export function LargeValue({ db, shown }: { db: Database; shown: KeyState }): VN
       <form class="row fields" onSubmit={onFields((field) => setPart(Number(field('part')) - 1))}>
         <label>
           Part, of {count(partCount)}
-          <input
-            key={part}
-            name="part"
-            type="number"
-            min={1}
-            max={partCount}
-            defaultValue={String(part + 1)}
-            required
-          />
+          <input ref={input} name="part" type="number" min={1} max={partCount} required />
         </label>
         <button type="submit">Go</button>
         <span class="grow" />
