@@ -3,13 +3,14 @@
 // A module lists its `imports` and its `exports`. For a message M, `readM` and `writeM` handle a
 // nested message, and `decodeM` and `encodeM` a whole buffer. Readers skip unknown fields, unless
 // the module `isStrict`: then they reject those, and also a singular field that occurs twice.
+// The members of a oneof are separate optional fields.
 //
 // `messages` adapts a message to the type that the program uses:
 //
 //   proto            its name in proto/, if that differs
 //   kind             the value of an added `kind` property
 //   inherits         numbers that `readM` copies from its second argument
-//   only             the fields to read, if not all
+//   only             the fields to read and write, if not all
 //   fields           for some fields:
 //     name             the name of the property
 //     kind, type       the scalar kind or the message to use instead of the declared one
@@ -165,6 +166,25 @@ const topology = {
   },
 };
 
+const subscriptions = {
+  imports: [
+    "import { createReader, createWriter, type WireReader, type WireWriter } from '@cashe/codec';",
+  ],
+  exports: ['encodeSubscribeRequest', 'decodeSubscribeResponse'],
+  messages: {
+    SubscribeRequest: {
+      only: names('binaryChannels binaryPatterns binaryShardChannels clusterId'),
+    },
+    PublishedMessage: {
+      fields: {
+        channel: { ...view, ...zeroIfAbsent },
+        pattern: view,
+        message: { ...view, ...zeroIfAbsent },
+      },
+    },
+  },
+};
+
 const unaryRequests = {
   imports: [
     "import { createReader, type WireReader } from '@cashe/codec';",
@@ -221,6 +241,7 @@ export const codecModules = {
   'codec/src/ops/gen/values.ts': opValues,
   'store/src/log/gen/stored.ts': stored,
   'client/src/transport/gen/topology.ts': topology,
+  'client/src/subscribe/gen/messages.ts': subscriptions,
   'server/src/frontends/grpc/gen/requests.ts': unaryRequests,
   'server/src/rpc/gen/peer-messages.ts': peerMessages,
 };

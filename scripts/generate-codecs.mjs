@@ -75,8 +75,9 @@ class CodecModule {
     }
     const fields = declared
       .filter((field) => only?.includes(field.name) ?? true)
+      .map((field) => (field.oneof ? { ...field, isOptional: true } : field))
       .map((field) => ({ ...field, ...overrides[field.name] }));
-    const unsupported = fields.find((field) => field.oneof || !kinds[field.kind]);
+    const unsupported = fields.find((field) => !kinds[field.kind]);
     if (unsupported) throw new Error(`${proto}.${unsupported.name} is not supported`);
     return { name, kind, inherits, fields };
   }
