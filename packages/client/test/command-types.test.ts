@@ -3,10 +3,10 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 
-it('gives commands and subscriptions exact types, and rejects wrong options', () => {
+it('gives commands, subscriptions and admin calls exact types, and rejects wrong options', () => {
   const compiler = join(__dirname, '../../../node_modules/.bin/tsc');
   const flags = '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --types node';
-  const programs = ['typed-commands.ts', 'typed-subscriptions.ts'].map((name) =>
+  const programs = ['typed-commands.ts', 'typed-subscriptions.ts', 'typed-admin.ts'].map((name) =>
     join(__dirname, 'programs', name),
   );
   const { status, stdout } = spawnSync(compiler, [...flags.split(' '), ...programs], {
