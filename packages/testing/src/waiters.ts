@@ -31,7 +31,6 @@ export class TestWaiters {
 
   constructor(store: StateMachine, changes: KeyChanges, clusterTimeMs: () => number) {
     this.#nowMs = clusterTimeMs;
-    const changed = (_kind: unknown, key: Bytes): void => this.#waiters.keyChanged(key);
     this.#waiters = new Waiters({
       nowMs: clusterTimeMs,
       leads: () => true,
@@ -39,7 +38,7 @@ export class TestWaiters {
       mayRead: () => true,
       lookup: (key) => store.keyView(clusterTimeMs(), undefined).lookup(key, false),
       namesWaiters: () => true,
-      listen: (isWanted) => changes.listen(changed, isWanted),
+      listen: (isWanted) => changes.listen(this.#waiters.keyChanged, isWanted),
       keysMax: Number.MAX_SAFE_INTEGER,
     });
   }

@@ -63,7 +63,6 @@ export class ReplicaCommands {
     this.keyChanges = new KeyChanges(() => replica.store);
     this.keyFeed = new KeyFeed(replica, this.keyChanges);
     this.#watches = new WatchRegistry(replica, this.keyChanges);
-    const wake: KeyChangeListener = (_kind, key) => this.waiters.keyChanged(key);
     this.waiters = new Waiters({
       nowMs: () => this.nowMs(),
       leads: () => replica.leads,
@@ -77,7 +76,7 @@ export class ReplicaCommands {
         return replica.store.keyView(clusterTimeMs, undefined).lookup(key, false);
       },
       namesWaiters: () => this.#outdatedMember(NAMED_WAITERS_FORMAT) === undefined,
-      listen: (isWanted) => this.keyChanges.listen(wake, isWanted),
+      listen: (isWanted) => this.keyChanges.listen(this.waiters.keyChanged, isWanted),
       keysMax: context.config.waitedKeysMax,
     });
   }

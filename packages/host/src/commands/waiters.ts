@@ -19,6 +19,7 @@ import {
 } from '@cashe/codec';
 import { takeableCount } from '@cashe/commands';
 import { Quotas } from '../access/quotas.js';
+import type { KeyChangeListener } from './key-changes.js';
 
 /** The long poll of a blocked client (BLPOP, XREAD and the like), which arrives as a read batch. */
 interface Poll {
@@ -161,14 +162,15 @@ export class Waiters {
   }
 
   /**
-   * Notes a changed key, or a flush if `storedKey` is empty. This is called in the middle of
-   * applying an entry, so waiters are woken later, in `applied`.
+   * Notes a changed key or a flush. This is called in the middle of applying an entry, so waiters
+   * are woken later, in `applied`.
    */
-  keyChanged(storedKey: Bytes): void {
-    if (storedKey === '') for (const key of this.#queues.keys()) this.keyChanged(key);
-    const queues = this.#queues.get(storedKey);
-    if (queues !== undefined) for (const queue of queues.values()) this.#changed.add(queue);
-  }
+  readonly keyChanged: KeyChangeListener = (kind, storedKey) => {
+    for (const key of kind === 'flush' ? this.#queues.keys() : [storedKey]) {
+      const queues = this.#queues.get(key);
+      if (queues !== undefined) for (const queue of queues.values()) this.#changed.add(queue);
+    }
+  };
 
   applied(): void {
     if (this.#changed.size === 0) return;

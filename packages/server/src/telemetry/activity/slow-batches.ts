@@ -10,6 +10,7 @@ import {
   KEY_BYTES_MAX,
   opRule,
   storedKeyOf,
+  WOKEN_COMMAND,
 } from '@cashe/codec';
 import { commandNamed, keysOf } from '@cashe/commands';
 
@@ -77,7 +78,8 @@ function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
       continue;
     }
     const { database, units } = 'kind' in op ? commandsOf(op) : op;
-    for (const args of units.flatMap(({ commands }) => commands)) {
+    for (const given of units.flatMap(({ commands }) => commands)) {
+      const args = given[0] === WOKEN_COMMAND ? given.slice(2) : given;
       const command = commandNamed(args[0] ?? '');
       if (command === undefined) continue;
       names.add(command.name.toUpperCase());
