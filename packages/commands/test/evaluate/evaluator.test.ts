@@ -30,21 +30,21 @@ describe('the overlay', () => {
   });
 
   it('counts and lists keys across writes and a flush', () => {
-    const server = serverWith({}, 'MSET a 1 b 1');
+    const server = serverWith({}, 'MSET a 1 b 1 untouched 1');
     const replies = round(
       server,
       'DEL a',
       'SET b 2',
       'SET c 1',
       'DBSIZE',
-      'KEYS *',
+      'KEYS ?',
       'FLUSHDB',
-      'GET b',
+      'MGET b untouched',
       'SET a 3',
       'DBSIZE',
       'KEYS *',
     );
-    expect(replies.slice(3)).toEqual([2, ['b', 'c'], OK_REPLY, null, OK_REPLY, 1, ['a']]);
+    expect(replies.slice(3)).toEqual([3, ['b', 'c'], OK_REPLY, [null, null], OK_REPLY, 1, ['a']]);
     expect([...server.keys.keys()]).toEqual(['a']);
   });
 

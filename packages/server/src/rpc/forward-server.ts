@@ -199,7 +199,7 @@ class ForwardStream {
   }
 }
 
-/** As many responses of this size as a peer can wait for stay well below the limit on small ones. */
+/** A peer cannot wait for enough responses of this size to exceed the limit on small ones. */
 const SMALL_BYTES_MAX = 8 * 1024;
 /**
  * A large response is replaced with a request to retry once the unsent ones take this multiple of

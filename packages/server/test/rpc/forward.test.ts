@@ -106,7 +106,7 @@ describe('a forwarded call', () => {
     ]);
   });
 
-  it('is told to retry if too many large responses are unsent, and no other call is lost', async () => {
+  it('must retry if too many large responses are unsent, and no other call is lost', async () => {
     const [one, two] = await nodes.startConnected(2, {
       limits: { forwardAnswerBytesMax: 100_000 },
     });

@@ -3,13 +3,18 @@ const POLL_MS = 2;
 const TIMEOUT_MS = 60_000;
 
 /** Waits for a condition. On timeout, the error names `what`. */
-export async function until(
+export function until(
   holds: () => boolean | Promise<boolean>,
   what = 'a condition',
 ): Promise<void> {
   const giveUpMs = performance.now() + TIMEOUT_MS;
-  do {
-    if (performance.now() > giveUpMs) throw new Error(`waited in vain for ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  } while (!(await holds()));
+  return new Promise((resolve, reject) => {
+    const check = async (): Promise<void> => {
+      if (await holds()) resolve();
+      else if (performance.now() > giveUpMs) throw new Error(`waited in vain for ${what}`);
+      else poll();
+    };
+    const poll = (): unknown => setTimeout(() => check().catch(reject), POLL_MS);
+    poll();
+  });
 }

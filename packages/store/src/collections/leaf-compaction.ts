@@ -10,7 +10,7 @@ import type { LeafMemory } from './leaf-memory.js';
 
 /**
  * A cycle starts once the garbage exceeds this size plus this part of the trees. It also moves at
- * most as much, because the old pages are in use until it ends. The next cycle then follows at once.
+ * most as much, because the old pages are in use until it ends. The next one then follows at once.
  */
 const CYCLE_BYTES_MIN: number = 2 * PAGE_BYTES;
 const CYCLE_PART = 1 / 8;

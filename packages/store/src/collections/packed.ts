@@ -72,7 +72,7 @@ export function writeEntry(run: Uint8Array, entry: number, element: Bytes, value
 }
 
 /** An element (the argument) and its value, within `bytes`. */
-export interface EntrySpan {
+interface EntrySpan {
   readonly bytes: Uint8Array;
   readonly argumentStart: number;
   readonly argumentEnd: number;

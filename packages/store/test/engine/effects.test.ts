@@ -84,7 +84,7 @@ describe('effects', () => {
     const driver = opened({ entriesMax: 2 });
     const events: string[] = [];
     driver.machine.listenToKeys((kind, { bytes, keyStart, keyEnd }, isEffect) => {
-      events.push(`${kind} ${Buffer.from(bytes.subarray(keyStart, keyEnd))} ${isEffect}`);
+      events.push(`${kind} ${Buffer.from(bytes).toString('latin1', keyStart, keyEnd)} ${isEffect}`);
     });
     commit(driver, [effectFor.put('a', 'v'), effectFor.expire('a', 5)]);
     driver.clock(5);
@@ -93,7 +93,7 @@ describe('effects', () => {
     expect(events).toEqual([
       ...['set a true', 'touch a true', 'expire a false'],
       ...['set b false', 'set c false', 'set d false', 'evict b false'],
-      ...['delete c true', 'flush  true'],
+      ...['delete c true', 'flush \xff\0 true'],
     ]);
   });
 });
