@@ -9,7 +9,7 @@ export interface CommandInfo {
   readonly reply?: string;
 }
 
-export interface Suggestion {
+interface Suggestion {
   readonly word: string;
   readonly detail: string;
   /** The line with the word completed. */

@@ -12,7 +12,7 @@ interface KeyFilterProps {
   readonly counts: readonly number[] | undefined;
   readonly delimiter: string;
   setDelimiter(delimiter: string): void;
-  /** The same filter was submitted again. */
+  /** Called when the form is submitted without a change. */
   onRepeated(): void;
 }
 

@@ -1,4 +1,4 @@
-/** The stream of changes has no values, so the values of the keys on display are read afterwards. */
+/** The stream of changes has no values, so those of the keys on display are read afterwards. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
 import { bytesOf, Database, itemsOf } from '../api/execute.js';
