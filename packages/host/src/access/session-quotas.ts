@@ -16,6 +16,8 @@ import {
   type Op,
   type Origin,
   opRule,
+  TRANSACTION_OPS_MAX,
+  TRANSACTION_VALUE_BYTES_MAX,
   type WriteBatch,
 } from '@cashe/codec';
 import {
@@ -244,7 +246,12 @@ function transactionBytes(op: DecodedOp, store: Pick<StateMachine, 'valueBytes'>
       const valueBytes = step.kind === 'get' ? store.valueBytes(step) : 0;
       return sum + STEP_RESULT_BYTES + valueBytes;
     }, REJECTED_TRANSACTION_BYTES);
-  return Math.max(listBytes(ops), listBytes(elseOps));
+  // A transaction that would return more is rejected, with an error that names its own limit.
+  const bytesMax =
+    TRANSACTION_VALUE_BYTES_MAX +
+    REJECTED_TRANSACTION_BYTES +
+    TRANSACTION_OPS_MAX * STEP_RESULT_BYTES;
+  return Math.min(Math.max(listBytes(ops), listBytes(elseOps)), bytesMax);
 }
 
 /**

@@ -30,6 +30,8 @@ const CHANGE_OBJECT_BYTES = 704;
 const TOGETHER_BYTES_MAX: number = 3 * 1024 * 1024;
 
 export class ChangeFeed {
+  /** The most that one change counts as. It must be set before the first one is added. */
+  chargeMax: number = Number.POSITIVE_INFINITY;
   readonly range: FeedRange;
   /** The client whose quota this feed is charged to. */
   readonly owner: Origin;
@@ -86,9 +88,13 @@ export class ChangeFeed {
     this.#cached = undefined;
   }
 
+  chargeOf(change: Change): number {
+    return Math.min(CHANGE_OBJECT_BYTES + changeBytes(change), this.chargeMax);
+  }
+
   add(change: Change): void {
     this.#changes.push(change);
-    this.bytes += feedBytes(change);
+    this.bytes += this.chargeOf(change);
     this.#cached = undefined;
   }
 
@@ -96,7 +102,7 @@ export class ChangeFeed {
     const change = this.#changes[this.#head]!;
     this.#head += 1;
     this.#cached = undefined;
-    this.bytes -= feedBytes(change);
+    this.bytes -= this.chargeOf(change);
     this.lose(change);
     // Dropped changes stay in memory, outside the quota, until the array is compacted.
     if (16 * this.#head >= this.#changes.length) {
@@ -163,10 +169,6 @@ interface PartOptions {
   readonly head: ChangePosition;
   /** Size limit of the changes. A single larger change is sent alone. */
   readonly bytesMax: number;
-}
-
-export function feedBytes(change: Change): number {
-  return CHANGE_OBJECT_BYTES + changeBytes(change);
 }
 
 export function isBefore(one: ChangePosition, other: ChangePosition): boolean {

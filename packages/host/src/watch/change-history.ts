@@ -4,10 +4,16 @@
  * push out a quiet range's history. Its memory is under a fair-share quota: the heaviest user loses
  * history first. See docs/internals.md#watches.
  */
-import type { Change, ChangePosition, KeySpan, Origin } from '@cashe/codec';
+import {
+  BATCH_BYTES_TARGET,
+  type Change,
+  type ChangePosition,
+  type KeySpan,
+  type Origin,
+} from '@cashe/codec';
 import type { ChangeObserver } from '@cashe/store';
 import { callerName, Quotas } from '../access/quotas.js';
-import { ChangeFeed, type FeedRange, feedBytes } from './change-feed.js';
+import { ChangeFeed, type FeedRange } from './change-feed.js';
 import { WatchedRanges } from './watched-ranges.js';
 
 /** The fixed memory cost of one watched range. */
@@ -58,8 +64,11 @@ export class ChangeHistory implements ChangeObserver {
   #recall: ChangeFeed | undefined;
   #recallsLeft: number = RECALLED_CHANGES_MAX;
   #hasStarted = false;
+  /** A value may exceed the shard's whole history, which then holds one such change at a time. */
+  readonly #chargeMax: number;
 
   constructor(bytesMax: number) {
+    this.#chargeMax = Math.max(BATCH_BYTES_TARGET, Math.ceil(bytesMax / 2));
     this.#quotas = new Quotas('changeBytes', () => bytesMax);
   }
 
@@ -132,6 +141,7 @@ export class ChangeHistory implements ChangeObserver {
     const wider =
       feeds.get(idOf({ ...range, previousValues: true })) ?? feeds.get(idOf(everything));
     const feed = new ChangeFeed(range, owner, wider ?? head);
+    if (range !== everything) feed.chargeMax = this.#chargeMax;
     if (wider !== undefined) this.#copy(wider, feed);
     this.#feeds.set(idOf(range), feed);
     this.#ranges.add(feed);
@@ -151,7 +161,7 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   #add(feed: ChangeFeed, change: Change): void {
-    if (this.#reserve(feed, feedBytes(change))) feed.add(change);
+    if (this.#reserve(feed, feed.chargeOf(change))) feed.add(change);
     else feed.lose(change);
   }
 

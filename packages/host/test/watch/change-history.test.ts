@@ -21,6 +21,19 @@ function change(history: ChangeHistory, times: number): void {
 
 const lengths = ({ feeds }: ChangeHistory): number[] => Array.from(feeds, ({ length }) => length);
 
+it('holds one change at a time that is larger than the whole history', () => {
+  const history = new ChangeHistory(4 * 2 ** 20);
+  const range = { prefix: 'a', isKey: true, start: '', end: '', previousValues: true };
+  history.feedOf(range, watcher, head);
+  const value = new Uint8Array(5 * 2 ** 20);
+  for (const revision of [2, 3]) {
+    history.wants({ bytes: key, keyStart: 0, keyEnd: 1 });
+    history.changed({ kind: 'set', key, value, previousValue: value, revision, ordinal: 0 });
+    const [{ changes }] = history.feeds;
+    expect(changes.map((one) => one.revision)).toEqual([revision]);
+  }
+});
+
 describe('the change history rebuilt at startup', () => {
   it('covers only the end of the log, however many changes it had', () => {
     const history = recalling();
