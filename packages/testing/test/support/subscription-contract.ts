@@ -1,14 +1,42 @@
 /** The cases of the API contract that concern subscriptions. */
+import { randomUUID } from 'node:crypto';
 import { expect } from '@jest/globals';
 
-/** Takes `count` messages. Real nodes may report an interruption whenever they hold an election. */
+class Interrupted extends Error {}
+
 async function take(subscription, count: number) {
   const messages = [];
   while (messages.length < count) {
     const { value } = await subscription.next();
-    if (value.reason !== 'interrupted') messages.push(value);
+    if (value.reason === 'interrupted') throw new Interrupted();
+    messages.push(value);
   }
   return messages;
+}
+
+/** Also waits for a stalled leader, which learns of the subscriptions only after `ready`. */
+async function inEffect(cashe, ...subscriptions) {
+  await Promise.all(subscriptions.map(({ ready }) => ready));
+  const channel = randomUUID();
+  const probe = cashe.subscribe(channel);
+  while ((await cashe.commands.publish(channel, '')) === 0);
+  await probe.close();
+}
+
+/** Runs a case with a new client, and again if an election of real nodes interrupts it. */
+function repeatable(run) {
+  return async ({ place, other }) => {
+    for (let left = 3; ; left--) {
+      const cashe = await place.connect();
+      try {
+        return await run({ place, cashe, other });
+      } catch (error) {
+        if (!(error instanceof Interrupted) || left === 0) throw error;
+      } finally {
+        await cashe.close();
+      }
+    }
+  };
 }
 
 const over = { value: undefined, done: true };
@@ -17,7 +45,7 @@ const invalid = (text: string) => ({
   message: expect.stringContaining(text),
 });
 
-export const subscriptionCases = {
+const cases = {
   'delivers messages to channels, patterns and shard channels': async ({ cashe, other }) => {
     const names = {
       channels: ['news.a', 'news.a'],
@@ -25,7 +53,7 @@ export const subscriptionCases = {
       shardChannels: ['news.a'],
     };
     const news = cashe.subscribe(names);
-    await news.ready;
+    await inEffect(cashe, news);
     await other.commands.publish('news.c', 'unmatched');
     expect(await other.commands.publish('news.a', 'één')).toBe(2);
     expect(await other.commands.spublish('news.a', '')).toBe(1);
@@ -47,7 +75,7 @@ export const subscriptionCases = {
   'carries binary channels and messages, and never garbles them': async ({ cashe, other }) => {
     const [channel, message] = [Uint8Array.of(0xff, 0), Uint8Array.of(0xfe, 10)];
     const [bytes, text] = [cashe.subscribe(channel, { as: 'bytes' }), cashe.subscribe(channel)];
-    await Promise.all([bytes.ready, text.ready]);
+    await inEffect(cashe, bytes, text);
     await other.commands.publish(channel, 'text');
     await other.commands.publish(channel, message);
     expect((await take(bytes, 2))[1]).toMatchObject({ binaryChannel: channel, message });
@@ -55,8 +83,8 @@ export const subscriptionCases = {
     await expect(take(text, 1)).rejects.toMatchObject(invalid("{ as: 'bytes' }"));
     await bytes.close();
   },
-  'ends a subscription by close, break, signal or closing the client': async ({ place, cashe }) => {
-    const client = await place.connect();
+  'ends a subscription by close, break, signal or closing the client': async (world) => {
+    const { place, cashe: client, other: cashe } = world;
     const controller = new AbortController();
     const [closed, left, aborted, orphaned] = [
       client.subscribe('ends'),
@@ -64,7 +92,7 @@ export const subscriptionCases = {
       client.subscribe('ends', { signal: controller.signal }),
       client.subscribe('ends'),
     ];
-    await Promise.all([closed, left, aborted, orphaned].map(({ ready }) => ready));
+    await inEffect(client, closed, left, aborted, orphaned);
     expect(await cashe.commands.publish('ends', '1')).toBe(4);
     await closed.close();
     for await (const _ of left) break;
@@ -80,7 +108,7 @@ export const subscriptionCases = {
   },
   'delivers the keyspace events of commands, ops and expiries': async ({ place, cashe }) => {
     const events = cashe.subscribe('__keyspace@0__:notified');
-    await events.ready;
+    await inEffect(cashe, events);
     await cashe.set('notified', '1');
     await cashe.commands.incr('notified');
     await cashe.commands.pexpire('notified', 20);
@@ -100,3 +128,7 @@ export const subscriptionCases = {
     await expect(long.next()).rejects.toMatchObject(invalid('2000 bytes'));
   },
 };
+
+export const subscriptionCases = Object.fromEntries(
+  Object.entries(cases).map(([name, run]) => [name, repeatable(run)]),
+);
