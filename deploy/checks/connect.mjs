@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util';
 import { connect } from '@cashe/client';
 
 /** The nodes may still be bootstrapping. */
-const connectTimeoutMs = 20_000;
+const connectTimeoutMs = 120_000;
 
 /** `[--tls DIRECTORY] HOST:PORT...`; the directory has ca.crt, client.crt and client.key. */
 export function readArguments() {

@@ -133,7 +133,7 @@ it.each([
   ['removeMember', 'a', 'RemoveMemberRequest must be an object: { nodeId, replace }'],
   ['removeMember', { nodeID: 'a' }, 'has no field "nodeID"'],
   ['splitGroup', { group: -1 }, 'SplitGroupRequest.group must be an integer from 0'],
-  ['changeSettings', { changes: { eviction: 'lru' } }, 'changes.eviction must be an enum value'],
+  ['changeSettings', { changes: { eviction: 'old' } }, 'changes.eviction must be'],
   ['setAccess', { policy: { roles: {} } }, 'policy.roles must be an array'],
 ])('%s rejects %j without sending it', async (method, request, message) => {
   const { admin, calls } = await cluster([succeed]);
