@@ -58,6 +58,11 @@ export function settleWritten(
     } else if (exception.code === Code.CONDITION_FAILED && call.op.kind !== 'transaction') {
       const found = exception.revision > 0;
       ledger.written(call, exception.revision, found, false, exception);
+    } else if (exception.code === Code.UNKNOWN_OUTCOME) {
+      // The op has run, but the server no longer has its result.
+      const { message } = exception;
+      ledger.failed(call, { code: 'UNKNOWN_OUTCOME', message, outcome: 'unknown' });
+      revision += 1;
     } else {
       const message = describeResponse(exception.code, exception.message);
       const code = errorCodeOf(exception.code);

@@ -1,7 +1,7 @@
 // Every op settles exactly once and by its deadline, and every queue is bounded. The core runs
 // against a scripted node in virtual time.
 
-import { opFor } from '@cashe/codec';
+import { Code, opFor } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManyCaller } from '../../src/api/many-caller.js';
 import type { FakeNode } from '../support/fake-net.js';
@@ -62,6 +62,16 @@ describe('an op', () => {
     const lost = harness.set('a', 'v', { waitMs: 1_000 });
     harness.time.standStill(5_000, () => undefined);
     expect(lost.summary).toBe('UNKNOWN_OUTCOME unknown');
+  });
+
+  it('whose result the server has lost is unknown, and has taken a revision', () => {
+    openOnly(node);
+    harness.start([node.address]);
+    const calls = [harness.set('a', 'v'), harness.set('b', 'v')];
+    harness.time.settle();
+    const exceptions = [{ index: 0, code: Code.UNKNOWN_OUTCOME, message: 'lost', revision: 0 }];
+    respondToWrite(node, node.of('write')[0]!, Code.OK, { exceptions });
+    expect(calls.map(({ summary }) => summary)).toEqual(['UNKNOWN_OUTCOME unknown', 'written 2']);
   });
 
   it('leaves no timer behind', () => {

@@ -216,7 +216,8 @@ export class ChangeHistory implements ChangeObserver {
   #reserve(feed: ChangeFeed, bytes: number): boolean {
     while (feed.bytes + bytes > feed.grantedBytes) {
       // Reserve quota in growing steps, so that most changes need no quota check.
-      const granted = Math.max(bytes, Math.min(feed.grantedBytes, GRANTED_BYTES_MAX));
+      const step = Math.max(bytes, Math.min(feed.grantedBytes, GRANTED_BYTES_MAX));
+      const granted = feed.isEmpty ? bytes - feed.grantedBytes : step;
       if (this.#quotas.take(feed.owner, granted)) feed.grantedBytes += granted;
       else if (feed.isEmpty) return false;
       else feed.dropOldest();

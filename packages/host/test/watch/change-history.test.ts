@@ -34,6 +34,18 @@ it('holds one change at a time that is larger than the whole history', () => {
   }
 });
 
+it('makes room for a very large change after smaller ones', () => {
+  const history = new ChangeHistory(16 * 2 ** 20);
+  history.feedOf({ prefix: 'a', isKey: true, start: '', end: '' }, watcher, head);
+  for (const [at, mebibytes] of [1, 1, 1, 1, 1, 1, 16].entries()) {
+    const value = new Uint8Array(mebibytes * 2 ** 20);
+    history.wants({ bytes: key, keyStart: 0, keyEnd: 1 });
+    history.changed({ kind: 'set', key, value, revision: at + 2, ordinal: 0 });
+  }
+  const [{ changes }] = history.feeds;
+  expect(changes.at(-1)?.revision).toBe(8);
+});
+
 describe('the change history rebuilt at startup', () => {
   it('covers only the end of the log, however many changes it had', () => {
     const history = recalling();

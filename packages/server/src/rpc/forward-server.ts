@@ -199,7 +199,7 @@ class ForwardStream {
   }
 }
 
-/** A peer cannot wait for enough responses of this size to exceed the limit on small ones. */
+/** A peer that reads its responses does not leave enough of this size unsent to reach the limit. */
 const SMALL_BYTES_MAX = 8 * 1024;
 /**
  * A large response is replaced with a request to retry once the unsent ones take this multiple of

@@ -5,7 +5,7 @@
  */
 import { Code, type OpException, type Settings, WHOLE_VALUE_BYTES_MAX } from '@cashe/codec';
 import type { BatchResponse } from '../types.js';
-import { previousLost } from './results.js';
+import { noRoomForPrevious, previousLost } from './results.js';
 
 const SMALL_BYTES_MAX: number = 1024 * 1024;
 /** A batch with the most small values thus takes a quarter of the table. */
@@ -34,8 +34,11 @@ export function responseToCache(
   const exceptions = response.exceptions.map((exception) => {
     const bytes = previousBytes(exception);
     if (bytes > smallBytesMax && bytes > freeBytes) {
-      const { index } = exception;
-      return { index, code: Code.UNKNOWN_OUTCOME, message: previousLost, revision: 0 };
+      // Clients count a revision for UNKNOWN_OUTCOME, and a failed condition has taken none.
+      const { index, code } = exception;
+      return code === Code.OK
+        ? { index, code: Code.UNKNOWN_OUTCOME, message: previousLost, revision: 0 }
+        : { index, code: Code.RESOURCE_EXHAUSTED, message: noRoomForPrevious, revision: 0 };
     }
     freeBytes -= bytes;
     return exception;

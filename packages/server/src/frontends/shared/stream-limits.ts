@@ -10,6 +10,7 @@ import {
   encodeCommandResult,
   type Limits,
   type OpException,
+  Outcome,
   type ReadResult,
   type SessionResponse,
   WHOLE_VALUE_BYTES_MAX,
@@ -54,16 +55,26 @@ export function withSmallResults(response: SessionResponse): SessionResponse {
     return { ...response, results };
   }
   if (response.kind !== 'write') return response;
+  const exceptions = withinLimit(response.exceptions);
+  if (!exceptions.some(({ code }) => code === Code.UNKNOWN_OUTCOME)) {
+    return exceptions === response.exceptions ? response : { ...response, exceptions };
+  }
+  // Such a client would report the op as not committed, and miscount the later ops' revisions.
+  const message = `the batch has run, but a previous value is too large: ${ADVICE}`;
+  const failure = { code: Code.UNAVAILABLE, outcome: Outcome.UNKNOWN, message };
+  return { ...response, ...failure, firstRevision: 0, exceptions: [] };
+}
+
+function withinLimit(exceptions: readonly OpException[]): readonly OpException[] {
   let bytes = 0;
-  for (const exception of response.exceptions) bytes += payloadBytes(exception);
-  if (bytes <= RESULT_BYTES_MAX) return response;
+  for (const exception of exceptions) bytes += payloadBytes(exception);
+  if (bytes <= RESULT_BYTES_MAX) return exceptions;
   let bytesLeft = RESULT_BYTES_MAX;
-  const exceptions = response.exceptions.map((exception) => {
+  return exceptions.map((exception) => {
     if (payloadBytes(exception) > bytesLeft) return withoutPayload(exception);
     bytesLeft -= payloadBytes(exception);
     return exception;
   });
-  return { ...response, exceptions };
 }
 
 function isTooLarge({ value }: ReadResult): boolean {
@@ -80,10 +91,7 @@ function payloadBytes({ previous, result }: OpException): number {
 }
 
 function withoutPayload({ previous, result, ...exception }: OpException): OpException {
-  if (result === undefined) {
-    const message = `the write has run, but its previous value is too large: ${ADVICE}`;
-    return { ...exception, code: Code.UNKNOWN_OUTCOME, message };
-  }
+  if (result === undefined) return { ...exception, code: Code.UNKNOWN_OUTCOME };
   const replies = [`-REPLYLOST the command has run, but ${ADVICE}\r\n`];
   const lost = bytesOfBinary(encodeCommandResult({ replies, missingScripts: [] }));
   return { ...exception, result: lost };

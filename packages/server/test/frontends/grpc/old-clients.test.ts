@@ -1,6 +1,7 @@
 import { Code, Outcome } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { mayBeOldClient, withUpgradeAdvice } from '../../../src/frontends/shared/old-clients.js';
+import { withSmallResults } from '../../../src/frontends/shared/stream-limits.js';
 import { ApiFixture } from '../../support/api-fixture.js';
 import { SessionClient } from '../../support/session-client.js';
 
@@ -38,5 +39,18 @@ describe('a client that may be unable to follow a split', () => {
     expect(withUpgradeAdvice({ kind: 'read', ...batch, results: ops }).results).toEqual(advised);
     const write = withUpgradeAdvice({ kind: 'write', ...batch, exceptions: ops });
     expect(write.exceptions).toEqual(advised);
+  });
+});
+
+it.each([
+  ['too large for it', { code: Code.OK, previous: { value: new Uint8Array(9 * 2 ** 20) } }],
+  ['no longer cached', { code: Code.UNKNOWN_OUTCOME }],
+])('tells an older SDK that the outcome is unknown if a previous value is %s', (_, exception) => {
+  const batch = { kind: 'write', code: Code.OK, outcome: Outcome.COMMITTED, firstRevision: 7 };
+  expect(withSmallResults({ ...batch, exceptions: [{ index: 0, ...exception }] })).toMatchObject({
+    code: Code.UNAVAILABLE,
+    outcome: Outcome.UNKNOWN,
+    message: expect.stringContaining('upgrade @cashe/client'),
+    exceptions: [],
   });
 });
