@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { afterAll, expect, it } from '@jest/globals';
+import { afterAll, expect, it, jest } from '@jest/globals';
 import { CasheError, connect } from '../src/index.js';
 import { authorizationOf } from '../src/transport/token.js';
 
@@ -43,4 +43,14 @@ it('escapes control characters in the message, and keeps the key as it is', () =
   const error = new CasheError('TOO_LARGE', `key ${key}`, { outcome: 'notCommitted', key });
   expect(error.message).toBe('TOO_LARGE: key a\\u000a\\u001b[2J\\u009b\\u202e');
   expect(error.key).toBe(key);
+});
+
+it('rejects with an instance of CasheError after the modules have been reset', async () => {
+  jest.resetModules();
+  const cashe = await connect({ endpoints: ['127.0.0.1:1'], lazy: true });
+  await cashe.close();
+  await expect(cashe.get('a')).rejects.toBeInstanceOf(CasheError);
+  class Subclass extends CasheError {}
+  const error = new CasheError('CLOSED', 'closed', { outcome: 'unknown' });
+  expect([error instanceof Subclass, new Error() instanceof CasheError]).toEqual([false, false]);
 });

@@ -38,8 +38,21 @@ export interface Failure {
   readonly outcome: CasheOutcome;
 }
 
+const BRAND = Symbol.for('cashe.CasheError');
+
 /** The only error the client rejects with. */
 export class CasheError extends Error {
+  // Parts of the SDK load on first use. A test runner that has reset its modules by then loads a
+  // second copy of this class, whose errors must still pass the application's `instanceof`.
+  static {
+    function hasInstance(this: unknown, value: unknown): boolean {
+      if (this === CasheError) return BRAND in Object(value);
+      return Function.prototype[Symbol.hasInstance].call(this, value);
+    }
+    Object.defineProperty(CasheError.prototype, BRAND, { value: true });
+    Object.defineProperty(CasheError, Symbol.hasInstance, { value: hasInstance });
+  }
+
   readonly code: CasheErrorCode;
   readonly outcome: CasheOutcome;
   /** The key, for a single-key call. */
@@ -51,7 +64,10 @@ export class CasheError extends Error {
   readonly errors: readonly (CasheError | undefined)[] | undefined;
   /** The Redis error code, such as `WRONGTYPE`, if a command got an error reply. */
   declare readonly replyCode?: string;
-  /** For a transaction in which only some commands failed, the reply of each command. */
+  /**
+   * For a transaction in which only some commands failed, the reply of each command. For a write
+   * whose reply is not UTF-8 text, such as a popped element, the replies as bytes.
+   */
   declare readonly replies?: readonly unknown[];
 
   constructor(code: CasheErrorCode, message: string, details: CasheErrorDetails) {
