@@ -8,6 +8,7 @@ import { throwRejection } from '../shared/admin-calls.js';
 import type { CallContext } from '../shared/dispatcher.js';
 import { rejectedCall } from '../shared/failure.js';
 import type { RestNode, RouteParts } from './parts.js';
+import { responseStreamOf } from './route-handlers.js';
 import { otherErrors, timeoutQuery } from './schemas.js';
 
 /** Kept low because each backup reads the disk at full speed. */
@@ -24,10 +25,10 @@ export function addBackupRoute(scope: FastifyInstance, { node, served }: RoutePa
     if (reply.raw.destroyed) return reply.hijack();
     const file = new PassThrough();
     backups += 1;
-    reply.raw.once('close', () => {
+    file.once('close', () => {
       backups -= 1;
-      file.destroy();
     });
+    responseStreamOf(reply).onEnded(() => file.destroy());
     // Until the first shard responds, a failure can still set the HTTP status.
     let hasBegun = false;
     await new Promise<void>((resolve, reject) => {

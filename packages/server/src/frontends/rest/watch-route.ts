@@ -17,6 +17,7 @@ import { CallError, invalidArgument, rejectedCall } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
 import { retryMs, retryTemporaryErrors } from './event-stream.js';
 import type { RouteParts } from './parts.js';
+import { responseStreamOf } from './route-handlers.js';
 import { otherErrors, query } from './schemas.js';
 
 interface WatchParameters {
@@ -88,7 +89,7 @@ function begin(
       stop();
       resolve();
     });
-    reply.raw.once('close', () => events.destroy());
+    responseStreamOf(reply).onEnded(() => events.destroy());
   });
 }
 

@@ -10,6 +10,7 @@ import type { FastifyInstance } from 'fastify';
 import { CallError, notInCluster, rejectedCall } from '../../shared/failure.js';
 import { acceptJsonBodies } from '../body.js';
 import type { RouteParts } from '../parts.js';
+import { responseStreamOf } from '../route-handlers.js';
 import { ChangeBatches } from './change-batches.js';
 
 /** In the request and in events, each character of a pattern or a key stands for one byte. */
@@ -84,8 +85,7 @@ export function addChangesRoute(scope: FastifyInstance, parts: RouteParts, isTls
       source.stop();
       streams.give(origin, 1);
     });
-    if (reply.raw.destroyed) events.destroy();
-    else reply.raw.once('close', () => events.destroy());
+    responseStreamOf(reply).onEnded(() => events.destroy());
     source.catchUp(() => {
       if (events.destroyed) return;
       // Whatever came before the start is of no interest, including the gap that every feed begins
