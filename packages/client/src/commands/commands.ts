@@ -203,11 +203,32 @@ class CommandClient {
     const infos = unit.commands.map(infoOf);
     const isWrite = infos.some((info, at) => info.isWrite(unit.commands[at]!));
     const error = errorTextOf(reply);
-    if (error === undefined) return convert(reply, as, isWrite ? 'committed' : 'notCommitted');
+    if (error === undefined) {
+      return isWrite ? valueOfWrite(reply, unit, as, convert) : convert(reply, as, 'notCommitted');
+    }
     const isSplit = !unit.isTransaction && (infos[0]!.fansOut || infos[0]!.isGlobal);
     const wasSplit = isWrite && isSplit && this.#runner.isSharded;
     const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
     throw new CasheError(code, message, { outcome, replyCode: partsOfError(error).code });
+  }
+}
+
+/** The reply may be the only copy of a popped element, so an error in converting it carries it. */
+function valueOfWrite(
+  reply: Reply,
+  unit: CommandUnit,
+  as: ValueFormat,
+  convert: ReplyConverter,
+): Value {
+  const outcome = 'committed';
+  try {
+    return convert(reply, as, outcome);
+  } catch (error) {
+    const isUnreadable = error instanceof CasheError && error.replies === undefined;
+    if (!isUnreadable || error.replyCode !== undefined) throw error;
+    const bytes = valueOfReply(reply, 'bytes', outcome);
+    const replies = unit.isTransaction && Array.isArray(bytes) ? bytes : [bytes];
+    throw new CasheError(error.code, error.message, { outcome, replies });
   }
 }
 

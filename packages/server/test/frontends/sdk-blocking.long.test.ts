@@ -5,11 +5,12 @@ import { encodeCommand, type RedisNodes, startRedisNodes } from '../support/redi
 import { post } from './rest/support/rest-nodes.js';
 
 let cluster: RedisNodes;
-const open = () => connect({ endpoints: [cluster.nodes[0].clientAddress], timeoutMs: 60_000 });
+const patience = { timeoutMs: 60_000, connectTimeoutMs: 60_000, closeTimeoutMs: 60_000 };
+const open = (nodes = cluster) =>
+  connect({ endpoints: [nodes.nodes[0].clientAddress], ...patience });
 
 beforeAll(async () => {
-  const limits = { call_deadline_ms: 1000 };
-  cluster = await startRedisNodes(3, { rest: '127.0.0.1:0' }, { limits });
+  cluster = await startRedisNodes(3, {}, { limits: { call_deadline_ms: 60_000 } });
 }, 60_000);
 afterAll(() => cluster.stop(), 60_000);
 
@@ -49,12 +50,18 @@ it('serves SDK and Redis clients in arrival order', async () => {
 }, 60_000);
 
 it('lets Execute wait beyond the default deadline', async () => {
-  const cashe = await open();
-  const popped = post(cluster.nodes[1], '/v1/execute', { args: ['BLPOP', 'q', '50'] });
-  expect(await cashe.commands.blpop('other', 1.2)).toBe(null);
-  await cashe.commands.rpush('q', 'a');
-  expect((await popped).json).toEqual({ reply: ['q', 'a'] });
-  await cashe.close();
+  const limits = { call_deadline_ms: 1000 };
+  const single = await startRedisNodes(1, { rest: '127.0.0.1:0' }, { limits });
+  const cashe = await open(single);
+  try {
+    const popped = post(single.nodes[0], '/v1/execute', { args: ['BLPOP', 'q', '50'] });
+    expect(await cashe.commands.blpop('other', 1.2)).toBe(null);
+    await cashe.commands.rpush('q', 'a');
+    expect((await popped).json).toEqual({ reply: ['q', 'a'] });
+  } finally {
+    await cashe.close();
+    await single.stop();
+  }
 }, 60_000);
 
 it('keeps waiting across a split', async () => {

@@ -149,6 +149,14 @@ export function blockingContract(connect, many = 300) {
     }
   });
 
+  it('hands over a popped element that is not text, in the error', async () => {
+    const { commands } = await client();
+    const element = Uint8Array.of(0xff, 0xfe);
+    await commands.rpush('{w}k', element);
+    const { outcome, replies } = await failure(commands.blpop('{w}k', 0));
+    expect([outcome, replies[0][1]]).toEqual(['committed', element]);
+  });
+
   it('holds many waits without holding up other calls', async () => {
     const cashe = await client();
     const commands = cashe.commands.with({ signal: new AbortController().signal });
