@@ -19,6 +19,9 @@ afterEach(() => fixture.close());
 
 const MIB = 1024 * 1024;
 
+/** The node's blocking commands have one listener too, from the first stream on. */
+const streamListenerCount = () => fixture.calls.leaderListeners.size - 1;
+
 function summary(error: ServiceError): readonly string[] {
   const { metadata } = error;
   const trailers = [trailer(metadata, 'cashe-code'), trailer(metadata, 'cashe-outcome')];
@@ -32,6 +35,7 @@ describe('hello', () => {
     expect(await client.messages.next()).toEqual({
       kind: 'hello',
       protocolVersion: 1,
+      servesWaits: true,
       ...hello,
       batchesMax: 7,
       bytesMax: 2 * MIB,
@@ -204,7 +208,7 @@ describe('leaders', () => {
     expect(await client.messages.next()).toEqual(next);
     client.stream.end();
     await new Promise<void>((resolve) => client.stream.on('end', resolve));
-    expect(fixture.calls.leaderListeners.size).toBe(0);
+    expect(streamListenerCount()).toBe(0);
   });
 });
 
@@ -253,7 +257,7 @@ describe('a client that does not read', () => {
     const bounds = { outputPauseBytes: 64 * MIB, outputBytesMax: 4 * MIB, readsInFlightMax: 16 };
     const client = await silentReader(bounds, 12);
     await expectReset(client);
-    expect(fixture.calls.leaderListeners.size).toBe(0);
+    expect(streamListenerCount()).toBe(0);
   });
 
   it('has its reads paused until it resumes, and then gets every response', async () => {
@@ -276,7 +280,7 @@ describe('a client that does not read', () => {
 
   it('loses its stream if it reads nothing for too long', async () => {
     const client = await silentReader({ outputPauseBytes: MIB, outputStallMs: 60 }, 60);
-    await until(() => fixture.calls.leaderListeners.size === 0);
+    await until(() => streamListenerCount() === 0);
     client.stream.resume();
     await expectReset(client);
   });
@@ -289,7 +293,7 @@ describe('streams over the limit', () => {
     const second = new SessionClient(fixture);
     expect(summary(await second.failure())[0]).toBe('RESOURCE_EXHAUSTED');
     client.stream.cancel();
-    await until(() => fixture.calls.leaderListeners.size === 0);
+    await until(() => streamListenerCount() === 0);
     const third = new SessionClient(fixture);
     await third.greet();
   });
