@@ -97,6 +97,10 @@ export function addServe(program: Command, actions: Actions, finish: Finish): vo
 async function rejectUnknownCommand(program: Command, serve: Command): Promise<void> {
   const [word] = serve.args;
   if (word === undefined) return;
+  if (/\.(conf|ya?ml|json)$/.test(word)) {
+    const advice = 'pass a configuration file with --config';
+    throw new CommandError(exitCodes.usage, `unknown command ${JSON.stringify(word)}; ${advice}`);
+  }
   const { commandNamed } = await import('@cashe/commands');
   const names = program.commands.map((command) => command.name());
   const hint =

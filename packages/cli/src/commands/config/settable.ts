@@ -3,6 +3,7 @@ import {
   type ChangeableSetting,
   changeableSettings,
   didYouMean,
+  type SettingRule,
   type Settings,
   type SettingsChanges,
   settingRules,
@@ -56,6 +57,13 @@ export function settableOf(word: string): Settable {
   const key = optionNames.get(word)?.key ?? word;
   const found = settables.find((one) => one.key === key);
   if (found !== undefined) return found;
+  const renamed = changeableSettings
+    .map((name): SettingRule => settingRules[name])
+    .find(({ redis }) => redis?.name === word);
+  if (renamed !== undefined) {
+    const message = `${word} is a parameter of Redis; Cashe calls it ${renamed.key}`;
+    throw new CommandError(exitCodes.usage, message);
+  }
   const keys = settables.map((one) => one.key);
   const known = optionNames.has(word);
   const why = known
