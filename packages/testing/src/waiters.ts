@@ -1,4 +1,5 @@
 /** The in-memory node's blocked clients, in the queues that a real leader keeps. */
+import { realTimers } from '@cashe/client/core';
 import {
   type Bytes,
   type DecodedOp,
@@ -17,17 +18,19 @@ export interface Connection {
   send(response: ReadResponse): void;
 }
 
+const TIMER_MS_MAX = 2 ** 31 - 1;
 const origin: Origin = { principal: '', address: 'testing' };
 
 /**
  * The queues get no ticks, because a client in the same process is never late. So a wait needs no
- * timer, and advancing the clock by days costs nothing.
+ * timer on the clock, and advancing that by days costs nothing.
  */
 export class TestWaiters {
   readonly #waiters: Waiters;
   readonly #nowMs: () => number;
   /** For each connection, a function per waiter id that removes the waiter. */
   readonly #removals = new Map<Connection, Map<Bytes, () => void>>();
+  #releaseProcess: (() => void) | undefined;
 
   constructor(store: StateMachine, changes: KeyChanges, clusterTimeMs: () => number) {
     this.#nowMs = clusterTimeMs;
@@ -57,11 +60,22 @@ export class TestWaiters {
       });
     }
     this.#waiters.read({ ...poll, done: (response) => connection.send(response) });
+    this.#holdProcess();
   }
 
   disconnected(connection: Connection): void {
     for (const remove of this.#removals.get(connection)?.values() ?? []) remove();
     this.#removals.delete(connection);
+    this.#holdProcess();
+  }
+
+  /** Keeps the process alive while a client waits, as the socket to a real node does. */
+  #holdProcess(): void {
+    this.#releaseProcess?.();
+    const hasWaiters = [...this.#removals.values()].some(({ size }) => size > 0);
+    this.#releaseProcess = hasWaiters
+      ? realTimers.after(TIMER_MS_MAX, () => undefined, true)
+      : undefined;
   }
 
   /** Wakes the waiters whose keys the latest entry has changed. */

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { TestCluster } from '../src/index.js';
 import { blockingContract } from './support/blocking-contract.js';
 
@@ -25,6 +26,16 @@ describe('a wait', () => {
     expect(replies).toEqual([null, null]);
     await commands.rpush('jobs', 'a');
     expect(await popped).toEqual(['jobs', 'a']);
+  });
+
+  it('keeps the process alive until it ends', () => {
+    // The timer of AbortSignal.timeout does not keep a process alive.
+    const program = `
+      const { commands } = new (require('@cashe/testing').TestCluster)().connect();
+      const signal = AbortSignal.timeout(1000);
+      commands.blpop(['jobs'], 0, { signal }).catch(({ code }) => console.log(code));`;
+    const options = { cwd: __dirname, encoding: 'utf8', timeout: 60_000 } as const;
+    expect(execFileSync(process.execPath, ['-e', program], options)).toBe('ABORTED\n');
   });
 
   it('outlasts an outage, but cannot begin during one', async () => {
