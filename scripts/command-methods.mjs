@@ -4,6 +4,8 @@ import { parseSyntax } from '../packages/client/dist/commands/typed/syntax.js';
 import { replyTypes } from '../packages/commands/dist/index.js';
 
 const WIDTH = 100;
+/** A method with a parameter of this type declares `T`. */
+const RECORD = 'Pairs | Fields<T>';
 
 export const keyName = /^(key\d?|newkey|source|destination|destkey|channel|pattern|script|sha1)$/;
 const numberName = new RegExp(
@@ -118,7 +120,7 @@ function valueType(shape) {
     case 'list':
       return severalOf(valueType(shape.item));
     case 'record':
-      return 'Pairs';
+      return RECORD;
     default:
       return optionsType(shape.signature);
   }
@@ -260,7 +262,8 @@ export function hasObjectForm(command) {
   return signaturesOf(command.syntax).some((one) => objectForms(command, one).length > 0);
 }
 
-function overloadOf(name, [parameters, result]) {
+function overloadOf(method, [parameters, result]) {
+  const name = parameters.some(([, type]) => type === RECORD) ? `${method}<T>` : method;
   const declared = parameters.map(([parameter, type], at) => {
     const isRepeated = parameters.findIndex(([other]) => other === parameter) < at;
     return `${isRepeated ? parameter + (at + 1) : parameter}: ${type}`;
@@ -291,7 +294,7 @@ export function methodsSource(commands) {
   const methods = commands.map(methodOf);
   const replies = commands.map((command) => `  ${command.name}: ${anyRawType(command)};\n`);
   return `import type { CallOptions } from '../../options/options.js';
-import type { CommandArgument, Numeric, Pairs, Results, Text } from '../typed/types.js';
+import type { CommandArgument, Fields, Numeric, Pairs, Results, Text } from '../typed/types.js';
 
 ${[...optionsTypes.values()].join('')}
 /**

@@ -76,11 +76,19 @@ describe('an object form', () => {
     ],
     [
       'geosearch',
-      ['places', 'km', { fromMember: 'Palermo', byRadius: 1, withCoord: true, withDist: true }],
+      [
+        'places',
+        {
+          fromLonLat: { longitude: 13.36, latitude: 38.12 },
+          byRadius: { radius: 1, unit: 'km' },
+          withCoord: true,
+          withDist: true,
+        },
+      ],
       [
         {
           member: 'Palermo',
-          distance: 0,
+          distance: expect.closeTo(0, -1),
           position: { longitude: expect.closeTo(13.36), latitude: expect.closeTo(38.12) },
         },
       ],
@@ -147,6 +155,16 @@ describe('an iterator', () => {
     expect(await all(commands.zscanIterator('scores', { match: 'b*' }))).toEqual([
       { member: 'bob', score: Number.POSITIVE_INFINITY },
     ]);
+  });
+
+  it('stops consuming at an abort, and leaves the rest of the page pending', async () => {
+    const stop = new AbortController();
+    const options = { group: 'new', consumer: 'cy' };
+    const entries = commands.consume('stream', { ...options, signal: stop.signal });
+    await (await entries.next()).value.ack();
+    stop.abort();
+    await expect(entries.next()).rejects.toMatchObject({ code: 'ABORTED' });
+    expect((await commands.consume('stream', options).next()).value.id).toBe('2-1');
   });
 
   it("consumes a stream: its own pending entries, new ones, and others' idle ones", async () => {

@@ -1,4 +1,5 @@
 /** Async iterators over the SCAN family, and over the entries of a stream for a consumer group. */
+import { abortedError } from '../api/callers.js';
 import { CasheError } from '../core/error.js';
 import { invalid } from '../options/known-options.js';
 import type { CommandMethods } from './gen/methods.js';
@@ -52,6 +53,8 @@ export async function* consume<V>(
     entries: readonly { id: string; fields: Record<string, V> | null }[],
   ): AsyncGenerator<ConsumedEntry<V>, void> {
     for (const { id, fields } of entries) {
+      // The rest of the page stays pending, so the consumer's next run gets it.
+      if (signal?.aborted) throw abortedError(signal, undefined);
       const ack = async (): Promise<void> => void (await commands.xack(key, group, id));
       // The entry was deleted from the stream while it was pending.
       if (fields === null) await ack();

@@ -1,6 +1,12 @@
 // Compiled, but never run, by command-types.test.ts.
 import type { CommandReply, Commands } from '@cashe/client';
 
+interface User {
+  name: string;
+  visits?: number;
+}
+
+declare const user: User;
 declare const commands: Commands;
 declare const isWanted: boolean;
 declare const dynamic: string[][];
@@ -17,6 +23,9 @@ reply(commands.lpop('k', 2)).is<string[] | null>(true);
 reply(commands.with({ as: 'bytes' }).lpop('k', { count: 2 })).is<Uint8Array[] | null>(true);
 reply(commands.hset('k', { name: 'Ada', visits: 1 })).is<number>(true);
 reply(commands.mset(new Map([['k', 1]]))).is<string>(true);
+reply(commands.hset('k', user)).is<number>(true);
+reply(commands.xadd('k', '*', user)).is<string>(true);
+reply(commands.xadd('k', '*', user, { noMkStream: true })).is<string | null>(true);
 reply(commands.del(['a', 'b'])).is<number>(true);
 reply(commands.zadd('k', 1, 'ada')).is<number>(true);
 reply(commands.zrange('k', 0, -1)).is<string[]>(true);
@@ -52,6 +61,12 @@ void commands.set('k', 'v', { nx: 1 });
 void commands.xtrim('k', { limit: 1 });
 // @ts-expect-error: A value cannot be an object.
 void commands.hset('k', { address: { city: 'London' } });
+// @ts-expect-error: an array must hold pairs
+void commands.hset('k', ['name', 'Ada']);
+// @ts-expect-error: the field has no value
+void commands.hset('k', 'name');
+// @ts-expect-error: the promise is not awaited
+void commands.hset('k', Promise.resolve(user));
 // @ts-expect-error: A member needs a score.
 void commands.zadd('k', [{ member: 'ada' }]);
 // @ts-expect-error: A transaction takes queued commands, not running ones.

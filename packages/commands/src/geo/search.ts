@@ -20,7 +20,7 @@ const DETAILS = '[WITHCOORD] [WITHDIST] [WITHHASH]';
 const DETAILED = { withCoord: 'places', withDist: 'places', withHash: 'places' } as const;
 const AREA =
   `<FROMMEMBER member | FROMLONLAT longitude latitude> ` +
-  `<BYRADIUS radius | BYBOX width height> ${UNIT}`;
+  `<BYRADIUS radius ${UNIT} | BYBOX width height ${UNIT}>`;
 
 interface Found extends Scored {
   /** In the request's unit. */

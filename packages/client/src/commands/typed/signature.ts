@@ -51,7 +51,7 @@ export interface Signature {
 /** Words after which a token is split for its camel-case name. */
 const PREFIXES =
   'with library by(?!te$) no max min keep mk entries from store just retry last deleted match ' +
-  'incr abs idle ex(?=at) px(?=at)';
+  'incr abs idle lon(?=lat) ex(?=at) px(?=at)';
 const WORDS = new RegExp(`^(${PREFIXES.replaceAll(' ', '|')})(?=..)`);
 
 /** Returns the signature of each subcommand, or a single one. */
@@ -179,7 +179,7 @@ function keywordField({ isOptional, choices }: SyntaxGroup): Field | undefined {
   const argument = words.find(({ kind }) => kind === 'argument');
   if (argument !== undefined) return scalarField(argument.text);
   const tokens = words.map(({ text }) => text);
-  return { name: 'keyword', shape: { kind: 'keyword', tokens } };
+  return { name: tokens.includes('KM') ? 'unit' : 'keyword', shape: { kind: 'keyword', tokens } };
 }
 
 function addRepetition(items: (Field | SyntaxNode)[], group: SyntaxGroup): void {

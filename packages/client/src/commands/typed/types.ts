@@ -10,6 +10,11 @@ export type Pairs =
   | Readonly<Record<string, CommandArgument>>
   | (object & Iterable<readonly [name: CommandArgument, value: CommandArgument]>);
 
+/** An object whose type is an interface, which lacks the index signature that `Pairs` needs. */
+export type Fields<T> = { readonly [Name in keyof T]: CommandArgument } & object & {
+    readonly [Symbol.iterator]?: never;
+  };
+
 declare const reply: unique symbol;
 
 /** A command in a transaction that is being built. Its reply has the type `T`. */
