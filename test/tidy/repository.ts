@@ -41,6 +41,7 @@ export function readSources(root: string, wanted: RegExp, containing = /^/): rea
   const scratch = new Set(scratchFiles(root));
   return [...folders, 'test']
     .flatMap((folder) => listFiles(root, folder))
+    .filter((file) => !file.includes('/node_modules/'))
     .filter((file) => wanted.test(file) && !generated.test(file) && !scratch.has(file))
     .map((file) => ({ file, text: readFileSync(join(root, file), 'utf8') }))
     .filter(({ text }) => containing.test(text))
