@@ -69,6 +69,8 @@ export function formatDouble(value: number, precision: number = PRECISION): Byte
   if (Number.isNaN(value)) return 'nan';
   if (value < 0) return `-${formatDouble(-value, precision)}`;
   if (value === Number.POSITIVE_INFINITY) return 'inf';
+  const plain = plainFraction(value, precision);
+  if (plain !== undefined) return plain;
   const [mantissa, power] = roundedExponential(value, precision).split('e');
   const digits = mantissa!.replace('.', '').replace(/0+$/, '');
   const exponent = Number(power);
@@ -78,6 +80,19 @@ export function formatDouble(value: number, precision: number = PRECISION): Byte
   }
   if (exponent < 0) return `0.${'0'.repeat(-exponent - 1)}${digits}`;
   return withPoint(digits, exponent + 1);
+}
+
+/** A shortcut for the usual fraction, which needs no exponent and is not a tie. */
+function plainFraction(value: number, precision: number): string | undefined {
+  if (value < 1e-4) return undefined;
+  const text = value.toPrecision(precision);
+  const point = text.indexOf('.');
+  if (point < 0 || text.includes('e')) return undefined;
+  // A double has as many decimal places as binary ones, and a tie has one more than the text.
+  if ((value * 2 ** (text.length - point)) % 2 === 1) return undefined;
+  let end = text.length;
+  while (text[end - 1] === '0') end--;
+  return text.slice(0, end === point + 1 ? point : end);
 }
 
 /** C rounds an exact tie to the even digit, whereas JavaScript rounds it up. */
