@@ -53,7 +53,8 @@ const ioredisCallers = 100;
 const requestsPerConnectionMin = 10;
 /** redis-benchmark reports a rate of 0 for a run that takes less than a millisecond. */
 const requestsMin = 500;
-const jobsMin = 100;
+/** A worker fetches its first jobs one at a time, which would dominate a shorter run. */
+const jobsPerConcurrencyMin = 100;
 
 type Load = Pick<Trial, 'client' | 'prepare' | 'run'>;
 
@@ -129,7 +130,7 @@ class PortBench {
       const request = { op: load.op, callers: ioredisCallers, valueBytes: value64.length };
       return { client, run: (seconds) => client.run({ ...request, seconds }) };
     }
-    const runs = new CountedRuns(jobsMin, async (count) =>
+    const runs = new CountedRuns(jobsPerConcurrencyMin * load.concurrency, async (count) =>
       runJobs(this.#bullMq as BullMq, await server.endpoint(), load.concurrency, count),
     );
     return { run: (seconds) => runs.run(seconds) };
