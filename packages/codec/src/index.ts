@@ -89,8 +89,10 @@ export {
   textOfBinary,
   writeBinary,
 } from './commands/binary.js';
+export { BinaryBuilder } from './commands/binary-builder.js';
 export { bytesField, uintField } from './commands/binary-fields.js';
 export {
+  addEffect,
   COMMANDS_FORMAT,
   DecodedEffect,
   decodeEffects,

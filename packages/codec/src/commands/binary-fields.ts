@@ -1,6 +1,7 @@
 /** Reads and writes protobuf fields in binary strings. */
 import { CodecError } from '../errors.js';
 import type { Bytes } from './binary.js';
+import type { BinaryBuilder } from './binary-builder.js';
 
 function varint(value: number): Bytes {
   if (value < 0x80) return String.fromCharCode(value);
@@ -18,6 +19,19 @@ export function bytesField(field: number, value: Bytes): Bytes {
 /** Encodes an unsigned integer field, which is omitted if it is 0. `field` is at most 15. */
 export function uintField(field: number, value: number): Bytes {
   return value === 0 ? '' : String.fromCharCode(field * 8) + varint(value);
+}
+
+/** Appends a one-byte tag and a varint, which is the field's value or its length. */
+export function addField(builder: BinaryBuilder, tag: number, value: number): void {
+  builder.addByte(tag);
+  let rest = value;
+  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) builder.addByte(0x80 | (rest % 0x80));
+  builder.addByte(rest);
+}
+
+export function addBytesField(builder: BinaryBuilder, tag: number, value: Bytes): void {
+  addField(builder, tag, value.length);
+  builder.add(value);
 }
 
 /** A strict reader: every method throws a CodecError if the message is malformed. */

@@ -1,15 +1,16 @@
 /**
  * Effects: the primitive changes that evaluated commands put into the log. `apply` knows only
- * these, so a new command never changes the log format. See `Effect` in log.proto.
+ * these, so most new commands need no new log format. See `Effect` in log.proto.
  */
 import { CodecError } from '../errors.js';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
 import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
-import { type Cursor, readLength, readVarint } from '../wire/varint.js';
+import { type Cursor, readLength, readVarint, varintBytes } from '../wire/varint.js';
 import { createReader } from '../wire/wire.js';
 import { type Bytes, binaryOf, binaryOfText } from './binary.js';
-import { bytesField, uintField } from './binary-fields.js';
+import { BinaryBuilder } from './binary-builder.js';
+import { addBytesField, addField, bytesField } from './binary-fields.js';
 import { valueTypes } from './key-view.js';
 import { decodeLibraries, type LibraryTable } from './libraries.js';
 import { DATABASE_COUNT, isStoredKey } from './stored-key.js';
@@ -52,7 +53,28 @@ export const EffectKind = {
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
 
-/** Encodes an effect. Fields that its kind does not use are '' or 0. */
+/** Appends an encoded effect. Fields that its kind does not use are '' or 0. */
+export function addEffect(
+  builder: BinaryBuilder,
+  kind: EffectKind,
+  key: Bytes,
+  argument: Bytes,
+  value: Bytes,
+  first: number,
+  second: number,
+): void {
+  let length = 3 + varintBytes(key.length) + key.length + argument.length + value.length;
+  length += optionalBytes(argument.length) + optionalBytes(value.length);
+  addField(builder, 0x0a, length + optionalBytes(first) + optionalBytes(second));
+  addField(builder, 0x08, kind);
+  addBytesField(builder, 0x12, key);
+  if (argument.length > 0) addBytesField(builder, 0x1a, argument);
+  if (value.length > 0) addBytesField(builder, 0x22, value);
+  if (first !== 0) addField(builder, 0x28, first);
+  if (second !== 0) addField(builder, 0x30, second);
+}
+
+/** Returns the bytes that `addEffect` appends. */
 export function encodeEffect(
   kind: EffectKind,
   key: Bytes,
@@ -61,10 +83,14 @@ export function encodeEffect(
   first: number,
   second: number,
 ): Bytes {
-  let effect = uintField(1, kind) + bytesField(2, key);
-  if (argument !== '') effect += bytesField(3, argument);
-  if (value !== '') effect += bytesField(4, value);
-  return bytesField(1, effect + uintField(5, first) + uintField(6, second));
+  const builder = new BinaryBuilder();
+  addEffect(builder, kind, key, argument, value, first, second);
+  return builder.since(0);
+}
+
+/** The size of a tag with its integer or length, which are omitted for 0. */
+function optionalBytes(value: number): number {
+  return value === 0 ? 0 : 1 + varintBytes(value);
 }
 
 /** Encodes the `value` of a TAG effect: each of the distinct tags as the string field 1. */

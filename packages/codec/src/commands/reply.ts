@@ -1,6 +1,7 @@
 /** The reply to a command, and its encoding in the Redis protocol (RESP), versions 2 and 3. */
 import { CodecError } from '../errors.js';
 import type { Bytes } from './binary.js';
+import { BinaryBuilder } from './binary-builder.js';
 
 export type Protocol = 2 | 3;
 
@@ -90,11 +91,10 @@ function encodeTyped(reply: TypedReply, protocol: Protocol): Bytes {
   }
 }
 
-/**
- * A long array is encoded as flat strings of this many items. Mere concatenation would keep several
- * objects per item alive, and the GC would take most of the time.
- */
-const JOINED_ITEMS = 512;
+/** Concatenation is quicker than a builder for up to this many items. */
+const CONCATENATED_ITEMS_MAX = 16;
+const DOLLAR = 0x24;
+const ASTERISK = 0x2a;
 
 function encodeItems(
   type: string,
@@ -103,15 +103,38 @@ function encodeItems(
   protocol: Protocol,
 ): Bytes {
   let encoded = `${type}${count}\r\n`;
-  if (items.length <= JOINED_ITEMS) {
+  if (items.length <= CONCATENATED_ITEMS_MAX) {
     for (const item of items) encoded += encodeReply(item, protocol);
     return encoded;
   }
-  for (let at = 0; at < items.length; at += JOINED_ITEMS) {
-    const chunk = items.slice(at, at + JOINED_ITEMS);
-    encoded += chunk.map((item) => encodeReply(item, protocol)).join('');
+  const builder = new BinaryBuilder();
+  builder.add(encoded);
+  addItems(builder, items, protocol);
+  return builder.since(0);
+}
+
+function addItems(builder: BinaryBuilder, items: readonly Reply[], protocol: Protocol): void {
+  for (const item of items) {
+    if (typeof item === 'string') {
+      addHeader(builder, DOLLAR, item.length);
+      builder.add(item);
+      endLine(builder);
+    } else if (isArrayReply(item)) {
+      addHeader(builder, ASTERISK, item.length);
+      addItems(builder, item, protocol);
+    } else builder.add(encodeReply(item, protocol));
   }
-  return encoded;
+}
+
+function addHeader(builder: BinaryBuilder, type: number, length: number): void {
+  builder.addByte(type);
+  builder.add(`${length}`);
+  endLine(builder);
+}
+
+function endLine(builder: BinaryBuilder): void {
+  builder.addByte(0x0d);
+  builder.addByte(0x0a);
 }
 
 /** Replaces line breaks, so that text from a client cannot start a reply of its own. */

@@ -11,7 +11,6 @@ import {
   DATABASE_COUNT,
   databaseOfStored,
   EffectKind,
-  encodeEffect,
   encodeLibraries,
   errorReply,
   keyOfStored,
@@ -124,7 +123,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   setLibraries(table: LibraryTable): void {
     this.overlay.libraries = table;
-    this.overlay.record(encodeEffect(EffectKind.LIBRARIES, '', '', encodeLibraries(table), 0, 0));
+    this.overlay.record(EffectKind.LIBRARIES, '', '', encodeLibraries(table), 0, 0);
   }
 
   get isSharded(): boolean {

@@ -7,7 +7,6 @@ import {
   type CollectionType,
   chargeOfTags,
   EffectKind,
-  encodeEffect,
   encodeTags,
   INTEGER_MAX,
   KEY_BYTES_MAX,
@@ -101,7 +100,7 @@ export class OverlayKeyspace implements Keyspace {
     const old = expiry === 'keep' ? this.#overlay.lookup(stored, false) : undefined;
     if (old?.type === 'string') {
       this.#putString(stored, value, old.expireAtMs);
-      this.#record(EffectKind.UPDATE, stored, '', value, 0, 0);
+      this.#overlay.record(EffectKind.UPDATE, stored, '', value, 0, 0);
       return;
     }
     const ttlMs = old === undefined ? this.#ttlOf(expiry) : this.#ttlLeft(old);
@@ -110,7 +109,7 @@ export class OverlayKeyspace implements Keyspace {
       return;
     }
     this.#putString(stored, value, this.#expiryAfter(ttlMs));
-    this.#record(EffectKind.PUT, stored, '', value, ttlMs, 0);
+    this.#overlay.record(EffectKind.PUT, stored, '', value, ttlMs, 0);
   }
 
   patch(key: Bytes, offset: number, bytes: Bytes): void {
@@ -122,9 +121,8 @@ export class OverlayKeyspace implements Keyspace {
       return;
     }
     const overlay = this.#overlay;
-    const effect = encodeEffect(EffectKind.PATCH, stored, '', bytes, offset, 0);
     this.#user.charge(
-      STEPS_PER_ACCESS + overlay.patch(stored, old, offset, bytes, effect) / BYTES_PER_STEP,
+      STEPS_PER_ACCESS + overlay.patch(stored, old, offset, bytes) / BYTES_PER_STEP,
     );
     checkCharge(overlay, stored, overlay.lookup(stored, false)!);
   }
@@ -133,7 +131,7 @@ export class OverlayKeyspace implements Keyspace {
     const stored = this.#stored(key);
     if (this.#overlay.lookup(stored, false) === undefined) return false;
     this.#overlay.set(stored, null);
-    this.#record(EffectKind.DELETE, stored, '', '', 0, 0);
+    this.#overlay.record(EffectKind.DELETE, stored, '', '', 0, 0);
     return true;
   }
 
@@ -154,7 +152,7 @@ export class OverlayKeyspace implements Keyspace {
     }
     if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
     this.#store(stored, withExpiry(old, this.#expiryAfter(ttlMs)));
-    this.#record(EffectKind.EXPIRE, stored, '', '', ttlMs, 0);
+    this.#overlay.record(EffectKind.EXPIRE, stored, '', '', ttlMs, 0);
   }
 
   copy(key: Bytes, to: Bytes, database: number): void {
@@ -165,7 +163,7 @@ export class OverlayKeyspace implements Keyspace {
     if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
     if (old instanceof PatchedValue) this.#overlay.holdCopy(old.dataBytes);
     this.#store(target, copyOf(old));
-    this.#record(EffectKind.COPY, stored, target, '', 0, 0);
+    this.#overlay.record(EffectKind.COPY, stored, target, '', 0, 0);
   }
 
   tag(key: Bytes, tags: readonly string[]): boolean {
@@ -178,7 +176,7 @@ export class OverlayKeyspace implements Keyspace {
     const value = withExpiry(old, old.expireAtMs);
     checkCharge(this.#overlay, stored, value, tagBytes);
     this.#overlay.set(stored, value, tagBytes);
-    this.#record(EffectKind.TAG, stored, '', encodeTags(tags), 0, 0);
+    this.#overlay.record(EffectKind.TAG, stored, '', encodeTags(tags), 0, 0);
     return true;
   }
 
@@ -223,7 +221,7 @@ export class OverlayKeyspace implements Keyspace {
   flush(): void {
     this.#user.charge(STEPS_PER_ACCESS + this.#overlay.writtenCount);
     this.#overlay.flush(this.index);
-    this.#record(EffectKind.FLUSH, '', '', '', this.index, 0);
+    this.#overlay.record(EffectKind.FLUSH, '', '', '', this.index, 0);
   }
 
   #stored(key: Bytes, database: number = this.index): Bytes {
@@ -257,10 +255,6 @@ export class OverlayKeyspace implements Keyspace {
   #store(stored: Bytes, value: StoredValue): void {
     checkCharge(this.#overlay, stored, value);
     this.#overlay.set(stored, value);
-  }
-
-  #record(...effect: Parameters<typeof encodeEffect>): void {
-    this.#overlay.record(encodeEffect(...effect));
   }
 
   /** Returns 0 for no expiry, and -1 for an expiry in the past. */
@@ -376,7 +370,7 @@ export class OpenCollection implements Collection {
     const draft = this.#editable();
     const isAdded = draft.put(element, value);
     this.#chargeScattered(draft.elements);
-    overlay.record(encodeEffect(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0));
+    overlay.record(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0);
     return isAdded;
   }
 
@@ -394,8 +388,7 @@ export class OpenCollection implements Collection {
     const draft = this.#editable();
     draft.deleteRange(first, last);
     this.#chargeScattered(draft.elements);
-    const effect = encodeEffect(EffectKind.DELETE_ELEMENTS, this.#key, '', '', first, last);
-    this.#user.overlay.record(effect);
+    this.#user.overlay.record(EffectKind.DELETE_ELEMENTS, this.#key, '', '', first, last);
   }
 
   /** Called after the command. Deletes an empty collection, and returns whether it did. */
@@ -408,7 +401,7 @@ export class OpenCollection implements Collection {
       return false;
     }
     overlay.set(this.#key, null);
-    overlay.record(encodeEffect(EffectKind.DELETE, this.#key, '', '', 0, 0));
+    overlay.record(EffectKind.DELETE, this.#key, '', '', 0, 0);
     return true;
   }
 
@@ -440,7 +433,7 @@ export class OpenCollection implements Collection {
     if (value !== undefined) return overlay.editable(this.#key, value);
     const ttlMs = environment.defaultTtlMs;
     const typeNumber = valueTypes.indexOf(this.#type);
-    overlay.record(encodeEffect(EffectKind.CREATE, this.#key, '', '', ttlMs, typeNumber));
+    overlay.record(EffectKind.CREATE, this.#key, '', '', ttlMs, typeNumber);
     const draft = new Draft(overlay.view.emptyMap());
     overlay.set(this.#key, new CollectionValue(this.#type, draft, expiryAfter(overlay, ttlMs)));
     return draft;

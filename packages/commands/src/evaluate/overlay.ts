@@ -4,16 +4,18 @@
  * can be undone back to a savepoint.
  */
 import {
+  addEffect,
+  BinaryBuilder,
   type Bytes,
   DATABASE_COUNT,
   databaseOfStored,
+  EffectKind,
   type KeyPage,
   type KeyView,
   type LibraryTable,
   type StoredValue,
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
-import { EffectList } from './effect-list.js';
 import type { Publication } from './environment.js';
 import { CollectionValue, Draft, draftOf, PatchedValue, StringDraft } from './values.js';
 
@@ -47,7 +49,7 @@ export type Footprint = Pick<StoredValue, 'dataBytes' | 'expireAtMs'>;
 
 export class Overlay {
   readonly view: KeyView;
-  readonly effects: EffectList = new EffectList();
+  readonly effects: BinaryBuilder = new BinaryBuilder();
   readonly publications: Publication[] = [];
   /** The size of all effects and publications. */
   outputBytes = 0;
@@ -113,7 +115,7 @@ export class Overlay {
   }
 
   /** Patches the key's string `value`. Returns the bytes that this makes the node copy. */
-  patch(key: Bytes, value: StoredValue, offset: number, bytes: Bytes, effect: Bytes): number {
+  patch(key: Bytes, value: StoredValue, offset: number, bytes: Bytes): number {
     const isDrafted = value instanceof PatchedValue;
     const draft = isDrafted ? value.draft : new StringDraft(value.value);
     if (isDrafted) this.#listEdit(key, value);
@@ -123,7 +125,7 @@ export class Overlay {
     this.holdCopy(draft.bytes.length - heldBytes);
     // `apply` copies the string once for consecutive patches in one change.
     const copiedBytes = this.#patchedKey === key ? bytes.length : 2 * draft.length;
-    this.record(effect);
+    this.record(EffectKind.PATCH, key, '', bytes, offset, 0);
     this.#patchedKey = key;
     return copiedBytes;
   }
@@ -150,10 +152,18 @@ export class Overlay {
     return this.effects.length > effectBytes ? this.effects.since(effectBytes) : '';
   }
 
-  record(effect: Bytes): void {
+  record(
+    kind: EffectKind,
+    key: Bytes,
+    argument: Bytes,
+    value: Bytes,
+    first: number,
+    second: number,
+  ): void {
     this.#patchedKey = undefined;
-    this.effects.push(effect);
-    this.outputBytes += effect.length;
+    const start = this.effects.length;
+    addEffect(this.effects, kind, key, argument, value, first, second);
+    this.outputBytes += this.effects.length - start;
   }
 
   publish(publication: Publication): void {

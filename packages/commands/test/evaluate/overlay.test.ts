@@ -1,3 +1,4 @@
+import { EffectKind, encodeEffect } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Overlay } from '../../src/evaluate/overlay.js';
@@ -42,8 +43,9 @@ it('returns to any savepoint, although collections are edited in place', () => {
         else draft.put(`${number % 5}`, `${number}`);
         expect(overlay.lookup(other, false)?.elements.range(0, Infinity)).toEqual(otherBefore);
       }
-      for (let count = 0; count < number; count++) overlay.record(`${count}`);
-      effects += Array.from({ length: number }, (_, count) => count).join('');
+      const effect = [EffectKind.PUT, key, '', 'value'.repeat(number), number, 0];
+      overlay.record(...effect);
+      effects += encodeEffect(...effect);
     }
     expect(overlay.effects.since(0)).toBe(effects);
   });
