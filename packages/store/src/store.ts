@@ -46,6 +46,7 @@ import type { KeyListener } from './engine/key-listener.js';
 import { createKeyView } from './engine/key-view.js';
 import { keyspaceOf } from './engine/keyspace.js';
 import { serveRead, useAll } from './engine/ops.js';
+import { rewritesString, rewrittenBytes } from './engine/patches.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
@@ -174,6 +175,14 @@ export class Store implements StateMachine {
 
   get isStaging(): boolean {
     return this.staged.parts.length > 0;
+  }
+
+  rewrittenBytes({ outcomes }: DecodedEntry): number {
+    const rewrites = ({ changes }: DecodedOutcome): boolean =>
+      changes.some((effects) => effects.some(rewritesString));
+    if (!outcomes?.some((batch) => batch.some(rewrites))) return 0;
+    const changes = outcomes.flat().flatMap((outcome) => outcome.changes);
+    return rewrittenBytes(this.engine, changes);
   }
 
   skip(index: number): void {

@@ -197,6 +197,8 @@ export interface StateMachine {
   apply(index: number, data: Uint8Array, known: DecodedEntry | undefined): AppliedEntry;
   /** Whether the last applied entry was a part that did not complete its entry. */
   readonly isStaging: boolean;
+  /** Estimates the bytes of stored strings that applying the entry next would copy. */
+  rewrittenBytes(entry: DecodedEntry): number;
   /** Advances past an entry that carries nothing for the state machine (no-op, configuration). */
   skip(index: number): void;
   /**

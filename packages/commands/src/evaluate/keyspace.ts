@@ -121,9 +121,11 @@ export class OverlayKeyspace implements Keyspace {
       return;
     }
     const overlay = this.#overlay;
-    this.#user.charge(
-      STEPS_PER_ACCESS + overlay.patch(stored, old, offset, bytes) / BYTES_PER_STEP,
-    );
+    const copiedBytes = overlay.patch(stored, old, offset, bytes);
+    // Older releases copy the whole string for every patch.
+    const hasOlder = this.#user.environment.outdatedMember?.(LARGE_FORMAT) !== undefined;
+    const chargedBytes = Math.max(copiedBytes, hasOlder ? old.dataBytes : 0);
+    this.#user.charge(STEPS_PER_ACCESS + chargedBytes / BYTES_PER_STEP);
     checkCharge(overlay, stored, overlay.lookup(stored, false)!);
   }
 
@@ -150,7 +152,6 @@ export class OverlayKeyspace implements Keyspace {
       this.delete(key);
       return;
     }
-    if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
     this.#store(stored, withExpiry(old, this.#expiryAfter(ttlMs)));
     this.#overlay.record(EffectKind.EXPIRE, stored, '', '', ttlMs, 0);
   }

@@ -22,6 +22,12 @@ import { CollectionValue, Draft, draftOf, PatchedValue, StringDraft } from './va
 /** A script could otherwise fill the node's memory with the versions that a rollback needs. */
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
 
+/**
+ * `apply` copies a patched string once per round, but once per change on a replica where the key is
+ * watched. Each further change counts this part of the string, which bounds that replica's pause.
+ */
+const REPATCHED_PART: number = 1 / 64;
+
 export interface Savepoint {
   readonly undoCount: number;
   readonly effectBytes: number;
@@ -68,8 +74,8 @@ export class Overlay {
   #undoStart = 0;
   /** How many keys the buffered writes add to each database. Kept from the first `size` on. */
   #addedKeys: Int32Array | undefined;
-  /** The key of the last effect, if that is a patch and its change is not finished. */
-  #patchedKey: Bytes | undefined;
+  /** Numbers the current change. */
+  #change = 0;
   #heldBytes = 0;
 
   constructor(view: KeyView) {
@@ -117,17 +123,17 @@ export class Overlay {
   /** Patches the key's string `value`. Returns the bytes that this makes the node copy. */
   patch(key: Bytes, value: StoredValue, offset: number, bytes: Bytes): number {
     const isDrafted = value instanceof PatchedValue;
-    const draft = isDrafted ? value.draft : new StringDraft(value.value);
+    const draft = isDrafted ? value.draft : new StringDraft(value);
     if (isDrafted) this.#listEdit(key, value);
     else this.set(key, new PatchedValue(draft, value.expireAtMs));
     const heldBytes = isDrafted ? draft.bytes.length : 0;
     draft.patch(offset, bytes);
-    this.holdCopy(draft.bytes.length - heldBytes);
-    // `apply` copies the string once for consecutive patches in one change.
-    const copiedBytes = this.#patchedKey === key ? bytes.length : 2 * draft.length;
+    const addedBytes = draft.bytes.length - heldBytes;
+    this.holdCopy(addedBytes);
+    const repatchedBytes = draft.change === this.#change ? 0 : REPATCHED_PART * heldBytes;
+    draft.change = this.#change;
     this.record(EffectKind.PATCH, key, '', bytes, offset, 0);
-    this.#patchedKey = key;
-    return copiedBytes;
+    return bytes.length + 2 * addedBytes + repatchedBytes;
   }
 
   /** Counts a copy of a string that stays in memory although no effect contains it. */
@@ -148,7 +154,7 @@ export class Overlay {
 
   /** Returns the effects since the savepoint as one change, or '' if there are none. */
   finishChange({ effectBytes }: Savepoint): Bytes {
-    this.#patchedKey = undefined;
+    this.#change++;
     return this.effects.length > effectBytes ? this.effects.since(effectBytes) : '';
   }
 
@@ -160,7 +166,6 @@ export class Overlay {
     first: number,
     second: number,
   ): void {
-    this.#patchedKey = undefined;
     const start = this.effects.length;
     addEffect(this.effects, kind, key, argument, value, first, second);
     this.outputBytes += this.effects.length - start;
@@ -254,7 +259,7 @@ export class Overlay {
     this.publications.length = savepoint.publicationCount;
     this.outputBytes = savepoint.outputBytes;
     this.#heldBytes = savepoint.heldBytes;
-    this.#patchedKey = undefined;
+    this.#change++;
     this.libraries = savepoint.libraries;
   }
 

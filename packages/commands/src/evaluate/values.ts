@@ -4,6 +4,7 @@ import {
   type Bytes,
   type OrderedMap,
   type StoredValue,
+  type StringParts,
   type ValueType,
   writeBinary,
 } from '@cashe/codec';
@@ -83,13 +84,17 @@ export class CollectionValue implements StoredValue {
 
 /** A string that consecutive commands patch in place, for the same reason as a `Draft`. */
 export class StringDraft extends BinaryParts {
+  /** The overlay's number for the change that patched the string last. */
+  change = -1;
   /** For each patch, the length before it and the bytes that it overwrote. */
   readonly #undo: { readonly length: number; readonly offset: number; readonly old: Bytes }[] = [];
 
-  constructor(value: Bytes) {
+  constructor(source: StoredValue) {
     // A pooled buffer would not do, because the bytes after the end must be zero.
-    super(new Uint8Array(value.length));
-    writeBinary(value, this.bytes, 0);
+    super(new Uint8Array(source.dataBytes));
+    const { parts } = source;
+    if (parts instanceof BinaryParts) this.bytes.set(parts.bytes.subarray(0, parts.length));
+    else writeBinary(source.value, this.bytes, 0);
   }
 
   get position(): number {
@@ -142,6 +147,29 @@ export class PatchedValue implements StoredValue {
   }
 }
 
+/** An unchanging string with another expiry. Its bytes are not read until they are needed. */
+class RetimedString implements StoredValue {
+  readonly type = 'string';
+  readonly elements: undefined;
+  readonly dataBytes: number;
+  readonly expireAtMs: number;
+  readonly #source: StoredValue;
+
+  constructor(source: StoredValue, expireAtMs: number) {
+    this.#source = source instanceof RetimedString ? source.#source : source;
+    this.dataBytes = source.dataBytes;
+    this.expireAtMs = expireAtMs;
+  }
+
+  get value(): Bytes {
+    return this.#source.value;
+  }
+
+  get parts(): StringParts {
+    return this.#source.parts ?? this.#source.value;
+  }
+}
+
 export function draftOf(value: StoredValue | null | undefined): Draft | StringDraft | undefined {
   const isDrafted = value instanceof CollectionValue || value instanceof PatchedValue;
   return isDrafted ? value.draft : undefined;
@@ -157,7 +185,7 @@ export function copyOf(stored: StoredValue): StoredValue {
 /** Returns the value with another expiry, to replace it under the same key. */
 export function withExpiry(stored: StoredValue, expireAtMs: number): StoredValue {
   if (stored instanceof PatchedValue) return new PatchedValue(stored.draft, expireAtMs);
-  if (stored.type === 'string') return stringValue(stored.value, expireAtMs);
+  if (stored.type === 'string') return new RetimedString(stored, expireAtMs);
   const draft = stored instanceof CollectionValue ? stored.draft : new Draft(stored.elements!);
   return new CollectionValue(stored.type, draft, expireAtMs);
 }

@@ -347,6 +347,12 @@ describe('patches of a string', () => {
     expect(round(server, appends(2000))[0].at(-1)).toBe(504_000);
   });
 
+  it.each(['APPEND other ab', 'INCR n', 'EXPIRE k 100'])('may alternate with %s', (between) => {
+    const server = serverWith({}, 'SETRANGE k 499999 x', 'SETRANGE other 499999 x');
+    const commands = Array(300).fill([between, 'APPEND k ab']).flat();
+    expect(round(server, transaction(...commands))[0].at(-1)).toBe(500_600);
+  });
+
   it('are undone by a rollback, also beyond the former end', () => {
     const server = serverWith({ budget: { unitBytesMax: 200 } }, 'SET k abc');
     const failing = transaction('SETRANGE k 1 XYZ', 'SETRANGE k 300 x', 'GET k');

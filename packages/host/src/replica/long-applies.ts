@@ -43,12 +43,16 @@ export class LongApplies {
   /** Whether the entry can be applied now. If not, this requests a pause for it. */
   admits(entry: Entry, known: DecodedEntry | undefined): boolean {
     const { index, kind, data } = entry;
-    const isSmall = data.length < INSPECTED_BYTES_MIN && !this.#replica.store.isStaging;
-    if (isSmall || kind !== 'normal' || index === this.#index) return true;
+    const { store } = this.#replica;
+    if (kind !== 'normal' || index === this.#index) return true;
+    // A few bytes in the log can patch or copy large strings.
+    const rewritten = known === undefined ? 0 : store.rewrittenBytes(known);
+    const isSmall = data.length < INSPECTED_BYTES_MIN && rewritten < STALLING_BYTES_MIN;
+    if (isSmall && !store.isStaging) return true;
     const decoded = known ?? decodeCommitted(data);
     const { part } = decoded.payload;
     const { pauses } = this.#context;
-    const bytes = part?.totalBytes ?? data.length;
+    const bytes = part?.totalBytes ?? data.length + rewritten;
     if (bytes >= STALLING_BYTES_MIN) pauses.holdDeadlines(PART_MS_MAX);
     if (part !== undefined && part.offset + part.bytes.length < part.totalBytes) return true;
     const effects = part?.effectCount ?? effectCountOf(decoded);

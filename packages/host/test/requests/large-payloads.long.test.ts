@@ -136,6 +136,20 @@ describe('a reply that is too large for the session table', () => {
 });
 
 describe('a very large change', () => {
+  it('may be a small entry that copies strings, but not one that patches them', async () => {
+    const { sim, write } = await startCommands({ hasLargeBlocks: true });
+    const paused = new Set();
+    for (const node of sim.nodes) {
+      node.calls.onPaused(({ reason }) => reason === 'apply' && paused.add(node));
+    }
+    await write('set a x', 'setrange a 999000 x');
+    await write(multi(Array(30).fill(['append a x', 'incr n']).flat()));
+    await sim.time.run(200);
+    expect(paused.size).toBe(0);
+    await write(multi(Array(30).fill('copy a b replace')));
+    await sim.time.until(() => paused.size > 0, 5000, 'a pause');
+  });
+
   it('is applied in an announced pause on every node', async () => {
     const { sim, write } = await startCommands({ hasLargeBlocks: true });
     const paused = new Set();

@@ -70,9 +70,8 @@ export class Changes {
     });
   }
 
-  /** Numbers writes that the next one supersedes, and that are therefore not carried out. */
-  skip(count: number): void {
-    for (let left = count; left > 0; left--) this.next();
+  isWatched(key: KeySpan): boolean {
+    return this.wants(key) !== 'nothing';
   }
 
   /** Called before a record is removed. */

@@ -14,6 +14,7 @@ import { EVICTIONS_PER_ENTRY_MAX } from '../limits.js';
 import { LEGACY_ENTRY_BYTES, TTL_BYTES } from '../record-bytes.js';
 import type { Engine } from './engine.js';
 import type { Item } from './pages.js';
+import { Patches } from './patches.js';
 import { NONE, STRING_TYPE } from './records.js';
 import { type Content, collectionItem, contentOf, itemFor, type Write } from './written.js';
 
@@ -35,13 +36,15 @@ const noEntries: Uint8Array = new Uint8Array(0);
 export function applyChanges(engine: Engine, changes: readonly (readonly DecodedEffect[])[]): void {
   if (changes.length === 0) return;
   let writtenBytes = 0;
+  const patches = new Patches(engine, changes);
   engine.changes?.hold();
   engine.beginEffects();
   for (const effects of changes) {
     engine.revision++;
     for (let at = 0; at < effects.length; ) {
       const end = endOfRun(effects, at);
-      writtenBytes += applyRun(engine, effects, at, end) + (end - at) * EFFECT_OVERHEAD_BYTES;
+      writtenBytes +=
+        applyRun(engine, patches, effects, at, end) + (end - at) * EFFECT_OVERHEAD_BYTES;
       at = end;
     }
   }
@@ -51,24 +54,20 @@ export function applyChanges(engine: Engine, changes: readonly (readonly Decoded
   engine.changes?.release();
 }
 
-function isPatch({ kind }: DecodedEffect): boolean {
-  return kind === EffectKind.PATCH;
-}
-
 function isElementEffect({ kind }: DecodedEffect): boolean {
   return kind === EffectKind.PUT_ELEMENT || kind === EffectKind.DELETE_ELEMENTS;
 }
 
 /**
- * Returns the index after the consecutive effects from `start` on that edit the same collection
- * or patch the same string. They are applied together, so that its record is rewritten only once.
+ * Returns the index after the consecutive effects from `start` on that edit the same collection.
+ * They are applied together, so that its record is rewritten only once.
  */
 function endOfRun(effects: readonly DecodedEffect[], start: number): number {
   const first = effects[start]!;
   let end = start + 1;
-  const continues = first.kind === EffectKind.PATCH ? isPatch : isElementEffect;
-  if (first.kind !== EffectKind.CREATE && !continues(first)) return end;
-  while (end < effects.length && continues(effects[end]!) && isSameKey(first, effects[end]!)) end++;
+  if (first.kind !== EffectKind.CREATE && !isElementEffect(first)) return end;
+  while (end < effects.length && isElementEffect(effects[end]!) && isSameKey(first, effects[end]!))
+    end++;
   return end;
 }
 
@@ -84,6 +83,7 @@ function isSameKey(one: KeySpan, other: KeySpan): boolean {
 /** Returns the bytes that were written. */
 function applyRun(
   engine: Engine,
+  patches: Patches,
   effects: readonly DecodedEffect[],
   start: number,
   end: number,
@@ -96,7 +96,7 @@ function applyRun(
       existing(engine, effect, 'string');
       return store(engine, updating(effect), undefined);
     case EffectKind.PATCH:
-      return patch(engine, effects.slice(start, end));
+      return patch(engine, patches, effect);
     case EffectKind.DELETE:
       existing(engine, effect, 'key');
       engine.delete(effect);
@@ -164,27 +164,10 @@ function writeOf(item: Item, ttlMs: number, tags: readonly string[] | undefined)
   };
 }
 
-/** Writes the string once, but leaves the same state as one write per patch would. */
-function patch(engine: Engine, patches: readonly DecodedEffect[]): number {
-  const key = patches[0]!;
-  const old = engine.pages.peek(existing(engine, key, 'string'));
-  const oldBytes = old.valueEnd - old.valueStart;
-  let length = oldBytes;
-  let writtenBytes = 0;
-  for (const { first, valueStart, valueEnd } of patches) {
-    length = Math.max(length, first + valueEnd - valueStart);
-    writtenBytes += key.keyEnd - key.keyStart + length;
-  }
-  const item = itemFor(key, length);
-  item.bytes.set(old.bytes.subarray(old.valueStart, old.valueEnd), item.valueStart);
-  item.bytes.fill(0, item.valueStart + oldBytes);
-  for (const { bytes, first, valueStart, valueEnd } of patches) {
-    item.bytes.set(bytes.subarray(valueStart, valueEnd), item.valueStart + first);
-  }
-  engine.list.moves += patches.length - 1;
-  engine.changes?.skip(patches.length - 1);
+function patch(engine: Engine, patches: Patches, effect: DecodedEffect): number {
+  const { item, length } = patches.add(existing(engine, effect, 'string'), effect);
   engine.set(updating(item));
-  return writtenBytes;
+  return effect.keyEnd - effect.keyStart + length;
 }
 
 function copy(engine: Engine, effect: DecodedEffect): number {

@@ -121,17 +121,40 @@ describe('a flush', () => {
   });
 });
 
-it('consecutive patches leave the same state as one write for each', () => {
-  const { patch, put, update } = effectFor;
-  const stateAfter = (...effects) => {
+describe.each([false, true])('patches of a string (watched: %s)', (isWatched) => {
+  const { copy, expire, flush, patch, put, tag, update } = effectFor;
+  const start = 's'.repeat(2000);
+
+  function outcomeOf(changes: string[][]) {
     const driver = opened();
-    commit(driver, [put('k', 'abc', 50)]);
-    commit(driver, effects);
-    return [driver.get('k'), driver.machine.digest()];
-  };
-  expect(stateAfter(patch('k', 4, 'xy'), patch('k', 2, 'z'), patch('k', 5, 'w'))).toEqual(
-    stateAfter(update('k', 'abc\0xy'), update('k', 'abz\0xy'), update('k', 'abz\0xw')),
-  );
+    const seen: unknown[] = [];
+    commit(driver, [put('k', `${start}abc`, 50), put('other', `${start}new`)]);
+    if (isWatched) {
+      driver.machine.watchChanges({
+        wants: () => 'withPrevious',
+        changed: (one) => seen.push(one),
+      });
+    }
+    commit(driver, ...changes);
+    checkInvariants(driver.machine);
+    return [contentsOf(driver.machine), driver.machine.digest(), seen];
+  }
+
+  it.each([
+    ['another key', [patch('other', 0, 'x')], 'abz\0xw'],
+    ['an expiry', [expire('k', 99)], 'abz\0xw'],
+    ['a tag', [tag('k', ['t'])], 'abz\0xw'],
+    ['a copy of it', [copy('k', 'other')], 'abz\0xw'],
+    ['a copy onto it', [copy('other', 'k')], 'new\0\0w'],
+    ['a flush', [flush(0), put('k', `${start}new`)], 'new\0\0w'],
+  ])('act like whole writes around %s', (_name, between, last) => {
+    const patches = [patch('k', 2004, 'xy'), patch('k', 2002, 'z'), patch('k', 2005, 'w')];
+    const updates = ['abc\0xy', 'abz\0xy', last].map((end) => update('k', start + end));
+    for (const effects of [patches, updates]) effects.splice(2, 0, ...between);
+    expect(outcomeOf([patches])).toEqual(outcomeOf([updates]));
+    const apart = (effects: string[]) => effects.map((effect) => [effect]);
+    expect(outcomeOf(apart(patches))).toEqual(outcomeOf(apart(updates)));
+  });
 });
 
 it('a long key needs format 17 in a snapshot', () => {
