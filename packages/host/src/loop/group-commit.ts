@@ -3,6 +3,7 @@
  * Readys that arrive during a write join the next one. When a write is durable, each replica is
  * notified of its Readys in that write.
  */
+import { transferMs } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import type { GroupRecords, Wal } from '../storage-ports.js';
 import type { HostObserver } from '../telemetry/observer.js';
@@ -64,6 +65,11 @@ export class GroupCommit {
   /** How long the in-flight write has been waiting for its fsync. */
   waitingMs(): number {
     return this.#inFlight.length === 0 ? 0 : this.#nowMs() - this.#sinceMs;
+  }
+
+  /** Whether the in-flight write has taken `syncMs` longer than a slow disk needs for its bytes. */
+  isOverdue(syncMs: number): boolean {
+    return this.waitingMs() > syncMs + transferMs(this.#inFlightBytes);
   }
 
   /** Leaves out time in which the event loop was blocked, and so could not see a write complete. */

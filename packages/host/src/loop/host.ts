@@ -402,7 +402,8 @@ export class Host {
     const waitingMs = Math.round(this.commit.waitingMs());
     // A node at its WAL size limit may still campaign, because it may have the newest log and so be
     // the only node that can win.
-    const unfit = waitingMs > this.#ports.config.slowSyncMs || state === 'waitingForSpace';
+    const unfit =
+      this.commit.isOverdue(this.#ports.config.slowSyncMs) || state === 'waitingForSpace';
     const stalled = unfit || state !== 'ready';
     for (const replica of this.replicas.values()) replica.setLogFull(state === 'full');
     if (stalled && this.replicas.size > 0) this.#transferLeaderships();

@@ -22,7 +22,7 @@ interface Setup {
   add(group: number, number: number): void;
 }
 
-function setup(bytesPerRecord = 10, blockBytesMax = 100): Setup {
+function setup(bytesPerRecord = 10, blockBytesMax = 100, nowMs = () => 0): Setup {
   const appends: Setup['appends'] = [];
   const durable: string[] = [];
   const failures: Error[] = [];
@@ -35,7 +35,7 @@ function setup(bytesPerRecord = 10, blockBytesMax = 100): Setup {
   };
   const commit = new GroupCommit({
     wal: wal as Wal,
-    nowMs: () => 0,
+    nowMs,
     onDurable: () => durable.push('wake'),
     onFailed: (error) => failures.push(error),
   });
@@ -54,6 +54,19 @@ function recordsOf(group: number): GroupRecords {
 }
 
 describe('group commit', () => {
+  it.each([
+    [10, 1001, true],
+    [2 ** 23, 1500, false],
+    [2 ** 23, 2500, true],
+  ])('a write of %d bytes is overdue after %d ms: %s', (bytes, elapsedMs, isOverdue) => {
+    let nowMs = 0;
+    const { commit, add } = setup(bytes, bytes, () => nowMs);
+    add(0, 1);
+    commit.flush();
+    nowMs = elapsedMs;
+    expect(commit.isOverdue(1000)).toBe(isOverdue);
+  });
+
   it("writes all groups' records in one append, one append at a time", () => {
     const { commit, appends, durable, add } = setup();
     add(0, 1);

@@ -47,7 +47,7 @@ export class RaftSection {
   };
   readonly 'raft.slow_sync_ms': Defaulted<number> = {
     schema: integer(100, electionMsMax),
-    help: 'a node transfers its leaderships away when a log sync takes this long',
+    help: 'a node transfers its leaderships when a log sync takes this long, plus 128 ms per MiB',
     fallback: host.slowSyncMs,
   };
   readonly 'raft.spare_messages_max': Defaulted<number> = {
