@@ -11,10 +11,10 @@ const MIB = 1024 * KIB;
 export const LARGE_FORMAT = 17;
 
 export const KEY_BYTES_MAX: number = 16 * KIB;
-/** The longest key before LARGE_FORMAT, and still the limit of role prefixes and channels. */
+/** The longest key before LARGE_FORMAT, and still the limit of role prefixes. */
 export const SHORT_KEY_BYTES_MAX: number = KIB;
-/** The longest channel or pattern. It fits `__keyspace@15__:` plus a short key. */
-export const CHANNEL_BYTES_MAX: number = SHORT_KEY_BYTES_MAX + 64;
+/** The longest channel or pattern. It fits `__keyspace@15__:` plus a key. */
+export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX + 64;
 export const VALUE_BYTES_MAX_MIN: number = KIB;
 export const VALUE_BYTES_MAX_DEFAULT: number = 16 * MIB;
 export const VALUE_BYTES_MAX_LIMIT: number = 64 * MIB;

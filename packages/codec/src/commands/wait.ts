@@ -30,7 +30,7 @@ export interface CommandWait {
 }
 
 /** The limit on the keys of one wait. */
-export const WAIT_KEYS_MAX = 1024;
+export const WAIT_KEYS_MAX = 16_384;
 const GROUP_BYTES_MAX = 64 * 1024;
 const ID_BYTES_MAX = 64;
 const WAIT_FIELD = 6;

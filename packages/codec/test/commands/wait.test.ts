@@ -38,7 +38,7 @@ it.each([
   [{ group: 'of a sorted set' }, /consumer group/],
   [{ id: '' }, /id of a wait/],
   [{ database: 16 }, /database/],
-  [{ keys: new Array<string>(WAIT_KEYS_MAX + 1).fill('k') }, /at most 1024 keys/],
+  [{ keys: new Array<string>(WAIT_KEYS_MAX + 1).fill('k') }, /at most 16384 keys/],
 ])('an invalid wait is rejected (%#)', (change, message) => {
   expect(() => decodeCommandWait(encodeCommandWait({ ...wait, ...change }))).toThrow(message);
 });

@@ -38,7 +38,7 @@ export interface PubSubLimits {
 export const defaultPubSubLimits: PubSubLimits = {
   nameBytesMax: CHANNEL_BYTES_MAX,
   subscriptionsMax: 100_000,
-  patternsMax: 4096,
+  patternsMax: 16_384,
   patternStepsMax: 512,
   matchStepsMax: 50_000,
   peerBytesMax: 64 * MIB,

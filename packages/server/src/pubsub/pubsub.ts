@@ -52,6 +52,8 @@ type Subscriptions = Record<SubscriptionKind, Set<Bytes>>;
 const STEPS_PER_MESSAGE = 5;
 const STEPS_PER_DELIVERY = 2;
 const BYTES_PER_STEP = 1024;
+/** In the quotas, a name counts as one more subscription for every this many bytes. */
+const BYTES_PER_SUBSCRIPTION = 1100;
 const DROP_LOG_MS = 10_000;
 const NO_NAMES: ReadonlySet<Bytes> = new Set();
 const BUSY = 'BUSY too many messages are waiting on this node: retry later';
@@ -129,8 +131,12 @@ export class PubSub {
       if (error !== undefined) return error;
     }
     // Take quota per name, because a client's first `take` succeeds whatever its size.
-    for (let taken = 0; taken < added.size; taken++) {
-      if (quota.take(origin, 1)) continue;
+    let taken = 0;
+    for (const name of added) {
+      if (quota.take(origin, weightOf(name))) {
+        taken += weightOf(name);
+        continue;
+      }
       if (taken > 0) quota.give(origin, taken);
       return `ERR ${quota.rejection}`;
     }
@@ -152,7 +158,7 @@ export class PubSub {
     const topic = this.#topics.open(kind, name);
     topic.local.delete(subscriber);
     this.#topics.prune(topic);
-    this.#quotaOf(kind).give(subscriber.origin, 1);
+    this.#quotaOf(kind).give(subscriber.origin, weightOf(name));
     this.#peers.changed(kind, topic.name);
     if (subscriptionKinds.every((one) => subscriptions[one].size === 0)) {
       this.#subscribers.delete(subscriber);
@@ -414,6 +420,10 @@ export class PubSub {
     if (kind !== 'pattern') return access.check(origin, 'read', name);
     return access.check(origin, 'read', literalPrefix(name), 'prefix');
   }
+}
+
+function weightOf(name: Bytes): number {
+  return 1 + Math.floor(name.length / BYTES_PER_SUBSCRIPTION);
 }
 
 function noSubscriptions(): Subscriptions {

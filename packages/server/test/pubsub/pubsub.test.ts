@@ -164,7 +164,18 @@ describe('limits', () => {
       expect(pubsub.subscribe(listener, 'channel', names.slice(0, 8))).toBeUndefined();
       pubsub.unsubscribeAll(listener);
     }
-    expect(pubsub.subscribe(listener, 'channel', ['x'.repeat(2000)])).toMatch(/has 2000 bytes/);
+    expect(pubsub.subscribe(listener, 'channel', ['x'.repeat(20000)])).toMatch(/has 20000 bytes/);
+  });
+
+  it('admit the channel of the longest key, and count it as several', () => {
+    const [, { pubsub }] = three({ subscriptionsMax: 30 });
+    const listener = new Listener();
+    const subscribe = (letter: string) =>
+      pubsub.subscribe(listener, 'channel', [`__keyspace@15__:${letter.repeat(16_384)}`]);
+    expect(subscribe('a')).toBeUndefined();
+    expect(subscribe('b')).toMatch(/^ERR at most 30 subscriptions/);
+    pubsub.unsubscribeAll(listener);
+    expect(subscribe('b')).toBeUndefined();
   });
 
   it('keep expensive patterns from starving an older one', () => {

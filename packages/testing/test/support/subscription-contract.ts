@@ -124,9 +124,9 @@ const cases = {
     expect(() => cashe.subscribe('a', 'b')).toThrow('takes its options as an object');
     expect(() => cashe.subscribe('a', () => undefined)).toThrow('for await');
     expect(() => cashe.subscribe([1])).toThrow('channels of subscribe must be');
-    const long = cashe.subscribe('x'.repeat(2000));
-    await expect(long.ready).rejects.toMatchObject(invalid('2000 bytes'));
-    await expect(long.next()).rejects.toMatchObject(invalid('2000 bytes'));
+    const long = cashe.subscribe('x'.repeat(20000));
+    await expect(long.ready).rejects.toMatchObject(invalid('20000 bytes'));
+    await expect(long.next()).rejects.toMatchObject(invalid('20000 bytes'));
   },
 };
 

@@ -67,7 +67,7 @@ export interface BlockingPorts<R> {
 }
 
 /** Maximum total size of the arguments of a command that waits on the leader. */
-const ARGUMENT_BYTES_MAX = 64 * 1024;
+const ARGUMENT_BYTES_MAX = 1024 * 1024;
 export const WAIT_LIMITS: string = `${WAIT_KEYS_MAX} keys and ${ARGUMENT_BYTES_MAX} argument bytes`;
 const RETRY_MS_MIN = 50;
 /** After this many failed polls in a row, an attempt reports any lasting error. */

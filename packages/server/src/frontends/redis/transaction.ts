@@ -20,6 +20,7 @@ export class Transaction {
   /** Why the transaction was aborted, if no queued command's error has told the client. */
   abortReason: Bytes | undefined;
   #argumentCount = 0;
+  #limitedCount = 0;
 
   get heldBytes(): number {
     return this.unit?.heldBytes ?? 0;
@@ -38,7 +39,7 @@ export class Transaction {
     const { unit } = this;
     if (unit === undefined) return undefined;
     if (command !== undefined) unit.add(command, args, port.scripts);
-    else if (!this.#hasRoomFor(args)) return TOO_MANY_LOCALS;
+    else if (!this.#admitLocal(args)) return TOO_MANY_LOCALS;
     else this.locals.push({ index: unit.commands.length + this.locals.length, args });
     this.hasSelect ||= command?.name === 'select';
     this.#argumentCount += args.length;
@@ -52,9 +53,10 @@ export class Transaction {
     return undefined;
   }
 
-  #hasRoomFor(args: CommandArgs): boolean {
+  #admitLocal(args: CommandArgs): boolean {
+    if (countsSubscribers(args)) return true;
     const isRepeatedList = isList(args) && this.locals.some((local) => isList(local.args));
-    return this.locals.length < LOCALS_MAX && !isRepeatedList;
+    return ++this.#limitedCount <= LOCALS_MAX && !isRepeatedList;
   }
 
   abort(reason?: Bytes): void {
@@ -74,6 +76,11 @@ const TOO_MANY_LOCALS = `ERR a transaction may have ${LOCALS_MAX} connection com
 /** A transaction may have only one CLIENT LIST, whose cost grows with the number of connections. */
 function isList(args: CommandArgs): boolean {
   return /^list$/i.test(args[1] ?? '');
+}
+
+/** PUBSUB NUMSUB needs no limit: pub/sub yields, and the reply is as small as the input. */
+function countsSubscribers([name = '', subcommand = '']: CommandArgs): boolean {
+  return /^pubsub$/i.test(name) && /^(shard)?numsub$/i.test(subcommand);
 }
 
 export class Watches {

@@ -74,10 +74,10 @@ describe('KV.Subscribe', () => {
 
   it.each([
     [{}, status.INVALID_ARGUMENT, 'at least one channel'],
-    [{ channels: ['a'], patterns: ['x'.repeat(2000)] }, status.INVALID_ARGUMENT, '2000 bytes'],
+    [{ channels: ['a'], patterns: ['x'.repeat(20000)] }, status.INVALID_ARGUMENT, '20000 bytes'],
     [{ channels: ['a'], clusterId: 'other' }, status.FAILED_PRECONDITION, 'CLUSTER_MISMATCH'],
     [
-      { channels: ['a'], patterns: Array.from({ length: 4096 }, (_, at) => `${at}*`) },
+      { channels: ['a'], patterns: Array.from({ length: 16_384 }, (_, at) => `${at}*`) },
       status.RESOURCE_EXHAUSTED,
       'subscriptions to patterns',
     ],

@@ -145,6 +145,17 @@ describe('three nodes', () => {
     expect(replies.slice(-2)).toEqual([['+OK', '+OK', '+OK', 'x'], ['two']]);
   });
 
+  it('run CONFIG and any number of PUBSUB NUMSUB in a transaction', async () => {
+    const queued = [...Array(5000).fill('PUBSUB NUMSUB c'), 'ECHO e', 'CONFIG GET databases'];
+    const replies = await cluster.connect(follower).pipeline('MULTI', ...queued, 'EXEC');
+    expect(replies.at(-1)).toEqual([...Array(5000).fill(['c', 0]), 'e', ['databases', '16']]);
+  });
+
+  it('block on thousands of keys', async () => {
+    const keys = Array.from({ length: 3000 }, (_, at) => `{queues}:${'q'.repeat(30)}:${at}`);
+    expect(await cluster.connect(follower).call('BRPOP', ...keys, 0.3)).toBeNull();
+  });
+
   it('run many large scripts in a transaction, and report compile errors', async () => {
     const client = cluster.connect(follower);
     const script = ['EVAL', `--${'x'.repeat(40_000)}\nreturn redis.call('INCR', 'runs')`, 0];

@@ -1164,7 +1164,7 @@ export interface WatchGap {
 }
 
 /**
- * SubscribeRequest names at least one channel or pattern, each of up to 1,088 bytes. A channel
+ * SubscribeRequest names at least one channel or pattern, each of up to 16,448 bytes. A channel
  * requires read permission on a key of that name. A pattern requires it on the text before its first
  * special character.
  */

@@ -49,6 +49,7 @@ export function configCommand(port: PortState, more: readonly ConfigParameter[])
   const settable = more.flatMap(({ name, set }) => (set === undefined ? [] : [`\`${name}\``]));
   return {
     group: 'server',
+    inTransaction: 'queue',
     summary: `Reads parameters, and sets ${settable.join(' and ')}.`,
     ...withSubcommands('config', {
       get: { arity: -3, run: (_client, args) => get(parameters(), args.slice(2)) },

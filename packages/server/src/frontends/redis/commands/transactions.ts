@@ -150,16 +150,30 @@ function repliesOf(client: Connection, unit: PendingUnit, reply: Bytes): Bytes[]
 /** Runs the queued commands that this node handles itself, in turn, and inserts their replies. */
 function runLocals(
   client: Connection,
-  [next, ...rest]: readonly QueuedLocal[],
-  replies: Bytes[],
+  locals: readonly QueuedLocal[],
+  leaderReplies: readonly Bytes[],
   done: (reply: Bytes) => void,
 ): void {
-  if (next === undefined) {
+  const replies: Bytes[] = [];
+  let finished = 0;
+  const proceed = (): void => {
+    while (replies.length < locals.length + leaderReplies.length) {
+      const next = locals[finished];
+      if (next?.index !== replies.length) {
+        replies.push(leaderReplies[replies.length - finished]!);
+        continue;
+      }
+      // An immediate reply continues this loop, because recursion could overflow the stack.
+      let isWaiting = false;
+      client.call(client.routes.named(next.args[0]!)!.local!, next.args, (reply) => {
+        replies.push(reply);
+        finished++;
+        if (isWaiting) proceed();
+      });
+      isWaiting = locals[finished] === next;
+      if (isWaiting) return;
+    }
     done(`*${replies.length}\r\n${replies.join('')}`);
-    return;
-  }
-  client.call(client.routes.named(next.args[0]!)!.local!, next.args, (reply) => {
-    replies.splice(next.index, 0, reply);
-    runLocals(client, rest, replies, done);
-  });
+  };
+  proceed();
 }

@@ -73,6 +73,8 @@ interface BlockingOptions {
  */
 const BLOCKED_MAX = 16_384;
 const BLOCKED_MAX_WITH_OLD_MEMBER = 2048;
+/** In the quota, a command counts once for each started multiple of this size. */
+const BYTES_PER_CALL = 64 * 1024;
 const WAIT_MS = 4000;
 const RETRY_MS = 50;
 const NULL_REPLIES: ReadonlySet<Bytes> = new Set(['_\r\n', '*-1\r\n', '$-1\r\n']);
@@ -189,7 +191,9 @@ class Call implements BlockingPorts<Bytes> {
     if (exceedsWaitLimits(this.#request.args, this.#plan!)) {
       return this.#error(`ERR a command that waits may have at most ${WAIT_LIMITS}`);
     }
-    if (!quotas.take(this.#request.origin, 1)) return this.#error(`TRYAGAIN ${quotas.rejection}`);
+    if (!quotas.take(this.#request.origin, this.#weight)) {
+      return this.#error(`TRYAGAIN ${quotas.rejection}`);
+    }
     waiting.add(this);
     return undefined;
   }
@@ -223,12 +227,16 @@ class Call implements BlockingPorts<Bytes> {
     const { calls, quotas, waiting } = this.#shared;
     const { origin } = this.#request;
     waiting.delete(this);
-    quotas.give(origin, 1);
+    quotas.give(origin, this.#weight);
     calls.read(this.#batchOf([], this.#group ?? 0), origin, () => undefined);
   }
 
   done(reply: Bytes): void {
     this.#request.done(reply);
+  }
+
+  get #weight(): number {
+    return Math.ceil(this.#request.args.reduce((sum, arg) => sum + arg.length, 0) / BYTES_PER_CALL);
   }
 
   #batchOf(keys: readonly Bytes[], group: number): ReadBatch {
