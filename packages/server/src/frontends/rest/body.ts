@@ -21,6 +21,8 @@ interface BodyOptions {
   readonly budget: BodyBudget;
   /** Called for each request, because the limit can be a replicated setting. */
   readonly bytesMax: () => number;
+  /** The name of that setting. */
+  readonly setting?: string;
 }
 
 const rawType = 'application/octet-stream';
@@ -55,18 +57,25 @@ function anyContentType(scope: FastifyInstance): void {
 }
 
 /** Returns an error if the headers alone show that the body is unacceptable. */
-function rejectionOf({ headers }: IncomingMessage, bytesMax: number): Error | undefined {
+function rejectionOf(
+  { headers }: IncomingMessage,
+  bytesMax: number,
+  setting?: string,
+): Error | undefined {
   const encoding = headers['content-encoding'];
   // Reject compressed bodies. The encoding is not stored with a value, so readers could not tell
   // how to decode it.
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
     return rejectedByHttp('UNSUPPORTED_MEDIA_TYPE', 'Content-Encoding is not supported');
   }
-  return Number(headers['content-length'] ?? 0) > bytesMax ? tooLarge(bytesMax) : undefined;
+  return Number(headers['content-length'] ?? 0) > bytesMax
+    ? tooLarge(bytesMax, setting)
+    : undefined;
 }
 
-function tooLarge(bytesMax: number): Error {
-  return rejectedCall('TOO_LARGE', `the body has more than ${bytesMax} bytes`);
+function tooLarge(bytesMax: number, setting: string | undefined): Error {
+  const source = setting === undefined ? '' : ` (${setting})`;
+  return rejectedCall('TOO_LARGE', `the body has more than ${bytesMax} bytes${source}`);
 }
 
 const noBody = Buffer.alloc(0);
@@ -81,7 +90,7 @@ function readBody(
   done: (failure: Error | null, body: Buffer) => void,
 ): void {
   const limit = options.bytesMax();
-  const rejection = rejectionOf(stream, limit);
+  const rejection = rejectionOf(stream, limit, options.setting);
   if (rejection !== undefined) {
     done(rejection, noBody);
     return;
@@ -105,7 +114,7 @@ function readBody(
   };
   const take = (chunk: Buffer): void => {
     if (bytes + chunk.length > limit) {
-      end(tooLarge(limit));
+      end(tooLarge(limit, options.setting));
     } else if (!quotas.take(origin, chunk.length + CHUNK_OVERHEAD_BYTES)) {
       end(rejectedCall('RESOURCE_EXHAUSTED', `${quotas.rejection}: wait, or use another node`));
     } else {

@@ -52,7 +52,7 @@ export function addKeyRoutes(scope: FastifyInstance, options: RouteParts): void 
   const bytesMax = (): number => {
     return node.dispatcher.calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
   };
-  acceptRawBodies(scope, { budget, bytesMax });
+  acceptRawBodies(scope, { budget, bytesMax, setting: 'cache.max_value_bytes' });
   const url = '/keys/:key';
   const get = served.handle('get', getKey);
   scope.get(url, { schema: getSchema, exposeHeadRoute: false }, get);

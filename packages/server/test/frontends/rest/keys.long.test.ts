@@ -330,7 +330,10 @@ describe('values', () => {
     expect((await get('full')).bytes.equals(full)).toBe(true);
     const over = Buffer.alloc(1024 * 1024 + 1, 8);
     const specified = await put('full', over);
-    expect([specified.status, specified.json]).toMatchObject([413, { code: 'TOO_LARGE' }]);
+    expect([specified.status, specified.json]).toMatchObject([
+      413,
+      { code: 'TOO_LARGE', message: expect.stringContaining('cache.max_value_bytes') },
+    ]);
     const init = { body: new Blob([over]).stream(), duplex: 'half' } as RequestInit;
     const chunked = await sendRequest(node, 'PUT', '/v1/keys/full', init);
     expect([chunked.status, chunked.json]).toMatchObject([413, { code: 'TOO_LARGE' }]);
