@@ -1,5 +1,5 @@
 /** The steps that all API methods share: validating the options and submitting the ops. */
-import { type Op, opRule } from '@cashe/codec/api';
+import { type Op, opRule, transferMs } from '@cashe/codec/api';
 import type { AnnouncedPauses, Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
 import { checkedOptions, requireKey } from '../options/known-options.js';
@@ -62,7 +62,8 @@ export class Calls {
       const { isForAll, isRemoval } = opRule(op.kind);
       const settle =
         isForAll || isRemoval ? this.#reporting([op], { resolve, reject }) : { resolve, reject };
-      const caller = new SingleCaller(key, policy, conversion, settle, span);
+      const sized = allowingFor(op.value.length, policy);
+      const caller = new SingleCaller(key, sized, conversion, settle, span);
       const call = this.#core.submit(caller, op, 0);
       const { signal } = options;
       if (signal === undefined || call.isSettled) return;
@@ -88,7 +89,9 @@ export class Calls {
       const span = this.#settings.startSpan?.(table.name, ops.length);
       for (const op of ops) this.#settings.ownWrites?.started(op);
       const settle = this.#reporting(ops, { resolve, reject });
-      const caller = new ManyCaller(this.#core, ops, policy, conversion, settle, span);
+      const bytes = ops.reduce((sum, { value }) => sum + value.length, 0);
+      const sized = allowingFor(bytes, policy);
+      const caller = new ManyCaller(this.#core, ops, sized, conversion, settle, span);
       const { signal } = options;
       if (signal !== undefined) caller.unwatch = watchSignal(signal, () => caller.abort());
       caller.start();
@@ -129,6 +132,12 @@ export class Calls {
       failsOpen: failOpen === true && 'failOpen' in table.rules,
     };
   }
+}
+
+/** Extends a default deadline by the time that sending large values may take. */
+function allowingFor(bytes: number, policy: CallPolicy): CallPolicy {
+  const extraMs = policy.pauses === undefined ? 0 : transferMs(bytes);
+  return extraMs === 0 ? policy : { ...policy, deadlineMs: policy.deadlineMs + extraMs };
 }
 
 /** The TTL of a lock: how long it stays held after its holder stops renewing it. */

@@ -61,6 +61,8 @@ interface HostPorts {
   readonly onMembership: (replica: ReplicaView) => void;
   /** This node has announced a pause of `ms`, or with 0 its end. */
   readonly onOwnPause: (ms: number) => void;
+  /** Large work delays other requests for up to `ms`, without a pause. */
+  readonly onDeadlinesHeld: (ms: number) => void;
   /** A peer's pause has begun or ended. */
   readonly onPeerPause: () => void;
   readonly onPaused: (pause: Pause) => void;
@@ -130,6 +132,7 @@ export class Host {
       runIn: (group, work) => this.#replicas.one(group, work),
       onPausedPeers: (peers) => this.#setPaused(peers.flatMap(({ replicas }) => replicas)),
       onAnnounced: ports.onOwnPause,
+      onDeadlinesHeld: ports.onDeadlinesHeld,
       onOverrun: (signature) => this.#longRuns.quota.ban(signature),
       onEnded: (pause) => this.#pauseEnded(pause),
       wake: () => this.wake(),

@@ -52,6 +52,7 @@ interface PausePorts {
   runIn(group: number, work: () => void): void;
   /** This node has announced a pause of `ms`, or with 0 its end. */
   onAnnounced(ms: number): void;
+  onDeadlinesHeld(ms: number): void;
   onPausedPeers(peers: readonly PeerIdentity[]): void;
   /** A command has reached the time limit on a peer. */
   onOverrun(signature: number): void;
@@ -148,6 +149,7 @@ export class Pauses {
     const isRunning = this.#pausedSinceMs === undefined && nowMs >= this.#graceUntilMs;
     if (isRunning) this.#suspendedSinceMs = nowMs;
     this.#graceUntilMs = Math.max(this.#graceUntilMs, nowMs + ms);
+    this.#ports.onDeadlinesHeld(ms);
   }
 
   receive(message: PauseMessage): void {

@@ -156,6 +156,7 @@ export class Cluster {
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),
       onOwnPause: (ms) => ports.calls.silence.setOwn(ms),
+      onDeadlinesHeld: (ms) => ports.calls.silence.hold(ms),
       onPeerPause: () => cluster?.onPeerPause(),
       onPaused: (pause) => ports.calls.pauseListeners.emit(pause),
       onNotice: (notice) => cluster?.onNotice(notice),
@@ -409,8 +410,14 @@ export class Cluster {
   }
 
   onPeerPause(): void {
-    const leftMs = this.leaders().map(({ nodeId }) => this.host.pauses.pauseLeftMs(nodeId));
-    this.#ports.calls.silence.setLeaders(Math.max(0, ...leftMs));
+    const leftMsOf = ({ nodeId }: { nodeId: string }): number =>
+      this.host.pauses.pauseLeftMs(nodeId);
+    // Two paused followers can hold up a commit, although their leader runs.
+    const [, secondMs = 0] = this.#peers
+      .others()
+      .map(leftMsOf)
+      .sort((a, b) => b - a);
+    this.#ports.calls.silence.setPeers(Math.max(secondMs, ...this.leaders().map(leftMsOf)));
   }
 
   onPeerHello(peer: PeerIntroduction): void {

@@ -46,6 +46,22 @@ describe('an announced pause', () => {
     expect(leader.cluster.host.stalled).toBe(false);
   });
 
+  it('of both followers is reported to the clients of the leader', async () => {
+    const { sim, leader, followers } = await started();
+    await pause(sim, followers[0], 2000);
+    expect(leader.calls.silenceLeftMs()).toBe(0);
+    await pause(sim, followers[1], 2000);
+    expect(leader.calls.silenceLeftMs()).toBeGreaterThan(1000);
+  });
+
+  it('is not needed to tell clients that their deadlines are held', async () => {
+    const { leader } = await started();
+    const reported: number[] = [];
+    leader.calls.onSilence((leftMs) => reported.push(leftMs));
+    for (let part = 0; part < 3; part++) leader.cluster.host.pauses.holdDeadlines(1000);
+    expect(reported).toEqual([expect.closeTo(1000, -1)]);
+  });
+
   it('of all followers keeps the leader in office, and extends its deadlines', async () => {
     const { sim, leader, followers } = await started();
     const client = new HostClient(sim);

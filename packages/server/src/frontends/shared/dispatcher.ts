@@ -5,7 +5,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import { type CallTrace, CasheError, type Core } from '@cashe/client/core';
-import { type Op, type OpKind, type Origin, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
+import {
+  type Op,
+  type OpKind,
+  type Origin,
+  transferMs,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
 import {
   type AdminCall,
   type AdminResponse,
@@ -294,10 +300,19 @@ export class CallContext {
    */
   run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
     const { onCancelled } = this.#received;
-    const options = { deadlineMs: this.#deadlineMs, isStale, trace: this.#trace, onCancelled };
+    const deadlineMs = this.#deadlineMs + this.#transferMs(ops);
+    const options = { deadlineMs, isStale, trace: this.#trace, onCancelled };
     const runs = orderedRunsOf(ops);
     if (runs.length === 1) return this.#runCharged(ops, options);
     return this.#runInTurn(runs, options);
+  }
+
+  /** A call without a deadline of its own also gets the time to replicate large values. */
+  #transferMs(ops: readonly Op[]): number {
+    if (this.#received.leftMs !== undefined) return 0;
+    let bytes = 0;
+    for (const { value } of ops) bytes += value.length;
+    return transferMs(bytes);
   }
 
   /** Runs the ops and charges their results. Reads run again if their results had no room. */
@@ -355,7 +370,11 @@ export class CallContext {
         abort = listener;
         inFlight.add(listener);
       };
-      const options = { deadlineMs, isStale: false, trace: this.#trace };
+      const options = {
+        deadlineMs: deadlineMs + this.#transferMs([op]),
+        isStale: false,
+        trace: this.#trace,
+      };
       const [settled] = await this.#runCharged([op], {
         ...options,
         onCancelled,
