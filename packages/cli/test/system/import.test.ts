@@ -285,6 +285,17 @@ it('copies all primaries of a Redis Cluster, and names one that is down', async 
     await Promise.all([first.redis.call('SET', 'b', '1'), second.redis.call('SET', 'a', '2')]);
     expect(await importFrom(first.url)).toEqual({ code: 0, text: '2 keys imported, 0 skipped\n' });
     expect(await inCashe(['MGET', 'a', 'b'])).toEqual(['2', '1']);
+    const load = ({ redis: primary }, name, result) => {
+      const code = `redis.register_function('${name}', function() return ${result} end)`;
+      return primary.call('FUNCTION', 'LOAD', 'REPLACE', `#!lua name=${name}\n${code}`);
+    };
+    await Promise.all([load(first, 'both', 1), load(second, 'both', 1)]);
+    await Promise.all([load(first, 'one', 1), load(second, 'two', 2)]);
+    const all = '2 keys imported, 0 skipped\n3 function libraries imported\n';
+    expect(await importFrom(first.url)).toEqual({ code: 0, text: all });
+    await load(second, 'both', 2);
+    const conflict = expect.stringContaining('another version of the function library both');
+    expect(await importFrom(first.url)).toEqual({ code: 1, text: conflict });
     await second.stop();
     const text = expect.stringContaining('left out:\n  the keys of slots 8192-16383: Redis at');
     expect(await importFrom(first.url)).toEqual({ code: 1, text });

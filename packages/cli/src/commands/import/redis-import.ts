@@ -17,6 +17,13 @@ const SCAN_COUNT = 500;
 
 type Connect = (url: RedisUrl) => Promise<RedisSource>;
 
+/** What earlier primaries held besides keys. */
+interface Seen {
+  /** The code of each function library, by name. */
+  readonly libraries: Map<Bytes, Bytes>;
+  readonly indexes: Set<Bytes>;
+}
+
 export class RedisImport implements ImportSource {
   readonly #url: RedisUrl;
   readonly #connect: Connect;
@@ -50,8 +57,9 @@ export class RedisImport implements ImportSource {
     const scans = sources.map((redis) => new Scan(redis, copier));
     for (const scan of scans) await scan.count(this.#url.database);
     for (const scan of scans) await scan.copyKeys();
-    // All primaries have the same libraries and search indexes.
-    await scans[0]?.copyRest();
+    // Redis Cluster does not copy libraries between primaries, so each may have others.
+    const seen: Seen = { libraries: new Map(), indexes: new Set() };
+    for (const scan of scans) await scan.copyRest(seen);
     if (before === undefined) return;
     const layouts = [before, (await this.#clusterNodes(info)) ?? ''].map((nodes) =>
       JSON.stringify(
@@ -138,19 +146,27 @@ class Scan {
   }
 
   /** Copies or reports what is not a key. */
-  async copyRest(): Promise<void> {
+  async copyRest(seen: Seen): Promise<void> {
     const [redis, { report }] = [this.#redis, this.#copier];
     const info = await infoOf(redis);
     const libraries = await redis.call('FUNCTION', 'LIST', 'WITHCODE').catch(unlessRejected);
-    for (const library of listOf(libraries ?? [])) {
-      await this.#copier.copyLibrary(recordOf(library).get('library_code') ?? '');
+    for (const library of listOf(libraries ?? []).map(recordOf)) {
+      const [name = '', code = ''] = [library.get('library_name'), library.get('library_code')];
+      if (!seen.libraries.has(name)) {
+        seen.libraries.set(name, code);
+        await this.#copier.copyLibrary(code);
+      } else if (seen.libraries.get(name) !== code) {
+        report.leftOut(`another version of the function library ${name}: the primaries differ`);
+      }
     }
     if (libraries === undefined && /^number_of_libraries:[1-9]/m.test(info)) {
       report.leftOut('the function libraries: Redis does not allow FUNCTION LIST');
     }
     if (!/^module:name=(search|ft),/m.test(info)) return;
     for (const index of listOf((await redis.call('FT._LIST').catch(unlessRejected)) ?? [])) {
-      report.leftOut(`the search index ${textOf(index)}`);
+      const name = textOf(index);
+      if (!seen.indexes.has(name)) report.leftOut(`the search index ${name}`);
+      seen.indexes.add(name);
     }
   }
 
