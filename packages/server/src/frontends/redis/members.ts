@@ -21,6 +21,8 @@ interface PeerHealth {
   readonly member: RedisMember | undefined;
   /** How many probes in a row found it silent or not serving. An announced pause is neither. */
   readonly failures: number;
+  /** It responded to the last probe, even if it does not serve. */
+  readonly isReachable: boolean;
   /** When its process started, on this node's clock. */
   readonly startedMs: number;
 }
@@ -37,19 +39,32 @@ const ELECTION_MS = 2000;
 const ELECTION_POLL_MS = 25;
 /** The most members that are listed. A client needs only a few. */
 const PEERS_MAX = 8;
-const UNKNOWN: PeerHealth = { member: undefined, failures: 0, startedMs: Number.POSITIVE_INFINITY };
+const UNKNOWN: PeerHealth = {
+  member: undefined,
+  failures: 0,
+  isReachable: false,
+  startedMs: Number.POSITIVE_INFINITY,
+};
 
 export class RedisMembers {
   readonly #calls: MemberCalls;
   readonly #relay: Relay;
   readonly #ownAddress: () => string;
+  /** Whether this node has had no leader for so long that it closes its connections. */
+  readonly #isIsolated: () => boolean;
   readonly #health = new Map<string, PeerHealth>();
   readonly #probes = new Map<string, { result: Promise<PeerHealth>; expiresMs: number }>();
 
-  constructor(calls: MemberCalls, relay: Relay, ownAddress: () => string) {
+  constructor(
+    calls: MemberCalls,
+    relay: Relay,
+    ownAddress: () => string,
+    isIsolated: () => boolean,
+  ) {
     this.#calls = calls;
     this.#relay = relay;
     this.#ownAddress = ownAddress;
+    this.#isIsolated = isIsolated;
   }
 
   /** The leader of the meta group, which holds all keys unless the cluster is sharded. */
@@ -74,8 +89,8 @@ export class RedisMembers {
   }
 
   /**
-   * Returns the leader, which saves a hop, or this node if the leader has no Redis port. Returns
-   * undefined if this node has no contact with a leader, so that clients try another node.
+   * Returns the leader, which saves a hop, or this node if the leader has no Redis port or is still
+   * being elected. Returns undefined if this node is cut off, so that clients try another node.
    */
   async primary(): Promise<RedisMember | undefined> {
     const untilMs = realClock.nowMs() + ELECTION_MS;
@@ -86,12 +101,21 @@ export class RedisMembers {
         if (leaderId === self?.nodeId) return self;
         const { member, failures } = await this.#recent(leaderId);
         if (failures === 0 && leaderId === this.leaderId) return member ?? self;
+      } else {
+        for (const nodeId of this.peerIds) void this.probe(nodeId);
       }
       await new Promise((resolve) => setTimeout(resolve, ELECTION_POLL_MS));
     }
-    if (!this.#calls.serving()) return undefined;
+    if (!this.#calls.serving()) return this.#expectsLeader() ? this.#self() : undefined;
     // The leader is too busy to respond to a probe, but its Raft messages arrive.
     return this.#health.get(this.leaderId ?? '')?.member ?? this.#self();
+  }
+
+  /** Clients take a missing primary for a wrong name, so a slow election must not cause that. */
+  #expectsLeader(): boolean {
+    const { peerIds } = this;
+    const reachable = peerIds.filter((nodeId) => this.#health.get(nodeId)?.isReachable);
+    return 2 * reachable.length >= peerIds.length && !this.#isIsolated();
   }
 
   /** Returns this node and the members that serve. */
@@ -128,11 +152,13 @@ export class RedisMembers {
   #healthOf(nodeId: string, status: PeerStatus | undefined): PeerHealth {
     const last = this.#health.get(nodeId) ?? UNKNOWN;
     if (status === undefined) {
-      return { ...last, failures: this.#calls.isPaused(nodeId) ? 0 : last.failures + 1 };
+      const failures = this.#calls.isPaused(nodeId) ? 0 : last.failures + 1;
+      return { ...last, failures, isReachable: false };
     }
     return {
       member: memberAt(status.redisAddress, { nodeId, nodeUid: status.nodeUid, isSelf: false }),
       failures: status.waitingFor === '' ? 0 : last.failures + 1,
+      isReachable: true,
       startedMs: realClock.nowMs() - status.uptimeMs,
     };
   }

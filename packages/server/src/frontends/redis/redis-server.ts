@@ -94,6 +94,10 @@ export class RedisServer {
     return this.#sockets.size;
   }
 
+  get isIsolated(): boolean {
+    return this.#isolation.durationMs() > this.#port.limits.isolationMs;
+  }
+
   /** Listens at every address and returns the port. Rejects with AddressInUseError or BindError. */
   async bind(addresses: readonly HostPort[]): Promise<number> {
     const { portLimits, dispatcher, log } = this.#port;
@@ -226,7 +230,7 @@ export class RedisServer {
   #shedIfIsolated(nowMs: number): void {
     const { limits, log } = this.#port;
     const wasShedding = this.#isShedding;
-    this.#isShedding = this.#isolation.durationMs() > limits.isolationMs;
+    this.#isShedding = this.isIsolated;
     if (!this.#isShedding) return;
     const connections = this.#connections.size;
     if (!wasShedding) log.warn('closing Redis connections: no leader', { connections });

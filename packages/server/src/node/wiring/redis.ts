@@ -47,7 +47,8 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
   const { pubsub } = wiring;
   const sentinelNames = sentinelName.split(',');
   let address = '';
-  const members = new RedisMembers(dispatcher.calls, wiring.relay, () => address);
+  const isIsolated = (): boolean => server.isIsolated;
+  const members = new RedisMembers(dispatcher.calls, wiring.relay, () => address, isIsolated);
   const { calls } = dispatcher;
   const events = new FailoverEvents({ calls, members, pubsub, log, names: sentinelNames });
   const server = new RedisServer({

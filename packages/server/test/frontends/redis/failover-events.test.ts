@@ -18,7 +18,7 @@ afterEach(() => {
 /** This node is `self`. Its peers `a` and `b` listen on the ports 1 and 2, and `a` leads. */
 async function start({ peerUptimeMs = 0 } = {}) {
   const peers = { a: { port: 1, state: 'up' }, b: { port: 2, state: 'up' } };
-  const node = { leaderId: '', isServing: true };
+  const node = { leaderId: '', isServing: true, isIsolated: false };
   const switches: string[] = [];
   const startedMs = Date.now();
   let onLeader = (_leader: object) => undefined;
@@ -43,7 +43,12 @@ async function start({ peerUptimeMs = 0 } = {}) {
     if (state !== 'crashed') sink.write({ $case: 'status', value }, () => undefined);
     sink.end();
   };
-  const redisMembers = new RedisMembers(calls, relay, () => 'h:9');
+  const redisMembers = new RedisMembers(
+    calls,
+    relay,
+    () => 'h:9',
+    () => node.isIsolated,
+  );
   const pubsub = {
     hasLocalSubscribers: () => true,
     publishLocally: (channel, message) => channel === '+switch-master' && switches.push(message),
@@ -100,13 +105,29 @@ it.each([
   expect(switches).toEqual(expected);
 });
 
-it('a node without a leader waits for an election, and then names no primary', async () => {
+it('a node names itself during a slow election, until it closes its connections', async () => {
+  const { node, peers, members } = await start();
+  node.isServing = false;
+  peers.a.state = 'hung';
+  peers.b.state = 'cut off';
+  const during = members.primary();
+  await pass(3000);
+  expect(await during).toMatchObject({ port: 9 });
+  node.isIsolated = true;
+  const after = members.primary();
+  await pass(3000);
+  expect(await after).toBeUndefined();
+});
+
+it('a node without a majority waits for an election, and then names no primary', async () => {
   const { node, peers, switches, elect, members } = await start();
   node.isServing = false;
   peers.a.state = 'hung';
+  peers.b.state = 'hung';
   const late = members.primary();
   await pass(30_000);
   expect([await late, switches]).toEqual([undefined, []]);
+  peers.b.state = 'up';
   const early = members.primary();
   await pass(300);
   node.isServing = true;
