@@ -23,9 +23,9 @@ import {
   type GetAndTouchRequest,
   type GetAndTouchResponse,
   type GetManyRequest,
-  type GetManyResponse,
+  GetManyResponse,
   type GetRequest,
-  type GetResponse,
+  GetResponse,
   type HasRequest,
   type HasResponse,
   type InvalidateTagRequest,
@@ -84,7 +84,10 @@ import type { ServeBytes, UnaryHandler, UnaryMethods } from './unary-methods.js'
 import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
 
 const definition = {
-  get: receiving(KVService.get, decodeGetRequest),
+  // The generated serializers would copy each value once more.
+  get: receivingBytes(KVService.get, decodeGetRequest, (response: GetResponse) =>
+    GetResponse.encode(response).finish(),
+  ),
   set: receiving(KVService.set, decodeSetRequest),
   delete: receiving(KVService.delete, decodeDeleteRequest),
   // TouchRequest uses the same field numbers as SetRequest.
@@ -93,7 +96,9 @@ const definition = {
   increment: receivingBytes(KVService.increment, decodeIncrement, encodeCounted),
   has: receiving(KVService.has, decodeGetRequest),
   ttl: receiving(KVService.ttl, decodeGetRequest),
-  getMany: receiving(KVService.getMany, decodeGetManyRequest),
+  getMany: receivingBytes(KVService.getMany, decodeGetManyRequest, (response: GetManyResponse) =>
+    GetManyResponse.encode(response).finish(),
+  ),
   setMany: receiving(KVService.setMany, decodeSetManyRequest),
   deleteMany: receiving(KVService.deleteMany, decodeDeleteManyRequest),
   // Decoded with the op codec, exactly as the shard's replicas will decode it.

@@ -12,7 +12,7 @@ import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
 import type { Authenticator } from '../shared/authenticate.js';
 import { rejectedCall } from '../shared/failure.js';
-import { fail, responseStreamOf, succeed } from './grpc-stream.js';
+import { beginResponse, fail, responseStreamOf, succeed } from './grpc-stream.js';
 import { toStatus } from './status.js';
 import type { CallHead, ServeBytes } from './unary-methods.js';
 
@@ -95,12 +95,27 @@ export class UnaryStreams {
     };
     const response = await serve(call);
     hasResponded = true;
-    if (response instanceof Uint8Array) succeed(stream, framed(response));
+    if (response instanceof Uint8Array) send(stream, response);
     else fail(stream, response);
   }
 }
 
 const prefixBytes = 5;
+/** A larger response is written after its prefix, because a framed copy would double its memory. */
+const COPIED_BYTES_MAX = 16 * 1024;
+
+function send(stream: ServerHttp2Stream, message: Uint8Array): void {
+  if (message.length <= COPIED_BYTES_MAX) {
+    succeed(stream, framed(message));
+  } else if (beginResponse(stream)) {
+    const prefix = Buffer.alloc(prefixBytes);
+    prefix.writeUInt32BE(message.length, 1);
+    // Ending the stream uncorks it, so that both parts leave together.
+    stream.cork();
+    stream.write(prefix);
+    succeed(stream, message);
+  }
+}
 
 /** Accumulates a gRPC request: a 1-byte compression flag, a 4-byte length, then the message. */
 class RequestBytes {

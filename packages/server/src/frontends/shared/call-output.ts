@@ -5,6 +5,13 @@ import { rejectedCall } from './failure.js';
 import type { SettledOp } from './ops.js';
 import type { OutputAccount, OutputBudget } from './output-budget.js';
 
+/**
+ * A waiting call keeps its stream and request in memory, so only one may wait per this many bytes
+ * of the budget. Only on a node with little memory is that below the default limit on calls.
+ */
+const BYTES_PER_WAITER = 24 * 1024;
+const WAITERS_MIN = 1024;
+
 /** The stream or socket on which a call's response is sent. */
 export interface ResponseStream {
   /** Calls `listener` once the response is sent or the stream has closed, which may be at once. */
@@ -48,12 +55,18 @@ export class CallOutput {
 
   room(deadlineMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const timer = realScheduler.after(Math.max(0, deadlineMs - realClock.nowMs()), () => {
+      const bytesMax = this.#budget.options.bytesMax();
+      const giveUp = (): void => {
         this.#account.close();
-        const limit = `the ${this.#budget.options.bytesMax()} bytes that this node has for them`;
+        const limit = `the ${bytesMax} bytes that this node has for them`;
         const message = `unread responses fill ${limit}: wait, or use another node`;
         reject(rejectedCall('RESOURCE_EXHAUSTED', message));
-      });
+      };
+      if (this.#budget.waiters.size > Math.max(WAITERS_MIN, bytesMax / BYTES_PER_WAITER)) {
+        giveUp();
+        return;
+      }
+      const timer = realScheduler.after(Math.max(0, deadlineMs - realClock.nowMs()), giveUp);
       this.#wake = () => {
         timer.cancel();
         resolve();

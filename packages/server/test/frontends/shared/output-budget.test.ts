@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { CallOutput } from '../../../src/frontends/shared/call-output.js';
 import { FREE_BYTES, OutputBudget } from '../../../src/frontends/shared/output-budget.js';
 import { originOf } from '../../support/origins.js';
 
@@ -42,6 +43,17 @@ describe('the output budget', () => {
     while (ahead.read(MIB));
     expect(ahead.account.unsentBytes).toBe(12 * MIB);
     expect(open().read(3 * MIB)).toBe(true);
+  });
+
+  it('rejects a call at once if too many already wait for it', async () => {
+    const { budget, open, fill } = start();
+    fill();
+    for (let count = 0; count < 1024; count++) open().read(MIB);
+    const output = new CallOutput(budget, originOf('app'), { onEnded: () => undefined });
+    expect(output.take([{ kind: 'read', result: { value: new Uint8Array(MIB) } }])).toBe(false);
+    const room = output.room(Number.POSITIVE_INFINITY);
+    expect(budget.waiters.size).toBe(1024);
+    await expect(room).rejects.toThrow('unread responses fill');
   });
 
   it('lets one response exceed it, and still passes small ones', () => {
