@@ -32,6 +32,8 @@ interface Move {
 export class SlotsBetween {
   /** Whether the source was flushed since it last released slots, which deletes their keys too. */
   wasFlushed = false;
+  /** The keys in transit that the source has evicted or expired. The target drops them too. */
+  readonly removedAtSource: Set<string> = new Set();
   readonly #owners: Map<number, number> = new Map();
   readonly #given: Map<string, Records> = new Map();
 
@@ -44,6 +46,7 @@ export class SlotsBetween {
   give(from: number, { attempt, first, end, group }: Move, records: Records): void {
     for (let slot = first; slot < end; slot += 1) this.#owners.delete(slot);
     this.wasFlushed = false;
+    for (const key of records.keys()) this.removedAtSource.delete(key);
     this.#given.set(`${from}>${group}/${attempt}`, records);
   }
 
@@ -92,6 +95,11 @@ export class ReferenceSlots {
 
   flushed(): void {
     if (this.#giving !== undefined) this.#between.wasFlushed = true;
+  }
+
+  /** Called when the group evicts, expires or invalidates a key that it does not serve. */
+  removed(key: string): void {
+    if (this.#giving !== undefined) this.#between.removedAtSource.add(key);
   }
 
   get mayDrop(): boolean {

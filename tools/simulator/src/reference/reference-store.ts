@@ -131,8 +131,10 @@ export class ReferenceStore {
     this.slots = new ReferenceSlots(group, groupCount, genesis.between);
     const share = this.#shareOf(settings);
     this.#cache = new ReferenceCache(share, (effect) => {
-      // Ignore changes to keys in slots that this group does not serve.
+      // Clients do not see changes to keys in slots that this group does not serve.
       if (this.slots.has(effect.key)) listener.onEffect(effect);
+      else if (['evict', 'expire', 'invalidate'].includes(effect.kind))
+        this.slots.removed(effect.key);
     });
     this.#sessions = new ReferenceSessions(settings);
     this.#listener = listener;
@@ -311,7 +313,7 @@ export class ReferenceStore {
   #moveSlots(control: MoveSlots, index: number): Code {
     const cache = this.#cache;
     const lost = this.slots.lost(control, cache.records);
-    const { wasFlushed } = this.#genesis.between;
+    const { wasFlushed, removedAtSource } = this.#genesis.between;
     const code = this.slots.apply(control, index, cache.records);
     if (code !== Code.OK) return code;
     if (control.step === 'open') {
@@ -321,7 +323,7 @@ export class ReferenceStore {
     // To clients, keys lost in the migration look like evictions that happen now.
     const { revision } = cache;
     for (const key of lost) {
-      if (cache.evictions + cache.expiries === 0 && !wasFlushed) {
+      if (cache.evictions + cache.expiries === 0 && !wasFlushed && !removedAtSource.has(key)) {
         throw new SimulationFailure('safety', `${key} was lost in a migration without a reason`);
       }
       this.#listener.onEffect({ kind: 'evict', key, revision, record: undefined });
