@@ -42,10 +42,10 @@ afterEach(() => {
 });
 afterAll(() => cluster.stop());
 
-function overTcp(address: string, request: string) {
+function overTcp(address: string, request: string, count = COUNT) {
   const socket = connectTcp(Number(address.split(':')[1]), '127.0.0.1').pause();
   sockets.push(socket);
-  socket.write(request.repeat(COUNT));
+  socket.write(request.repeat(count));
   return [socket];
 }
 
@@ -86,6 +86,29 @@ const protocols = {
   'gRPC GetMany': () => overGrpc('GetMany', Array(COUNT).fill(keyField)),
   'gRPC Session': () => overGrpc('Session', [sessionRequests()]),
 };
+
+it('a large message counts once, however many subscribers have yet to read it', async () => {
+  const message = 'm'.repeat(6 * MIB);
+  const [gone, ...readers] = Array.from({ length: 6 }, () =>
+    overTcp(cluster.nodes[0].redisAddress, 'SUBSCRIBE c\r\n', 1),
+  ).flat();
+  const publisher = cluster.connect();
+  let subscribers = 0;
+  while (subscribers < 6) subscribers = await publisher.call('PUBLISH', 'c', 'ready?');
+  peakBytes = 0;
+  expect(await publisher.call('PUBLISH', 'c', message)).toBe(6);
+  expect(peakBytes).toBeLessThan(BUDGET);
+  gone.destroy();
+  for (const reader of readers) {
+    let text = '';
+    reader.setEncoding('latin1').on('data', (chunk) => {
+      text += chunk;
+    });
+    reader.resume();
+    await until(() => text.includes(`c\r\n$${message.length}\r\n${message}\r\n`), 'the message');
+  }
+  await until(() => budget.quotas.total === 0, 'an empty budget');
+});
 
 it.each(Object.keys(protocols))('slow readers of %s stay within the budget', async (protocol) => {
   peakBytes = 0;

@@ -5,6 +5,7 @@
 import type { Bytes, CommandArgs, Origin, Protocol, Reply } from '@cashe/codec';
 import type { Command } from '@cashe/commands';
 import type { SubscriptionKind } from '../../wire/pubsub.js';
+import type { SharedBulk } from './shared-bulk.js';
 
 /**
  * What a command returns if its reply is not known yet. Only the code that ran the command can
@@ -70,8 +71,11 @@ export interface Client {
   close(): void;
   /** Handles a bug, which must not stop the node. The connection's state is unknown, so it ends. */
   crash(error: unknown): void;
-  /** Sends an encoded out-of-band message. A client that reads too slowly is disconnected. */
-  push(message: Bytes): void;
+  /**
+   * Sends an encoded out-of-band message, whose last item may be given as `last`. A client that
+   * reads too slowly is disconnected.
+   */
+  push(message: Bytes, last?: SharedBulk): void;
   /**
    * Runs commands of the command table on the leader, exactly once; several form a transaction.
    * `done` gets the encoded reply, which is an error if the request failed.

@@ -29,6 +29,7 @@ import { PendingUnit } from './pending-unit.js';
 import { Pipeline, type PipelineOwner } from './pipeline.js';
 import type { PortState } from './port-state.js';
 import type { Route, Routes } from './routes.js';
+import type { SharedBulk } from './shared-bulk.js';
 import { SocketOutput } from './socket-output.js';
 import type { CommandStatistics } from './statistics.js';
 import type { ClientTracking } from './tracking/client-tracking.js';
@@ -175,7 +176,7 @@ export class Connection implements Client, PipelineOwner {
     if (this.replyMode === 'on') this.#output.add(replies);
   }
 
-  push(message: Bytes): void {
+  push(message: Bytes, last?: SharedBulk): void {
     if (this.#state === 'closed') return;
     const output = this.#output;
     const { pushBytesMax } = this.port.limits;
@@ -185,8 +186,9 @@ export class Connection implements Client, PipelineOwner {
       this.#dropSlowReader();
       return;
     }
-    this.#pushedBytes += message.length;
+    this.#pushedBytes += message.length + (last?.bytes.length ?? 0);
     output.add(message);
+    if (last !== undefined) output.addShared(last);
     this.#schedule();
   }
 

@@ -18,6 +18,7 @@ import {
   noSubscriptions,
   type Responder,
 } from './client.js';
+import { SharedBulk } from './shared-bulk.js';
 
 /** The prefix of command and message names for each kind of subscription, as in PSUBSCRIBE. */
 const LETTERS: Record<SubscriptionKind, string> = { channel: '', pattern: 'p', shard: 's' };
@@ -28,6 +29,11 @@ const NOUNS: Record<SubscriptionKind, string> = {
 };
 /** Messages held for a client until its SUBSCRIBE is confirmed. More disconnect the client. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
+/** Subscribers share the buffer of a message of this size. A smaller one is cheaper to copy. */
+const SHARED_BYTES_MIN = 32 * 1024;
+const EMPTY_BULK: Bytes = encodeReply('', 2);
+
+type SharedBulks = WeakMap<ChannelMessage, SharedBulk>;
 
 const HELP: readonly string[] = [
   'PUBSUB <subcommand> [<arg> ...]. Every subcommand covers the whole cluster:',
@@ -44,11 +50,13 @@ class ClientSubscriber implements Subscriber {
   readonly mayUseSentinel = true;
   readonly #client: Client;
   readonly #pubsub: PubSub;
+  readonly #bulks: SharedBulks;
   origin: Origin;
   /** Messages must not overtake the confirmation of their subscription. */
   #held: Bytes | undefined;
 
-  constructor(client: Client, pubsub: PubSub) {
+  constructor(client: Client, pubsub: PubSub, bulks: SharedBulks) {
+    this.#bulks = bulks;
     this.#client = client;
     this.#pubsub = pubsub;
     this.origin = client.origin;
@@ -67,13 +75,23 @@ class ClientSubscriber implements Subscriber {
     }
   }
 
-  #deliver(kind: SubscriptionKind, name: Bytes, { channel, message }: ChannelMessage): void {
+  #deliver(kind: SubscriptionKind, name: Bytes, published: ChannelMessage): void {
+    const { channel } = published;
+    const isShared = published.message.length >= SHARED_BYTES_MIN && this.#held === undefined;
+    const message = isShared ? '' : published.message;
     const type = `${LETTERS[kind]}message`;
     const items = kind === 'pattern' ? [type, name, channel, message] : [type, channel, message];
     const push = this.#encode(items);
-    if (this.#held === undefined) this.#client.push(push);
+    if (isShared) this.#client.push(push.slice(0, -EMPTY_BULK.length), this.#bulkOf(published));
+    else if (this.#held === undefined) this.#client.push(push);
     else if (this.#held.length < HELD_BYTES_MAX) this.#held += push;
     else this.expel('ERR too many messages arrived before the subscription was confirmed');
+  }
+
+  #bulkOf(published: ChannelMessage): SharedBulk {
+    const bulk = this.#bulks.get(published) ?? new SharedBulk(published.message);
+    this.#bulks.set(published, bulk);
+    return bulk;
   }
 
   subscribe(kind: SubscriptionKind, names: readonly Bytes[], responder: Responder): void {
@@ -146,10 +164,11 @@ class ClientSubscriber implements Subscriber {
 
 export function pubsubCommands(pubsub: PubSub): ConnectionCommand[] {
   const subscribers = new WeakMap<Client, ClientSubscriber>();
+  const bulks: SharedBulks = new WeakMap();
   const subscriberOf = (client: Client): ClientSubscriber => {
     const known = subscribers.get(client);
     if (known !== undefined) return known;
-    const subscriber = new ClientSubscriber(client, pubsub);
+    const subscriber = new ClientSubscriber(client, pubsub, bulks);
     subscribers.set(client, subscriber);
     client.onClose(() => {
       subscribers.delete(client);

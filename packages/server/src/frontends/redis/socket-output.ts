@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { Bytes, Origin } from '@cashe/codec';
 import { FREE_BYTES, type OutputAccount, type OutputOwner } from '../shared/output-budget.js';
 import type { PortState } from './port-state.js';
+import type { SharedBulk } from './shared-bulk.js';
 
 export class SocketOutput {
   /** The client must read before the connection produces more replies. */
@@ -12,6 +13,8 @@ export class SocketOutput {
   readonly #account: OutputAccount;
   readonly #owner: OutputOwner;
   #text: Bytes = '';
+  /** The socket's unsent shared buffers that count against other connections. */
+  #exemptBytes = 0;
 
   /** `origin` is the client's identity before any AUTH, which never changes. */
   constructor(socket: Socket, port: PortState, origin: Origin, owner: OutputOwner) {
@@ -47,6 +50,30 @@ export class SocketOutput {
     this.#text += text;
   }
 
+  addShared(bulk: SharedBulk): void {
+    this.flush();
+    if (!this.#socket.writable) return;
+    let exemptBytes = bulk.bytes.length;
+    this.#exemptBytes += exemptBytes;
+    this.#port.statistics.outputBytes += exemptBytes;
+    const endExemption = (): void => {
+      this.#exemptBytes -= exemptBytes;
+      exemptBytes = 0;
+      this.#account.update(this.#chargedBytes);
+    };
+    // The callback also runs if the socket is destroyed.
+    this.#socket.write(bulk.bytes, () => {
+      endExemption();
+      bulk.release(endExemption);
+      this.#onWritten();
+    });
+    bulk.hold(endExemption);
+  }
+
+  get #chargedBytes(): number {
+    return Math.max(0, this.#socket.writableLength - this.#exemptBytes);
+  }
+
   flush(): void {
     const socket = this.#socket;
     const text = this.#text;
@@ -56,8 +83,8 @@ export class SocketOutput {
     this.#port.statistics.outputBytes += text.length;
     const account = this.#account;
     // Small writes finish unobserved, so the account may be out of date.
-    account.update(socket.writableLength);
-    account.update(socket.writableLength + text.length);
+    account.update(this.#chargedBytes);
+    account.update(this.#chargedBytes + text.length);
     // A queued string would keep the larger one that it was sliced from in memory.
     const isQueued = socket.writableLength > 0;
     const isLarge = account.unsentBytes > FREE_BYTES;
@@ -83,8 +110,8 @@ export class SocketOutput {
 
   readonly #onWritten = (): void => {
     const socket = this.#socket;
-    this.#account.update(socket.writableLength);
-    if (!this.isFull || socket.writableLength > FREE_BYTES) return;
+    this.#account.update(this.#chargedBytes);
+    if (!this.isFull || this.#chargedBytes > FREE_BYTES) return;
     this.isFull = false;
     socket.setTimeout(0);
     this.#owner.onRoom();
