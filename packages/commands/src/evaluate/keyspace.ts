@@ -131,7 +131,9 @@ export class OverlayKeyspace implements Keyspace {
 
   delete(key: Bytes): boolean {
     const stored = this.#stored(key);
-    if (this.#overlay.lookup(stored, false) === undefined) return false;
+    const old = this.#overlay.lookup(stored, false);
+    if (old === undefined) return false;
+    this.#overlay.grow(-stringBytes(old));
     this.#overlay.set(stored, null);
     this.#overlay.record(EffectKind.DELETE, stored, '', '', 0, 0);
     return true;
@@ -163,6 +165,7 @@ export class OverlayKeyspace implements Keyspace {
     if (old === undefined || stored === target) return;
     if (old.type === 'string') this.#user.charge(old.dataBytes / BYTES_PER_STEP);
     if (old instanceof PatchedValue) this.#overlay.holdCopy(old.dataBytes);
+    this.#overlay.grow(stringBytes(old) - stringBytes(this.#overlay.lookup(target, false)));
     this.#store(target, copyOf(old));
     this.#overlay.record(EffectKind.COPY, stored, target, '', 0, 0);
   }
@@ -439,6 +442,10 @@ export class OpenCollection implements Collection {
     overlay.set(this.#key, new CollectionValue(this.#type, draft, expiryAfter(overlay, ttlMs)));
     return draft;
   }
+}
+
+function stringBytes(value: StoredValue | undefined): number {
+  return value?.type === 'string' ? value.dataBytes : 0;
 }
 
 function hugeRun({ bytes, size }: OrderedMap): number {

@@ -21,6 +21,8 @@ import { CollectionValue, Draft, draftOf, PatchedValue, StringDraft } from './va
 
 /** A script could otherwise fill the node's memory with the versions that a rollback needs. */
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
+/** A round may create this much with copies and patches, however little memory its shard has. */
+const GROWN_BYTES_MIN = 32 * 1024 * 1024;
 
 /**
  * `apply` copies a patched string once per round, but once per change on a replica where the key is
@@ -34,6 +36,7 @@ export interface Savepoint {
   readonly publicationCount: number;
   readonly outputBytes: number;
   readonly heldBytes: number;
+  readonly grownBytes: number;
   readonly libraries: LibraryTable | undefined;
 }
 
@@ -77,6 +80,7 @@ export class Overlay {
   /** Numbers the current change. */
   #change = 0;
   #heldBytes = 0;
+  #grownBytes = 0;
 
   constructor(view: KeyView) {
     this.view = view;
@@ -127,6 +131,7 @@ export class Overlay {
     if (isDrafted) this.#listEdit(key, value);
     else this.set(key, new PatchedValue(draft, value.expireAtMs));
     const heldBytes = isDrafted ? draft.bytes.length : 0;
+    this.grow(Math.max(0, offset - draft.length));
     draft.patch(offset, bytes);
     const addedBytes = draft.bytes.length - heldBytes;
     this.holdCopy(addedBytes);
@@ -134,6 +139,16 @@ export class Overlay {
     draft.change = this.#change;
     this.record(EffectKind.PATCH, key, '', bytes, offset, 0);
     return bytes.length + 2 * addedBytes + repatchedBytes;
+  }
+
+  /**
+   * Counts bytes that `apply` stores although no effect contains them, or frees if negative. It
+   * evicts only after the round, so a tiny entry could otherwise exhaust every replica's memory.
+   */
+  grow(bytes: number): void {
+    this.#grownBytes = Math.max(0, this.#grownBytes + bytes);
+    if (this.#grownBytes <= GROWN_BYTES_MIN || this.#grownBytes <= this.view.chargeMax) return;
+    throw new LimitError("OOM the new strings would exceed their shard's memory (cache.max_bytes)");
   }
 
   /** Counts a copy of a string that stays in memory although no effect contains it. */
@@ -248,6 +263,7 @@ export class Overlay {
       publicationCount: this.publications.length,
       outputBytes: this.outputBytes,
       heldBytes: this.#heldBytes,
+      grownBytes: this.#grownBytes,
       libraries: this.libraries,
     };
   }
@@ -259,6 +275,7 @@ export class Overlay {
     this.publications.length = savepoint.publicationCount;
     this.outputBytes = savepoint.outputBytes;
     this.#heldBytes = savepoint.heldBytes;
+    this.#grownBytes = savepoint.grownBytes;
     this.#change++;
     this.libraries = savepoint.libraries;
   }

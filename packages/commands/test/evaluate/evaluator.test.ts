@@ -362,6 +362,22 @@ describe('patches of a string', () => {
   });
 });
 
+describe('strings that the log does not contain', () => {
+  const each = (command: (at: number) => string[]) => {
+    const server = serverWith({ view: { chargeMax: 2 ** 20 } }, 'SETRANGE k0 999999 x');
+    return round(server, transaction(...Array.from({ length: 36 }, (_, at) => command(at)).flat()));
+  };
+
+  it("may not far exceed the shard's memory", () => {
+    expect(each((at) => [`COPY k0 c${at}`])).toEqual([errorWith(/^OOM/)]);
+    expect(each((at) => [`SET c${at} x`, `SETRANGE c${at} 999999 x`])).toEqual([errorWith(/^OOM/)]);
+  });
+
+  it('do not count if they are only moved', () => {
+    expect(each((at) => [`RENAME k${at} k${at + 1}`])[0]).toHaveLength(36);
+  });
+});
+
 describe('under volatile-lru', () => {
   const full = errorWith(/^OOM.*without a TTL/);
   const view = { bytesLeft: 150, evictsOnlyTtls: true };
