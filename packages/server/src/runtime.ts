@@ -37,6 +37,11 @@ const MALLOC_TUNABLES = [
   'glibc.malloc.mmap_threshold=2000000',
   `glibc.malloc.trim_threshold=${32 * MIB}`,
 ].join(':');
+/** Without a fixed threshold, glibc raises it to 32 MiB, and then keeps freed large messages. */
+const FRUGAL_MALLOC_TUNABLES = [
+  'glibc.malloc.mmap_threshold=2000000',
+  `glibc.malloc.trim_threshold=${8 * MIB}`,
+].join(':');
 
 /** Adds the recommended options, except those already set in `execArgv` or NODE_OPTIONS. */
 export function runtimeForNode(
@@ -66,7 +71,7 @@ export function runtimeForNode(
   const missing = options.filter((option) => !given.includes(option.replace(/^--(no-)?|=.*/g, '')));
   return {
     execArgv: [...missing, ...execArgv],
-    env: isAmple ? { GLIBC_TUNABLES: MALLOC_TUNABLES, ...env } : env,
+    env: { GLIBC_TUNABLES: isAmple ? MALLOC_TUNABLES : FRUGAL_MALLOC_TUNABLES, ...env },
   };
 }
 

@@ -20,7 +20,7 @@ it('never overrides an option that the operator has set', () => {
 
 it('spends no memory on speed in a small container', () => {
   const { env, execArgv } = runtimeForNode([], {}, { ...machine, memoryBytes: 2 ** 29 });
-  expect(env).toEqual({});
+  expect(env['GLIBC_TUNABLES']).toMatch(/^(?!.*hugetlb).*mmap_threshold/);
   expect(execArgv.join()).not.toContain('old-space');
 });
 

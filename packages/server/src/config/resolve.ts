@@ -285,7 +285,8 @@ function limitOptions(
   return {
     ...fieldsOf(options, 'limits'),
     totalBytesMax: held('limits.total_bytes_max'),
-    untakenBytesMax: Math.min(defaultCallLimits.untakenBytesMax, clientBytes),
+    // Building a response leaves a dead copy of it.
+    untakenBytesMax: Math.min(defaultCallLimits.untakenBytesMax, clientBytesIn(memoryBytes / 2)),
     traffic: {
       ...defaultTrafficLimits,
       streamsMax: withFallback(options, 'limits.streams_max'),

@@ -155,6 +155,10 @@ export class Connection implements Client, PipelineOwner {
     return this.#parser.heldBytes + this.pipeline.heldBytes + queued;
   }
 
+  get hasRequestInFlight(): boolean {
+    return this.pipeline.hasRequestInFlight;
+  }
+
   get outputBytes(): number {
     return this.#output.bytes;
   }

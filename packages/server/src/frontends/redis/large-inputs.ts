@@ -4,10 +4,16 @@
  */
 import { BATCH_BYTES_TARGET, transferMs } from '@cashe/codec';
 
-/** If no turn ends for this long, beyond the time to receive it, nobody waits for it any more. */
+/** If no turn ends for this long, beyond the time to receive it, twice as much may be read. */
 const STALL_MS = 2000;
+/**
+ * The wait is repeated this often while a turn waits for its commit. The cluster is then what is
+ * slow, and reading more inputs would only exhaust the node's memory.
+ */
+const EXTENSIONS_MAX = 5;
 
 interface Reader {
+  readonly hasRequestInFlight: boolean;
   /** Called when the connection may be able to go on reading. */
   resume(): void;
 }
@@ -19,7 +25,7 @@ export class LargeInputs {
   readonly #waiting = new Set<Reader>();
   #total = 0;
   #stallTimer: NodeJS.Timeout | undefined;
-  #isStalled = false;
+  #stallCount = 0;
 
   constructor(bytesMax: () => number) {
     this.#bytesMax = bytesMax;
@@ -36,11 +42,11 @@ export class LargeInputs {
     }
     const before = this.#reserved.get(reader) ?? 0;
     this.#reserved.set(reader, before);
-    const fits = bytes <= before || this.#total + bytes - before <= this.#bytesMax();
-    if (!fits && !this.#isStalled && this.#reserved.keys().next().value !== reader) {
+    const bytesMax = this.#bytesMax() * 2 ** this.#stallCount;
+    const fits = bytes <= before || this.#total + bytes - before <= bytesMax;
+    if (!fits && this.#reserved.keys().next().value !== reader) {
       this.#waiting.add(reader);
-      const waitMs = STALL_MS + transferMs(this.#total);
-      this.#stallTimer ??= setTimeout(() => this.#wake(true), waitMs).unref();
+      if (this.#stallTimer === undefined) this.#awaitStall(EXTENSIONS_MAX);
       return false;
     }
     this.#waiting.delete(reader);
@@ -58,10 +64,21 @@ export class LargeInputs {
     this.#wake(false);
   }
 
+  #awaitStall(extensionsLeft: number): void {
+    const check = (): void => {
+      const isBusy = [...this.#reserved].some(
+        ([one, bytes]) => bytes > 0 && one.hasRequestInFlight,
+      );
+      if (isBusy && extensionsLeft > 0) this.#awaitStall(extensionsLeft - 1);
+      else this.#wake(true);
+    };
+    this.#stallTimer = setTimeout(check, STALL_MS + transferMs(this.#total)).unref();
+  }
+
   #wake(isStalled: boolean): void {
     clearTimeout(this.#stallTimer);
     this.#stallTimer = undefined;
-    this.#isStalled = isStalled;
+    this.#stallCount = isStalled ? this.#stallCount + 1 : 0;
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const reader of waiting) queueMicrotask(() => reader.resume());

@@ -128,6 +128,10 @@ export class Pipeline implements Caller {
     return this.#units.length;
   }
 
+  get hasRequestInFlight(): boolean {
+    return this.#sentCount > 0;
+  }
+
   add(unit: PendingUnit): void {
     this.#owner.tracking?.queued(unit);
     this.#units.push(unit);

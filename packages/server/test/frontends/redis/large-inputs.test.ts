@@ -23,6 +23,18 @@ it('makes a large input wait for an earlier one, but never a small or the oldest
   expect(inputs.reserve(second, 100 * MIB)).toBe(true);
 });
 
+it('waits longer for a slow commit, and then does not admit all at once', async () => {
+  const { inputs, readers } = start();
+  const [first, second, third] = readers;
+  inputs.reserve({ ...first, hasRequestInFlight: true }, 16 * MIB);
+  const turns = () => [second, third].map((reader) => inputs.reserve(reader, 10 * MIB));
+  turns();
+  await jest.advanceTimersByTimeAsync(10_000);
+  expect(turns()).toEqual([false, false]);
+  await jest.advanceTimersByTimeAsync(20_000);
+  expect(turns()).toEqual([true, false]);
+});
+
 it('stops waiting for a client that announces a large input and does not send it', async () => {
   const { inputs, readers } = start();
   const [silent, waiting] = readers;
