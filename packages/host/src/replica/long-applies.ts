@@ -2,7 +2,7 @@
  * Announces a pause before an entry whose apply could outlast the election timeout. An entry is
  * applied in one piece, so that nothing sees half of it. See docs/internals.md#large-payloads.
  */
-import { STALLING_BYTES_MIN, transferMs } from '@cashe/codec';
+import { ENTRY_BYTES_FLOOR, STALLING_BYTES_MIN, transferMs } from '@cashe/codec';
 import type { Entry, LogIndex } from '@cashe/raft';
 import { type DecodedEntry, decodeCommitted, effectCountOf } from '@cashe/store';
 import type { BuiltEntry } from '../requests/writes.js';
@@ -15,7 +15,7 @@ const INSPECTED_BYTES_MIN = 8 * EFFECTS_MAX;
 /** Generous bounds, since a pause ends as soon as its work does. */
 const MS_PER_EFFECT_MAX = 0.05;
 const BASE_MS = 1000;
-/** Each part of a very large entry holds the deadlines of the requests behind it for this long. */
+/** Each part of a large entry holds the deadlines of the requests behind it for this long. */
 const PART_MS_MAX = 1000;
 
 export function hasManyEffects({ data, decoded }: Pick<BuiltEntry, 'data' | 'decoded'>): boolean {
@@ -53,7 +53,7 @@ export class LongApplies {
     const { part } = decoded.payload;
     const { pauses } = this.#context;
     const bytes = part?.totalBytes ?? data.length + rewritten;
-    if (bytes >= STALLING_BYTES_MIN) pauses.holdDeadlines(PART_MS_MAX);
+    if (bytes > ENTRY_BYTES_FLOOR) pauses.holdDeadlines(PART_MS_MAX);
     if (part !== undefined && part.offset + part.bytes.length < part.totalBytes) return true;
     const effects = part?.effectCount ?? effectCountOf(decoded);
     if (effects <= EFFECTS_MAX && bytes < STALLING_BYTES_MIN) return true;
