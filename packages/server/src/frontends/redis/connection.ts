@@ -74,6 +74,7 @@ export class Connection implements Client, PipelineOwner {
   tracking: ClientTracking | undefined = undefined;
   readonly #parser: RequestParser;
   readonly #output: SocketOutput;
+  readonly #flush = this.guarded<void>(() => this.#output.flush());
   /** A command that this node runs itself, held until all earlier commands have their replies. */
   #held: { readonly local: ConnectionCommand<Connection>; readonly args: CommandArgs } | undefined;
   /** True while a command that this node runs itself has started but not replied. */
@@ -275,6 +276,10 @@ export class Connection implements Client, PipelineOwner {
 
   /** Makes all the progress that is possible now. Callbacks may call it while it runs. */
   resume(): void {
+    this.#run(false);
+  }
+
+  #run(isAfterInput: boolean): void {
     this.#mustRunAgain = true;
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -282,7 +287,8 @@ export class Connection implements Client, PipelineOwner {
       while (this.#mustRunAgain) {
         this.#mustRunAgain = false;
         const isStarved = this.#parse();
-        this.#output.flush();
+        if (isAfterInput && this.#output.isDeferrable) this.port.deferredWrites.add(this.#flush);
+        else this.#output.flush();
         const mustWait = this.#output.isFull || this.#output.isWaiting;
         if (!mustWait || this.#state === 'closed') this.pipeline.send();
         if (this.#state !== 'closed') this.#settle(isStarved);
@@ -299,7 +305,7 @@ export class Connection implements Client, PipelineOwner {
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
     this.#parser.push(chunk.toString('latin1'));
-    this.resume();
+    this.#run(true);
   }
 
   #schedule(): void {

@@ -17,6 +17,7 @@ import type { CallReporter } from '../../telemetry/metrics/reporters.js';
 import type { ChangedKeys } from '../shared/changed-keys/changed-keys.js';
 import { FanOut } from '../shared/commands/fan-out.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
+import { DeferredWrites } from './deferred-writes.js';
 import { LargeInputs } from './large-inputs.js';
 import { LimitLog } from './limit-log.js';
 import type { PortLimits, RedisLimits } from './limits.js';
@@ -71,6 +72,7 @@ export class PortState {
   readonly idBase: number = randomInt(2 ** 47);
   connectionCount = 0;
   readonly statistics: PortStatistics = new PortStatistics();
+  readonly deferredWrites: DeferredWrites = new DeferredWrites();
   readonly monitors: Monitors = new Monitors();
   readonly clusterMode: ClusterMode;
   readonly #checks: AccessChecks;

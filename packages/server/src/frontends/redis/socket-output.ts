@@ -37,6 +37,11 @@ export class SocketOutput {
     return this.#account.isWaiting;
   }
 
+  /** There are new replies, but too few to count against the limits, so `flush` may come later. */
+  get isDeferrable(): boolean {
+    return this.#text !== '' && this.bytes <= FREE_BYTES;
+  }
+
   admit(bytes: number): boolean {
     if (this.bytes + bytes <= FREE_BYTES) return true;
     if (bytes <= this.room) return true;
