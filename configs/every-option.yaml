@@ -213,8 +213,8 @@ raft:
   # CASHE_RAFT_ELECTION_MS_LIMIT: upper limit of the election timeout, which grows while live
   # nodes respond late; a value at or below election_ms_max turns adaptation off.
   election_ms_limit: 2000
-  # CASHE_RAFT_SLOW_SYNC_MS: a node transfers its leaderships away when a log sync takes this
-  # long.
+  # CASHE_RAFT_SLOW_SYNC_MS: a node transfers its leaderships when a log sync takes this long,
+  # plus 128 ms per MiB.
   slow_sync_ms: 1000
   # CASHE_RAFT_SPARE_MESSAGES_MAX: messages per tick to a follower that the quorum does not need;
   # the rest are batched. With 1000, a stalling follower never delays a request, but every request
