@@ -40,6 +40,17 @@ function expectSettled(world: PlacementWorld): void {
   expect(world.limits.groupsPerNode).toBe(Math.max(...loads));
 }
 
+/** A move cannot be undone, so a shard that is moving off all remaining nodes needs another. */
+function needsSpareNode({ groups, hosts, replicas }: PlacementWorld): boolean {
+  const staying = hosts.filter(({ leaving }) => !leaving);
+  const isLeft = (group: number, uid: string): boolean =>
+    replicas.some((one) => one.group === group && one.nodeUid === uid && one.leaving);
+  return (
+    hosts.some(({ isAble }) => !isAble) &&
+    [...groups.keys()].some((group) => staying.every(({ nodeUid }) => isLeft(group, nodeUid)))
+  );
+}
+
 describe('replica placement', () => {
   it('balances initial members that have every shard without copying data', () => {
     const options = fc.record({
@@ -120,11 +131,24 @@ describe('replica placement', () => {
           if (!host.isAble && isWell && isMost) host.leaving = true;
           else host.isAble = true;
         }
+        if (needsSpareNode(world)) world.join();
         world.settle(ROUNDS_MAX);
         expectSettled(world);
       }),
       { numRuns: 100 },
     );
+  });
+
+  it("waits for a spare node if the target of a shard's only replica is lost", () => {
+    const world = new PlacementWorld({ nodes: 1, keyGroups: 2, factor: 1 });
+    world.settle(ROUNDS_MAX);
+    const target = world.join();
+    world.carryOut(planPlacement(world.input).step!);
+    Object.assign(target, { isAble: false, leaving: true });
+    expect(() => world.settle(100)).toThrow('on node002 until another can take it');
+    world.join();
+    world.settle(ROUNDS_MAX);
+    expectSettled(world);
   });
 
   it('drains a leaving node only while the shard keeps a quorum', () => {
