@@ -81,8 +81,10 @@ describe.each(['follower', 'leader'])('through the %s', (role) => {
     const client = await tracking(role);
     for (let turn = 0; turn < 20; turn++) {
       await client.call('GET', key('own'));
-      expect(await client.call('SET', key('own'), turn)).toBe('+OK');
-      expect(await client.call('PING')).toEqual(invalidation(key('own')));
+      // The feed of changes and the write's result reach the node in either order.
+      const messages = [await client.call('SET', key('own'), turn), await client.call('PING')];
+      expect(messages).toContain('+OK');
+      expect(messages).toContainEqual(invalidation(key('own')));
       expect(await client.read()).toBe('+PONG');
     }
   });
