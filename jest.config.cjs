@@ -10,6 +10,8 @@ module.exports = {
   transform: { '^.+\\.ts$': '<rootDir>/test/jest/transformer.cjs' },
   moduleNameMapper: {
     '^(\\.{1,2}/.*)\\.js$': '$1',
+    '^fast-check$': '<rootDir>/test/jest/fast-check.cjs',
+    '^unseeded-fast-check$': require.resolve('fast-check'),
     '^@cashe/client/admin$': '<rootDir>/packages/client/src/admin/gen/index.ts',
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',

@@ -6,6 +6,9 @@ const { join } = require('node:path');
 // Lets spawned processes share a compile cache (Node 22 and later). It must be set before the tests
 // get their copy of the environment.
 process.env.NODE_COMPILE_CACHE ??= join(__dirname, '../../.tsbuild/compile-cache');
+// Seeds the random tests, so that a commit gives the same results in every run.
+process.env.TEST_SEED ??= '1000';
+if (!/^\d{1,9}$/.test(process.env.TEST_SEED)) throw new Error('TEST_SEED must have 1 to 9 digits');
 
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');

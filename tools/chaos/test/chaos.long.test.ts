@@ -1,7 +1,6 @@
-// Runs the short form of `npm run chaos` with a random, printed seed. Under all faults, joins and
+// Runs the short form of `npm run chaos` with the seed TEST_SEED. Under all faults, joins and
 // the greedy client, histories must be linearizable, writes must execute at most once, and the
 // nodes must converge and recover. Without faults every call must succeed.
-import { randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +17,11 @@ afterAll(() => {
 });
 
 it('a cluster survives joins, all faults and steady load with a greedy client', async () => {
-  results = await runChaos({ ...ciRun(randomInt(2 ** 31 - 1)), parentDir, say: () => undefined });
+  results = await runChaos({
+    ...ciRun(Number(process.env.TEST_SEED)),
+    parentDir,
+    say: () => undefined,
+  });
   process.stdout.write(`${describeRun(results)}\n`);
   expect(results.outcome).toEqual({ kind: 'survived', violations: [], unchecked: [] });
   const { faults, steady, greedy } = results.cluster ?? {};

@@ -1,7 +1,5 @@
 // Whole simulation runs, checked by src/invariants, src/reference and src/checker. The fixed seeds
-// must keep passing. The fresh seeds are random on each run, and a failure prints its replay
-// command.
-import { randomInt } from 'node:crypto';
+// must keep passing. The fresh seeds start at TEST_SEED, and a failure prints its replay command.
 import { describe, expect, it } from '@jest/globals';
 import { lineOf, runSeed } from '../src/index.js';
 
@@ -9,7 +7,7 @@ const PASSED = /^seed \d+ digest [0-9a-f]{8} /;
 /** Seeds that run quickly. */
 const FIXED: readonly number[] = [5, 8, 20];
 const FRESH_COUNT = 2;
-const first = randomInt(2 ** 31);
+const first = Number(process.env.TEST_SEED);
 const FRESH: readonly number[] = Array.from({ length: FRESH_COUNT }, (_, index) => first + index);
 
 /** Each seed's summary line from its first run, for the determinism test. */

@@ -2,7 +2,6 @@
 // may form, and the surviving members must join it. A three-node bootstrap runs once to count its
 // events (messages and disk completions), then again with a fault after every 16th event. The
 // faulty node rotates, and the event offset varies between test runs.
-import { randomInt } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { BootstrapRun, bootstrapSeeds } from '../support/bootstrap.js';
 
@@ -12,6 +11,7 @@ const FOUNDERS = [0, 1, 2];
  * every node gets faults.
  */
 const STRIDE = 16;
+const OFFSET = Number(process.env.TEST_SEED) % STRIDE;
 const [seed = 0, otherSeed = 0] = bootstrapSeeds(2);
 
 /** Number of events until three empty nodes have bootstrapped a cluster with a leader. */
@@ -42,7 +42,7 @@ async function afterEvents(
 ): Promise<void> {
   const events = await eventsOfBootstrap(of);
   expect(events).toBeGreaterThan(100);
-  for (let event = randomInt(1, STRIDE + 1); event <= events; event += STRIDE) {
+  for (let event = 1 + OFFSET; event <= events; event += STRIDE) {
     const member = event % FOUNDERS.length;
     const run = new BootstrapRun(of);
     await run.untilEvent(event);
@@ -108,7 +108,7 @@ describe('bootstrap', () => {
   it('completes if the first member crashes right after writing the record', async () => {
     const alone = await eventsOfRecordAlone(seed);
     expect(alone.length).toBeGreaterThan(0);
-    for (let at = randomInt(STRIDE) % alone.length; at < alone.length; at += STRIDE) {
+    for (let at = OFFSET % alone.length; at < alone.length; at += STRIDE) {
       const run = new BootstrapRun(seed);
       await run.untilEvent(alone[at] ?? 0);
       const [clusterId] = run.clusterIds();

@@ -1,5 +1,4 @@
 // Scenarios in which members of a simulated cluster leave, lose their data or rejoin.
-import { randomInt } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { currentLeader, recordsAt } from '../../src/node/members.js';
 import type { SimNode } from '../../src/node/sim-node.js';
@@ -135,7 +134,8 @@ describe('a swap of voters', () => {
     const events = await swap(Number.POSITIVE_INFINITY);
     expect(events).toBeGreaterThan(20);
     const step = Math.ceil(events / CRASHES);
-    for (let event = randomInt(1, step + 1); event <= events; event += step) await swap(event);
+    const first = 1 + (Number(process.env.TEST_SEED) % step);
+    for (let event = first; event <= events; event += step) await swap(event);
   });
 });
 
