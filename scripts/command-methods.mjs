@@ -198,8 +198,9 @@ function exactPositionalForms(command, signatures) {
         rawType(type),
       ]);
   }
-  const [{ parameters, options, steps }] = signatures;
-  if (variants.length === 0) return [];
+  const [{ parameters, options, steps, exclusions }] = signatures;
+  // With a required option, the parameters alone are not a valid call.
+  if (variants.length === 0 || exclusions.some(({ isRequired }) => isRequired)) return [];
   const fixed = parameters.map(({ name, shape }) => [name, valueType(shape)]);
   const last = parameters.at(-1).shape;
   if (last.kind === 'list' && last.item.kind === 'object' && steps.at(-1).kind === 'parameter') {

@@ -26,6 +26,8 @@ reply(commands.mset(new Map([['k', 1]]))).is<string>(true);
 reply(commands.hset('k', user)).is<number>(true);
 reply(commands.xadd('k', '*', user)).is<string>(true);
 reply(commands.xadd('k', '*', user, { noMkStream: true })).is<string | null>(true);
+// GEOSEARCH needs an area, so no overload offers the key alone.
+reply(commands.geosearch('k')).is<string[] | CommandReply[][]>(true);
 reply(commands.del(['a', 'b'])).is<number>(true);
 reply(commands.zadd('k', 1, 'ada')).is<number>(true);
 reply(commands.zrange('k', 0, -1)).is<string[]>(true);

@@ -2163,10 +2163,6 @@ export interface CommandMethods<V, R, K extends keyof Results<unknown> = 'run'> 
    * FT | MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count [ANY]] [WITHCOORD]
    * [WITHDIST] [WITHHASH]`
    */
-  geosearch(key: Text): Results<V[]>[K];
-  geosearch(key: Text, withCoord: 'WITHCOORD'): Results<R[][]>[K];
-  geosearch(key: Text, withDist: 'WITHDIST'): Results<R[][]>[K];
-  geosearch(key: Text, withHash: 'WITHHASH'): Results<R[][]>[K];
   geosearch(key: Text, ...rest: CommandArgument[]): Results<V[] | R[][]>[K];
   geosearch(
     key: Text,
