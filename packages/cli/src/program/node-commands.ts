@@ -98,7 +98,7 @@ async function rejectUnknownCommand(program: Command, serve: Command): Promise<v
   const [word] = serve.args;
   if (word === undefined) return;
   if (/\.(conf|ya?ml|json)$/.test(word)) {
-    const advice = 'pass a configuration file with --config';
+    const advice = 'pass a YAML or JSON configuration file with --config';
     throw new CommandError(exitCodes.usage, `unknown command ${JSON.stringify(word)}; ${advice}`);
   }
   const { commandNamed } = await import('@cashe/commands');

@@ -32,7 +32,7 @@ it.each([
   ['config print --max-bytes 2G', 'max_bytes: 1953125KiB'],
   ['config set maxmemory 256mb NODE', 'Cashe calls it cache.max_bytes'],
   ['config get maxmemory-policy NODE', 'Cashe calls it cache.eviction'],
-  ['redis.conf', 'pass a configuration file with --config'],
+  ['redis.conf', 'pass a YAML or JSON configuration file with --config'],
   ['hset key field value', 'use cashe exec HSET'],
   [
     'exec info NODE',
