@@ -1,5 +1,5 @@
 import { COMMANDS_FORMAT, Code, DecodedOp, decodeScanPage, opFor, storedKeyOf } from '@cashe/codec';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { checkInvariants, EXPIRE_PER_ENTRY_MAX, StateMachineError } from '../../src/index.js';
 import { readHeader } from '../../src/snapshot/header.js';
 import { bodyOf, MessageBuffer } from '../../src/snapshot/message-buffer.js';
@@ -154,6 +154,30 @@ describe.each([false, true])('patches of a string (watched: %s)', (isWatched) =>
     expect(outcomeOf([patches])).toEqual(outcomeOf([updates]));
     const apart = (effects: string[]) => effects.map((effect) => [effect]);
     expect(outcomeOf(apart(patches))).toEqual(outcomeOf(apart(updates)));
+  });
+
+  it('store it once per round, or per change if it is watched', () => {
+    const driver = opened();
+    commit(driver, [put('k', start)]);
+    if (isWatched) driver.machine.watchChanges({ wants: () => 'withPrevious', changed: jest.fn() });
+    const set = jest.spyOn(driver.machine.engine, 'set');
+    const change = [patch('k', 0, 'x'), put('other', 'v'), patch('k', 1, 'y')];
+    commit(driver, change, change, change);
+    const sizes = set.mock.calls.map(([{ valueStart, valueEnd }]) => valueEnd - valueStart);
+    expect(sizes.filter((size) => size === start.length)).toHaveLength(isWatched ? 3 : 1);
+  });
+
+  it('survive the reuse of its memory in between', () => {
+    const driver = opened();
+    commit(driver, [put('k', start)]);
+    const churn = Array(60)
+      .fill([put('other', ''), patch('other', 99_999, 'o')])
+      .flat();
+    // The first churn leaves the string alone on its page, and the second reuses that page.
+    commit(driver, [...churn, patch('k', 0, 'x'), ...churn, patch('k', 1, 'y')]);
+    expect(driver.machine.keyView(0, undefined).lookup('k', false).value).toBe(
+      `xy${start.slice(2)}`,
+    );
   });
 });
 
