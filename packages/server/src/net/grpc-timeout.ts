@@ -1,5 +1,6 @@
-/** Parses and caps the `grpc-timeout` request header. */
+/** Parses, caps and defers the `grpc-timeout` request header. */
 import type { IncomingHttpHeaders } from 'node:http2';
+import type { Metadata } from '@grpc/grpc-js';
 
 const timeoutPattern = /^([0-9]{1,8})([HMSmun])$/;
 const unitMs: Readonly<Record<string, number>> = {
@@ -30,4 +31,19 @@ export function capTimeout(headers: IncomingHttpHeaders): void {
   if (headers['grpc-timeout'] === undefined) return;
   const timeoutMs = timeoutOf(headers) ?? 0;
   if (timeoutMs > timeoutSecondsMax * 1_000) headers['grpc-timeout'] = `${timeoutSecondsMax}S`;
+}
+
+const deferredHeader = 'cashe-deferred-timeout';
+
+/** Renames the header, so that grpc-js passes it to the call's handler and does not enforce it. */
+export function deferTimeout(headers: IncomingHttpHeaders): void {
+  if (headers['grpc-timeout'] === undefined) return;
+  headers[deferredHeader] = headers['grpc-timeout'];
+  delete headers['grpc-timeout'];
+}
+
+/** Returns the timeout in ms that `deferTimeout` has left to the handler, if it is valid. */
+export function deferredTimeoutOf(metadata: Metadata): number | undefined {
+  const [text] = metadata.get(deferredHeader);
+  return text === undefined ? undefined : timeoutOf({ 'grpc-timeout': String(text) });
 }

@@ -1,6 +1,8 @@
 import { Quotas } from '@cashe/host';
 import type { Server, ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
 import { connectionOf } from '../../net/grpc-js/call-stream.js';
+import { deferredTimeoutOf } from '../../net/grpc-timeout.js';
+import { realScheduler } from '../../system/real-time.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { OriginOf } from './principal.js';
@@ -13,7 +15,7 @@ export type StreamingCall =
 
 /**
  * Enforces a quota on the open streams of one method. It also tracks the streams so that the server
- * can end them, on shutdown or when their connection reaches its maximum age.
+ * can end them at their deadline, on shutdown, or when their connection reaches its maximum age.
  */
 export class StreamGuard {
   readonly name: string;
@@ -49,6 +51,8 @@ export class StreamGuard {
       return false;
     }
     this.#open.add(call);
+    // A stream of requests ends when its client stops sending.
+    if ('request' in call) endAtDeadline(call);
     // grpc-js emits 'cancelled' whenever a call ends, even normally.
     call.once('cancelled', () => {
       this.#open.delete(call);
@@ -69,6 +73,18 @@ export class StreamGuard {
 
 function end(call: StreamingCall, failure: CallFailure): void {
   call.emit('error', toStatus(failure));
+}
+
+/** The status follows the messages that are already written. */
+function endAtDeadline(call: StreamingCall): void {
+  const timeoutMs = deferredTimeoutOf(call.metadata);
+  if (timeoutMs === undefined || call.cancelled) return;
+  const timer = realScheduler.after(timeoutMs, () => {
+    if (call.writableEnded) return;
+    const message = "the stream's deadline has passed";
+    end(call, { code: 'DEADLINE_EXCEEDED', outcome: 'notCommitted', message });
+  });
+  call.once('cancelled', () => timer.cancel());
 }
 
 /** The part of a grpc-js server that a library needs to register its service. */

@@ -8,7 +8,7 @@ import {
 } from 'node:http2';
 import { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
-import { capTimeout } from '../grpc-timeout.js';
+import { capTimeout, deferTimeout } from '../grpc-timeout.js';
 
 /** Serves a stream directly and returns true, or returns false to leave it to grpc-js. */
 export type ServeStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean;
@@ -28,8 +28,8 @@ const PACKET_RATIO_MAX = 4;
  * 'stream' slightly late, so a stream that a client opens and resets in one packet is already
  * closed by then. grpc-js would respond anyway, and Node would throw an uncaught exception.
  *
- * Calls to `untimedPaths` (streaming responses) have their deadline removed, and the client
- * enforces it instead. If grpc-js ended such a call in mid-response, the next write would break the
+ * Calls to `untimedPaths` (streaming responses) have their deadline left to their handler or
+ * their client. If grpc-js ended such a call in mid-response, the next write would break the
  * stream and the client would never be notified. The same happens when grpc-js rejects a request
  * message in mid-response, so a broken stream is reset here; clients see RESOURCE_EXHAUSTED.
  *
@@ -64,7 +64,7 @@ export function serveLiveStreams(
       rejectEncoding(stream, String(encoding));
       return;
     }
-    if (untimedPaths.has(headers[':path'] ?? '')) delete headers['grpc-timeout'];
+    if (untimedPaths.has(headers[':path'] ?? '')) deferTimeout(headers);
     copySmallChunks(stream);
     if (!serve(stream, headers)) {
       advertiseEncodings(stream);
