@@ -175,6 +175,14 @@ export class PlacementView {
     return voting.filter(isAble).length > voting.length / 2;
   }
 
+  /** The shard's only voter, if it is being moved away and has yet to hand over its vote. */
+  leavingSoleVoter(group: number): HostedReplica | undefined {
+    const { replicas, observed } = this.groups[group]!;
+    const { voters = [], votersOutgoing = [] } = observed?.configuration ?? {};
+    if (voters.length !== 1 || votersOutgoing.length > 0) return undefined;
+    return replicas.find(({ leaving, replicaId }) => leaving && replicaId === voters[0]);
+  }
+
   /**
    * Whether the node is both unresponsive and leaving. Its replicas are useless, so their shards
    * may remove them without first finishing another change, which might be impossible.

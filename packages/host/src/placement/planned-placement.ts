@@ -130,9 +130,14 @@ export class PlannedPlacement {
     for (const [group, { number }] of groups.entries()) {
       const count = this.#counts[group]!;
       const drained = this.#leaving.find((host) => this.has(group, host));
+      const stranded = count === 0 ? this.#view.leavingSoleVoter(group) : undefined;
       if (drained !== undefined) {
         const { nodeId } = hosts[drained]!;
         const start = `group ${number} needs its replica on ${nodeId} until another can take it`;
+        yield start + this.#cordonHint(group);
+      } else if (stranded !== undefined) {
+        const { nodeId } = hosts[stranded.host]!;
+        const start = `group ${number} stays on ${nodeId} until another node can take it`;
         yield start + this.#cordonHint(group);
       } else if (count < wanted) {
         const start = `group ${number} has ${count} of ${wanted} replicas`;
@@ -172,7 +177,10 @@ export class PlannedPlacement {
     return (
       this.#place(needs) ??
       needs.find(({ group, from }) => {
-        return this.#view.isLost(from) && this.#view.canDoWithout(group, from);
+        const view = this.#view;
+        if (!view.isLost(from)) return false;
+        // A shard never removes its last voter, so that one outlasts the lost target of its move.
+        return view.canDoWithout(group, from) || view.leavingSoleVoter(group) !== undefined;
       })
     );
   }

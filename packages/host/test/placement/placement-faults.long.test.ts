@@ -158,3 +158,33 @@ describe('shards that move to an entirely new set of nodes', () => {
     }
   });
 });
+
+describe("the lost target of a shard's only replica", () => {
+  it('is removed while the source keeps serving, also after a restart', async () => {
+    const options = { nodes: 1, joiners: 2, settings: { replicationFactor: 1 } };
+    const { sim, one, two } = await grouped(options);
+    const [source, target, next] = sim.nodes;
+    await one.write(source, [set(IN_1, 'x')]);
+    await two.write(source, [set(IN_2, 'y')]);
+    const values = async () => [
+      await textThrough(sim, source, one, IN_1),
+      await textThrough(sim, source, two, IN_2),
+    ];
+    const isMoving = () => source.replica.store.placement().some(({ leaving }) => leaving);
+    const watch = new RemovalWatch(sim);
+    await sim.join(target);
+    await watch.until(isMoving, 10_000, 'a move');
+    target.crash();
+    const responses = leave(source, target);
+    await watch.until(() => responses.length > 0, 70_000, 'a response');
+    expect(responses).toMatchObject([{ result: 'removed' }]);
+    source.crash();
+    source.launch();
+    await leaderOf(sim, 0);
+    expect(await values()).toEqual(['x', 'y']);
+    await sim.join(next);
+    // The watch would miss the last commit, because the leader deletes itself in the same event.
+    await sim.time.until(() => !isMoving(), 60_000, 'the end of the move');
+    expect(await values()).toEqual(['x', 'y']);
+  });
+});

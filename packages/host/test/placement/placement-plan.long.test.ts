@@ -40,15 +40,11 @@ function expectSettled(world: PlacementWorld): void {
   expect(world.limits.groupsPerNode).toBe(Math.max(...loads));
 }
 
-/** A move cannot be undone, so a shard that is moving off all remaining nodes needs another. */
-function needsSpareNode({ groups, hosts, replicas }: PlacementWorld): boolean {
-  const staying = hosts.filter(({ leaving }) => !leaving);
-  const isLeft = (group: number, uid: string): boolean =>
-    replicas.some((one) => one.group === group && one.nodeUid === uid && one.leaving);
-  return (
-    hosts.some(({ isAble }) => !isAble) &&
-    [...groups.keys()].some((group) => staying.every(({ nodeUid }) => isLeft(group, nodeUid)))
-  );
+/** Runs until all leaving nodes are removed, and fails if one never is. */
+function drain(world: PlacementWorld): void {
+  const left = () => world.hosts.filter(({ leaving }) => leaving);
+  for (let round = 0; round < ROUNDS_MAX && left().length > 0; round++) world.round();
+  expect(left()).toEqual([]);
 }
 
 describe('replica placement', () => {
@@ -131,7 +127,9 @@ describe('replica placement', () => {
           if (!host.isAble && isWell && isMost) host.leaving = true;
           else host.isAble = true;
         }
-        if (needsSpareNode(world)) world.join();
+        drain(world);
+        // A move cannot be undone, so one that has lost its target ends only on another node.
+        if (world.hosts.length === 1 && world.replicas.some(({ leaving }) => leaving)) world.join();
         world.settle(ROUNDS_MAX);
         expectSettled(world);
       }),
@@ -139,13 +137,16 @@ describe('replica placement', () => {
     );
   });
 
-  it("waits for a spare node if the target of a shard's only replica is lost", () => {
+  it("removes the lost target of a shard's only replica, and moves to the next node", () => {
     const world = new PlacementWorld({ nodes: 1, keyGroups: 2, factor: 1 });
     world.settle(ROUNDS_MAX);
     const target = world.join();
     world.carryOut(planPlacement(world.input).step!);
     Object.assign(target, { isAble: false, leaving: true });
-    expect(() => world.settle(100)).toThrow('on node002 until another can take it');
+    drain(world);
+    expect(planPlacement(world.input).waitsFor).toContainEqual(
+      expect.stringContaining('stays on node001 until another node can take it'),
+    );
     world.join();
     world.settle(ROUNDS_MAX);
     expectSettled(world);
@@ -384,8 +385,13 @@ describe('the next step of one group', () => {
       withdraw(4),
     ],
     [
-      'never removes the last replica that is not leaving',
+      'removes the lost target of a move while the source is the only voter',
       { nodes: 'a b!-', replicas: 'a- b', voters: [1], learners: [2] },
+      withdraw(2),
+    ],
+    [
+      'keeps the lost target of a move once it votes',
+      { nodes: 'a b!-', replicas: 'a- b', voters: [2], outgoing: [1] },
       undefined,
     ],
     [
