@@ -192,6 +192,7 @@ export class NodeRuntime implements RunningNode {
     const configuration = new NodeConfiguration(
       { ...defaultGrpcLimits, ...options.limits, ...tuning.api },
       { level: options.log.level, set: levelSetter(log) },
+      options.raft.payloadBytesDefault,
     );
     const { limits } = configuration;
     this.#limits = limits;

@@ -11,7 +11,10 @@ import { type Settable, settableOf, settables } from './settable.js';
 
 interface Line {
   readonly key: string;
+  /** The value in effect. */
   readonly value: string | number;
+  /** The value that was set, if it is another. */
+  readonly stored?: string | number;
   /** The scope of the setting: `cluster`, or a node id. */
   readonly of: string;
 }
@@ -74,14 +77,20 @@ async function requireKnown(api: ClusterApi, key: string, changes: SettingsChang
 async function linesOf(api: ClusterApi, selected: readonly Settable[]): Promise<readonly Line[]> {
   let settings: Settings | undefined;
   let node: ConfigureNodeResponse | undefined;
+  const readNode = async (): Promise<ConfigureNodeResponse> => {
+    node ??= await api.configureNode({ logLevel: LogLevel.UNSPECIFIED });
+    return node;
+  };
   const lines: Line[] = [];
   for (const one of selected) {
     if (one.scope === 'cluster') {
       settings ??= (await api.getSettings()).settings;
-      lines.push({ key: one.key, value: one.format(one.read(settings)), of: 'cluster' });
+      const stored = one.format(one.read(settings));
+      const value = one.format(await one.inEffect(settings, readNode));
+      lines.push({ key: one.key, value, ...(stored !== value && { stored }), of: 'cluster' });
     } else {
-      node ??= await api.configureNode({ logLevel: LogLevel.UNSPECIFIED });
-      lines.push({ key: one.key, value: one.format(one.read(node)), of: node.nodeId });
+      const own = await readNode();
+      lines.push({ key: one.key, value: one.format(one.read(own)), of: own.nodeId });
     }
   }
   return lines;

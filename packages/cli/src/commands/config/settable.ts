@@ -2,6 +2,7 @@
 import {
   type ChangeableSetting,
   changeableSettings,
+  commandLimitMs,
   didYouMean,
   type SettingRule,
   type Settings,
@@ -28,6 +29,8 @@ interface Common {
 interface ClusterSetting extends Common {
   readonly scope: 'cluster';
   read(settings: Settings): Value;
+  /** Differs from `read` where 0 stands for a default, or where a minimum applies. */
+  inEffect(settings: Settings, node: () => Promise<ConfigureNodeResponse>): Promise<Value>;
   changes(value: Value): SettingsChanges;
 }
 
@@ -92,6 +95,15 @@ function ofCluster(name: ChangeableSetting): ClusterSetting {
     ...common(settingRules[name].key, settingOption(name) as Kind),
     scope: 'cluster',
     read: (settings) => settings[name],
+    inEffect: async (settings, node) => {
+      const isSize = name === 'requestBytesMax' || name === 'replyBytesMax';
+      if (!isSize && name !== 'commandMsMax') return settings[name];
+      const { payloadBytesDefault } = await node();
+      // A release that does not report the default has none of these settings.
+      if (payloadBytesDefault === undefined) return settings[name];
+      if (!isSize) return commandLimitMs(settings);
+      return Math.max(settings.valueBytesMax, settings[name] || payloadBytesDefault);
+    },
     changes: (value) => ({ [name]: value }),
   };
 }

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@cashe/client';
+import { PAYLOAD_SLACK_BYTES } from '@cashe/codec';
 import {
   type ChangeSettingsResponse,
   ClusterClient,
@@ -20,6 +21,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { responseOf } from '../../../../server/test/support/api-fixture.js';
 import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
 import { configSetActions } from '../../../src/commands/config/config-set-actions.js';
+import { settableOf } from '../../../src/commands/config/settable.js';
 import { type ClusterApi, openCluster } from '../../../src/connection/cluster-client.js';
 import type { Actions } from '../../../src/program/actions.js';
 import { runProgram } from '../../../src/program/program.js';
@@ -186,6 +188,23 @@ describe('cashe config', () => {
     expect(await config('get', 'cache.max_bytes')).toMatchObject({ code: 0, out: '64MiB\n' });
     expect((await config('set', 'cache.capacity', 'none')).code).toBe(0);
     expect((await config('get', 'cache.capacity')).out).toBe('none\n');
+  });
+
+  it('prints the limit in effect where the stored value stands for another', async () => {
+    const key = 'cache.max_command_ms';
+    expect((await config('get', key)).out).toBe('3000\n');
+    const lines = JSON.parse((await config('get', key, '--json')).out);
+    expect(lines).toEqual([{ key, value: 3000, stored: 0, of: 'cluster' }]);
+    const { limits } = await responseOf<StatusResponse>((done) => cluster.status({}, done));
+    const printed = async (name: string) =>
+      settableOf(name).parse((await config('get', name)).out.trim());
+    for (const name of ['cache.max_request_bytes', 'cache.max_reply_bytes']) {
+      expect(await printed(name)).toBe(limits.opBytesMax - PAYLOAD_SLACK_BYTES);
+      await config('set', name, '1KiB');
+      expect(await printed(name)).toBe(limits.valueBytesMax);
+      await config('set', name, '200MiB');
+      expect(await printed(name)).toBe(200 * 2 ** 20);
+    }
   });
 
   it('sets the read mode', async () => {

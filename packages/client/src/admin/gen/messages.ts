@@ -951,6 +951,8 @@ export interface ConfigureNodeResponse {
   watchStreamsMax: number;
   totalBytesMax: number;
   principalsMax: number;
+  /** What 0 in cache.max_request_bytes or cache.max_reply_bytes stands for on this node. */
+  payloadBytesDefault?: number | undefined;
 }
 
 /** BackupRequest names the group to back up. */

@@ -373,6 +373,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":5,"name":"watchStreamsMax","kind":"uint32"},
     {"number":6,"name":"totalBytesMax","kind":"uint64"},
     {"number":7,"name":"principalsMax","kind":"uint32"},
+    {"number":8,"name":"payloadBytesDefault","kind":"uint32","isOptional":true},
   ],
   BackupRequest: [
     {"number":1,"name":"group","kind":"uint32"},

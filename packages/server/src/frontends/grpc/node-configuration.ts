@@ -1,5 +1,6 @@
 /** Per-node settings that ConfigureNode changes at runtime: the log level and some limits. */
 
+import { PAYLOAD_BYTES_DEFAULT } from '@cashe/codec';
 import { type Changes, differences } from '@cashe/host';
 import { type ConfigureNodeRequest, type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
 import type { LogLevel as LevelName } from '../../config/options.js';
@@ -29,9 +30,15 @@ const TOTAL_BYTES_MIN = 16 * 1024 * 1024;
 export class NodeConfiguration {
   readonly #limits: LiveLimits;
   readonly #setLevel: LogLevelControl['set'];
+  readonly #payloadBytesDefault: number;
   #level: LevelName;
 
-  constructor(limits: GrpcLimits, logLevel: LogLevelControl) {
+  constructor(
+    limits: GrpcLimits,
+    logLevel: LogLevelControl,
+    payloadBytesDefault: number = PAYLOAD_BYTES_DEFAULT,
+  ) {
+    this.#payloadBytesDefault = payloadBytesDefault;
     this.#limits = { ...limits };
     this.#level = logLevel.level;
     this.#setLevel = logLevel.set;
@@ -73,6 +80,7 @@ export class NodeConfiguration {
       watchStreamsMax,
       totalBytesMax,
       principalsMax,
+      payloadBytesDefault: this.#payloadBytesDefault,
     };
   }
 

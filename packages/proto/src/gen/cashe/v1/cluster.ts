@@ -751,6 +751,8 @@ export interface ConfigureNodeResponse {
   watchStreamsMax: number;
   totalBytesMax: number;
   principalsMax: number;
+  /** What 0 in cache.max_request_bytes or cache.max_reply_bytes stands for on this node. */
+  payloadBytesDefault?: number | undefined;
 }
 
 /** GetOverviewRequest selects the details of an overview. */
@@ -6232,6 +6234,7 @@ function createBaseConfigureNodeResponse(): ConfigureNodeResponse {
     watchStreamsMax: 0,
     totalBytesMax: 0,
     principalsMax: 0,
+    payloadBytesDefault: undefined,
   };
 }
 
@@ -6257,6 +6260,9 @@ export const ConfigureNodeResponse: MessageFns<ConfigureNodeResponse> = {
     }
     if (message.principalsMax !== 0) {
       writer.uint32(56).uint32(message.principalsMax);
+    }
+    if (message.payloadBytesDefault !== undefined) {
+      writer.uint32(64).uint32(message.payloadBytesDefault);
     }
     return writer;
   },
@@ -6330,6 +6336,14 @@ export const ConfigureNodeResponse: MessageFns<ConfigureNodeResponse> = {
             message.principalsMax = reader.uint32();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.payloadBytesDefault = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6379,6 +6393,11 @@ export const ConfigureNodeResponse: MessageFns<ConfigureNodeResponse> = {
         : isSet(object.principals_max)
         ? globalThis.Number(object.principals_max)
         : 0,
+      payloadBytesDefault: isSet(object.payloadBytesDefault)
+        ? globalThis.Number(object.payloadBytesDefault)
+        : isSet(object.payload_bytes_default)
+        ? globalThis.Number(object.payload_bytes_default)
+        : undefined,
     };
   },
 
@@ -6405,6 +6424,9 @@ export const ConfigureNodeResponse: MessageFns<ConfigureNodeResponse> = {
     if (message.principalsMax !== 0) {
       obj.principalsMax = Math.round(message.principalsMax);
     }
+    if (message.payloadBytesDefault !== undefined) {
+      obj.payloadBytesDefault = Math.round(message.payloadBytesDefault);
+    }
     return obj;
   },
 
@@ -6420,6 +6442,7 @@ export const ConfigureNodeResponse: MessageFns<ConfigureNodeResponse> = {
     message.watchStreamsMax = object.watchStreamsMax ?? 0;
     message.totalBytesMax = object.totalBytesMax ?? 0;
     message.principalsMax = object.principalsMax ?? 0;
+    message.payloadBytesDefault = object.payloadBytesDefault ?? undefined;
     return message;
   },
 };

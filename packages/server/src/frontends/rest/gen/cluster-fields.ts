@@ -458,5 +458,6 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"watchStreamsMax","jsonName":"watch_streams_max","kind":"uint32"},
     {"name":"totalBytesMax","jsonName":"total_bytes_max","kind":"uint64"},
     {"name":"principalsMax","jsonName":"principals_max","kind":"uint32"},
+    {"name":"payloadBytesDefault","jsonName":"payload_bytes_default","kind":"uint32","isOptional":true,"description":"What 0 in cache.max_request_bytes or cache.max_reply_bytes stands for on this node."},
   ],
 };
