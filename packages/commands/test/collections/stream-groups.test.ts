@@ -42,6 +42,14 @@ it.each([
   expect(logged(withPending(200), ...command.split(' ')).effects).toBe(count);
 });
 
+it('a second delivery takes the entry from its first consumer', () => {
+  const server = withPending(2);
+  server.run('xack', 's', 'g', '1-0');
+  server.run('xgroup', 'setid', 's', 'g', 0);
+  server.run('xreadgroup', 'group', 'g', 'b', 'streams', 's', '>');
+  expect(server.run('xpending', 's', 'g')).toEqual([3, '1-0', '1-2', [['b', '3']]]);
+});
+
 it('a read that finds nothing logs no change', () => {
   const server = withPending(1);
   const read = 'xreadgroup group g a streams s >'.split(' ');

@@ -44,7 +44,7 @@ function deliverNew(group: ConsumerGroup, request: ReadRequest): Reply | undefin
   const progress = new Progress(stream);
   const deliveredMs = Math.floor(stream.context.nowMs);
   // An entry is pending already only if XGROUP SETID went back, or XCLAIM forced it.
-  const mayBePending = needsAck && group.firstPending(1, undefined, entries[0]!.id).length > 0;
+  const mayBePending = needsAck && group.hasPendingFrom(entries[0]!.id);
   for (const { id } of entries) {
     position = progress.after(position, id);
     if (!needsAck) continue;

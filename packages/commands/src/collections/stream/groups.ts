@@ -149,6 +149,13 @@ export class ConsumerGroup {
     return start < end ? [idAt(start), idAt(end - 1)] : undefined;
   }
 
+  /** Whether an entry with this or a greater ID is pending. */
+  hasPendingFrom(id: StreamId): boolean {
+    const prefix = PENDING + this.#scope;
+    const rank = this.#elements.rank(prefix + id);
+    return this.#elements.range(rank, rank + 1)[0]?.startsWith(prefix) === true;
+  }
+
   pending(id: StreamId): PendingEntry | undefined {
     const packed = this.#elements.get(PENDING + this.#scope + id);
     return packed === undefined ? undefined : pendingOf(id, packed);

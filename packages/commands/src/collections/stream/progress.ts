@@ -8,13 +8,24 @@ import type { Metadata, Stream } from './stream.js';
 
 export class Progress {
   readonly #metadata: Metadata;
-  readonly #length: bigint;
-  readonly #firstId: StreamId;
+  readonly #stream: Stream;
+  #knownLength: bigint | undefined;
+  #knownFirstId: StreamId | undefined;
 
   constructor(stream: Stream) {
     this.#metadata = stream.metadata();
-    this.#length = BigInt(stream.length);
-    this.#firstId = stream.firstId;
+    this.#stream = stream;
+  }
+
+  /** Read on demand, like `#firstId`, because an ordinary delivery needs neither. */
+  get #length(): bigint {
+    this.#knownLength ??= BigInt(this.#stream.length);
+    return this.#knownLength;
+  }
+
+  get #firstId(): StreamId {
+    this.#knownFirstId ??= this.#stream.firstId;
+    return this.#knownFirstId;
   }
 
   /** Returns a group's position after it has delivered the entry `id`. */
@@ -37,7 +48,7 @@ export class Progress {
 
   #hasGapFrom(id: StreamId): boolean {
     const { maxDeletedId } = this.#metadata;
-    if (this.#length === 0n || maxDeletedId === MIN_ID) return false;
+    if (maxDeletedId === MIN_ID || this.#length === 0n) return false;
     return this.#firstId <= maxDeletedId && id <= maxDeletedId;
   }
 
