@@ -128,6 +128,7 @@ export {
   errorReply,
   errorTextOf,
   isArrayReply,
+  isEncodedNull,
   mapReply,
   NULL_ARRAY,
   OK_REPLY,

@@ -49,3 +49,5 @@ export type {
   ScriptEngine,
 } from './scripts/script-engine.js';
 export { commandNamed, commands, resolveCommand } from './table.js';
+export { waitPlanOf } from './wait-plan.js';
+export { waiterIdOf } from './woken.js';

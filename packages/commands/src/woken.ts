@@ -1,5 +1,5 @@
 /**
- * The attempt of a blocked client that the leader has woken, or of one in the SDK. See
+ * An attempt of a blocking command that takes elements, with the name of its waiter. See
  * docs/internals.md#blocking-commands.
  */
 import { type Bytes, type CommandArgs, type CommandUnit, WOKEN_COMMAND } from '@cashe/codec';

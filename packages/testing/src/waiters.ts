@@ -27,13 +27,11 @@ const origin: Origin = { principal: '', address: 'testing' };
  */
 export class TestWaiters {
   readonly #waiters: Waiters;
-  readonly #nowMs: () => number;
   /** For each connection, a function per waiter id that removes the waiter. */
   readonly #removals = new Map<Connection, Map<Bytes, () => void>>();
   #releaseProcess: (() => void) | undefined;
 
   constructor(store: StateMachine, changes: KeyChanges, clusterTimeMs: () => number) {
-    this.#nowMs = clusterTimeMs;
     this.#waiters = new Waiters({
       nowMs: clusterTimeMs,
       leads: () => true,
@@ -86,7 +84,7 @@ export class TestWaiters {
   /** Keeps the commands of one round from overtaking a waiter. */
   admission(): RequestContext['admits'] {
     if (!this.#waiters.holdsElements) return undefined;
-    const reservations = new Reservations(this.#waiters, this.#nowMs());
+    const reservations = new Reservations(this.#waiters);
     return (changes, waiterId) => reservations.admits(origin, changes, waiterId);
   }
 }

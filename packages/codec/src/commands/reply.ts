@@ -242,3 +242,8 @@ function lengthOf(text: Bytes): number {
   if (!/^\d{1,10}$/.test(text)) throw new CodecError('a reply has a malformed length');
   return Number(text);
 }
+
+/** Whether an encoded reply is null, in either protocol. */
+export function isEncodedNull(reply: Bytes): boolean {
+  return reply === '_\r\n' || reply === '*-1\r\n' || reply === '$-1\r\n';
+}

@@ -3,20 +3,18 @@
  * right after the push. Here its pop arrives later, so the commands that would overtake it wait.
  * See docs/internals.md#blocking-commands.
  */
-import type { Bytes, Origin } from '@cashe/codec';
-import { type KeyChange, takeableCount } from '@cashe/commands';
+import { type Bytes, type CommandRequest, isEncodedNull, type Origin } from '@cashe/codec';
+import { type KeyChange, takeableCount, waiterIdOf, waitPlanOf } from '@cashe/commands';
 import { GRACE_MS, type KeyQueue, type Waiters } from './waiters.js';
 
 /** The reservations as one round sees them, with the writes that it has buffered. */
 export class Reservations {
   readonly #waiters: Waiters;
-  readonly #nowMs: number;
   /** What is left to take, for the queues whose keys the round has changed. */
   readonly #counts = new Map<KeyQueue, number>();
 
-  constructor(waiters: Waiters, nowMs: number) {
+  constructor(waiters: Waiters) {
     this.#waiters = waiters;
-    this.#nowMs = nowMs;
   }
 
   /**
@@ -45,12 +43,28 @@ export class Reservations {
     return true;
   }
 
+  /** Returns true if the request was an attempt that found nothing, and its client now waits. */
+  enqueues(
+    origin: Origin,
+    { database, units }: CommandRequest,
+    replies: readonly Bytes[],
+  ): boolean {
+    const id = replies.length === 1 ? waiterIdOf(units[0]!) : undefined;
+    if (id === undefined || !isEncodedNull(replies[0]!)) return false;
+    const plan = waitPlanOf(units[0]!.commands[0]!.slice(2));
+    if (plan?.consumes !== true || units[0]!.isTransaction) return false;
+    const queues = this.#waiters.foundNothing(origin, { ...plan, id, database, waitMs: 0 });
+    for (const queue of queues) this.#counts.set(queue, 0);
+    return queues.length > 0;
+  }
+
   /** Clients that are woken but never pop can hold up others only for the grace period in total. */
   #isHeld(queue: KeyQueue): boolean {
     for (const { isAbsent, reservedIn = queue } of queue.consumers) {
       if (isAbsent || reservedIn !== queue) continue;
-      queue.heldSinceMs ??= this.#nowMs;
-      return this.#nowMs - queue.heldSinceMs < GRACE_MS;
+      const nowMs = this.#waiters.graceNowMs();
+      queue.heldSinceMs ??= nowMs;
+      return nowMs - queue.heldSinceMs < GRACE_MS;
     }
     return false;
   }

@@ -9,6 +9,7 @@ import {
   type DecodedOp,
   type DerivedLimits,
   type EntryPayload,
+  type Origin,
   STALLING_BYTES_MIN,
 } from '@cashe/codec';
 import type { Evaluator, RequestContext } from '@cashe/commands';
@@ -71,7 +72,7 @@ export class Round {
   readonly #startedMs: number;
   readonly #evaluator: Evaluator;
   readonly #admission: RoundAdmission;
-  readonly #reservations: Reservations | undefined;
+  readonly #reservations: Reservations;
   readonly #writes: QueuedWrite[] = [];
   readonly #envelopes: BatchEnvelope[] = [];
   readonly #batches: Uint8Array[] = [];
@@ -94,8 +95,7 @@ export class Round {
     this.#startedMs = leader.commands.nowMs();
     this.#evaluator = leader.commands.evaluator(clusterTimeMs, hints);
     this.#admission = leader.store.admitRound();
-    const { waiters } = leader.commands;
-    if (waiters.holdsElements) this.#reservations = new Reservations(waiters, this.#startedMs);
+    this.#reservations = new Reservations(leader.commands.waiters);
     this.#longRun = leader.longWrites.takeRun();
     leader.commands.keyFeed.beginRound();
   }
@@ -175,7 +175,7 @@ export class Round {
   #evaluate(write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
     const { ops, origin, rejections } = write;
     const { access, commands, limits, store } = this.#leader;
-    const admits = this.#reservations?.admits.bind(this.#reservations, origin);
+    const admits = commands.waiters.holdsElements ? this.#admitsOf(origin) : undefined;
     const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
     const room = limits.roundBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
     const replyBytes = this.#admission.replyBytesLeft(envelope);
@@ -200,11 +200,15 @@ export class Round {
     return outcomes;
   }
 
+  #admitsOf(origin: Origin): RequestContext['admits'] {
+    return this.#reservations.admits.bind(this.#reservations, origin);
+  }
+
   #evaluateOp(
     write: QueuedWrite,
     op: DecodedOp,
     index: number,
-    caller: RequestContext,
+    caller: RequestContext & { admits: RequestContext['admits'] },
     budget: BatchBudget,
   ): Outcome {
     const owner = this.#leader.commands.otherOwnerOf(op);
@@ -222,6 +226,9 @@ export class Round {
     if (evaluated.needsLongRun) this.#deferLongCommand(write, evaluated.replies.length, budget);
     else if (mayRunLong && this.#longRun?.unit !== undefined) budget.renew();
     if (this.#isParked) return leftUndone;
+    if (this.#reservations.enqueues(write.origin, request, evaluated.replies)) {
+      caller.admits ??= this.#admitsOf(write.origin);
+    }
     this.#leader.commands.evaluated(request, evaluated.replies.length);
     this.#attribute(request.writer, evaluated.changes.length);
     const result = loggedResult(

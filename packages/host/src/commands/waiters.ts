@@ -10,6 +10,7 @@ import {
   type CommandWait,
   type DecodedOp,
   decodeCommandWait,
+  encodeCommandWait,
   type Origin,
   type ReadBatch,
   type ReadResponse,
@@ -65,7 +66,9 @@ export interface KeyQueue {
 
 interface Waiter {
   readonly name: string;
-  readonly origin: Origin;
+  origin: Origin;
+  /** Until it has, `origin` is that of its attempt, which may be a proxy session's. */
+  hasPolled: boolean;
   readonly consumes: boolean;
   readonly firstKey: Bytes;
   readonly queues: readonly KeyQueue[];
@@ -74,6 +77,7 @@ interface Waiter {
   untilMs: number;
   /** The queue of the key in which an element is reserved for this client, if any. */
   reservedIn: KeyQueue | undefined;
+  /** On the clock of `graceNowMs`, like `heldSinceMs`. */
   reservedUntilMs: number;
   /** Set once a woken client has popped, or is late. It is skipped until it polls again. */
   isAbsent: boolean;
@@ -90,6 +94,8 @@ export const GRACE_MS = 500;
 /** How long a blocked client keeps its place in the queue between two long polls. */
 export const PLACE_KEPT_MS = 10_000;
 const CHECK_MS = 100;
+/** A longer time between two ticks means that the node was paused or stalled. */
+const TICK_GAP_MS_MAX = 100;
 const NOT_LEADER = 'this node does not lead the group';
 const MOVED = 'the key belongs to another group';
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -102,6 +108,8 @@ export class Waiters {
   readonly #queues = new Map<Bytes, Map<string, KeyQueue>>();
   readonly #changed = new Set<KeyQueue>();
   #checkedMs = 0;
+  #tickedMs = Number.POSITIVE_INFINITY;
+  #stalledMs = 0;
 
   constructor(ports: WaiterPorts) {
     this.#ports = ports;
@@ -111,6 +119,11 @@ export class Waiters {
   /** Whether commands must be checked against `Reservations`. */
   get holdsElements(): boolean {
     return this.#waiters.size > 0 && this.#ports.namesWaiters();
+  }
+
+  /** The clock of grace periods. It stands still while this node could not have served a pop. */
+  graceNowMs(): number {
+    return Math.min(this.#ports.nowMs(), this.#tickedMs + TICK_GAP_MS_MAX) - this.#stalledMs;
   }
 
   queuesOf(storedKey: Bytes): Iterable<KeyQueue> {
@@ -126,6 +139,22 @@ export class Waiters {
   /** Counts what the store holds for the queue. Undefined if its consumer group is gone. */
   takeable({ storedKey, type, group }: KeyQueue): number | undefined {
     return takeableCount(this.#ports.lookup(storedKey), type, group);
+  }
+
+  /**
+   * Queues a consumer whose attempt has found nothing, because its poll follows only after that
+   * attempt's commit. Returns its queues, or none if its poll will be rejected.
+   */
+  foundNothing(origin: Origin, given: CommandWait): readonly KeyQueue[] {
+    // Decoding checks the limits of a wait, and detaches its strings from the request.
+    const wait = waitOf({ ops: [{ value: encodeCommandWait(given) }] });
+    if (typeof wait === 'string' || !this.#ports.namesWaiters()) return [];
+    const name = `${origin.principal} ${wait.id}`;
+    const waiter = this.#waiters.get(name) ?? this.#add(name, origin, wait);
+    if (waiter === undefined) return [];
+    waiter.isAbsent = false;
+    if (waiter.poll === undefined) waiter.untilMs = this.#ports.nowMs() + PLACE_KEPT_MS;
+    return waiter.queues;
   }
 
   /** Handles a blocked client's long poll. */
@@ -146,13 +175,15 @@ export class Waiters {
       else reject(read, ...rejection);
       return;
     }
-    const waiter = known ?? this.#add(name, read.origin, wait);
+    const waiter =
+      known === undefined ? this.#add(name, read.origin, wait) : this.#claim(known, read.origin);
     if (waiter === undefined) {
       reject(read, Code.RESOURCE_EXHAUSTED, this.#quotas.rejection);
       return;
     }
     const waitMs = Math.min(wait.waitMs, WAIT_MS_MAX);
     waiter.poll = read;
+    waiter.hasPolled = true;
     waiter.untilMs = Math.min(this.#ports.nowMs() + waitMs, read.deadlineMs);
     waiter.isAbsent = false;
     // Check the keys now, because they may have been written since the client last tried its
@@ -184,8 +215,11 @@ export class Waiters {
   }
 
   tick(nowMs: number): void {
+    this.#stalledMs += Math.max(0, nowMs - this.#tickedMs - TICK_GAP_MS_MAX);
+    this.#tickedMs = nowMs;
     if (this.#waiters.size === 0 || nowMs - this.#checkedMs < CHECK_MS) return;
     this.#checkedMs = nowMs;
+    const graceNowMs = this.graceNowMs();
     const late: Waiter[] = [];
     for (const waiter of this.#waiters.values()) {
       if (!this.#ports.owns(waiter.firstKey)) {
@@ -193,7 +227,7 @@ export class Waiters {
       } else if (nowMs >= waiter.untilMs) {
         if (waiter.poll === undefined) this.#remove(waiter);
         else this.#respond(waiter, false);
-      } else if (waiter.reservedIn !== undefined && nowMs >= waiter.reservedUntilMs) {
+      } else if (waiter.reservedIn !== undefined && graceNowMs >= waiter.reservedUntilMs) {
         late.push(waiter);
       }
     }
@@ -240,6 +274,7 @@ export class Waiters {
     const waiter: Waiter = {
       name,
       origin,
+      hasPolled: false,
       consumes,
       firstKey: keys[0]!,
       queues,
@@ -256,6 +291,17 @@ export class Waiters {
     this.#waiters.set(name, waiter);
     this.#ports.listen(true);
     return waiter;
+  }
+
+  /** Moves a waiter to the quota of its first poll's client, or removes it if that is used up. */
+  #claim(waiter: Waiter, origin: Origin): Waiter | undefined {
+    if (waiter.hasPolled) return waiter;
+    this.#quotas.give(waiter.origin, waiter.queues.length);
+    waiter.origin = origin;
+    if (this.#quotas.take(origin, waiter.queues.length)) return waiter;
+    this.#waiters.delete(waiter.name);
+    this.#dequeue(waiter);
+    return undefined;
   }
 
   #queueOf(storedKey: Bytes, { type, group }: CommandWait): KeyQueue {
@@ -281,6 +327,10 @@ export class Waiters {
   #remove(waiter: Waiter): void {
     if (!this.#waiters.delete(waiter.name)) return;
     this.#quotas.give(waiter.origin, waiter.queues.length);
+    this.#dequeue(waiter);
+  }
+
+  #dequeue(waiter: Waiter): void {
     for (const queue of waiter.queues) {
       const { storedKey, consumers, readers } = queue;
       consumers.delete(waiter);
@@ -320,7 +370,7 @@ export class Waiters {
       // place in the queue.
       queue.reserved++;
       waiter.reservedIn = queue;
-      waiter.reservedUntilMs = this.#ports.nowMs() + GRACE_MS;
+      waiter.reservedUntilMs = this.graceNowMs() + GRACE_MS;
       this.#respond(waiter, true);
     }
   }
@@ -351,7 +401,7 @@ function nameOf({ type, group }: Pick<KeyQueue, 'type' | 'group'>): string {
 }
 
 /** Decodes the blocked client's request from the batch, or returns an error message. */
-function waitOf({ ops }: Poll): CommandWait | string {
+function waitOf({ ops }: Pick<Poll, 'ops'>): CommandWait | string {
   const [op] = ops;
   if (op === undefined || ops.length > 1) return 'a wait must be the only op in its batch';
   try {

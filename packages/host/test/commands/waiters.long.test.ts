@@ -140,8 +140,8 @@ it('readers of a stream all get the entry that follows `$`', async () => {
 
 describe('a client of the Redis port that is not blocked', () => {
   /** Sends the commands as a node's proxy session does: again, until all have run. */
-  async function startWithProxy() {
-    const started = await start();
+  async function startWithProxy(options: HostClusterOptions = {}) {
+    const started = await start(options);
     const proxy = new HostClient(started.sim, { ...anonymous, address: '' });
     await proxy.open(started.leader);
     const pipeline = async (...commands) => {
@@ -152,7 +152,7 @@ describe('a client of the Redis port that is not blocked', () => {
       }
       return replies;
     };
-    return { ...started, pipeline };
+    return { ...started, proxy, pipeline };
   }
 
   it.each([
@@ -171,6 +171,48 @@ describe('a client of the Redis port that is not blocked', () => {
       expect(blocked.reply).toEqual(left);
     },
   );
+
+  it.each([
+    ['blpop q 0', 'rpush q a', 'lpop q'],
+    [
+      'xreadgroup group g a block 0 streams s >',
+      'xadd s * f v',
+      'xreadgroup group g b streams s >',
+    ],
+  ])('does not overtake %s before its first poll', async (wait, push, take) => {
+    const { sim, clients, followers, pipeline, served } = await startWithProxy();
+    await pipeline('xgroup create s g $ mkstream');
+    const blocked = clients.start(followers[0], wait);
+    blocked.replyDelayMs = 200;
+    await sim.time.run(30);
+    await pipeline(push, take);
+    await served(blocked, 1000);
+    expect(blocked.attempts).toBe(2);
+  });
+
+  it('does not overtake an attempt that found nothing earlier in the same round', async () => {
+    const { leader, proxy, read } = await startWithProxy();
+    await proxy.write(leader, [execute('cashe.woken w blpop q 0'), execute('rpush q a', 'lpop q')]);
+    expect(await read('llen q')).toEqual([1]);
+  });
+
+  it.each(['cancel', 'unblock'])('does not wait after %s during a first attempt', async (end) => {
+    const { sim, clients, followers, leader, proxy } = await startWithProxy();
+    clients.start(followers[0], 'blpop q 0').call[end]();
+    await sim.time.run(50);
+    const response = await proxy.write(leader, [execute('rpush q a', 'lpop q')]);
+    expect(repliesOf(response)).toEqual([1, 'a']);
+  });
+
+  it('does not overtake a woken client whose pop a long command has delayed', async () => {
+    const { clients, followers, pipeline, served } = await startWithProxy({ hasScripts: true });
+    const blocked = await clients.block(followers[0], 'blpop q 0');
+    blocked.delayMs = 1200;
+    await pipeline('rpush q a');
+    await pipeline('eval 1000 0');
+    expect(await pipeline('lpop q')).toEqual([null]);
+    await served(blocked);
+  });
 
   it('leaves a consumer of a group the next entry', async () => {
     const { clients, followers, pipeline, served } = await startWithProxy();

@@ -7,6 +7,7 @@ import {
   errorTextOf,
   opFor,
   unitOf,
+  WOKEN_COMMAND,
 } from '@cashe/codec';
 import { commandNamed, keysOf } from '@cashe/commands';
 import { HostClient } from './host-client.js';
@@ -25,7 +26,8 @@ function request(commands) {
   const units = commands.map(unit);
   const args = units[0].commands[0];
   const command = commandNamed(args[0]);
-  const key = (command?.blocking ? keysOf(command, args)[0] : args[1]) ?? 'any';
+  const key =
+    (command?.blocking || args[0] === WOKEN_COMMAND ? keysOf(command, args)[0] : args[1]) ?? 'any';
   const fields = { database: 0, protocol: 2, units, scripts: [], suppliesScripts: false };
   return [key, encodeCommandRequest(fields)] as const;
 }

@@ -25,6 +25,8 @@ export interface Blocked {
   attempts: number;
   /** Delays each attempt, as a slow or dead node would. */
   delayMs: number;
+  /** Delays the reply to each attempt. */
+  replyDelayMs: number;
 }
 
 const TRY_AGAIN = '-TRYAGAIN\r\n';
@@ -47,7 +49,7 @@ export class BlockedClients {
   }
 
   start(node: SimNode, command: string, origin: Origin = anonymous): Blocked {
-    const blocked = { reply: undefined, attempts: 0, delayMs: 0 } as Blocked;
+    const blocked = { reply: undefined, attempts: 0, delayMs: 0, replyDelayMs: 0 } as Blocked;
     blocked.call = this.#blockingOf(node).run({
       origin,
       database: 0,
@@ -56,7 +58,9 @@ export class BlockedClients {
       execute: (unit, done) => {
         blocked.attempts++;
         this.#sim.time.after(blocked.delayMs, () =>
-          this.execute(node, unit, origin, (reply) => done(reply, reply === TRY_AGAIN)),
+          this.execute(node, unit, origin, (reply) => {
+            this.#sim.time.after(blocked.replyDelayMs, () => done(reply, reply === TRY_AGAIN));
+          }),
         );
       },
       done: (reply) => {

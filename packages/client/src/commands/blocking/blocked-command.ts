@@ -61,7 +61,7 @@ export interface BlockingPorts<R> {
   poll(failures: number, done: (result: PollResult) => void): void;
   /** Makes the following polls register as another waiter. */
   renewId(): void;
-  /** Called once when an admitted command ends, to remove the waiter from the leader's queue. */
+  /** Removes the waiter from the leader's queue. May be called without `admit`, and twice. */
   leave(): void;
   done(reply: R): void;
 }
@@ -97,6 +97,8 @@ export class BlockedCommand<R> {
   /** Set once the wait is over. It is the reply unless an attempt in flight returns data. */
   #ending: { readonly reply: R } | undefined;
   #isAdmitted = false;
+  /** The leader queues a consumer as soon as one of its attempts finds nothing. */
+  #isQueued = false;
   #isExecuting = false;
   #isOver = false;
   /** Identifies the poll whose response still matters. */
@@ -195,7 +197,10 @@ export class BlockedCommand<R> {
     this.#isExecuting = true;
     ports.execute(unit, purpose, (reply, isRetryable) => {
       this.#isExecuting = false;
+      const wasQueued = this.#plan?.consumes === true && ports.isNull(reply);
+      this.#isQueued ||= wasQueued;
       if (!this.#isOver) done(reply, isRetryable);
+      else if (wasQueued) ports.leave();
       else if (purpose !== 'pin' && !ports.isNull(reply)) ports.done(reply);
     });
   }
@@ -257,7 +262,7 @@ export class BlockedCommand<R> {
     this.#pollNumber++;
     this.#cancelTimeout?.();
     this.#cancelRetry?.();
-    if (this.#isAdmitted) this.#ports.leave();
+    if (this.#isAdmitted || this.#isQueued) this.#ports.leave();
     if (ending !== undefined) this.#ports.done(ending.reply);
   }
 }

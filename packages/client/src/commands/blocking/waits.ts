@@ -234,7 +234,6 @@ class Wait implements BlockingPorts<Result>, Attempt {
   }
 
   leave(): void {
-    if (this.#group === undefined) return;
     this.#shared.core.poll(this.#routingKey, { ...this.#wait, keys: [] }, () => undefined);
   }
 

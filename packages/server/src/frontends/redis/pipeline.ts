@@ -21,6 +21,7 @@ import {
   type Reply,
   STALLING_BYTES_MIN,
   transferMs,
+  WOKEN_COMMAND,
 } from '@cashe/codec';
 import type { LocalRead } from '@cashe/host';
 import { errorText } from '../../net/errors.js';
@@ -540,7 +541,8 @@ export class Pipeline implements Caller {
     reporter?.responded(this.#isQuery ? 'read' : 'write', code, durationMs);
     if (durationMs < limits.slowMs) return;
     const { origin, name: clientName } = this.#owner;
-    const args = this.#units[0]?.commands[0] ?? ['exec'];
+    const sent = this.#units[0]?.commands[0] ?? ['exec'];
+    const args = sent[0] === WOKEN_COMMAND ? sent.slice(2) : sent;
     slowLog.add({ wallMs: realClock.wallMs(), durationMs, args, origin, clientName });
   }
 }

@@ -23,6 +23,7 @@ import {
   decodeReply,
   encodeReply,
   errorReply,
+  isEncodedNull,
   NULL_ARRAY,
   type Origin,
   type Protocol,
@@ -30,9 +31,10 @@ import {
   type Reply,
   RoutingKeys,
   unitOf,
+  WOKEN_COMMAND,
   waitBatch,
 } from '@cashe/codec';
-import { CommandError, resolveCommand } from '@cashe/commands';
+import { resolveCommand, waitPlanOf } from '@cashe/commands';
 import { type Calls, type Clock, Quotas, type Scheduler } from '@cashe/host';
 
 interface BlockingRequest {
@@ -77,7 +79,7 @@ const BLOCKED_MAX_WITH_OLD_MEMBER = 2048;
 const BYTES_PER_CALL = 64 * 1024;
 const WAIT_MS = 4000;
 const RETRY_MS = 50;
-const NULL_REPLIES: ReadonlySet<Bytes> = new Set(['_\r\n', '*-1\r\n', '$-1\r\n']);
+const UNKNOWN_TO_LEADER: Bytes = `-ERR unknown command '${WOKEN_COMMAND}'`;
 /** Errors of a poll that no retry can fix. */
 const LASTING: ReadonlySet<Code> = new Set([
   Code.INVALID_ARGUMENT,
@@ -149,7 +151,7 @@ class Call implements BlockingPorts<Bytes> {
   constructor(shared: Shared, request: BlockingRequest) {
     this.#shared = shared;
     this.#request = request;
-    this.#plan = planOf(request.args);
+    this.#plan = waitPlanOf(request.args);
     this.#id = shared.newId();
     this.timeoutReply = encodeReply(NULL_ARRAY, request.protocol);
     this.command = new BlockedCommand(this, request.args, this.#plan);
@@ -169,7 +171,7 @@ class Call implements BlockingPorts<Bytes> {
   }
 
   isNull(reply: Bytes): boolean {
-    return NULL_REPLIES.has(reply);
+    return isEncodedNull(reply);
   }
 
   decode(reply: Bytes): Reply | undefined {
@@ -181,9 +183,17 @@ class Call implements BlockingPorts<Bytes> {
     purpose: Purpose,
     done: (reply: Bytes, isRetryable: boolean) => void,
   ): void {
-    const named = purpose === 'reserved' ? unitOf(asWoken(this.#id, unit.commands[0]!)) : unit;
     const mayPop = purpose === 'woken' || purpose === 'reserved';
-    this.#request.execute(named, (reply, isRetryable = false) => done(reply, isRetryable), mayPop);
+    const mayName = this.#plan?.consumes === true && this.#shared.hasOldMember?.() !== true;
+    const send = (sent: CommandUnit): void => {
+      const onReply = (reply: Bytes, isRetryable: boolean = false): void => {
+        // A node that is still joining does not know the leader's release.
+        if (sent !== unit && reply.startsWith(UNKNOWN_TO_LEADER)) send(unit);
+        else done(reply, isRetryable);
+      };
+      this.#request.execute(sent, onReply, mayPop);
+    };
+    send(mayName || purpose === 'reserved' ? unitOf(asWoken(this.#id, unit.commands[0]!)) : unit);
   }
 
   admit(): Bytes | undefined {
@@ -226,9 +236,9 @@ class Call implements BlockingPorts<Bytes> {
   leave(): void {
     const { calls, quotas, waiting } = this.#shared;
     const { origin } = this.#request;
-    waiting.delete(this);
-    quotas.give(origin, this.#weight);
-    calls.read(this.#batchOf([], this.#group ?? 0), origin, () => undefined);
+    if (waiting.delete(this)) quotas.give(origin, this.#weight);
+    const group = this.#group ?? calls.groupsWith(this.#routingKey())[0] ?? 0;
+    calls.read(this.#batchOf([], group), origin, () => undefined);
   }
 
   done(reply: Bytes): void {
@@ -251,19 +261,5 @@ class Call implements BlockingPorts<Bytes> {
 
   #error(text: string): Bytes {
     return encodeReply(errorReply(binaryOfText(text)), this.#request.protocol);
-  }
-}
-
-/** Returns undefined for a malformed command, whose only attempt then reports the error. */
-export function planOf(args: CommandArgs): WaitPlan | undefined {
-  const command = resolveCommand(args);
-  if (typeof command === 'string') return undefined;
-  try {
-    const blocking = command.blocking?.(args);
-    const other = command.group === 'stream' ? 'stream' : 'list';
-    return blocking && { ...blocking, type: command.group === 'sorted-set' ? 'zset' : other };
-  } catch (error) {
-    if (error instanceof CommandError) return undefined;
-    throw error;
   }
 }

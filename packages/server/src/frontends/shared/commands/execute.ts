@@ -10,11 +10,10 @@ import {
   errorTextOf,
   type Reply,
 } from '@cashe/codec';
-import { commandNamed, isReadOnlyUnit } from '@cashe/commands';
+import { commandNamed, isReadOnlyUnit, waitPlanOf } from '@cashe/commands';
 import { realScheduler } from '../../../system/real-time.js';
 import type { CallContext, Dispatcher } from '../dispatcher.js';
 import { CallError, failureOf, invalidArgument } from '../failure.js';
-import { planOf } from './blocking.js';
 import { type CommandTarget, FanOut } from './fan-out.js';
 
 /** A decoded request. Exactly one of `args` and `transaction` is not empty. */
@@ -49,7 +48,7 @@ export class CommandExecutor {
   /** An error reply becomes a CallError, with the Redis error code as `reply_code`. */
   async run(input: ExecuteInput, call: CallContext): Promise<Executed> {
     const unit = unitFrom(input);
-    const plan = unit.isTransaction ? undefined : planOf(input.args);
+    const plan = unit.isTransaction ? undefined : waitPlanOf(input.args);
     const { run, signal, remainingMs } = call.inSteps(plan && (plan.timeoutMs || Infinity));
     const target = { database: input.database, protocol: 3, run } as const;
     const reply = await (plan !== undefined
