@@ -186,6 +186,7 @@ export {
   deriveLimits,
   ENTRY_BYTES_FLOOR,
   ENTRY_OPS_MAX,
+  hasOldLimits,
   INTEGER_MAX,
   KEY_BYTES_MAX,
   LARGE_FORMAT,

@@ -169,6 +169,11 @@ function wholeEntryLimits(valueBytesMax: number): DerivedLimits {
   };
 }
 
+/** Whether these are the limits of a cluster in which some member does not have LARGE_FORMAT. */
+export function hasOldLimits(limits: Pick<DerivedLimits, 'keyBytesMax'> | undefined): boolean {
+  return limits?.keyBytesMax === SHORT_KEY_BYTES_MAX;
+}
+
 /** The largest limits of releases before LARGE_FORMAT. Their SDKs accept no larger message. */
 export const wholeEntryLimitsMax: DerivedLimits = wholeEntryLimits(WHOLE_VALUE_BYTES_MAX);
 

@@ -40,6 +40,8 @@ export interface CommandRequest {
   readonly suppliesScripts: boolean;
   /** If above 0, marks the request's changes in the leader's feed of changed keys. */
   readonly writer?: number;
+  /** If above 0, the id of the sender's Redis connection. A node's newer ones have higher ids. */
+  readonly connection?: number | undefined;
 }
 
 export interface CommandResult {
@@ -65,7 +67,10 @@ export function unitOf(args: CommandArgs): CommandUnit {
 export function encodeCommandRequest(request: CommandRequest): Uint8Array {
   const { database, protocol, scripts, suppliesScripts, units } = request;
   const head = uintField(1, database) + uintField(2, protocol === 3 ? 1 : 0);
-  const tail = uintField(5, suppliesScripts ? 1 : 0) + uintField(15, request.writer ?? 0);
+  const tail =
+    uintField(5, suppliesScripts ? 1 : 0) +
+    uintField(14, request.connection ?? 0) +
+    uintField(15, request.writer ?? 0);
   let size = head.length + listBytes(scripts) + tail.length;
   for (const unit of units) size += fieldBytes(unitBytes(unit));
   const bytes = allocate(size);
@@ -132,19 +137,21 @@ export function decodeCommandRequest(
   let protocol: Protocol = 2;
   let suppliesScripts = false;
   let writer = 0;
+  let connection: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x1a) units.push(readUnit(reader));
     else if (tag === 0x08) database = reader.uint();
     else if (tag === 0x10) protocol = reader.uint() === 0 ? 2 : 3;
     else if (tag === 0x22) scripts = appended(scripts, reader.bytes());
     else if (tag === 0x28) suppliesScripts = reader.uint() !== 0;
+    else if (tag === 0x70) connection = reader.uint();
     else if (tag === 0x78) writer = reader.uint();
     else throw unknownField('CommandRequest', tag);
   }
   if (database >= DATABASE_COUNT) {
     throw new CodecError(`the database must be from 0 to ${DATABASE_COUNT - 1}`);
   }
-  const request = { database, protocol, units, scripts, suppliesScripts };
+  const request = { database, protocol, units, scripts, suppliesScripts, connection };
   return writer === 0 ? request : { ...request, writer };
 }
 

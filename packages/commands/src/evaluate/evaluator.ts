@@ -131,6 +131,7 @@ export class Evaluator {
     let replyBytes = 0;
     let needsLongRun = false;
     for (const source of request.scripts) if (!budget.isOverdue()) this.#load(source);
+    budget.workLimit?.beginRequest?.(request);
     this.#evaluation.begin(caller, request.database, protocol, budget.workLimit ?? shortLimit);
     for (const unit of units) {
       if (replies.length > 0 && (bytes > REQUEST_BYTES_TARGET || budget.isOverdue())) break;

@@ -1,10 +1,12 @@
 /** Limits on the work of one unit: a command, transaction or script. */
-import type { Bytes, CommandUnit } from '@cashe/codec';
+import type { Bytes, CommandRequest, CommandUnit } from '@cashe/codec';
 import { LimitError } from '../errors.js';
 import { STEPS_MAX, STEPS_PER_MS, STEPS_PER_MS_MAX } from '../limits.js';
 
-/** Ordinary units end before their first check, so they never cause a call. */
+/** Ordinary units end before their first check, so they never read a clock. */
 export interface WorkLimit {
+  /** Called before the units of each request. */
+  beginRequest?(request: CommandRequest): void;
   /**
    * Called about twice per millisecond of a unit's work. `steps` is its work so far, of which
    * `pendingSteps` are about to be done. Throws a LimitError or NeedsLongRun to roll the unit back.

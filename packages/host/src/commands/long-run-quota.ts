@@ -17,6 +17,12 @@ const DEBT_FACTOR = 5;
  */
 const NEW_SCRIPTS_DEBT_MAX = 10;
 const DEBT_MAX = 20;
+/**
+ * Unrelated programs can count as one client, so those debts apply only to suspect connections.
+ * This one applies to the others. Suspects alone cannot reach it.
+ */
+const BYSTANDERS_DEBT_MAX = 30;
+const OFFENDERS_MAX = 64;
 /** For this long after a command needed a long run, it is expected to need one again. */
 const EXPECTED_MS = 2_000;
 /** The limit on each table. The oldest row makes room. */
@@ -28,13 +34,21 @@ const HASHED_BYTES_MAX = 64 * 1024;
 export interface Claim {
   readonly origin: Origin;
   readonly client: string;
+  /** The id of a Redis connection, or else the client's address, which is '' for a unary call. */
+  readonly connection: number | string;
   /** A hash of the principal, the script or command, and its first key. */
   readonly signature: number;
   /** A hash of the principal and the script. 0 if the unit has no script. */
   readonly script: number;
 }
 
-export function claimOf(origin: Origin, { commands }: CommandUnit): Claim {
+interface Debt {
+  readonly paidAtMs: number;
+  /** The connections that have added to it, the latest one last. */
+  readonly offenders: readonly Claim['connection'][];
+}
+
+export function claimOf(origin: Origin, connectionId: number, { commands }: CommandUnit): Claim {
   const seed = hashed(0x811c9dc5, origin.principal);
   let signature = seed;
   for (const [name = '', first = '', keyCount, key = ''] of commands.slice(
@@ -46,7 +60,14 @@ export function claimOf(origin: Origin, { commands }: CommandUnit): Claim {
   }
   const source = commands.find(([name = '']) => isScripting(name))?.[1];
   const script = source === undefined ? 0 : hashed(seed, source) || 1;
-  return { origin, client: callerName(origin), signature: signature >>> 0 || 1, script };
+  const connection = connectionId || origin.address;
+  return {
+    origin,
+    client: callerName(origin),
+    connection,
+    signature: signature >>> 0 || 1,
+    script,
+  };
 }
 
 function isScripting(name: Bytes): boolean {
@@ -68,8 +89,8 @@ export class LongRunQuota {
   readonly #bans = new Map<number, { readonly untilMs: number; readonly limitMs: number }>();
   readonly #expectedUntilMs = new Map<number, number>();
   readonly #finishedScripts = new Map<number, true>();
-  /** By client: when its debt is paid off. */
-  readonly #paidAtMs = new Map<string, number>();
+  /** By client. */
+  readonly #debts = new Map<string, Debt>();
 
   constructor(nowMs: () => number, limitMs: () => number) {
     this.#nowMs = nowMs;
@@ -77,16 +98,19 @@ export class LongRunQuota {
   }
 
   /** Returns the error reply for a unit that may not have a long run now. */
-  rejection({ client, signature, script }: Claim): Bytes | undefined {
+  rejection({ client, connection, signature, script }: Claim): Bytes | undefined {
     const nowMs = this.#nowMs();
     const limitMs = this.#limitMs();
     const ban = this.#bans.get(signature);
     if (ban !== undefined && nowMs < ban.untilMs && limitMs <= ban.limitMs) {
       return rejected('it', limitMs, ban.untilMs - nowMs);
     }
+    const debt = this.#debts.get(client);
+    if (debt === undefined) return undefined;
     const isNewScript = script !== 0 && !this.#finishedScripts.has(script);
-    const debtMsMax = limitMs * (isNewScript ? NEW_SCRIPTS_DEBT_MAX : DEBT_MAX);
-    const waitMs = (this.#paidAtMs.get(client) ?? nowMs) - nowMs - debtMsMax;
+    const suspectsMax = isNewScript ? NEW_SCRIPTS_DEBT_MAX : DEBT_MAX;
+    const debtMsMax = limitMs * (isSuspect(connection, debt) ? suspectsMax : BYSTANDERS_DEBT_MAX);
+    const waitMs = debt.paidAtMs - nowMs - debtMsMax;
     return waitMs > 0 ? rejected('several commands of this client', limitMs, waitMs) : undefined;
   }
 
@@ -105,9 +129,16 @@ export class LongRunQuota {
   }
 
   /** Records a long run that was rolled back after `wastedMs`. */
-  overran({ client, script, signature }: Claim, wastedMs: number): void {
-    const fromMs = Math.max(this.#nowMs(), this.#paidAtMs.get(client) ?? Number.NEGATIVE_INFINITY);
-    put(this.#paidAtMs, client, fromMs + wastedMs * DEBT_FACTOR);
+  overran({ client, connection, script, signature }: Claim, wastedMs: number): void {
+    const nowMs = this.#nowMs();
+    const last = this.#debts.get(client);
+    const debt =
+      last !== undefined && last.paidAtMs > nowMs ? last : { paidAtMs: nowMs, offenders: [] };
+    const others = debt.offenders.filter((other) => other !== connection);
+    put(this.#debts, client, {
+      paidAtMs: debt.paidAtMs + wastedMs * DEBT_FACTOR,
+      offenders: [...others, connection].slice(-OFFENDERS_MAX),
+    });
     this.#finishedScripts.delete(script);
     this.ban(signature);
   }
@@ -117,6 +148,15 @@ export class LongRunQuota {
     const limitMs = this.#limitMs();
     put(this.#bans, signature, { untilMs: this.#nowMs() + limitMs * BAN_FACTOR, limitMs });
   }
+}
+
+/** Once an offender seems to reconnect, every connection that may be its next one is suspect. */
+function isSuspect(connection: Claim['connection'], { offenders }: Debt): boolean {
+  if (offenders.includes(connection)) return true;
+  if (offenders.length === 1) return false;
+  const latest = offenders.at(-1);
+  if (typeof connection === 'string') return typeof latest === 'string';
+  return typeof latest === 'number' && connection > latest;
 }
 
 function rejected(subject: string, limitMs: number, waitMs: number): Bytes {

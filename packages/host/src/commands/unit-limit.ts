@@ -1,5 +1,5 @@
 /** Limits the work of each command, transaction or script in one batch. */
-import type { CommandUnit, Origin } from '@cashe/codec';
+import type { CommandRequest, CommandUnit, Origin } from '@cashe/codec';
 import {
   exceedsTime,
   LimitError,
@@ -42,12 +42,17 @@ export class UnitLimit implements WorkLimit {
   readonly #origin: Origin;
   readonly #run: LongRun | undefined;
   #attempt: Attempt | undefined;
+  #connection = 0;
 
   /** With `run`, the first unit that exceeds the short budget goes on under the long one. */
   constructor(context: ReplicaContext, origin: Origin, run: LongRun | undefined) {
     this.#context = context;
     this.#origin = origin;
     this.#run = run;
+  }
+
+  beginRequest({ connection = 0 }: CommandRequest): void {
+    this.#connection = connection;
   }
 
   check(unit: CommandUnit, steps: number, pendingSteps: number): void {
@@ -89,7 +94,7 @@ export class UnitLimit implements WorkLimit {
 
   #begin(unit: CommandUnit): Attempt {
     const { clock, longRuns } = this.#context;
-    const claim = claimOf(this.#origin, unit);
+    const claim = claimOf(this.#origin, this.#connection, unit);
     const attempt = { unit, claim, sinceMs: clock.nowMs() };
     const older = this.#olderMember();
     if (older !== undefined) {

@@ -2,7 +2,14 @@ import { Code, FORMAT_VERSION } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
 import { byNode } from '../../src/requests/calls.js';
-import { execute, multi, query, repliesOf, startCommands } from '../support/command-client.js';
+import {
+  execute,
+  executeFrom,
+  multi,
+  query,
+  repliesOf,
+  startCommands,
+} from '../support/command-client.js';
 import { HostClient } from '../support/host-client.js';
 
 const LIMIT_MS = 1000;
@@ -215,6 +222,41 @@ describe('an endless script', () => {
     const other = new HostClient(sim, originOf('app/other'));
     await other.open(leader);
     expect(repliesOf(await other.write(leader, [execute('eval 301 0')]))).toEqual([301]);
+  });
+});
+
+describe('endless scripts among the anonymous Redis clients of a node', () => {
+  async function afterOffences(connections) {
+    const { leader, client } = await start({ principal: 'anonymous', address: '' });
+    const send = async (connection, command) => {
+      let replies = [];
+      while (replies.length === 0) {
+        replies = repliesOf(await client.write(leader, [executeFrom(connection, command)]));
+      }
+      return replies[0];
+    };
+    let wastedRuns = 0;
+    for (const [at, connection] of connections.entries()) {
+      if (OVER_TIME.test(await send(connection, `eval 1e9-${at} 0`))) wastedRuns++;
+    }
+    return { send, wastedRuns };
+  }
+
+  it('cause no errors for other connections', async () => {
+    const { send, wastedRuns } = await afterOffences([5, 5, 5, 5, 5]);
+    expect([wastedRuns, await send(1, 'eval 100 0'), await send(9, 'eval 101 0')]).toEqual([
+      3, 100, 101,
+    ]);
+  });
+
+  it('gain nothing by reconnecting, and spare the older connections', async () => {
+    const { send, wastedRuns } = await afterOffences([5, 6, 7, 8, 9]);
+    expect([wastedRuns, await send(1, 'eval 100 0')]).toEqual([3, 100]);
+  });
+
+  it('get a bounded share from connections that were opened in advance', async () => {
+    const { wastedRuns } = await afterOffences(Array.from({ length: 14 }, (_, at) => 20 - at));
+    expect(wastedRuns).toBeLessThan(10);
   });
 });
 

@@ -22,17 +22,19 @@ export function multi(commands, watches = []) {
   return { commands: commands.map((command) => command.split(' ')), isTransaction: true, watches };
 }
 
-function request(commands) {
+function request(commands, connection = 0) {
   const units = commands.map(unit);
   const args = units[0].commands[0];
   const command = commandNamed(args[0]);
   const key =
     (command?.blocking || args[0] === WOKEN_COMMAND ? keysOf(command, args)[0] : args[1]) ?? 'any';
   const fields = { database: 0, protocol: 2, units, scripts: [], suppliesScripts: false };
-  return [key, encodeCommandRequest(fields)] as const;
+  return [key, encodeCommandRequest({ ...fields, connection })] as const;
 }
 
 export const execute = (...commands) => opFor.execute(...request(commands));
+export const executeFrom = (connection, command) =>
+  opFor.execute(...request([command], connection));
 export const query = (...commands) => opFor.query(...request(commands));
 
 /** Status and error replies become their text. */

@@ -24,6 +24,7 @@ export class PendingUnit implements CommandUnit {
   mayFanOut = false;
   /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
+  isScripting = false;
   /** The unit gets the longest allowed deadline instead of the default one. */
   hasLongDeadline = false;
   /** An upper bound on the encoded size. */
@@ -76,6 +77,7 @@ export class PendingUnit implements CommandUnit {
   }
 
   #byDigest(command: Command, args: CommandArgs, cache: ScriptCache): CommandArgs {
+    this.isScripting = true;
     // In a transaction, SCRIPT LOAD goes to the leader and skips this node's SCRIPT handler, so
     // cache the script here.
     if (this.isTransaction && command.name === 'script' && /^load$/i.test(args[1]!) && args[2]) {

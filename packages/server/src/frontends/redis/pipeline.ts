@@ -36,6 +36,7 @@ import type { ClientTracking } from './tracking/client-tracking.js';
 
 /** The connection. Its properties change only while the pipeline is empty. */
 export interface PipelineOwner {
+  readonly id: number;
   readonly origin: Origin;
   readonly database: number;
   readonly protocol: Protocol;
@@ -112,6 +113,8 @@ export class Pipeline implements Caller {
   /** How many times in a row the leader has reported missing scripts. */
   #misses = 0;
   #suppliesScripts = true;
+  /** From its first script on, the connection's requests carry its id. */
+  #usesScripts = false;
   /** Lowered when replies had to be dropped, so that few are built in vain. */
   #unitsMax = Number.POSITIVE_INFINITY;
   /**
@@ -137,6 +140,7 @@ export class Pipeline implements Caller {
     this.#owner.tracking?.queued(unit);
     this.#units.push(unit);
     this.publishesViaLeader ||= unit.mayPublish;
+    this.#usesScripts ||= unit.isScripting;
     this.heldBytes += unit.heldBytes;
   }
 
@@ -279,8 +283,17 @@ export class Pipeline implements Caller {
     const scripts = this.#sources;
     const suppliesScripts = this.#suppliesScripts;
     const writer = tracking === undefined || this.#isQuery ? 0 : tracking.writer;
+    const connection = this.#usesScripts && this.#port.isUpgraded ? this.#owner.id : 0;
     // The units are copied, because more may be added to the array while the request waits.
-    return { database, protocol, units: units.slice(), scripts, suppliesScripts, writer };
+    return {
+      database,
+      protocol,
+      units: units.slice(),
+      scripts,
+      suppliesScripts,
+      writer,
+      connection,
+    };
   }
 
   #readLocally(units: readonly PendingUnit[]): void {

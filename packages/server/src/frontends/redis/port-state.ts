@@ -5,6 +5,7 @@ import {
   type AccessPolicy,
   type Bytes,
   deriveLimits,
+  hasOldLimits,
   type Permissions,
   RoutingKeys,
   SHORT_KEY_BYTES_MAX,
@@ -61,6 +62,8 @@ export class PortState {
   readonly largeInputs: LargeInputs;
   /** Maximum total size of the commands and scripts in one request to the leader. */
   requestBytesMax = 0;
+  /** All members are known to have log format 17. */
+  isUpgraded = false;
   isSharded = false;
   /** Anonymous clients have no permission, so they must send AUTH first. */
   needsAuthentication = false;
@@ -108,7 +111,9 @@ export class PortState {
   /** Call this when the topology or the access policy has changed. */
   refresh(): void {
     const { calls } = this.dispatcher;
-    const { opBytesMax } = calls.hello()?.limits ?? deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+    const limits = calls.hello()?.limits;
+    this.isUpgraded = limits !== undefined && !hasOldLimits(limits);
+    const { opBytesMax } = limits ?? deriveLimits(VALUE_BYTES_MAX_DEFAULT);
     this.requestBytesMax = opBytesMax - SHORT_KEY_BYTES_MAX - REQUEST_OVERHEAD_BYTES;
     this.isSharded = calls.topology().groupCount > 1;
     // A client that has lost a permission hears no more of the keys that it has cached.

@@ -1396,6 +1396,13 @@ export interface CommandRequest {
   wait:
     | CommandWait
     | undefined;
+  /**
+   * The id of the Redis connection, which is higher for each new one on its node. It keeps one
+   * connection's endless scripts from counting against the others.
+   */
+  connection?:
+    | number
+    | undefined;
   /** Identifies a Redis connection that wants no invalidations for its own writes (NOLOOP). */
   writer: number;
 }
@@ -9291,7 +9298,16 @@ export const CommandOp: MessageFns<CommandOp> = {
 };
 
 function createBaseCommandRequest(): CommandRequest {
-  return { database: 0, resp3: false, units: [], scripts: [], suppliesScripts: false, wait: undefined, writer: 0 };
+  return {
+    database: 0,
+    resp3: false,
+    units: [],
+    scripts: [],
+    suppliesScripts: false,
+    wait: undefined,
+    connection: undefined,
+    writer: 0,
+  };
 }
 
 export const CommandRequest: MessageFns<CommandRequest> = {
@@ -9313,6 +9329,9 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     }
     if (message.wait !== undefined) {
       CommandWait.encode(message.wait, writer.uint32(50).fork()).join();
+    }
+    if (message.connection !== undefined) {
+      writer.uint32(112).uint64(message.connection);
     }
     if (message.writer !== 0) {
       writer.uint32(120).uint64(message.writer);
@@ -9381,6 +9400,14 @@ export const CommandRequest: MessageFns<CommandRequest> = {
             message.wait = CommandWait.decode(reader, reader.uint32());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.connection = longToNumber(reader.uint64());
+            continue;
+          }
           case 15: {
             if (tag !== 120) {
               break;
@@ -9413,6 +9440,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
         ? globalThis.Boolean(object.supplies_scripts)
         : false,
       wait: isSet(object.wait) ? CommandWait.fromJSON(object.wait) : undefined,
+      connection: isSet(object.connection) ? globalThis.Number(object.connection) : undefined,
       writer: isSet(object.writer) ? globalThis.Number(object.writer) : 0,
     };
   },
@@ -9437,6 +9465,9 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     if (message.wait !== undefined) {
       obj.wait = CommandWait.toJSON(message.wait);
     }
+    if (message.connection !== undefined) {
+      obj.connection = Math.round(message.connection);
+    }
     if (message.writer !== 0) {
       obj.writer = Math.round(message.writer);
     }
@@ -9456,6 +9487,7 @@ export const CommandRequest: MessageFns<CommandRequest> = {
     message.wait = (object.wait !== undefined && object.wait !== null)
       ? CommandWait.fromPartial(object.wait)
       : undefined;
+    message.connection = object.connection ?? undefined;
     message.writer = object.writer ?? 0;
     return message;
   },
