@@ -62,7 +62,7 @@ export class ReplicaCommands {
     this.#context = context;
     this.keyChanges = new KeyChanges(() => replica.store);
     this.keyFeed = new KeyFeed(replica, this.keyChanges);
-    this.#watches = new WatchRegistry(replica, this.keyChanges);
+    this.#watches = new WatchRegistry(replica, this.keyChanges, context.config.payloadBytesDefault);
     this.waiters = new Waiters({
       nowMs: () => this.nowMs(),
       leads: () => replica.leads,

@@ -88,8 +88,8 @@ export const commandMutants: readonly Mutant[] = [
     name: 'watch-outlives-leader',
     breaks: "EXEC trusts another client's registration with a new leader",
     test: 'aborts after a leader change',
-    find: 'return this.#stamps.get(key) === stamp;',
-    put: 'return this.#stamps.has(key);',
+    find: 'return number !== undefined && this.#stampOf(number) === stamp;',
+    put: 'return number !== undefined;',
   },
   {
     name: 'blocked-not-woken',
