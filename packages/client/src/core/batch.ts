@@ -1,7 +1,9 @@
 import {
   type Consistency,
   encodedOpBytes,
+  hasOldLimits,
   type Limits,
+  limitSource,
   OpsEncoder,
   opWeight,
   quoted,
@@ -198,10 +200,10 @@ export class Batcher {
     let message = '';
     if (value.length > limits.valueBytesMax && !call.isEvaluated) {
       message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax}`;
-      message += ' (cache.max_value_bytes)';
+      message += ` (${limitSource('value', hasOldLimits(limits))})`;
     } else if (call.bytes > limits.opBytesMax && encodedOpBytes(call.op) > limits.opBytesMax) {
       message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes`;
-      message += ' (cache.max_request_bytes)';
+      message += ` (${limitSource('request', hasOldLimits(limits))})`;
     }
     if (message === '') return false;
     this.#ledger.failed(call, { code: 'TOO_LARGE', message, outcome: 'notCommitted' });

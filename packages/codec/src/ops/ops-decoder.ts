@@ -7,6 +7,7 @@ import {
   type DerivedLimits,
   INTEGER_MAX,
   LARGE_FORMAT,
+  limitSource,
   SHORT_KEY_BYTES_MAX,
   TAG_BYTES,
 } from '../limits.js';
@@ -79,7 +80,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     const op = rejection === undefined ? parsed : undefined;
     if (op === undefined) {
       const rejected =
-        length > opBytesMax ? opTooLarge(length, opBytesMax) : (rejection ?? parser.rejection);
+        length > opBytesMax ? opTooLarge(length, limits) : (rejection ?? parser.rejection);
       rejections.push({ index: ops.length, code: rejected.code, message: rejected.message });
     }
     if (op !== undefined && length > SHORT_KEY_BYTES_MAX)
@@ -185,8 +186,9 @@ function isOtherKind(tag: number, does: OpsKind): boolean {
   return kind !== undefined && kind !== 'execute' && opRule(kind).does !== does;
 }
 
-function opTooLarge(bytes: number, bytesMax: number): OpRejection {
-  const message = `the op has ${bytes} bytes, more than ${bytesMax} (cache.max_request_bytes)`;
+function opTooLarge(bytes: number, { allowsParts, opBytesMax }: DerivedLimits): OpRejection {
+  const source = limitSource('request', !allowsParts);
+  const message = `the op has ${bytes} bytes, more than ${opBytesMax} (${source})`;
   return { code: Code.TOO_LARGE, message };
 }
 

@@ -1,5 +1,5 @@
 /** What the evaluator needs from the node and from the caller. */
-import type { Bytes, KeyView } from '@cashe/codec';
+import { type Bytes, type KeyView, LARGE_FORMAT } from '@cashe/codec';
 import type { EventClass } from '../command.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 
@@ -64,3 +64,8 @@ export type Publication =
       readonly database: number;
       readonly key: Bytes;
     };
+
+/** Whether some member's release is from before large keys, values and commands. */
+export function hasOldMember(environment: Environment): boolean {
+  return environment.outdatedMember?.(LARGE_FORMAT) !== undefined;
+}

@@ -10,13 +10,14 @@ import {
   type CommandUnit,
   encodeReply,
   errorReply,
+  limitSource,
 } from '@cashe/codec';
 import { isWrite } from '../command.js';
 import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
-import type { Environment, Publication } from './environment.js';
+import { type Environment, hasOldMember, type Publication } from './environment.js';
 import {
   Evaluation,
   ForeignSlot,
@@ -219,7 +220,7 @@ export class Evaluator {
       const reply = encodeReply(evaluation.runUnit(unit), protocol);
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
-      if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax));
+      if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax, this.#environment));
       if (bytes > REQUEST_BYTES_TARGET && budget.workLimit !== undefined) {
         evaluation.charge(bytes / ENCODED_BYTES_PER_STEP);
       }
@@ -230,7 +231,7 @@ export class Evaluator {
       if (error instanceof ForeignSlot) return undefined;
       if (error instanceof NeedsLongRun) return error;
       if (error instanceof OutputTooLarge || isStringTooLong(error)) {
-        return encodeReply(errorReply(tooLarge(bytesMax)), protocol);
+        return encodeReply(errorReply(tooLarge(bytesMax, this.#environment)), protocol);
       }
       // Stopping a script resets the interpreter, which its step count does not show.
       if (error instanceof LimitError && error.message !== CROSS_SLOT) {
@@ -297,9 +298,10 @@ function fansOut({ commands, isTransaction }: CommandUnit): boolean {
   return !isTransaction && commandNamed(commands[0]![0]!)?.fansOut === true;
 }
 
-function tooLarge(bytesMax: number): Bytes {
+function tooLarge(bytesMax: number, environment: Environment): Bytes {
+  const source = limitSource('reply', hasOldMember(environment));
   return (
-    `ERR the reply and the changes exceed ${bytesMax} bytes (cache.max_reply_bytes), ` +
+    `ERR the reply and the changes exceed ${bytesMax} bytes (${source}), ` +
     'so nothing has changed: use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range ' +
     'to work incrementally'
   );

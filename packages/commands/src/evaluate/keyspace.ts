@@ -12,6 +12,7 @@ import {
   KEY_BYTES_MAX,
   keyOfStored,
   LARGE_FORMAT,
+  limitSource,
   type OrderedMap,
   SHORT_KEY_BYTES_MAX,
   type StoredValue,
@@ -35,7 +36,7 @@ import {
   STEPS_PER_SCATTERED_EDIT,
   STEPS_PER_SKIMMED_ELEMENT,
 } from '../limits.js';
-import type { Environment } from './environment.js';
+import { type Environment, hasOldMember } from './environment.js';
 import type { Overlay } from './overlay.js';
 import { CollectionValue, copyOf, Draft, PatchedValue, stringValue, withExpiry } from './values.js';
 
@@ -113,7 +114,7 @@ export class OverlayKeyspace implements Keyspace {
   }
 
   patch(key: Bytes, offset: number, bytes: Bytes): void {
-    checkSize(offset + bytes.length, this.#user.environment.valueBytesMax);
+    checkSize(offset + bytes.length, this.#user.environment);
     const stored = this.#stored(key);
     const old = this.#use(stored, 'string');
     if (old === undefined) {
@@ -123,7 +124,7 @@ export class OverlayKeyspace implements Keyspace {
     const overlay = this.#overlay;
     const copiedBytes = overlay.patch(stored, old, offset, bytes);
     // Older releases copy the whole string for every patch.
-    const hasOlder = this.#user.environment.outdatedMember?.(LARGE_FORMAT) !== undefined;
+    const hasOlder = hasOldMember(this.#user.environment);
     const chargedBytes = Math.max(copiedBytes, hasOlder ? old.dataBytes : 0);
     this.#user.charge(STEPS_PER_ACCESS + chargedBytes / BYTES_PER_STEP);
     checkCharge(overlay, stored, overlay.lookup(stored, false)!);
@@ -251,7 +252,7 @@ export class OverlayKeyspace implements Keyspace {
   }
 
   #putString(stored: Bytes, value: Bytes, expireAtMs: number): void {
-    checkSize(value.length, this.#user.environment.valueBytesMax);
+    checkSize(value.length, this.#user.environment);
     this.#user.charge(value.length / BYTES_PER_STEP);
     this.#store(stored, stringValue(value, expireAtMs));
   }
@@ -366,8 +367,7 @@ export class OpenCollection implements Collection {
 
   put(element: Bytes, value: Bytes): boolean {
     const { environment, overlay } = this.#user;
-    const bytesMax = environment.valueBytesMax + ELEMENT_OVERHEAD_BYTES;
-    checkSize(Math.max(element.length, value.length), bytesMax);
+    checkSize(Math.max(element.length, value.length), environment, ELEMENT_OVERHEAD_BYTES);
     this.#user.charge(
       STEPS_PER_EDIT + searchSteps(element) + (element.length + value.length) / BYTES_PER_STEP,
     );
@@ -460,9 +460,10 @@ function expiryAfter({ view }: Overlay, ttlMs: number): number {
   return ttlMs === 0 ? 0 : Math.min(view.nowMs + ttlMs, INTEGER_MAX);
 }
 
-function checkSize(bytes: number, bytesMax: number): void {
+function checkSize(bytes: number, environment: Environment, overheadBytes: number = 0): void {
+  const bytesMax = environment.valueBytesMax + overheadBytes;
   if (bytes <= bytesMax) return;
-  const limit = `${bytesMax} bytes (cache.max_value_bytes)`;
+  const limit = `${bytesMax} bytes (${limitSource('value', hasOldMember(environment))})`;
   throw new CommandError(`ERR string exceeds maximum allowed size of ${limit}`);
 }
 

@@ -1,5 +1,5 @@
 /** The client port of a node: serves KV, Cluster, health and reflection over gRPC. */
-import { MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';
+import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { ClusterService as clusterDefinition, HealthService } from '@cashe/proto';
 import { Server, type ServerOptions } from '@grpc/grpc-js';
@@ -130,6 +130,7 @@ export class GrpcServer {
       originOf: this.#originOf,
       messageBytesMax: () =>
         Math.max(wholeEntryLimitsMax.messageBytesMax, calls.hello()?.limits.batchBytesMax ?? 0),
+      limitSource: () => limitSource('request', hasOldLimits(calls.hello()?.limits)),
       log,
     });
     const streams = { watches: topology, backups };

@@ -24,6 +24,8 @@ interface UnaryStreamsOptions {
   readonly originOf: OriginOfConnection;
   /** Called for each request, because the limit follows the cluster's settings. */
   readonly messageBytesMax: () => number;
+  /** Says in an error where that limit comes from. */
+  readonly limitSource: () => string;
   readonly log: Logger;
 }
 
@@ -57,7 +59,8 @@ export class UnaryStreams {
       stream.once('close', () => clearTimeout(timer));
     }
     stream.on('data', (chunk: Buffer) => {
-      if (!request.take(chunk)) fail(stream, tooLarge(messageBytesMax));
+      if (!request.take(chunk))
+        fail(stream, tooLarge(messageBytesMax, this.#options.limitSource()));
     });
     stream.once('end', () => {
       clearTimeout(timer);
@@ -171,12 +174,9 @@ class RequestBytes {
   }
 }
 
-const tooLarge = (bytesMax: number): StatusObject =>
+const tooLarge = (bytesMax: number, source: string): StatusObject =>
   toStatus(
-    rejectedCall(
-      'RESOURCE_EXHAUSTED',
-      `the message exceeds ${bytesMax} bytes (cache.max_request_bytes)`,
-    ).failure,
+    rejectedCall('RESOURCE_EXHAUSTED', `the message exceeds ${bytesMax} bytes (${source})`).failure,
   );
 
 const notReceivedInTime: StatusObject = toStatus({

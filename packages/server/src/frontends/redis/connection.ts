@@ -349,8 +349,7 @@ export class Connection implements Client, PipelineOwner {
       const parsed = parser.next();
       if (parsed === undefined) return true;
       if (this.replyMode === 'skipNext') this.replyMode = 'skipping';
-      if (parsed === TOO_LARGE)
-        this.#reject(tooLarge('command', port.requestBytesMax), parser.skipped);
+      if (parsed === TOO_LARGE) this.#reject(tooLarge('command', port), parser.skipped);
       else if (parsed instanceof ProtocolError) this.#onMalformed(parsed);
       else this.#dispatch(parsed);
     }

@@ -1,5 +1,12 @@
 /** The error replies for requests that failed as a whole. */
-import { argumentsMaxFor, type Bytes, binaryOfText, encodeReply, errorReply } from '@cashe/codec';
+import {
+  argumentsMaxFor,
+  type Bytes,
+  binaryOfText,
+  encodeReply,
+  errorReply,
+  limitSource,
+} from '@cashe/codec';
 import type { CallFailure, FailureCode } from '../shared/failure.js';
 
 export function encodeError(text: Bytes): Bytes {
@@ -26,8 +33,13 @@ export function failureText({ code, outcome, message }: CallFailure, isWrite: bo
   return `UNKNOWN the outcome is unknown, so the command may have taken effect: ${reason}`;
 }
 
-export function tooLarge(what: string, bytesMax: number): Bytes {
+export function tooLarge(
+  what: string,
+  port: { readonly requestBytesMax: number; readonly hasOldMember: boolean | undefined },
+  bytesMax: number = port.requestBytesMax,
+): Bytes {
+  const source = limitSource('request', port.hasOldMember === true);
   const advice = 'send fewer or smaller arguments at a time';
   const limit = `${bytesMax} bytes or ${argumentsMaxFor(bytesMax)} arguments`;
-  return `ERR the ${what} exceeds the size limit of ${limit} (cache.max_request_bytes): ${advice}`;
+  return `ERR the ${what} exceeds the size limit of ${limit} (${source}): ${advice}`;
 }

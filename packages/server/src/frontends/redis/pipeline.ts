@@ -196,7 +196,7 @@ export class Pipeline implements Caller {
     const units = this.#nextUnits();
     this.#sentCount = units.length;
     if (units[0]!.bytes > port.requestBytesMax) {
-      this.#finish([encodeError(tooLarge('command', port.requestBytesMax))]);
+      this.#finish([encodeError(tooLarge('command', port))]);
     } else if (
       nowMs > this.deadlineMs &&
       port.dispatcher.calls.deadlineClockMs() > this.deadlineMs
@@ -283,7 +283,7 @@ export class Pipeline implements Caller {
     const scripts = this.#sources;
     const suppliesScripts = this.#suppliesScripts;
     const writer = tracking === undefined || this.#isQuery ? 0 : tracking.writer;
-    const connection = this.#usesScripts && this.#port.isUpgraded ? this.#owner.id : 0;
+    const connection = this.#usesScripts && this.#port.hasOldMember === false ? this.#owner.id : 0;
     // The units are copied, because more may be added to the array while the request waits.
     return {
       database,

@@ -62,8 +62,8 @@ export class PortState {
   readonly largeInputs: LargeInputs;
   /** Maximum total size of the commands and scripts in one request to the leader. */
   requestBytesMax = 0;
-  /** All members are known to have log format 17. */
-  isUpgraded = false;
+  /** Whether a member's release is from before log format 17. Undefined until that is known. */
+  hasOldMember: boolean | undefined = undefined;
   isSharded = false;
   /** Anonymous clients have no permission, so they must send AUTH first. */
   needsAuthentication = false;
@@ -112,7 +112,7 @@ export class PortState {
   refresh(): void {
     const { calls } = this.dispatcher;
     const limits = calls.hello()?.limits;
-    this.isUpgraded = limits !== undefined && !hasOldLimits(limits);
+    this.hasOldMember = limits && hasOldLimits(limits);
     const { opBytesMax } = limits ?? deriveLimits(VALUE_BYTES_MAX_DEFAULT);
     this.requestBytesMax = opBytesMax - SHORT_KEY_BYTES_MAX - REQUEST_OVERHEAD_BYTES;
     this.isSharded = calls.topology().groupCount > 1;

@@ -47,9 +47,8 @@ export class Transaction {
     unit.heldBytes += Math.max(inputBytes, (args.length + 1) * ARGUMENT_HEAP_BYTES);
     const heldBytesMax = 3 * port.requestBytesMax + port.limits.transactionBytesMax;
     const hasTooMany = this.#argumentCount > argumentsMaxFor(port.requestBytesMax);
-    if (hasTooMany || unit.bytes > port.requestBytesMax)
-      return tooLarge('transaction', port.requestBytesMax);
-    if (unit.heldBytes > heldBytesMax) return tooLarge('transaction', heldBytesMax);
+    if (hasTooMany || unit.bytes > port.requestBytesMax) return tooLarge('transaction', port);
+    if (unit.heldBytes > heldBytesMax) return tooLarge('transaction', port, heldBytesMax);
     return undefined;
   }
 

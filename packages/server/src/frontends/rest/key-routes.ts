@@ -1,5 +1,12 @@
 /** `/v1/keys/{key}`: reads and writes one key, with the value as the raw body. */
-import { opFor, type Previous, type ReadResult, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
+import {
+  hasOldLimits,
+  limitSource,
+  opFor,
+  type Previous,
+  type ReadResult,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument, rejectedCall } from '../shared/failure.js';
@@ -52,7 +59,9 @@ export function addKeyRoutes(scope: FastifyInstance, options: RouteParts): void 
   const bytesMax = (): number => {
     return node.dispatcher.calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
   };
-  acceptRawBodies(scope, { budget, bytesMax, setting: 'cache.max_value_bytes' });
+  const setting = (): string =>
+    limitSource('value', hasOldLimits(node.dispatcher.calls.hello()?.limits));
+  acceptRawBodies(scope, { budget, bytesMax, setting });
   const url = '/keys/:key';
   const get = served.handle('get', getKey);
   scope.get(url, { schema: getSchema, exposeHeadRoute: false }, get);

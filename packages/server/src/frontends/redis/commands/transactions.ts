@@ -87,7 +87,7 @@ function watch(client: Connection, args: CommandArgs): Later {
         // WATCH failed, but the client may already have pipelined MULTI and EXEC. Make that EXEC
         // fail, so that the transaction does not run with its keys unwatched.
         watches.isBroken = true;
-        const error = encodeError(tooLarge('set of watched keys', port.requestBytesMax));
+        const error = encodeError(tooLarge('set of watched keys', port));
         responder.replyEncoded(isArrayReply(tokens) ? error : reply);
         return;
       }
