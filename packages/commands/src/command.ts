@@ -240,6 +240,8 @@ export interface Keyspace {
   peek(key: Bytes): ValueType | undefined;
   size(): number;
   flush(): void;
+  /** Exchanges all keys with those of another database. The caller must be allowed every key. */
+  swap(database: number): void;
 }
 
 export interface Collection extends ReadonlyOrderedMap {

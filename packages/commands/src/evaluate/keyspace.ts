@@ -38,7 +38,15 @@ import {
 } from '../limits.js';
 import { type Environment, hasOldMember } from './environment.js';
 import type { Overlay } from './overlay.js';
-import { CollectionValue, copyOf, Draft, PatchedValue, stringValue, withExpiry } from './values.js';
+import {
+  CollectionValue,
+  copyOf,
+  Draft,
+  draftOf,
+  PatchedValue,
+  stringValue,
+  withExpiry,
+} from './values.js';
 
 /** What a keyspace needs from the evaluation that uses it. */
 export interface KeyspaceUser {
@@ -64,6 +72,16 @@ const RANGE_RUN = 1024;
 /** Chunks are short in a collection that could copy more than this between two budget checks. */
 const HUGE_BYTES = 32 * 1024 * 1024;
 const HUGE_RUN_MAX = 16;
+/** Holds a value while two keys of the same name change places. */
+const SPARE_KEY = '\xffswapdb';
+
+/** A key that changes its database, and the value that its name has there. */
+interface Move {
+  readonly from: Bytes;
+  readonly to: Bytes;
+  readonly value: StoredValue;
+  readonly displaced: StoredValue | undefined;
+}
 
 export class OverlayKeyspace implements Keyspace {
   readonly index: number;
@@ -227,6 +245,63 @@ export class OverlayKeyspace implements Keyspace {
     this.#user.charge(STEPS_PER_ACCESS + this.#overlay.writtenCount);
     this.#overlay.flush(this.index);
     this.#overlay.record(EffectKind.FLUSH, '', '', '', this.index, 0);
+  }
+
+  /** A key's database is part of its stored name, so the keys are moved one by one. */
+  swap(database: number): void {
+    const overlay = this.#overlay;
+    const spare = this.#spareKey(database);
+    // Everything is read before the first write, while lookups in the overlay are still cheap.
+    const moves = this.#movesOf(this.index, database);
+    const returns = this.#movesOf(database, this.index).filter(({ displaced }) => !displaced);
+    for (const { from, to, value, displaced } of moves.concat(returns)) {
+      this.#store(to, this.#moved(value));
+      if (displaced === undefined) {
+        overlay.set(from, null);
+        overlay.record(EffectKind.COPY, from, to, '', 0, 0);
+        overlay.record(EffectKind.DELETE, from, '', '', 0, 0);
+      } else {
+        this.#store(from, this.#moved(displaced));
+        overlay.record(EffectKind.COPY, to, spare, '', 0, 0);
+        overlay.record(EffectKind.COPY, from, to, '', 0, 0);
+        overlay.record(EffectKind.COPY, spare, from, '', 0, 0);
+      }
+    }
+    if (moves.some(({ displaced }) => displaced))
+      overlay.record(EffectKind.DELETE, spare, '', '', 0, 0);
+  }
+
+  #spareKey(database: number): Bytes {
+    for (let key = SPARE_KEY, suffix = 0; ; key = SPARE_KEY + suffix++) {
+      const names = [this.#stored(key), this.#stored(key, database)];
+      if (!names.some((name) => this.#overlay.lookup(name, false))) return names[0]!;
+    }
+  }
+
+  #movesOf(source: number, target: number): Move[] {
+    const overlay = this.#overlay;
+    this.#user.charge(overlay.uncountedKeys + overlay.writtenCount);
+    const isTargetEmpty = overlay.size(target) === 0;
+    const moves: Move[] = [];
+    let cursor = 0;
+    do {
+      this.#user.charge(RANGE_RUN * 2);
+      const page = overlay.scan(source, cursor, RANGE_RUN, '');
+      for (const from of page.keys) {
+        const to = this.#stored(keyOfStored(from), target);
+        const displaced = isTargetEmpty ? undefined : overlay.lookup(to, false);
+        moves.push({ from, to, value: overlay.lookup(from, false)!, displaced });
+      }
+      cursor = page.cursor;
+    } while (cursor !== 0);
+    return moves;
+  }
+
+  /** Only a draft is copied, because it belongs to one key. `apply` copies every string. */
+  #moved(value: StoredValue): StoredValue {
+    this.#user.charge(STEPS_PER_EDIT + stringBytes(value) / BYTES_PER_STEP);
+    if (value instanceof PatchedValue) this.#overlay.holdCopy(value.dataBytes);
+    return draftOf(value) === undefined ? value : copyOf(value);
   }
 
   #stored(key: Bytes, database: number = this.index): Bytes {
