@@ -37,7 +37,9 @@ async function stopCluster() {
 
 async function stopWorkers() {
   for (const worker of workers) worker.kill();
-  await Promise.all(workers.splice(0).map(({ outcome }) => outcome));
+  const outcomes = await Promise.all(workers.splice(0).map(({ outcome }) => outcome));
+  // Shows the output of a worker that has crashed.
+  expect(outcomes.filter(({ exit }) => exit !== 'SIGKILL')).toEqual([]);
 }
 
 /** Waits until a new token has reached every worker, both as a message and as a job. */

@@ -20,32 +20,34 @@ def connect():
     return sentinel.master_for('jobs', socket_timeout=3, client_name=name)
 
 
-client = connect()
+shared = None
 
 
-def listen():
+def listen(client):
     with client.pubsub(ignore_subscribe_messages=True) as subscriber:
         subscriber.subscribe(name)
         for message in subscriber.listen():
             client.set(f'{name}:heard', message['data'])
 
 
-def pop():
+def pop(client):
     popped = client.blpop(f'{name}:jobs', timeout=2)
     if popped is not None:
         client.set(f'{name}:popped', popped[1])
 
 
 def repeat(step):
-    global client
+    global shared
     while True:
         try:
-            step()
+            # During a slow election, connecting fails too.
+            step(shared or (shared := connect()))
         except redis.RedisError:
             time.sleep(0.1)
         except redis.exceptions.RedisClusterException:
             # redis-py 4.3 fails in its own code when it reloads the map after losing a primary.
-            client = connect()
+            shared = None
+            time.sleep(0.1)
 
 
 threading.Thread(target=repeat, args=[listen], daemon=True).start()
