@@ -105,8 +105,9 @@ describe.each([
       }
       expect(dev.stdout).toContain(`import { connect } from '${nameOf('client')}';`);
     } finally {
-      expect(await dev.stop()).toEqual({ code: 0, signal: null });
+      await dev.stop();
     }
+    expect(await dev.exited).toEqual({ code: 0, signal: null });
   });
 
   it('embeds a node and uses it through Keyv', async () => {
