@@ -76,6 +76,11 @@ it('names the setting that a value, a command or a reply exceeds', async () => {
 
 it('takes a larger value from connected clients once the limit is raised', async () => {
   await run('n0', 'config', 'set', 'cache.max_value_bytes', '20MiB');
+  // A follower enforces the old limit until it has applied the change.
+  await waitUntil('every node has the new limit', 60_000, async () => {
+    const statuses = await Promise.all(IDS.map((id) => hand.status(id)));
+    return statuses.every(({ limits }) => limits.valueBytesMax === twenty.length) || undefined;
+  });
   const watch = cashe.watch({ prefix: 'native' });
   await watch.ready;
   await waitUntil('the new limit', 60_000, () =>

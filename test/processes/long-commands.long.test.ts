@@ -4,6 +4,7 @@ import { freePorts } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
+import { until } from '../../packages/server/test/support/until.js';
 import { ByHand } from './support/by-hand.js';
 
 const IDS = ['n0', 'n1', 'n2'];
@@ -138,5 +139,7 @@ it('does not make the SDK send a long read to other nodes too', async () => {
   const before = await pauseCount();
   const reading = cashe.commands.defineScript('while true do end', { readOnly: true })([], []);
   await expect(reading).rejects.toThrow(/3000 ms \(cache.max_command_ms\)/);
+  // A read gets its reply before the tick that ends and counts the pause.
+  await until(async () => (await pauseCount()) > before, 'the end of the pause');
   expect(await pauseCount()).toBe(before + 1);
 });

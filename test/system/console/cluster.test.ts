@@ -286,7 +286,7 @@ it('keeps watching when the leader stops, drains it, and explains a lost majorit
   // A write that comes before the view has reached the new leader is part of the gap.
   await eventually(async () => {
     await rest('PUT', keyPath('app:after'), 'failover');
-    await region('Changes').getByText('failover').waitFor({ timeout: 3_000 });
+    await region('Changes').getByText('failover').first().waitFor({ timeout: 3_000 });
   });
   await sees('Node n1 does not respond.');
 

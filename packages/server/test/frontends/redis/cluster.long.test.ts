@@ -1,4 +1,5 @@
 // The Redis port of real nodes.
+import { waitUntil } from '@cashe/bench';
 import { connectAdmin } from '@cashe/client/admin';
 import { SplitHold } from '@cashe/codec';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
@@ -32,8 +33,12 @@ describe('three nodes', () => {
   it('all name the same primary, and each other as sentinels', async () => {
     for (const node of cluster.nodes) {
       const client = cluster.connect(node);
+      // A node omits a peer whose response to the last probe was late.
+      const others = await waitUntil('both peers respond', 60_000, async () => {
+        const listed = await client.call('SENTINEL', 'sentinels', 'any');
+        return listed.length < 2 ? undefined : listed;
+      });
       expect((await leaderOf(cluster, client)).id).toBe(leader.id);
-      const others = await client.call('SENTINEL', 'sentinels', 'any');
       expect(others.map((fields) => `${fields[3]}:${fields[5]}`).sort()).toEqual(
         cluster.nodes.flatMap((other) => (other === node ? [] : other.redisAddress)).sort(),
       );
