@@ -37,7 +37,8 @@ import { STEPS_MAX, STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import { commandNamed, resolveCommand } from '../table.js';
 import type { Authorizer, Environment } from './environment.js';
-import { type KeyspaceUser, type OpenCollection, OverlayKeyspace } from './keyspace.js';
+import { OverlayKeyspace } from './keyspace.js';
+import type { KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
 import { shortLimit, type WorkLimit } from './work-limit.js';
 

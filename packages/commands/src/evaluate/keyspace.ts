@@ -12,66 +12,25 @@ import {
   KEY_BYTES_MAX,
   keyOfStored,
   LARGE_FORMAT,
-  limitSource,
-  type OrderedMap,
   SHORT_KEY_BYTES_MAX,
   type StoredValue,
   type StringParts,
   slotOfBinary,
   storedKeyOf,
   type ValueType,
-  valueTypes,
 } from '@cashe/codec';
 import type { Collection, Expiry, Keyspace } from '../command.js';
-import { CommandError, LimitError, WRONG_TYPE } from '../errors.js';
-import {
-  BYTES_PER_STEP,
-  COMPARED_BYTES_PER_STEP,
-  DEEP_LOOKUP_ELEMENTS_MIN,
-  LARGE_COLLECTION_BYTES,
-  STEPS_PER_ACCESS,
-  STEPS_PER_DEEP_LOOKUP,
-  STEPS_PER_EDIT,
-  STEPS_PER_RETURNED_ELEMENT,
-  STEPS_PER_SCATTERED_EDIT,
-  STEPS_PER_SKIMMED_ELEMENT,
-} from '../limits.js';
-import { type Environment, hasOldMember } from './environment.js';
+import { CommandError, WRONG_TYPE } from '../errors.js';
+import { BYTES_PER_STEP, STEPS_PER_ACCESS, STEPS_PER_EDIT } from '../limits.js';
+import { hasOldMember } from './environment.js';
+import { type KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
-import {
-  CollectionValue,
-  copyOf,
-  Draft,
-  draftOf,
-  PatchedValue,
-  stringValue,
-  withExpiry,
-} from './values.js';
+import { copyOf, draftOf, PatchedValue, stringValue, withExpiry } from './values.js';
+import { checkCharge, checkSize, expiryAfter } from './write-limits.js';
 
-/** What a keyspace needs from the evaluation that uses it. */
-export interface KeyspaceUser {
-  readonly environment: Environment;
-  readonly overlay: Overlay;
-  charge(steps: number): void;
-  requireFormat(format: number, feature: string): void;
-  /** Called for every key that is accessed. Throws if its slot is not allowed. */
-  useKey(key: Bytes): void;
-  /** Reports a cache hit or miss. */
-  looked(found: boolean): void;
-  mayRead(key: Bytes): boolean;
-  /** Registers an edited collection, so that its `finish` is called after the current command. */
-  edited(collection: OpenCollection): void;
-}
-
-/** How far an element may exceed the value size limit, to allow for encoding such as a score. */
-const ELEMENT_OVERHEAD_BYTES = 64;
 /** A long key is hashed and compared several times, which costs one step per this many bytes. */
 const KEY_BYTES_PER_STEP = 32;
-/** Elements are read in chunks of this many, so that the work budget can stop a huge range. */
-const RANGE_RUN = 1024;
-/** Chunks are short in a collection that could copy more than this between two budget checks. */
-const HUGE_BYTES = 32 * 1024 * 1024;
-const HUGE_RUN_MAX = 16;
+const SWAP_PAGE_KEYS = 1024;
 /** Holds a value while two keys of the same name change places. */
 const SPARE_KEY = '\xffswapdb';
 
@@ -220,7 +179,7 @@ export class OverlayKeyspace implements Keyspace {
     prefix: Bytes = '',
   ): { readonly cursor: number; readonly keys: Bytes[] } {
     const user = this.#user;
-    const examined = Math.min(count, RANGE_RUN * 8);
+    const examined = Math.min(count, SWAP_PAGE_KEYS * 8);
     const page = this.#overlay.scan(this.index, cursor, examined, prefix);
     const iterated = page.cursor === 0 ? this.#overlay.writtenCount + page.keys.length : examined;
     user.charge(STEPS_PER_ACCESS + iterated * 2);
@@ -285,8 +244,8 @@ export class OverlayKeyspace implements Keyspace {
     const moves: Move[] = [];
     let cursor = 0;
     do {
-      this.#user.charge(RANGE_RUN * 2);
-      const page = overlay.scan(source, cursor, RANGE_RUN, '');
+      this.#user.charge(SWAP_PAGE_KEYS * 2);
+      const page = overlay.scan(source, cursor, SWAP_PAGE_KEYS, '');
       for (const from of page.keys) {
         const to = this.#stored(keyOfStored(from), target);
         const displaced = isTargetEmpty ? undefined : overlay.lookup(to, false);
@@ -354,202 +313,6 @@ export class OverlayKeyspace implements Keyspace {
   }
 }
 
-/**
- * A handle of a collection. It looks its key up again whenever the overlay has changed, so that it
- * sees the writes made through other handles of the same key.
- */
-export class OpenCollection implements Collection {
-  readonly #user: KeyspaceUser;
-  readonly #key: Bytes;
-  readonly #type: CollectionType;
-  /** The key's value as of the overlay's version `#version`. */
-  #current: StoredValue | undefined;
-  #version: number;
-  #isEdited = false;
-
-  constructor(
-    user: KeyspaceUser,
-    key: Bytes,
-    type: CollectionType,
-    value: StoredValue | undefined,
-  ) {
-    this.#user = user;
-    this.#key = key;
-    this.#type = type;
-    this.#current = value;
-    this.#version = user.overlay.version;
-  }
-
-  get size(): number {
-    return this.#value()?.elements?.size ?? 0;
-  }
-
-  get(element: Bytes): Bytes | undefined {
-    const elements = this.#value()?.elements;
-    const value = elements?.get(element);
-    const isDeep = elements !== undefined && elements.size >= DEEP_LOOKUP_ELEMENTS_MIN;
-    const steps = STEPS_PER_ACCESS + (isDeep ? STEPS_PER_DEEP_LOOKUP : 0) + searchSteps(element);
-    this.#user.charge(steps + (value?.length ?? 0) / BYTES_PER_STEP);
-    return value;
-  }
-
-  rank(element: Bytes): number {
-    this.#user.charge(STEPS_PER_ACCESS + searchSteps(element));
-    return this.#value()?.elements?.rank(element) ?? 0;
-  }
-
-  range(start: number, end: number): Bytes[] {
-    return this.#range(start, end, STEPS_PER_RETURNED_ELEMENT);
-  }
-
-  forEach(start: number, end: number, visit: (element: Bytes, value: Bytes) => void): void {
-    this.#read(start, end, STEPS_PER_RETURNED_ELEMENT, visit);
-  }
-
-  skim(start: number, end: number): Bytes[] {
-    return this.#range(start, end, STEPS_PER_SKIMMED_ELEMENT);
-  }
-
-  #range(start: number, end: number, stepsPerElement: number): Bytes[] {
-    const items: Bytes[] = [];
-    this.#read(start, end, stepsPerElement, (element, value) => items.push(element, value));
-    return items;
-  }
-
-  #read(
-    start: number,
-    end: number,
-    stepsPerElement: number,
-    visit: (element: Bytes, value: Bytes) => void,
-  ): void {
-    const elements = this.#value()?.elements;
-    const last = Math.min(end, elements?.size ?? 0);
-    this.#user.charge(STEPS_PER_ACCESS + Math.max(0, last - start) * stepsPerElement);
-    if (elements === undefined) return;
-    const run = elements.bytes > HUGE_BYTES ? hugeRun(elements) : RANGE_RUN;
-    for (let at = Math.max(0, start); at < last; at += run) {
-      let bytes = 0;
-      const items = elements.range(at, Math.min(last, at + run));
-      for (let item = 0; item < items.length; item += 2) {
-        const element = items[item]!;
-        const value = items[item + 1]!;
-        bytes += element.length + value.length;
-        visit(element, value);
-      }
-      this.#user.charge(bytes / BYTES_PER_STEP);
-    }
-  }
-
-  put(element: Bytes, value: Bytes): boolean {
-    const { environment, overlay } = this.#user;
-    checkSize(Math.max(element.length, value.length), environment, ELEMENT_OVERHEAD_BYTES);
-    this.#user.charge(
-      STEPS_PER_EDIT + searchSteps(element) + (element.length + value.length) / BYTES_PER_STEP,
-    );
-    const draft = this.#editable();
-    const isAdded = draft.put(element, value);
-    this.#chargeScattered(draft.elements);
-    overlay.record(EffectKind.PUT_ELEMENT, this.#key, element, value, 0, 0);
-    return isAdded;
-  }
-
-  delete(element: Bytes): boolean {
-    if (this.get(element) === undefined) return false;
-    const rank = this.rank(element);
-    this.deleteRange(rank, rank + 1);
-    return true;
-  }
-
-  deleteRange(start: number, end: number): void {
-    const [first, last] = [Math.max(0, start), Math.min(end, this.size)];
-    if (first >= last) return;
-    this.#user.charge(STEPS_PER_EDIT);
-    const draft = this.#editable();
-    draft.deleteRange(first, last);
-    this.#chargeScattered(draft.elements);
-    this.#user.overlay.record(EffectKind.DELETE_ELEMENTS, this.#key, '', '', first, last);
-  }
-
-  /** Called after the command. Deletes an empty collection, and returns whether it did. */
-  finish(): boolean {
-    const { overlay } = this.#user;
-    const value = this.#value();
-    if (value === undefined) return false;
-    if (value.elements!.size > 0) {
-      checkCharge(overlay, this.#key, value);
-      return false;
-    }
-    overlay.set(this.#key, null);
-    overlay.record(EffectKind.DELETE, this.#key, '', '', 0, 0);
-    return true;
-  }
-
-  get storedKey(): Bytes {
-    return this.#key;
-  }
-
-  #value(): StoredValue | undefined {
-    const { overlay } = this.#user;
-    if (this.#version !== overlay.version && overlay.hasChanged(this.#key)) {
-      const value = overlay.lookup(this.#key, false);
-      this.#current = value?.type === this.#type ? value : undefined;
-    }
-    this.#version = overlay.version;
-    return this.#current;
-  }
-
-  /** Lists and streams are exempt, because consecutive edits of them hit the same leaf. */
-  #chargeScattered({ bytes }: OrderedMap): void {
-    if (bytes <= LARGE_COLLECTION_BYTES || this.#type === 'list' || this.#type === 'stream') return;
-    this.#user.charge(STEPS_PER_SCATTERED_EDIT);
-  }
-
-  #editable(): Draft {
-    const { environment, overlay } = this.#user;
-    if (!this.#isEdited) this.#user.edited(this);
-    this.#isEdited = true;
-    const value = this.#value();
-    if (value !== undefined) return overlay.editable(this.#key, value);
-    const ttlMs = environment.defaultTtlMs;
-    const typeNumber = valueTypes.indexOf(this.#type);
-    overlay.record(EffectKind.CREATE, this.#key, '', '', ttlMs, typeNumber);
-    const draft = new Draft(overlay.view.emptyMap());
-    overlay.set(this.#key, new CollectionValue(this.#type, draft, expiryAfter(overlay, ttlMs)));
-    return draft;
-  }
-}
-
 function stringBytes(value: StoredValue | undefined): number {
   return value?.type === 'string' ? value.dataBytes : 0;
-}
-
-function hugeRun({ bytes, size }: OrderedMap): number {
-  return Math.min(HUGE_RUN_MAX, Math.ceil(HUGE_BYTES / (bytes / size)));
-}
-
-function searchSteps(element: Bytes): number {
-  return element.length / COMPARED_BYTES_PER_STEP;
-}
-
-function expiryAfter({ view }: Overlay, ttlMs: number): number {
-  return ttlMs === 0 ? 0 : Math.min(view.nowMs + ttlMs, INTEGER_MAX);
-}
-
-function checkSize(bytes: number, environment: Environment, overheadBytes: number = 0): void {
-  const bytesMax = environment.valueBytesMax + overheadBytes;
-  if (bytes <= bytesMax) return;
-  const limit = `${bytesMax} bytes (${limitSource('value', hasOldMember(environment))})`;
-  throw new CommandError(`ERR string exceeds maximum allowed size of ${limit}`);
-}
-
-/**
- * Rejects a value that alone exceeds the shard's memory limit, unless it is smaller than the key's
- * value in the store. It would evict every other key, and then itself.
- */
-function checkCharge({ view }: Overlay, key: Bytes, value: StoredValue, tagBytes = 0): void {
-  if (view.chargeOf(key, value.dataBytes + tagBytes, value.expireAtMs > 0) <= view.chargeMax)
-    return;
-  const stored = view.lookup(key, false);
-  if (stored !== undefined && value.dataBytes < stored.dataBytes) return;
-  throw new LimitError("OOM the key would be larger than its shard's memory (cache.max_bytes)");
 }
