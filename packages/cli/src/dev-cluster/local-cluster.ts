@@ -9,7 +9,7 @@ import { greeting, type LocalOptions, localPlan, welcome } from './local-plan.js
 import { LocalCluster } from './local-supervisor.js';
 import { firstTakenPort, redisPorts, restPorts } from './ports.js';
 
-const serveTimeoutMs = 30_000;
+const serveTimeoutMs = 120_000;
 const secondSignalMs = 500;
 
 /** Resolves to the exit code once the nodes have stopped. */
