@@ -127,6 +127,7 @@ describe('with one shard', () => {
       await expectDelivery(others(leader)[0], sentinelClients);
       await Promise.all([subscriber.closed, blocked.closed]);
       expect(await call(leader, 'SENTINEL GET-MASTER-ADDR-BY-NAME jobs')).toEqual([null]);
+      expect(String(await call(leader, 'CLUSTER SLOTS'))).toMatch(/^-CLUSTERDOWN .*MASTERDOWN/);
     } finally {
       await routes.network.heal();
     }

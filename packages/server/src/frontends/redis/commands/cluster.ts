@@ -22,7 +22,10 @@ interface Layout {
 
 const SLOT_COUNT = 16_384;
 const DISABLED = 'ERR This instance has cluster support disabled';
-const DOWN = errorReply('CLUSTERDOWN this node has no contact with a leader: ask another one');
+/** redis-py 4.3 removes the code, and tries its next seed only if the rest has such a word too. */
+const DOWN = errorReply(
+  'CLUSTERDOWN this node has no contact with a leader (MASTERDOWN): ask another one',
+);
 /**
  * Libraries that switch to cluster mode if a CLUSTER command succeeds. They would then reject
  * SELECT and keys of different slots, which work on a standalone server.
