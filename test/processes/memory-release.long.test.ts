@@ -9,6 +9,8 @@ const DATA_BYTES = 200 * MIB;
 it('gives back more than half of what FLUSHALL deleted', async () => {
   const cluster = await ClusterProcess.start({
     size: 1,
+    // V8 would otherwise start a GC by itself after about two minutes.
+    execArgs: () => ['--no-memory-reducer'],
     args: ['--redisaddr=127.0.0.1:0', '--max-bytes=250MiB'],
   });
   const client = new RespClient(

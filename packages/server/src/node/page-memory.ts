@@ -54,7 +54,9 @@ function hasUnlimitedAddressSpace(): boolean {
   }
 }
 
-const CHECK_MS = 2000;
+/** The size is also sampled between checks, so that short-lived data is not missed. */
+const SAMPLE_MS = 100;
+const SAMPLES_PER_CHECK = 20;
 /** A GC is worth its cost once the data has shrunk by this much, and by this part of its peak. */
 const SHRUNK_BYTES_MIN = 16 * MIB;
 const SHRUNK_PART_MIN = 1 / 4;
@@ -73,11 +75,13 @@ export function releaseFreedMemory(
   let lastBytes = 0;
   let garbageBytes = 0;
   let checksToSecondGc = 0;
-  return scheduler.every(CHECK_MS, () => {
+  let samples = 0;
+  return scheduler.every(SAMPLE_MS, () => {
     const bytes = usedBytes();
+    peakBytes = Math.max(peakBytes, bytes);
+    if (++samples % SAMPLES_PER_CHECK !== 0) return;
     const isShrinking = bytes < lastBytes - MIB;
     lastBytes = bytes;
-    peakBytes = Math.max(peakBytes, bytes);
     const shrunk = peakBytes - bytes;
     if (!isShrinking && shrunk >= Math.max(SHRUNK_BYTES_MIN, peakBytes * SHRUNK_PART_MIN)) {
       peakBytes = bytes;

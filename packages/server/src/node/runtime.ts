@@ -440,7 +440,7 @@ export class NodeRuntime implements RunningNode {
     cluster.start();
     this.#activity.start();
     this.#memoryRelease = releaseFreedMemory(realScheduler, () =>
-      cluster.groups().reduce((bytes, { stats }) => bytes + stats.bytes, 0),
+      [...cluster.host.replicas.values()].reduce((sum, { store }) => sum + store.stats().bytes, 0),
     );
     keepRecordCurrent(this.#calls, this.#addresses, this.#log, this.#pausing, cluster);
     const { clusterId } = genesis;
