@@ -48,6 +48,7 @@ export function progressStatus(state: RaftState, progress: Progress): ProgressSt
     state: progress.state,
     matchIndex,
     nextIndex,
+    appliedIndex: progress.appliedIndex,
     silentTicks,
     appendSilentTicks,
     // A voter being demoted still votes while the configuration is joint.

@@ -436,6 +436,8 @@ export interface ProgressStatus {
   readonly state: ProgressState;
   readonly matchIndex: LogIndex;
   readonly nextIndex: LogIndex;
+  /** The applied index in the member's last response, if it had one. */
+  readonly appliedIndex?: LogIndex | undefined;
   /** Ticks since the member's last response. */
   readonly silentTicks: number;
   /** Ticks since the member last acknowledged an append. */

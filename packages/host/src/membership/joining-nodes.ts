@@ -6,6 +6,7 @@
 import type { ReplicaId } from '@cashe/raft';
 import { isMoving } from '../placement/group-heartbeats.js';
 import type { Replica } from '../replica/replica.js';
+import { isNewReplica } from '../snapshot/transfers.js';
 import { targetVoters } from './membership-plan.js';
 
 /** If no slot has moved for this long, joining nodes get the snapshot anyway. */
@@ -19,9 +20,9 @@ export function waitingJoiners(meta: Replica): readonly ReplicaId[] {
   if (needsVoter(meta)) return [];
   const { config, raft } = meta;
   const { patienceTicks, progress } = raft.status();
-  const waiting = progress.filter(({ learner, matchIndex, silentTicks, state }) => {
-    const isResponsive = silentTicks < config.electionTicksMax + patienceTicks;
-    return learner && matchIndex === 0 && state === 'snapshot' && isResponsive;
+  const waiting = progress.filter((peer) => {
+    const isResponsive = peer.silentTicks < config.electionTicksMax + patienceTicks;
+    return isNewReplica(peer) && peer.state === 'snapshot' && isResponsive;
   });
   return waiting.map(({ replicaId }) => replicaId);
 }

@@ -3,7 +3,7 @@
  * existing snapshot immediately. A new replica gets a fresh, rate-limited snapshot, because a
  * group's state is usually smaller than its log and always faster to load.
  */
-import type { InstallSnapshotRequest, LogIndex, ReplicaId } from '@cashe/raft';
+import type { InstallSnapshotRequest, LogIndex, ProgressStatus, ReplicaId } from '@cashe/raft';
 import type { Scheduler, SnapshotSource } from '../ports.js';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import type { SnapshotReader, Wal } from '../storage-ports.js';
@@ -50,6 +50,11 @@ const FRESH_LOG_FRACTION = 1 / 8;
  */
 const INTERVALS_BEFORE_FIRST = 3;
 
+/** The match index alone does not tell, because a new leader starts with 0 for every member. */
+export function isNewReplica({ appliedIndex = 0, learner, matchIndex }: ProgressStatus): boolean {
+  return learner && matchIndex === 0 && appliedIndex === 0;
+}
+
 export class SnapshotTransfers {
   readonly #replica: ReplicaView;
   readonly #context: ReplicaContext;
@@ -66,7 +71,7 @@ export class SnapshotTransfers {
     const earlier = this.#transfers.get(message.to);
     if (earlier !== undefined && !earlier.delivered) return;
     const peer = this.#replica.raft.status().progress.find((one) => one.replicaId === message.to);
-    const isFirst = peer?.learner === true && peer.matchIndex === 0;
+    const isFirst = peer !== undefined && isNewReplica(peer);
     const sinceMs = this.#context.clock.nowMs();
     const begun = { sinceMs, aboveIndex: 0, index: 0, delivered: false };
     this.#transfers.set(message.to, { message, isFirst, ...begun });

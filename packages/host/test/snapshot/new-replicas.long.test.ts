@@ -158,6 +158,23 @@ describe('a node that joins an unsharded cluster', () => {
     await untilSplit(sim, 5);
   });
 
+  it('does not wait again if it has state and lags behind a new leader', async () => {
+    const config = { splitAfterMs: 600_000, followerLogBytesMax: 0, snapshotTriggerBytes: 2048 };
+    const { joiner, sim, write } = await filled(config);
+    await sim.join(joiner);
+    await sim.time.until(() => joiner.replica.store.appliedIndex > 0, 70_000, 'its state');
+    joiner.crash();
+    await write();
+    const voters = sim.nodes.slice(0, 3);
+    for (const node of voters) node.crash();
+    for (const node of voters) await node.start();
+    const leader = await sim.waitForLeader();
+    const { snapshotIndex } = leader.replica;
+    await joiner.start();
+    expect(joiner.replica.store.appliedIndex).toBeLessThan(snapshotIndex);
+    await sim.time.until(() => joiner.replica.snapshotIndex >= snapshotIndex, 5_000, 'a snapshot');
+  });
+
   it('waits at most a minute if the split makes no progress', async () => {
     const { joiner, sim } = await filled({ splitAfterMs: 600_000 });
     await sim.join(joiner);
