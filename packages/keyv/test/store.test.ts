@@ -4,7 +4,10 @@ import type { Cashe } from '@cashe/client';
 import { TestCluster } from '@cashe/testing';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Keyv } from 'keyv';
+import { stopRealTime } from '../../testing/test/support/real-time.js';
 import { createKeyv, KeyvCashe } from '../src/index.js';
+
+stopRealTime();
 
 let cluster: TestCluster;
 let client: Cashe<'bytes'>;

@@ -1,6 +1,9 @@
 // A test can advance the cluster's clock and simulate an outage, without waiting in real time.
 import { describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
+import { stopRealTime } from './support/real-time.js';
+
+stopRealTime();
 
 describe('the clock of the in-memory cluster', () => {
   it('expires keys exactly at their TTL', async () => {

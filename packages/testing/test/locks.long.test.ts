@@ -3,6 +3,9 @@
 import { once } from 'node:events';
 import { expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
+import { stopRealTime } from './support/real-time.js';
+
+stopRealTime();
 
 it('a released lock goes to a waiter, also for a cluster-wide load', async () => {
   const cluster = new TestCluster();

@@ -3,6 +3,9 @@
 import type { Cashe } from '@cashe/client';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
+import { stopRealTime } from './support/real-time.js';
+
+stopRealTime();
 
 let cluster: TestCluster;
 let cashe: Cashe;
