@@ -1,5 +1,5 @@
 // A write that has run on some shards must never be reported as one without effect.
-import { errorReply, errorTextOf, OK_REPLY, SLOT_COUNT, unitOf } from '@cashe/codec';
+import { errorReply, errorTextOf, OK_REPLY, SLOT_COUNT, slotOfBinary, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { failureOfReply } from '../src/commands/reply-errors.js';
 import { runOnAllShards } from '../src/commands/routing/all-shards.js';
@@ -16,7 +16,7 @@ function scripted(...responses) {
     if (response instanceof Error) throw response;
     return response;
   };
-  return { shardOf: (slot) => slot, run };
+  return { slotOf: slotOfBinary, shardOf: (slot) => slot, run };
 }
 
 it.each([

@@ -2,11 +2,9 @@
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import type { WaitPlan } from './blocking/blocked-command.js';
 import { commandTable, readingSubcommands } from './gen/table.js';
+import type { CommandTraits } from './routing/shards.js';
 
-interface CommandInfo {
-  isWrite(args: CommandArgs): boolean;
-  readonly fansOut: boolean;
-  readonly isGlobal: boolean;
+interface CommandInfo extends CommandTraits {
   /** Whether the command may use keys that `keysOf` does not return. */
   usesOtherKeys(args: CommandArgs): boolean;
   /** Undefined if the command does not wait. The server validates the arguments. */

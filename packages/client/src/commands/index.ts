@@ -23,7 +23,6 @@ export {
 export { createCommands } from './commands.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
-export { runOnAllShards } from './routing/all-shards.js';
-export { sendUnit, type UnitRequest } from './routing/send-unit.js';
-export { GLOBAL_IN_TRANSACTION, isCrossSlot, type Shards } from './routing/shards.js';
-export { runPerShard } from './routing/split-keys.js';
+export { mayRunAcross, runAcrossShards, runUnit, spansShards } from './routing/driver.js';
+export { sendUnit } from './routing/send-unit.js';
+export type { CommandTraits, Routing, Shards } from './routing/shards.js';

@@ -1,11 +1,10 @@
-/** Runs a command or transaction on the SDK's core, as one op or as one op per shard. */
+/** Connects the driver to the SDK's core, and keeps a unit's ops in the order of the calls. */
 import { setMaxListeners } from 'node:events';
 import {
   asWoken,
   type Bytes,
   type CommandUnit,
   decodeCommandResult,
-  errorReply,
   errorTextOf,
   type Op,
   opFor,
@@ -30,10 +29,9 @@ import { warnerOf } from '../platform/warnings.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
-import { runOnAllShards } from './routing/all-shards.js';
+import { runUnit } from './routing/driver.js';
 import { hasReply, type ResendAfter, sendUnit } from './routing/send-unit.js';
-import { GLOBAL_IN_TRANSACTION, isCrossSlot, type Shards } from './routing/shards.js';
-import { runPerShard } from './routing/split-keys.js';
+import type { Shards } from './routing/shards.js';
 
 export interface CommandPorts {
   readonly core: Core;
@@ -134,9 +132,7 @@ export class UnitRunner {
     const infos = unit.commands.map(infoOf);
     const isWrite = infos.some((info, at) => info.isWrite(unit.commands[at]!));
     const isGlobal = infos.some((info) => info.isGlobal);
-    if (isGlobal && unit.isTransaction && this.isSharded) return errorReply(GLOBAL_IN_TRANSACTION);
     const keys = keysOf(unit);
-    const keySlots = keys.map(slotOfBinary);
     const written = isWrite ? writesOf(keys, isGlobal) : [];
     for (const op of written) ownWrites.started(op);
     const usesOthers = infos.some((info, at) => info.usesOtherKeys(unit.commands[at]!));
@@ -151,12 +147,15 @@ export class UnitRunner {
     const continues = !mayContinue ? 'never' : isGlobal ? 'always' : 'ifCrossSlot';
     const run: Run = { deadline, trace, options, continues, places: [] };
     const shards: Shards = {
+      isSharded: this.isSharded,
+      traitsOf: infoOf,
+      slotOf: slotOfBinary,
       shardOf: (slot) => this.#shardOf(slot),
       run: (part, slot) => {
         const routingKey = this.#routingKeys.ofSlot(slot);
         const used = part === unit ? keys : keysOf(part);
         const onlyKeys = usesOthers || used.length === 0 ? undefined : used.map(nameOf);
-        const usedSlots = part === unit ? keySlots : used.map(slotOfBinary);
+        const usedSlots = used.length > 1 ? used.map(shards.slotOf) : [];
         const slots = isGlobal && isWrite ? allSlots : severalOf(usedSlots);
         const place = run.places.find((kept) => kept.slots.includes(slot));
         const submit = (op: Op, resend: ResendAfter) => {
@@ -173,7 +172,7 @@ export class UnitRunner {
       },
     };
     try {
-      const reply = await this.#route(unit, keySlots, isWrite, shards);
+      const reply = await runUnit(unit, shards);
       trace?.ended(undefined);
       return reply;
     } catch (error) {
@@ -183,24 +182,6 @@ export class UnitRunner {
       for (const place of run.places) core.leavePlace(place);
       ownWrites.settled(written);
     }
-  }
-
-  async #route(
-    unit: CommandUnit,
-    slots: readonly number[],
-    isWrite: boolean,
-    shards: Shards,
-  ): Promise<Reply> {
-    const slot = slots[0] ?? 0;
-    if (unit.isTransaction) return shards.run(unit, slot);
-    const args = unit.commands[0]!;
-    const { isGlobal, fansOut } = infoOf(args);
-    if (isGlobal) return runOnAllShards(args, isWrite, shards);
-    if (fansOut && this.isSharded) return runPerShard(args, isWrite, shards);
-    const reply = await shards.run(unit, slot);
-    // CROSSSLOT means that the cluster has been split into shards that the client does not know
-    // yet.
-    return fansOut && isCrossSlot(reply) ? runPerShard(args, isWrite, shards) : reply;
   }
 
   /**

@@ -13,7 +13,7 @@ import {
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 
-export interface UnitRequest {
+interface UnitRequest {
   readonly unit: CommandUnit;
   readonly routingKey: string;
   readonly isReadOnly: boolean;

@@ -1,5 +1,6 @@
 /** The access to individual shards that a multi-shard command, such as MGET or KEYS, needs. */
 import {
+  type Bytes,
   type CommandArgs,
   type CommandUnit,
   errorReply,
@@ -9,9 +10,25 @@ import {
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 
-export interface Shards {
-  /** The shard that is believed to own the slot. An outdated result only costs round trips. */
+export interface CommandTraits {
+  /** The command can run once per shard, each time with that shard's keys. */
+  readonly fansOut: boolean;
+  /** The command covers all shards. */
+  readonly isGlobal: boolean;
+  isWrite(args: CommandArgs): boolean;
+  keysOf(args: CommandArgs): readonly Bytes[];
+}
+
+/** Where a caller believes its keys to be. An outdated slot map only costs round trips. */
+export interface Routing {
+  readonly isSharded: boolean;
+  traitsOf(args: CommandArgs): CommandTraits;
+  /** The slot of a key in the caller's database. */
+  slotOf(key: Bytes): number;
   shardOf(slot: number): number;
+}
+
+export interface Shards extends Routing {
   /** Runs the command or transaction on the shard that owns the slot. Rejects with a CasheError. */
   run(unit: CommandUnit, slot: number): Promise<Reply>;
 }
@@ -29,9 +46,6 @@ export interface ShardReply {
   /** The slot ranges that the shard owned when it ran the command. Empty for an error reply. */
   readonly runs: readonly SlotRun[];
 }
-
-export const GLOBAL_IN_TRANSACTION =
-  'CROSSSLOT A command that covers all shards cannot run in a transaction of a sharded cluster';
 
 const ABORTED = /^EXECABORT Transaction discarded because of: /;
 

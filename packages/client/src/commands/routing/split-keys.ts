@@ -5,7 +5,6 @@ import {
   errorTextOf,
   isArrayReply,
   type Reply,
-  slotOfBinary,
   unitOf,
 } from '@cashe/codec';
 import {
@@ -43,11 +42,11 @@ export async function runPerShard(
   const step = name.toLowerCase() === 'mset' ? 2 : 1;
   // The argument count is invalid. Let a shard produce the usual error reply.
   if (args.length < 2 || (args.length - 1) % step !== 0) {
-    return shards.run(unitOf(args.slice(0, 2)), slotOfBinary(args[1] ?? ''));
+    return shards.run(unitOf(args.slice(0, 2)), shards.slotOf(args[1] ?? ''));
   }
   const byShard = new Map<number, Item[]>();
   for (let at = 1; at < args.length; at += step) {
-    const slot = slotOfBinary(args[at]!);
+    const slot = shards.slotOf(args[at]!);
     const shard = shards.shardOf(slot);
     if (!byShard.has(shard)) byShard.set(shard, []);
     byShard.get(shard)!.push({ position: (at - 1) / step, slot, args: args.slice(at, at + step) });

@@ -27,7 +27,8 @@ import {
 import { encodeError, tooLarge } from './error-replies.js';
 import { ProtocolError, RequestParser, TOO_LARGE } from './parser.js';
 import { PendingUnit } from './pending-unit.js';
-import { Pipeline, type PipelineOwner } from './pipeline.js';
+import { Pipeline } from './pipeline.js';
+import type { PipelineOwner } from './pipeline-owner.js';
 import type { PortState } from './port-state.js';
 import type { Route, Routes } from './routes.js';
 import type { SharedBulk } from './shared-bulk.js';
@@ -114,7 +115,7 @@ export class Connection implements Client, PipelineOwner {
     this.primary = port.followedPrimary?.();
     this.routes = routes;
     this.caller = { ok: true, origin: peer, tokenSha256: undefined };
-    this.pipeline = new Pipeline(this, port);
+    this.pipeline = new Pipeline(this);
     this.#parser = new RequestParser(port.requestBytesMax);
     this.#output = new SocketOutput(socket, port, peer, {
       onRoom: () => this.resume(),

@@ -7,7 +7,6 @@ import {
   deriveLimits,
   hasOldLimits,
   type Permissions,
-  RoutingKeys,
   SHORT_KEY_BYTES_MAX,
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
@@ -17,7 +16,7 @@ import type { HostPort } from '../../net/address.js';
 import { realClock } from '../../system/real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
 import type { ChangedKeys } from '../shared/changed-keys/changed-keys.js';
-import { FanOut } from '../shared/commands/fan-out.js';
+import { NodeShards } from '../shared/commands/node-shards.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { DeferredWrites } from './deferred-writes.js';
 import { LimitLog } from './limit-log.js';
@@ -54,8 +53,7 @@ export class PortState {
   readonly portLimits: PortLimits;
   readonly limits: RedisLimits;
   readonly reporter: CallReporter | undefined;
-  readonly routingKeys: RoutingKeys = new RoutingKeys();
-  readonly fanOut: FanOut;
+  readonly shards: NodeShards;
   readonly scripts: ScriptCache;
   readonly slowLog: SlowLog;
   readonly limitLog: LimitLog;
@@ -98,7 +96,7 @@ export class PortState {
     this.portLimits = portLimits;
     this.limits = limits;
     this.reporter = dispatcher.reporters?.calls('redis');
-    this.fanOut = new FanOut(dispatcher.calls);
+    this.shards = new NodeShards(dispatcher.calls);
     this.scripts = new ScriptCache(limits);
     this.slowLog = new SlowLog(limits.slowEntriesMax);
     this.limitLog = new LimitLog(log, () => realClock.nowMs());

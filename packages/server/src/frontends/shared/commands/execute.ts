@@ -1,5 +1,5 @@
 /** The Execute call of gRPC and REST: one command or one transaction. */
-import { failureOfReply, partsOfError } from '@cashe/client/commands';
+import { failureOfReply, partsOfError, runUnit, spansShards } from '@cashe/client/commands';
 import {
   type Bytes,
   type CommandArgs,
@@ -15,7 +15,7 @@ import { commandNamed, isReadOnlyUnit, waitPlanOf } from '@cashe/commands';
 import { realScheduler } from '../../../system/real-time.js';
 import type { CallContext, Dispatcher } from '../dispatcher.js';
 import { CallError, failureOf, invalidArgument } from '../failure.js';
-import { type CommandTarget, FanOut } from './fan-out.js';
+import { type CommandTarget, NodeShards } from './node-shards.js';
 
 /** A decoded request. Exactly one of `args` and `transaction` is not empty. */
 export interface ExecuteInput {
@@ -39,11 +39,11 @@ const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED)$/;
 
 export class CommandExecutor {
   readonly #dispatcher: Pick<Dispatcher, 'blocking' | 'makeRoom' | 'unblockers'>;
-  readonly #fanOut: FanOut;
+  readonly #shards: NodeShards;
 
   constructor(dispatcher: Pick<Dispatcher, 'blocking' | 'calls' | 'makeRoom' | 'unblockers'>) {
     this.#dispatcher = dispatcher;
-    this.#fanOut = new FanOut(dispatcher.calls);
+    this.#shards = new NodeShards(dispatcher.calls);
   }
 
   /** An error reply becomes a CallError, with the Redis error code as `reply_code`. */
@@ -58,11 +58,13 @@ export class CommandExecutor {
     const target = { database: input.database, protocol: 3, run } as const;
     const reply = await (plan !== undefined
       ? this.#block(input.args, target, { origin: call.origin, signal, remainingMs })
-      : this.#fanOut.run(unit, target));
+      : runUnit(unit, this.#shards.of(target)));
     const isWrite = !isReadOnlyUnit(unit);
     const error = errorTextOf(reply);
     if (error === undefined) return { reply, isWrite };
-    const wasSplit = isWrite && !unit.isTransaction && this.#fanOut.isSplit(unit);
+    const routing = this.#shards.routing(input.database);
+    const wasSplit =
+      isWrite && !unit.isTransaction && routing.isSharded && spansShards(unit, routing);
     const { code, message, outcome } = failureOfReply(error, unit, wasSplit);
     throw new CallError({
       code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code,
@@ -95,8 +97,7 @@ export class CommandExecutor {
         database: target.database,
         protocol: 3,
         execute: (unit, done) => {
-          this.#fanOut
-            .run(unit, target)
+          runUnit(unit, this.#shards.of(target))
             .then(
               (reply) => done(encodeReply(reply, 3)),
               (error: unknown) => {

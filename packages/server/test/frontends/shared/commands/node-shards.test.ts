@@ -1,3 +1,4 @@
+import { runUnit } from '@cashe/client/commands';
 import { CasheError } from '@cashe/client/core';
 import {
   bytesOfBinary,
@@ -13,14 +14,14 @@ import {
   unitOf,
 } from '@cashe/codec';
 import { ModelServer } from '../../../../../commands/test/support/model-server.js';
-import { FanOut } from '../../../../src/frontends/shared/commands/fan-out.js';
+import { NodeShards } from '../../../../src/frontends/shared/commands/node-shards.js';
 
 /** Model shards behind a node whose slot map changes only with `announce`. */
 class Cluster {
   slots = initialSlots(1);
   servers = [];
   hello = { groupCount: 1, slots: [] };
-  fanOut = new FanOut({ hello: () => this.hello });
+  shards = new NodeShards({ hello: () => this.hello });
   beforeOp = (_group) => undefined;
 
   server(group) {
@@ -68,7 +69,7 @@ class Cluster {
       const result = server.send(units, { ...request, isReadOnly: kind === 'query' });
       return { kind: 'written', result: bytesOfBinary(encodeCommandResult(result)) };
     };
-    return this.fanOut.run(unit, { database: 0, protocol: 2, run });
+    return runUnit(unit, this.shards.of({ database: 0, protocol: 2, run }));
   }
 }
 

@@ -1,0 +1,23 @@
+import type { Bytes, Origin, Protocol } from '@cashe/codec';
+import type { PortState } from './port-state.js';
+import type { ClientTracking } from './tracking/client-tracking.js';
+
+/** The connection. Its properties change only while the pipeline is empty. */
+export interface PipelineOwner {
+  readonly id: number;
+  readonly port: PortState;
+  readonly origin: Origin;
+  readonly database: number;
+  readonly protocol: Protocol;
+  readonly name: Bytes;
+  readonly tracking: ClientTracking | undefined;
+  /** How many bytes of replies may be written now without asking `admit`. */
+  readonly replyRoom: number;
+  /** Whether a read's reply may be written. If not, the owner resumes once it may. */
+  admit(replyBytes: number): boolean;
+  write(replies: Bytes): void;
+  /** Handles an exception, which must not reach the session or the replica that called back. */
+  crash(error: unknown): void;
+  /** Called after a request has ended. The owner must call `send` again. */
+  resume(): void;
+}

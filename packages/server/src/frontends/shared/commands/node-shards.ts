@@ -1,0 +1,95 @@
+/** The shards as this node knows them, in the form that the driver of commands needs. */
+import { type CommandTraits, type Routing, type Shards, sendUnit } from '@cashe/client/commands';
+import {
+  type Bytes,
+  type CommandArgs,
+  type CommandUnit,
+  initialSlots,
+  type Op,
+  type Protocol,
+  type Reply,
+  RoutingKeys,
+  type SlotMap,
+  slotOfBinary,
+  unpackSlots,
+} from '@cashe/codec';
+import { commandNamed, isReadOnlyUnit, isWrite, keysOf } from '@cashe/commands';
+import type { Calls } from '@cashe/host';
+import type { SettledOp } from '../ops.js';
+
+/** Where and how a caller's commands run. */
+export interface CommandTarget {
+  readonly database: number;
+  readonly protocol: Protocol;
+  /** Runs the op in the caller's proxy session, within the caller's deadline. */
+  run(op: Op): Promise<SettledOp>;
+}
+
+export class NodeShards {
+  readonly #calls: Pick<Calls, 'hello'>;
+  readonly #routingKeys = new RoutingKeys();
+  #packed: readonly number[] | undefined;
+  #slots: SlotMap = initialSlots(1);
+
+  constructor(calls: Pick<Calls, 'hello'>) {
+    this.#calls = calls;
+  }
+
+  get isSharded(): boolean {
+    const hello = this.#calls.hello();
+    if (hello === undefined) return false;
+    return hello.slots.length > 0 ? hello.slots.length > 2 : hello.groupCount > 2;
+  }
+
+  /** A unit without a key runs on the owner of slot 0. */
+  slotOf(key: Bytes | undefined, _database: number): number {
+    return key === undefined ? 0 : slotOfBinary(key);
+  }
+
+  /** The key of an op that must reach the owner of a command's key. */
+  routingKeyOf(key: Bytes | undefined, _database: number): string {
+    return key === undefined ? this.#routingKeys.ofSlot(0) : this.#routingKeys.ofKey(key);
+  }
+
+  readonly shardOf = (slot: number): number => {
+    const hello = this.#calls.hello();
+    if (hello !== undefined && hello.slots !== this.#packed) {
+      this.#packed = hello.slots;
+      this.#slots =
+        hello.slots.length > 0 ? unpackSlots(hello.slots) : initialSlots(hello.groupCount);
+    }
+    return this.#slots[slot]!;
+  };
+
+  routing(database: number): Routing {
+    const { isSharded, shardOf } = this;
+    return { isSharded, shardOf, slotOf: (key) => this.slotOf(key, database), traitsOf };
+  }
+
+  /** Its `run` rejects with a CasheError, or with what `target.run` throws. */
+  of(target: CommandTarget): Shards {
+    const run: Shards['run'] = (unit, slot) => send(unit, this.#routingKeys.ofSlot(slot), target);
+    return { ...this.routing(target.database), run };
+  }
+}
+
+function send(unit: CommandUnit, routingKey: string, target: CommandTarget): Promise<Reply> {
+  const { database, protocol } = target;
+  const isReadOnly = isReadOnlyUnit(unit);
+  return sendUnit({ unit, routingKey, isReadOnly, database, protocol }, async (op) => {
+    const settled = await target.run(op);
+    if (settled.kind === 'failed') throw settled.error;
+    return settled.kind === 'read' ? settled.result.value : (settled.result ?? new Uint8Array(0));
+  });
+}
+
+/** Unlike the SDK's table, the node's has the internal commands. */
+function traitsOf([name = '']: CommandArgs): CommandTraits {
+  const command = commandNamed(name);
+  return {
+    fansOut: command?.fansOut === true,
+    isGlobal: command?.isGlobal === true,
+    isWrite: (args) => command !== undefined && isWrite(command, args),
+    keysOf: (args) => (command === undefined ? [] : keysOf(command, args)),
+  };
+}
