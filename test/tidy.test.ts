@@ -11,6 +11,7 @@ import {
   unreachableFiles,
   unusedExports,
 } from './tidy/graph.js';
+import { layersOf, upwardImports } from './tidy/layers.js';
 import { folderOf, readRepository } from './tidy/repository.js';
 import type { Source } from './tidy/source.js';
 import {
@@ -42,6 +43,11 @@ describe('formatting', () => {
 describe('imports', () => {
   it('go only in the direction the layout allows', () => {
     expect(forbiddenImports(repository)).toEqual([]);
+  });
+
+  it.each(['host'])('point down the table of the folders of %s', (pkg) => {
+    const architecture = readFileSync(join(__dirname, '../docs/architecture.md'), 'utf8');
+    expect(upwardImports(repository, pkg, layersOf(architecture, pkg))).toEqual([]);
   });
 
   it('cross packages only by the names the exports maps give', () => {

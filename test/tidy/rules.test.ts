@@ -7,6 +7,7 @@ import {
   unreachableFiles,
   unusedExports,
 } from './graph.js';
+import { layersOf, upwardImports } from './layers.js';
 import type { Repository } from './repository.js';
 import { parseSource, type Source } from './source.js';
 import {
@@ -224,6 +225,25 @@ describe('forbiddenImports', () => {
   ])('lets %s import %s', (file, specifier) => {
     const text = `export const x = import('${specifier}');`;
     expect(forbiddenImports(repositoryOf({ [`packages/${file}`]: text }))).toEqual([]);
+  });
+});
+
+describe('upwardImports', () => {
+  const table =
+    '## Folders of `host`\n| `top/` | a |\n| `left/`, `right/` | b |\n## Next\n| `new/` |';
+
+  it.each([
+    ['top/a.ts', '../left/b.js', 0],
+    ['left/deep/a.ts', '../b.js', 0],
+    ['left/a.ts', '../ports.js', 0],
+    ['left/a.ts', '../top/b.js', 1],
+    ['left/a.ts', '../right/b.js', 1],
+    ['ports.ts', './left/b.js', 1],
+    ['new/a.ts', './b.js', 1],
+  ])('finds in %s, which imports %s, %i offences', (file, specifier, count) => {
+    const text = `import type { B } from '${specifier}';`;
+    const repository = repositoryOf({ [`packages/host/src/${file}`]: text });
+    expect(upwardImports(repository, 'host', layersOf(table, 'host'))).toHaveLength(count);
   });
 });
 

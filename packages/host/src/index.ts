@@ -12,18 +12,19 @@ export {
 export { type Changes, differences } from './access/audited-changes.js';
 export { ANONYMOUS, callerName, chargeOf, originAt, Quotas } from './access/quotas.js';
 export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
-export { memoryBudgetError, type Room } from './admin/memory-budget.js';
-export { rejection } from './admin/rejection.js';
-export type { CommandPorts, PubSubPort } from './commands/command-ports.js';
+export type { CommandPorts, PubSubPort } from './command-ports.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './commands/key-feed.js';
-export { type HostConfig, hostConfig } from './loop/host-config.js';
-export { PAUSE_MS_MAX } from './loop/paused-peers.js';
-export type { Pause, PauseRequest } from './loop/pauses.js';
-export { DecodedEntries, type ReceivedEntry, takeDecoded } from './loop/received-entries.js';
+export type { ApplyObserver } from './context/replica-context.js';
+export { knowZones } from './context/version-gate.js';
+export { memoryBudgetError, type Room } from './control/memory-budget.js';
+export { rejection } from './control/rejection.js';
+export { type HostConfig, hostConfig } from './host-config.js';
 export { Cluster } from './node/cluster.js';
 export type { ClusterIdentity, ClusterPorts } from './node/cluster-ports.js';
+export type { HostCondition, ReplicaCondition } from './node/condition.js';
 export { ReplicaMap } from './node/replica-map.js';
-export { knowZones } from './node/version-gate.js';
+export { PAUSE_MS_MAX } from './pauses/paused-peers.js';
+export type { Pause, PauseRequest } from './pauses/pauses.js';
 export { type PlacementStep, planPlacement } from './placement/placement-plan.js';
 export type { PlacementInput } from './placement/placement-view.js';
 export { hostsOf } from './placement/replica-hosts.js';
@@ -60,9 +61,9 @@ export type {
   Transport,
   TransportHandler,
 } from './ports.js';
+export type { ReadIndexRequest, ReadIndexResponse } from './read-index-messages.js';
 export { bootReplica } from './replica/boot.js';
-export type { ReadIndexRequest, ReadIndexResponse } from './replica/read-index-messages.js';
-export type { ApplyObserver } from './replica/replica-context.js';
+export type { Backup, BackupResult } from './requests/backup.js';
 export {
   byNode,
   type Calls,
@@ -74,7 +75,6 @@ export {
 } from './requests/calls.js';
 export { notServed, transmissionOf } from './requests/forward-rejections.js';
 export { NodeCalls } from './requests/node-calls.js';
-export type { Backup, BackupResult } from './snapshot/backup.js';
 export { restoreSnapshot } from './snapshot/restore.js';
 export { verifySnapshot, writeSnapshot } from './snapshot/write.js';
 export type {
@@ -97,9 +97,9 @@ export type {
 } from './storage-ports.js';
 export { CHUNKS_PER_WRITE_MAX } from './storage-ports.js';
 export type { ActivityObserver } from './telemetry/activity.js';
-export type { HostCondition, ReplicaCondition } from './telemetry/condition.js';
 export type { HostObserver, SnapshotKind } from './telemetry/observer.js';
 export { ProgressMeter } from './telemetry/progress.js';
 export type { HostTracer, WriteTrace } from './telemetry/tracer.js';
 export { SlotHistory } from './watch/slot-history.js';
 export { Watch, type WatchSink } from './watch/watch.js';
+export { DecodedEntries, type ReceivedEntry, takeDecoded } from './writes/received-entries.js';

@@ -26,7 +26,7 @@ import type {
   Message,
   ReplicaId,
 } from '@cashe/raft';
-import type { ReadIndexMessage } from './replica/read-index-messages.js';
+import type { ReadIndexMessage } from './read-index-messages.js';
 
 /** Monotonic and wall time; `nowMs` never goes back and has sub-millisecond resolution. */
 export interface Clock {

@@ -1,8 +1,8 @@
 /** Retries admin calls, and works out the outcome when an earlier attempt may have succeeded. */
 
 import { Code, Outcome } from '@cashe/codec';
+import { unknown } from '../control/rejection.js';
 import type { AdminCall, AdminResponse, CancelSignal, Clock, Scheduler } from '../ports.js';
-import { unknown } from './rejection.js';
 
 /** Delay between attempts. */
 const RETRY_MS = 100;

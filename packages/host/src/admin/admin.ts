@@ -9,6 +9,10 @@ import { Code, packSlots } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import { isResharded, mergeTarget, type NodeRecord, rangeMoves } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
+import type { AdminContext } from '../control/admin-context.js';
+import type { Room } from '../control/memory-budget.js';
+import { rejection, unknown } from '../control/rejection.js';
+import { runControl } from '../control/run-control.js';
 import { Admission } from '../membership/admission.js';
 import { AutoRemove } from '../membership/auto-remove.js';
 import { setCordon } from '../membership/cordon.js';
@@ -29,13 +33,10 @@ import type {
   MoveProgress,
   ReplicaPlace,
 } from '../ports.js';
+import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import type { BarrierDone } from '../requests/reads.js';
 import { untilCancelled } from './admin-retry.js';
-import { type AdminContext, DesiredState, type SettingsRule } from './desired-state.js';
-import type { Room } from './memory-budget.js';
-import { rejection, unknown } from './rejection.js';
-import { runControl } from './run-control.js';
+import { DesiredState, type SettingsRule } from './desired-state.js';
 
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
 type Done = (response: AdminResponse) => void;

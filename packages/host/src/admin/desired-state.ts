@@ -12,7 +12,6 @@ import {
   changedSettings,
   changesWithin,
   FORMAT_VERSION,
-  type Origin,
   permissionsOf,
   type Settings,
   type SettingsChanges,
@@ -20,19 +19,13 @@ import {
   validateSettings,
 } from '@cashe/codec';
 import { encodeAccessPolicy } from '@cashe/store';
-import type {
-  AdminCall,
-  AdminResponse,
-  CancelSignal,
-  Clock,
-  GroupState,
-  Logger,
-} from '../ports.js';
+import type { AdminContext } from '../control/admin-context.js';
+import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budget.js';
+import { rejection } from '../control/rejection.js';
+import { runControl } from '../control/run-control.js';
+import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
+import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import type { BarrierDone } from '../requests/reads.js';
-import { memoryBudgetError, type Room, takenBytes } from './memory-budget.js';
-import { rejection } from './rejection.js';
-import { runControl } from './run-control.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
@@ -67,13 +60,6 @@ interface DesiredStateParts {
  * Extra validation of requested settings, stricter than the log format. Returns an error message.
  */
 export type SettingsRule = (specified: SettingsChanges) => string | undefined;
-
-/** The caller of an admin call, with its deadline and cancellation signal. */
-export interface AdminContext {
-  readonly origin: Origin;
-  readonly deadlineMs: number;
-  readonly signal?: CancelSignal | undefined;
-}
 
 /**
  * Polls `check` until it returns a response. `missing` describes the remaining work on a timeout.

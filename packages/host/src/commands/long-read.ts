@@ -1,7 +1,7 @@
 /** One read's wait for a long run. The read stays in its queue, which keeps trying it. */
 import type { Origin } from '@cashe/codec';
-import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
-import type { LongRun, LongRunTicket } from './long-runs.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
 
 /** A turn is kept this long for a read that is not tried, for example because it has ended. */
 const CALLED_MS_MAX = 200;

@@ -5,9 +5,9 @@
  * pause begins.
  */
 import { type Origin, STALLING_BYTES_MIN } from '@cashe/codec';
-import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
-import type { QueuedWrite, Writes } from '../requests/writes.js';
-import type { LongRun, LongRunTicket } from './long-runs.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { LongRun, LongRunTicket } from '../pauses/long-runs.js';
+import type { QueuedWrite, Writes } from '../writes/writes.js';
 
 /** How long a turn is kept for a command that was skipped, and that its client is sending again. */
 const RESEND_MS = 100;

@@ -12,7 +12,7 @@ import {
 import type { Evaluator, RequestContext } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { LongRun } from './long-runs.js';
+import type { LongRun } from '../pauses/long-runs.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import type { SharedEvaluator } from './shared-evaluator.js';
 import { BatchBudget } from './work-budget.js';

@@ -20,11 +20,11 @@ import {
 import { type Environment, Evaluator, type Publication, type WorkLimit } from '@cashe/commands';
 import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { LongRun } from '../pauses/long-runs.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
 import { KeyFeed } from './key-feed.js';
 import { LongRead } from './long-read.js';
-import type { LongRun } from './long-runs.js';
 import { UnitLimit } from './unit-limit.js';
 import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';

@@ -27,15 +27,15 @@ import {
   type StateMachine,
 } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { HostConfig } from '../loop/host-config.js';
+import type { HostConfig } from '../host-config.js';
+import type { LongRun } from '../pauses/long-runs.js';
+import { signatureOf } from '../pauses/long-units.js';
 import {
   keptReplyBytesMax,
   loggedResult,
   type UnloggedResult,
-} from '../requests/unlogged-results.js';
-import type { BuiltEntry, EntryStamp, QueuedWrite } from '../requests/writes.js';
-import type { LongRun } from './long-runs.js';
-import { signatureOf } from './long-units.js';
+} from '../writes/unlogged-results.js';
+import type { BuiltEntry, EntryStamp, QueuedWrite } from '../writes/writes.js';
 import type { LongWrites } from './long-writes.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { Reservations } from './reservations.js';

@@ -10,9 +10,9 @@ import {
   type WorkLimit,
 } from '@cashe/commands';
 import type { NodeRecord } from '@cashe/store';
-import type { ReplicaContext } from '../replica/replica-context.js';
-import type { LongRun } from './long-runs.js';
-import { signatureOf } from './long-units.js';
+import type { ReplicaContext } from '../context/replica-context.js';
+import type { LongRun } from '../pauses/long-runs.js';
+import { signatureOf } from '../pauses/long-units.js';
 
 /**
  * The short budget in time, for work that is slower than its steps suggest. It applies only from

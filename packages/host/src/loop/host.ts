@@ -8,9 +8,12 @@ import { PAYLOAD_COPIES } from '@cashe/codec';
 import type { InstallSnapshotRequest, ReplicaId, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
-import type { CommandPorts } from '../commands/command-ports.js';
-import { LongRuns } from '../commands/long-runs.js';
-import { RunningReplicas } from '../node/running-replicas.js';
+import type { CommandPorts } from '../command-ports.js';
+import { GroupCommit } from '../context/group-commit.js';
+import type { ApplyObserver, ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import { type HostConfig, STALL_TICKS } from '../host-config.js';
+import { LongRuns } from '../pauses/long-runs.js';
+import { type Pause, Pauses } from '../pauses/pauses.js';
 import type {
   Clock,
   GroupNotice,
@@ -24,14 +27,11 @@ import type {
   Transport,
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import type { ApplyObserver, ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import type { Wal } from '../storage-ports.js';
 import type { ActivityObserver } from '../telemetry/activity.js';
 import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
-import { GroupCommit } from './group-commit.js';
-import { type HostConfig, STALL_TICKS } from './host-config.js';
-import { type Pause, Pauses } from './pauses.js';
+import { RunningReplicas } from './running-replicas.js';
 import { TermFilter } from './term-filter.js';
 
 interface HostPorts {

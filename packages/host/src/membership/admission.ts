@@ -4,11 +4,11 @@
  */
 import { Code, type ControlOp, FORMAT_VERSION } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
-import type { AdminContext } from '../admin/desired-state.js';
-import { memoryBudgetError } from '../admin/memory-budget.js';
-import { rejection } from '../admin/rejection.js';
-import { runControl } from '../admin/run-control.js';
-import { knowZones, outdatedMember } from '../node/version-gate.js';
+import { knowZones, outdatedMember } from '../context/version-gate.js';
+import type { AdminContext } from '../control/admin-context.js';
+import { memoryBudgetError } from '../control/memory-budget.js';
+import { rejection } from '../control/rejection.js';
+import { runControl } from '../control/run-control.js';
 import type { AdminCall, AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { memberViews } from './member-views.js';

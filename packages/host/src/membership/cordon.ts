@@ -1,7 +1,7 @@
 /** Cordons or uncordons a node. A cordoned node avoids leadership and promotion to voter. */
 import { Code } from '@cashe/codec';
-import { rejection } from '../admin/rejection.js';
-import { runControl } from '../admin/run-control.js';
+import { rejection } from '../control/rejection.js';
+import { runControl } from '../control/run-control.js';
 import type { AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 

@@ -5,9 +5,9 @@
 
 import { Code } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
-import { rejection } from '../admin/rejection.js';
+import type { ReplicaView } from '../context/replica-context.js';
+import { rejection } from '../control/rejection.js';
 import type { AdminResponse } from '../ports.js';
-import type { ReplicaView } from '../replica/replica-context.js';
 
 /** Polled until it returns a response. */
 type Check = () => AdminResponse | undefined;

@@ -1,8 +1,8 @@
 /** Lists the cluster's members as seen by one replica of the meta group. */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
+import type { ReplicaView } from '../context/replica-context.js';
 import type { MemberPart, MemberView } from '../ports.js';
-import type { ReplicaView } from '../replica/replica-context.js';
 
 export function memberViews(
   replica: ReplicaView,

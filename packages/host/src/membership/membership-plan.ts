@@ -10,6 +10,7 @@
  */
 import { type Configuration, isGone, type MembershipChange, type ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
+import { targetVoters } from '../context/redundancy.js';
 
 type PlannedNode = Pick<NodeRecord, 'replicaId' | 'leaving' | 'cordoned' | 'zone'>;
 
@@ -30,12 +31,6 @@ export type MembershipAction =
   | { readonly kind: 'change'; readonly change: MembershipChange }
   /** The leader itself is leaving, so it transfers leadership first. */
   | { readonly kind: 'transfer'; readonly to: ReplicaId };
-
-/** The largest odd number that exceeds neither the replication factor nor the node count. */
-export function targetVoters(replicationFactor: number, nodeCount: number): number {
-  const most = Math.max(1, Math.min(replicationFactor, nodeCount));
-  return most % 2 === 1 ? most : most - 1;
-}
 
 export function planMembership(input: MembershipInput): MembershipAction | undefined {
   if (input.configuration.votersOutgoing.length > 0) return undefined;

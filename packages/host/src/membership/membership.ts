@@ -1,8 +1,8 @@
 /** Reconciles a group's membership with the desired state. The leader takes one step at a time. */
 import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
+import type { ReplicaView } from '../context/replica-context.js';
 import type { Logger } from '../ports.js';
-import type { ReplicaView } from '../replica/replica-context.js';
 import { type MembershipAction, planMembership } from './membership-plan.js';
 
 interface MembershipTerms {

@@ -24,7 +24,8 @@ import {
   type StateMachine,
 } from '@cashe/store';
 import { Admin } from '../admin/admin.js';
-import { groupConfig } from '../loop/group-config.js';
+import type { ReplicaView } from '../context/replica-context.js';
+import { SizeLimits } from '../context/size-limits.js';
 import { Host } from '../loop/host.js';
 import { memberViews, partNow } from '../membership/member-views.js';
 import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
@@ -37,15 +38,14 @@ import { splitLeaderTransfers } from '../placement/split-leaders.js';
 import type { GroupNotice, PeerIntroduction, ReplicaAddress, ReplicaPlace } from '../ports.js';
 import { HistoryMonitor } from '../replica/history-monitor.js';
 import type { Replica } from '../replica/replica.js';
-import type { ReplicaView } from '../replica/replica-context.js';
 import { byNode, type GroupView, type HelloView, type TopologyView } from '../requests/calls.js';
 import { Leaderless } from '../requests/leaderless.js';
-import { type HostCondition, replicaCondition } from '../telemetry/condition.js';
 import { LeadershipLog } from '../telemetry/leadership-log.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
+import { type HostCondition, replicaCondition } from './condition.js';
+import { groupConfig } from './group-config.js';
 import { LocalReplicas } from './local-replicas.js';
 import { Peers } from './peers.js';
-import { SizeLimits } from './size-limits.js';
 
 /** Interval between leader rebalance checks, long enough for the previous transfer to settle. */
 const LEADER_REBALANCE_TICKS = 200;

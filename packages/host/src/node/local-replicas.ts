@@ -7,17 +7,17 @@
  */
 import { Raft, type ReplicaId, type RestoredState, type SnapshotMeta } from '@cashe/raft';
 import { createStore, type PlacedReplica, type StateMachine } from '@cashe/store';
-import { groupConfig } from '../loop/group-config.js';
+import { ClusterClock } from '../context/cluster-clock.js';
+import type { HostConfig } from '../host-config.js';
 import type { Host } from '../loop/host.js';
-import type { HostConfig } from '../loop/host-config.js';
 import { bootReplica } from '../replica/boot.js';
-import { ClusterClock } from '../replica/cluster-clock.js';
 import { LogStamp } from '../replica/log-stamp.js';
 import { Replica } from '../replica/replica.js';
 import type { SnapshotSlot } from '../snapshot/snapshots.js';
 import type { GroupLog, GroupRecords, SnapshotMarker } from '../storage-ports.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
+import { groupConfig } from './group-config.js';
 
 interface ReplicaParts {
   readonly group: number;

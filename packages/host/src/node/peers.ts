@@ -5,7 +5,7 @@
  */
 import type { ReplicaId } from '@cashe/raft';
 import { NODES_MAX, type NodeRecord, type PlacedReplica } from '@cashe/store';
-import type { Room } from '../admin/memory-budget.js';
+import type { Room } from '../control/memory-budget.js';
 import type { PeerIdentity, PeerIntroduction, ReplicaAddress } from '../ports.js';
 import type { ClusterIdentity } from './cluster-ports.js';
 

@@ -7,8 +7,8 @@
  */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { SlotState } from '@cashe/store';
+import type { ReplicaView } from '../context/replica-context.js';
 import type { GroupNotice, GroupState, ReplicaAddress } from '../ports.js';
-import type { ReplicaView } from '../replica/replica-context.js';
 
 export interface ReportedGroup extends GroupState {
   readonly term: number;

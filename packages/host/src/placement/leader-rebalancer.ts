@@ -10,14 +10,17 @@ import {
   retiredGroups,
   type StateMachine,
 } from '@cashe/store';
-import type { Peers } from '../node/peers.js';
-import type { ReplicaView } from '../replica/replica-context.js';
+import type { ReplicaView } from '../context/replica-context.js';
+import type { PeerIdentity, ReplicaAddress } from '../ports.js';
 import { nextLeaderMove, TransferBackoff } from './leader-rebalance.js';
 
 interface RebalancerParts {
   /** This node's meta group replica id. */
   readonly self: ReplicaId;
-  readonly peers: Peers;
+  readonly peers: {
+    byReplica(address: ReplicaAddress): NodeRecord | undefined;
+    others(): PeerIdentity[];
+  };
   readonly replicaOf: (group: number) => ReplicaView | undefined;
   readonly leaderOf: (group: number) => NodeRecord | undefined;
 }

@@ -4,9 +4,9 @@
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import { isResharded, shardsOf, slotsPerNode } from '@cashe/store';
-import { type Rejection, rejection } from '../admin/rejection.js';
-import { runControl } from '../admin/run-control.js';
-import { outdatedMember, upgradeFirst } from '../node/version-gate.js';
+import { outdatedMember, upgradeFirst } from '../context/version-gate.js';
+import { type Rejection, rejection } from '../control/rejection.js';
+import { runControl } from '../control/run-control.js';
 import type { AdminResponse, Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { type ReportedGroup, settledReport } from './group-heartbeats.js';

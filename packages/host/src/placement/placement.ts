@@ -4,10 +4,10 @@
  */
 import { Code, type ControlOp, keyGroupCount, SLOT_COUNT } from '@cashe/codec';
 import { isResharded, mergeTarget, retiredGroups, slotsPerNode } from '@cashe/store';
-import { rejection } from '../admin/rejection.js';
+import { rejection } from '../control/rejection.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import type { ControlResult } from '../requests/writes.js';
+import type { ControlResult } from '../writes/writes.js';
 import { REPORT_FRESH_MS, type ReportedGroup } from './group-heartbeats.js';
 import { decideMove, type ReplicaMove } from './manual-move.js';
 import { estimateBudgets } from './memory-loans.js';

@@ -6,7 +6,7 @@
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
-import { outdatedMember } from '../node/version-gate.js';
+import { outdatedMember } from '../context/version-gate.js';
 import type { Replica } from '../replica/replica.js';
 
 type Party = Pick<Replica, 'group' | 'store' | 'proposeControl'>;

@@ -6,7 +6,7 @@
  */
 import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
 import { type GroupsState, shardsOf } from '@cashe/store';
-import { outdatedMember } from '../node/version-gate.js';
+import { outdatedMember } from '../context/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 

@@ -19,13 +19,13 @@ import {
   type Split,
   shardsOf,
 } from '@cashe/store';
-import { rejection } from '../admin/rejection.js';
-import { runControl } from '../admin/run-control.js';
-import { JoinWait, waitingJoiners } from '../membership/joining-nodes.js';
-import { outdatedMember } from '../node/version-gate.js';
+import { outdatedMember } from '../context/version-gate.js';
+import { rejection } from '../control/rejection.js';
+import { runControl } from '../control/run-control.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { isMoving, type ReportedGroup, settledReport } from './group-heartbeats.js';
+import { JoinWait, waitingJoiners } from './joining-nodes.js';
 import { hostsOf } from './replica-hosts.js';
 import { shardsMin } from './shard-choice.js';
 import { HoldRecorder } from './split-holds.js';

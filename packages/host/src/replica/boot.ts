@@ -13,14 +13,15 @@ import type {
   SnapshotMeta,
 } from '@cashe/raft';
 import type { PageMemory } from '@cashe/store';
-import { type AppliedEntry, decodeEntry, type StateMachine } from '@cashe/store';
+import { decodeEntry, type StateMachine } from '@cashe/store';
+import type { ApplyObserver } from '../context/replica-context.js';
 import type { Scheduler } from '../ports.js';
 import { restoreSnapshot } from '../snapshot/restore.js';
 import type { GroupLog, SnapshotStore, Wal } from '../storage-ports.js';
 import type { Work } from '../telemetry/progress.js';
 import { ChangeHistory, RECALLED_CHANGES_MAX } from '../watch/change-history.js';
+import { applyStored } from '../writes/committed-entries.js';
 import { LogStamp } from './log-stamp.js';
-import type { ApplyObserver } from './replica-context.js';
 
 interface BootedReplica {
   readonly restored: RestoredState;
@@ -215,12 +216,6 @@ function allowsLeases({ kind, data }: Entry): boolean {
   if (kind !== 'normal') return false;
   const { control } = decodeEntry(data).header;
   return control?.kind === 'changeSettings' && control.changes.reads === 'lease';
-}
-
-export function applyStored(store: StateMachine, entry: Entry): AppliedEntry | undefined {
-  if (entry.kind === 'normal') return store.apply(entry.index, entry.data, undefined);
-  store.skip(entry.index);
-  return undefined;
 }
 
 function restored(

@@ -5,17 +5,13 @@
  * minute, because under heavy writes a throttled learner would never catch up.
  */
 import type { AppendEntriesRequest, Entry, LogIndex } from '@cashe/raft';
+import type { ReplicaContext } from '../context/replica-context.js';
 import type { PeerMessage } from '../ports.js';
-import type { CommittedEntries } from './committed-entries.js';
-import type { ReplicaContext } from './replica-context.js';
+import { SLEEP_PER_WORK } from '../snapshot/throttle.js';
+import type { CommittedEntries } from '../writes/committed-entries.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config'>;
 
-/**
- * A throttled learner sleeps this many times as long as it worked. Applying entries then takes an
- * eighth of the time, and receiving and logging them about as much again.
- */
-export const SLEEP_PER_WORK = 7;
 /**
  * Time and byte limits on a throttled learner's work per main loop iteration. They are small,
  * because a request to another group spans several iterations and is delayed by that work in each.

@@ -1,10 +1,10 @@
 /** The leader's side of a forwarded ReadIndex: a read barrier whose result goes to a follower. */
 
 import type { Origin } from '@cashe/codec';
-import type { Attempt } from '../requests/read-attempt.js';
-import type { PendingRead, ReadView } from '../requests/read-queue.js';
-import type { ReadIndexRequest } from './read-index-messages.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ReadIndexRequest } from '../read-index-messages.js';
+import type { Attempt } from '../reads/read-attempt.js';
+import type { PendingRead, ReadView } from '../reads/read-queue.js';
 
 export class FollowerBarrier implements PendingRead {
   readonly origin: Origin;

@@ -1,9 +1,9 @@
 /** A leader's care for followers that catch up: it lifts their throttle and brakes its writes. */
 import type { ProgressStatus, ReplicaId } from '@cashe/raft';
+import { lacksRedundancy } from '../context/redundancy.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { Wal } from '../storage-ports.js';
-import { lacksRedundancy } from './redundancy.js';
 import { RepairBrake } from './repair-brake.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 /** The log reports braked writes at most once in this time. */
 const LOG_MS = 10_000;

@@ -6,9 +6,9 @@
 import type { KeySpan } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
 import { RecencyHints, recencyHintBytesMax } from '@cashe/store';
-import type { EntryStamp } from '../requests/writes.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { EntryStamp } from '../writes/writes.js';
 import type { LogStamp } from './log-stamp.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
 import type { ReplicaDigests } from './replica-digests.js';
 
 export class LeaderStamp {

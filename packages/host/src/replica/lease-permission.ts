@@ -4,8 +4,8 @@
  * that change first, and would then no longer honour its lease grants after a restart.
  */
 import type { LogIndex } from '@cashe/raft';
-import type { BuiltEntry } from '../requests/writes.js';
-import type { ReplicaView } from './replica-context.js';
+import type { ReplicaView } from '../context/replica-context.js';
+import type { BuiltEntry } from '../writes/writes.js';
 
 export class LeasePermission {
   readonly #replica: Pick<ReplicaView, 'raft' | 'store' | 'leads'>;

@@ -4,8 +4,8 @@
  * Raft core.
  */
 import type { Entry, Fetch, LogIndex, StoredEntries, Term } from '@cashe/raft';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { Wal } from '../storage-ports.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 interface Reply {
   readonly number: number;

@@ -5,9 +5,9 @@
 import { type Bytes, binaryOf } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
 import type { RecencyHints } from '@cashe/store';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ReadIndexResponse } from '../read-index-messages.js';
 import { latestWithin } from './leader-stamp.js';
-import type { ReadIndexResponse } from './read-index-messages.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 /** A request that has had no response for this long may be lost, and is followed by another. */
 const RESEND_MS = 100;

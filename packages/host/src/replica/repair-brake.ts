@@ -4,9 +4,9 @@
  * caught up. A follower that merely lags does not slow the group. See docs/internals.md#repair.
  */
 import type { LogIndex, ProgressStatus, ReplicaId } from '@cashe/raft';
-import type { HostConfig } from '../loop/host-config.js';
+import type { HostConfig } from '../host-config.js';
+import { retainableBytes } from '../snapshot/log-retention.js';
 import type { Wal } from '../storage-ports.js';
-import { retainableBytes } from './log-retention.js';
 
 /** The followers' speed is measured, and the write rate set, once in this time. */
 const MEASURE_MS = 500;

@@ -5,9 +5,9 @@
  */
 import type { StateDigest } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { Digest, DigestDecision, DigestReport } from '../ports.js';
 import { DigestVotes } from './digest-votes.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 class DivergenceError extends Error {
   override readonly name = 'DivergenceError';

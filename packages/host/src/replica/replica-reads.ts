@@ -9,15 +9,15 @@ import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCommands } from '../commands/replica-commands.js';
 import { SharedEvaluator } from '../commands/shared-evaluator.js';
-import { Pacing } from '../requests/pacing.js';
-import type { Attempt } from '../requests/read-attempt.js';
-import { NOT_LEADER, type PendingRead, ReadQueue, type ReadView } from '../requests/read-queue.js';
-import type { BarrierDone } from '../requests/reads.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { ReadIndexRequest, ReadIndexResponse } from '../read-index-messages.js';
+import type { Attempt } from '../reads/read-attempt.js';
+import { NOT_LEADER, type PendingRead, ReadQueue, type ReadView } from '../reads/read-queue.js';
+import type { BarrierDone } from '../reads/reads.js';
 import { FollowerBarrier } from './follower-barrier.js';
 import { LeaseClock } from './lease-clock.js';
+import { Pacing } from './pacing.js';
 import { ReadIndexClient } from './read-index-client.js';
-import type { ReadIndexRequest, ReadIndexResponse } from './read-index-messages.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 /** Queued reads with this many ops do not wait for earlier ones. */
 const THROTTLED_OPS_MAX = 64;

@@ -26,15 +26,24 @@ import { AccessGuard, TOKEN_UNKNOWN } from '../access/access-guard.js';
 import { LongWrites } from '../commands/long-writes.js';
 import { ReplicaCommands } from '../commands/replica-commands.js';
 import { Round } from '../commands/round.js';
-import { isForCore } from '../loop/message-delay.js';
-import { Outbox } from '../loop/outbox.js';
-import { peekDecoded, takeDecoded } from '../loop/received-entries.js';
-import { SizeLimits } from '../node/size-limits.js';
-import { knownToAll } from '../node/version-gate.js';
+import type { ClockedMessage, ClusterClock } from '../context/cluster-clock.js';
+import { isForCore } from '../context/message-delay.js';
+import { lacksRedundancy } from '../context/redundancy.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import { SizeLimits } from '../context/size-limits.js';
+import { knownToAll } from '../context/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
-import { encodeInParts } from '../requests/entry-parts.js';
-import { Pacing } from '../requests/pacing.js';
-import { type BarrierDone, BatchRead, type QueuedRead } from '../requests/reads.js';
+import { type BarrierDone, BatchRead, type QueuedRead } from '../reads/reads.js';
+import { type SnapshotPorts, Snapshots } from '../snapshot/snapshots.js';
+import type { SnapshotMarker } from '../storage-ports.js';
+import { observed } from '../telemetry/activity.js';
+import { ProgressMeter } from '../telemetry/progress.js';
+import type { ChangeHistory } from '../watch/change-history.js';
+import { ChangeReads } from '../watch/change-reads.js';
+import { CommittedEntries } from '../writes/committed-entries.js';
+import { encodeInParts } from '../writes/entry-parts.js';
+import { LongApplies } from '../writes/long-applies.js';
+import { peekDecoded, takeDecoded } from '../writes/received-entries.js';
 import {
   type BuiltEntry,
   type ControlResult,
@@ -42,17 +51,8 @@ import {
   type EntryStamp,
   type QueuedWrite,
   Writes,
-} from '../requests/writes.js';
-import { type SnapshotPorts, Snapshots } from '../snapshot/snapshots.js';
-import type { SnapshotMarker } from '../storage-ports.js';
-import { observed } from '../telemetry/activity.js';
-import { ProgressMeter } from '../telemetry/progress.js';
-import { ReplicaReporter } from '../telemetry/replica-reporter.js';
-import type { ChangeHistory } from '../watch/change-history.js';
-import { ChangeReads } from '../watch/change-reads.js';
+} from '../writes/writes.js';
 import { CatchUp } from './catch-up-throttle.js';
-import type { ClockedMessage, ClusterClock } from './cluster-clock.js';
-import { CommittedEntries } from './committed-entries.js';
 import { FollowerLag } from './follower-lag.js';
 import { FollowerRepairs } from './follower-repairs.js';
 import { Freshness } from './freshness.js';
@@ -60,12 +60,12 @@ import { LeaderStamp } from './leader-stamp.js';
 import { LeasePermission } from './lease-permission.js';
 import { StoredReads } from './log-reads.js';
 import type { LogStamp } from './log-stamp.js';
-import { LongApplies } from './long-applies.js';
+import { Outbox } from './outbox.js';
+import { Pacing } from './pacing.js';
 import { QuorumContact } from './quorum-contact.js';
-import { lacksRedundancy } from './redundancy.js';
-import type { ReplicaContext, ReplicaView } from './replica-context.js';
 import { ReplicaDigests } from './replica-digests.js';
 import { ReplicaReads } from './replica-reads.js';
+import { ReplicaReporter } from './replica-reporter.js';
 
 /** Queued writes of this size do not wait for earlier ones. */
 const THROTTLED_WRITE_BYTES_MAX = 32 * 1024;

@@ -27,7 +27,7 @@ import type { DatabaseCounts, StoreStats } from '@cashe/store';
 import type { AccessRejection } from '../access/access-guard.js';
 import type { Changes } from '../access/audited-changes.js';
 import type { KeyFeed } from '../commands/key-feed.js';
-import type { Pause, PauseRequest } from '../loop/pauses.js';
+import type { Pause, PauseRequest } from '../pauses/pauses.js';
 import type {
   AdminCall,
   AdminResponse,
@@ -37,8 +37,8 @@ import type {
   MemberView,
   ReplicaPlace,
 } from '../ports.js';
-import type { BackupResult } from '../snapshot/backup.js';
 import type { SlotHistory } from '../watch/slot-history.js';
+import type { BackupResult } from './backup.js';
 
 /** The origin of a call that the node itself makes. */
 export function byNode(nodeId: string): Origin {

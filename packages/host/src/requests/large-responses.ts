@@ -5,7 +5,7 @@ import {
   transferMs,
   type WriteResponse,
 } from '@cashe/codec';
-import type { PauseRequest } from '../loop/pauses.js';
+import type { PauseRequest } from '../pauses/pauses.js';
 
 interface Pauser {
   pause(request: PauseRequest, work: () => void): void;

@@ -17,12 +17,12 @@ import {
 } from '@cashe/codec';
 import type { LongRead } from '../commands/long-read.js';
 import { Queries, STEPS_PER_OP } from '../commands/queries.js';
+import type { Attempt } from '../reads/read-attempt.js';
+import type { PendingRead, ReadView } from '../reads/read-queue.js';
+import { BARRIER } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
 import type { LocalRead } from './calls.js';
 import { mayFollowerServe, needsLeader } from './follower-reads.js';
-import type { Attempt } from './read-attempt.js';
-import type { PendingRead, ReadView } from './read-queue.js';
-import { BARRIER } from './reads.js';
 
 type LocalCommands = Extract<LocalRead, { readonly kind: 'commands' }>;
 

@@ -22,13 +22,12 @@ import {
 } from '@cashe/codec';
 import type { AccessGuard, AccessRejection } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';
-import { GroupQuotas } from '../access/group-quotas.js';
 import { originAt } from '../access/quotas.js';
 import type { Admin } from '../admin/admin.js';
 import { RETRYABLE, retryAdminCall } from '../admin/admin-retry.js';
 import type { KeyFeed } from '../commands/key-feed.js';
-import type { Pause, PauseRequest, Pauses } from '../loop/pauses.js';
-import { outdatedLeader, upgradeFirst } from '../node/version-gate.js';
+import { outdatedLeader, upgradeFirst } from '../context/version-gate.js';
+import type { Pause, PauseRequest, Pauses } from '../pauses/pauses.js';
 import type {
   AdminCall,
   AdminResponse,
@@ -42,16 +41,18 @@ import type {
   Scheduler,
   Transport,
 } from '../ports.js';
+import { rejectedRead } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import { type BackupResult, openBackup } from '../snapshot/backup.js';
 import { SlotHistory } from '../watch/slot-history.js';
+import { type ControlResult, rejectedWrite } from '../writes/writes.js';
+import { type BackupResult, openBackup } from './backup.js';
 import type { Calls, HelloView, LocalRead, NodeView, TopologyView } from './calls.js';
 import { ExpectedSilence } from './expected-silence.js';
 import { notServed } from './forward-rejections.js';
+import { GroupQuotas } from './group-quotas.js';
 import { pausingIfLarge } from './large-responses.js';
 import type { Leaderless } from './leaderless.js';
 import { submitLocalRead } from './local-reads.js';
-import { rejectedRead } from './reads.js';
 import {
   type SubmitContext,
   submitFollowerRead,
@@ -60,7 +61,6 @@ import {
   submitSessionControl,
   submitWrite,
 } from './submit.js';
-import { type ControlResult, rejectedWrite } from './writes.js';
 
 interface NodeCallsPorts {
   readonly clock: Clock;

@@ -22,18 +22,18 @@ import {
   type WriteResponse,
 } from '@cashe/codec';
 import { isTokenClient, TOKEN_UNKNOWN } from '../access/access-guard.js';
-import type { GroupQuotas } from '../access/group-quotas.js';
 import { responseBytesMax } from '../access/session-quotas.js';
+import { type BarrierDone, queriesOf, rejectedRead, serveRead } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
-import { mayFollowerServe } from './follower-reads.js';
-import { type BarrierDone, queriesOf, rejectedRead, serveRead } from './reads.js';
 import {
   type ControlResult,
   type QueuedWrite,
   rejectedControl,
   rejectedWrite,
   responseOf,
-} from './writes.js';
+} from '../writes/writes.js';
+import { mayFollowerServe } from './follower-reads.js';
+import type { GroupQuotas } from './group-quotas.js';
 
 export interface SubmitContext {
   /** The number of groups at bootstrap. */

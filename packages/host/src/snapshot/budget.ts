@@ -4,7 +4,7 @@
  */
 import { FeatureFormat } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
-import type { ReplicaContext } from '../replica/replica-context.js';
+import type { ReplicaContext } from '../context/replica-context.js';
 
 /** The budget is this part of `cache.max_bytes`, and at most the log that triggers a snapshot. */
 const KEPT_PART = 1 / 32;

@@ -6,8 +6,8 @@
  */
 import type { InstallSnapshotRequest, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { ArrivingSnapshot, SnapshotSink } from '../ports.js';
-import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import type { Work } from '../telemetry/progress.js';
 import { Rebuild, type RebuildPorts } from './rebuild.js';
 import { Arrival, type Done } from './receive.js';

@@ -1,12 +1,11 @@
 /** Rebuilds the state that a replica has dropped, from its own snapshot and its log. */
 import type { LogIndex } from '@cashe/raft';
 import type { PageMemory, StateMachine } from '@cashe/store';
+import type { ReplicaContext } from '../context/replica-context.js';
 import type { Scheduler } from '../ports.js';
-import { applyStored } from '../replica/boot.js';
-import { CommittedEntries } from '../replica/committed-entries.js';
-import type { ReplicaContext } from '../replica/replica-context.js';
 import type { SnapshotStore, Wal } from '../storage-ports.js';
 import type { Work } from '../telemetry/progress.js';
+import { applyStored, CommittedEntries } from '../writes/committed-entries.js';
 import { restoreSnapshot } from './restore.js';
 
 export interface RebuildPorts {

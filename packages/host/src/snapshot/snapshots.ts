@@ -5,14 +5,14 @@
 
 import type { Entry, InstallSnapshotRequest, LogIndex, ReplicaId, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
+import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
 import type { SnapshotSink } from '../ports.js';
-import { retention } from '../replica/log-retention.js';
-import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../replica/replica-context.js';
 import type { SnapshotMarker, SnapshotReader } from '../storage-ports.js';
 import type { SnapshotKind } from '../telemetry/observer.js';
 import type { Work } from '../telemetry/progress.js';
 import { snapshotBudget } from './budget.js';
 import { type InstallingReplica, SnapshotInstall } from './install.js';
+import { retention } from './log-retention.js';
 import type { RebuildPorts } from './rebuild.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 import { SnapshotTransfers, type TakenSnapshot } from './transfers.js';

@@ -4,10 +4,15 @@
  * chunk's elapsed time, including waits for CPU, disk and network, so a busier node throttles more.
  */
 
-import type { HostConfig } from '../loop/host-config.js';
+import type { HostConfig } from '../host-config.js';
 import type { Clock, Scheduler } from '../ports.js';
-import { SLEEP_PER_WORK } from '../replica/catch-up-throttle.js';
 import type { SnapshotReader, SnapshotStore, SnapshotWriter } from '../storage-ports.js';
+
+/**
+ * A throttled learner sleeps this many times as long as it worked. Applying entries then takes an
+ * eighth of the time, and receiving and logging them about as much again.
+ */
+export const SLEEP_PER_WORK = 7;
 
 /** What is needed to write and read a snapshot. */
 export type SnapshotFiles = Pick<SnapshotStore, 'begin' | 'chunkBytesMax' | 'open'>;

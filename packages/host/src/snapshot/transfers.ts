@@ -4,9 +4,9 @@
  * rebalances the cluster gets it rate-limited.
  */
 import type { InstallSnapshotRequest, LogIndex, ProgressStatus, ReplicaId } from '@cashe/raft';
+import { lacksRedundancy } from '../context/redundancy.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { Scheduler, SnapshotSource } from '../ports.js';
-import { lacksRedundancy } from '../replica/redundancy.js';
-import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import type { SnapshotReader, Wal } from '../storage-ports.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 

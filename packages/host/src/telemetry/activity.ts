@@ -1,6 +1,6 @@
 /** Receives the traffic that a replica serves, for statistics and sampling. */
 import { Code, type CommandRequest, type DecodedOp } from '@cashe/codec';
-import type { Pause } from '../loop/pauses.js';
+import type { Pause } from '../pauses/pauses.js';
 import type { Clock } from '../ports.js';
 
 export interface ActivityObserver {

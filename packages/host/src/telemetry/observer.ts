@@ -1,6 +1,6 @@
 /** Receives host events for metrics. Called once per batch, block or event, never per op. */
 import type { ReadState, SoftState } from '@cashe/raft';
-import type { Pause } from '../loop/pauses.js';
+import type { Pause } from '../pauses/pauses.js';
 
 export interface HostObserver {
   /** A batch was accepted by the replica that serves it. */

@@ -13,7 +13,7 @@ import {
 } from '@cashe/codec';
 import type { ChangeObserver } from '@cashe/store';
 import { callerName, Quotas } from '../access/quotas.js';
-import { ChangeFeed, type FeedRange } from './change-feed.js';
+import { ChangeFeed, type FeedRange } from '../context/change-feed.js';
 import { WatchedRanges } from './watched-ranges.js';
 
 /** The fixed memory cost of one watched range. */

@@ -20,9 +20,14 @@ import {
 } from '@cashe/codec';
 import type { SlotState, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
-import { type BarrierDone, type QueuedRead, rejectedRead } from '../requests/reads.js';
-import { type ChangeFeed, type FeedRange, FIRST_POSITION, isBefore } from './change-feed.js';
+import {
+  type ChangeFeed,
+  type FeedRange,
+  FIRST_POSITION,
+  isBefore,
+} from '../context/change-feed.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import { type BarrierDone, type QueuedRead, rejectedRead } from '../reads/reads.js';
 import { ChangeHistory } from './change-history.js';
 import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
 

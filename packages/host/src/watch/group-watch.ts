@@ -14,8 +14,8 @@ import {
   type ReadResponse,
   type WatchPart,
 } from '@cashe/codec';
+import { isBefore } from '../context/change-feed.js';
 import type { Clock, Scheduler } from '../ports.js';
-import { isBefore } from './change-feed.js';
 import type { SlotHistory } from './slot-history.js';
 
 export interface GroupWatchPorts {

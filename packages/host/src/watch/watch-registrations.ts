@@ -15,10 +15,10 @@ import {
   type ReadResponse,
 } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
+import { type ChangeFeed, type FeedRange, isBefore } from '../context/change-feed.js';
+import type { ReplicaView } from '../context/replica-context.js';
 import type { Transport } from '../ports.js';
-import type { ReplicaView } from '../replica/replica-context.js';
-import { BARRIER } from '../requests/reads.js';
-import { type ChangeFeed, type FeedRange, isBefore } from './change-feed.js';
+import { BARRIER } from '../reads/reads.js';
 
 /**
  * How often a watched range is registered again with the other replicas. A restarted replica

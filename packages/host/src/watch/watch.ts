@@ -28,7 +28,7 @@ import {
 } from '@cashe/codec';
 import type { Quotas } from '../access/quotas.js';
 import type { Clock, Scheduler } from '../ports.js';
-import { BARRIER } from '../requests/reads.js';
+import { BARRIER } from '../reads/reads.js';
 import { type Changes, GroupWatch, type GroupWatchPorts, type Next } from './group-watch.js';
 import type { Prerequisite, SlotHistory } from './slot-history.js';
 

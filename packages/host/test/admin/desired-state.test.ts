@@ -18,9 +18,9 @@ import {
   type ReportedRevisions,
   type StateReplica,
 } from '../../src/admin/desired-state.js';
-import { outdatedLeader } from '../../src/node/version-gate.js';
+import { outdatedLeader } from '../../src/context/version-gate.js';
 import type { AdminResponse } from '../../src/ports.js';
-import type { ControlResult } from '../../src/requests/writes.js';
+import type { ControlResult } from '../../src/writes/writes.js';
 
 /** A fake replica that applies its proposed control ops only when the test says so. */
 class Double implements StateReplica {

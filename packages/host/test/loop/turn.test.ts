@@ -1,7 +1,7 @@
 // Tests the host loop's timing, its shutdown, and its handling of broken invariants.
 import type { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { hostConfig } from '../../src/loop/host-config.js';
+import { hostConfig } from '../../src/host-config.js';
 import { leaderOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';

@@ -1,6 +1,7 @@
 // Table-driven tests of the membership planner.
 import { describe, expect, it } from '@jest/globals';
-import { nodeToDrop, planMembership, targetVoters } from '../../src/membership/membership-plan.js';
+import { targetVoters } from '../../src/context/redundancy.js';
+import { nodeToDrop, planMembership } from '../../src/membership/membership-plan.js';
 
 interface Given {
   readonly nodes: readonly number[];

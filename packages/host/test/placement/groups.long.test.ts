@@ -4,7 +4,7 @@ import { type AccessPolicy, Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';
-import type { BackupResult } from '../../src/snapshot/backup.js';
+import type { BackupResult } from '../../src/requests/backup.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import type { SimNode } from '../support/sim-node.js';

@@ -2,10 +2,10 @@
 // long applying takes.
 import type { Entry } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
-import { hostConfig } from '../../src/loop/host-config.js';
+import { hostConfig } from '../../src/host-config.js';
 import type { PeerMessage } from '../../src/ports.js';
 import { CatchUp } from '../../src/replica/catch-up-throttle.js';
-import { CommittedEntries } from '../../src/replica/committed-entries.js';
+import { CommittedEntries } from '../../src/writes/committed-entries.js';
 
 const config = hostConfig({ applyStepMs: 4, learnerBytesMax: 100, learnerTicksMax: 6_000 });
 const base = { from: 1, to: 2, term: 1, clusterTime: 0 };

@@ -4,8 +4,8 @@ import type { Entry, Fetch, StoredEntries } from '@cashe/raft';
 import { StorageError } from '@cashe/wal';
 import { describe, expect, it } from '@jest/globals';
 import { entries, marker } from '../../../wal/test/support/wal.js';
+import type { ReplicaContext, ReplicaView } from '../../src/context/replica-context.js';
 import { StoredReads } from '../../src/replica/log-reads.js';
-import type { ReplicaContext, ReplicaView } from '../../src/replica/replica-context.js';
 import type { EntriesDone, GroupLog, Wal } from '../../src/storage-ports.js';
 
 interface Read {

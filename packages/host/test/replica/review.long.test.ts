@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import { randomBytes } from '../../../wal/test/support/wal.js';
-import { GroupCommit } from '../../src/loop/group-commit.js';
+import { GroupCommit } from '../../src/context/group-commit.js';
 import { planMembership } from '../../src/membership/membership-plan.js';
 import { Peers } from '../../src/node/peers.js';
 import type { AdminCall, AdminResponse } from '../../src/ports.js';

@@ -17,9 +17,9 @@ import { createStore } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { AccessGuard, noAudit } from '../../src/access/access-guard.js';
-import { GroupQuotas } from '../../src/access/group-quotas.js';
-import { hostConfig } from '../../src/loop/host-config.js';
+import { hostConfig } from '../../src/host-config.js';
 import type { Replica } from '../../src/replica/replica.js';
+import { GroupQuotas } from '../../src/requests/group-quotas.js';
 import { type SubmitContext, submitRead, submitWrite } from '../../src/requests/submit.js';
 import { set } from '../support/host-client.js';
 

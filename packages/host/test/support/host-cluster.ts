@@ -13,8 +13,8 @@ import {
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import { newGenesisRecord, readGenesis } from '@cashe/server/simulation';
 import { type append, randomNumbers } from '../../../wal/test/support/wal.js';
+import type { HostConfig } from '../../src/host-config.js';
 import { type Cluster, hostConfig } from '../../src/index.js';
-import type { HostConfig } from '../../src/loop/host-config.js';
 import type { AdminResponse, ReplicaAddress } from '../../src/ports.js';
 import { byNode } from '../../src/requests/calls.js';
 import { LATENCY_MS, SimNode } from './sim-node.js';

@@ -7,8 +7,8 @@ import { configurationCodec } from '@cashe/server/simulation';
 import { type FileWal, openSnapshotStore } from '@cashe/wal';
 import { SteppedDisk } from '../../../wal/test/support/memory-disk.js';
 import { append, openTestWal, randomBytes } from '../../../wal/test/support/wal.js';
+import type { HostConfig } from '../../src/host-config.js';
 import { Cluster, NodeCalls, noAudit } from '../../src/index.js';
-import type { HostConfig } from '../../src/loop/host-config.js';
 import type {
   Clock,
   ForwardedCall,

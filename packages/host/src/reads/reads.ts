@@ -1,0 +1,217 @@
+/** Serves a batch of read ops, once its read barrier has passed (see read-queue.ts). */
+
+import {
+  Code,
+  Consistency,
+  type DecodedOp,
+  type Origin,
+  opRule,
+  type ReadBatch,
+  type ReadResponse,
+  type ReadResult,
+  type RejectedOp,
+} from '@cashe/codec';
+import type { StateMachine } from '@cashe/store';
+import type { LongRead } from '../commands/long-read.js';
+import { Queries, type QueryView, STEPS_PER_OP } from '../commands/queries.js';
+import type { LongRun } from '../pauses/long-runs.js';
+import type { Attempt } from './read-attempt.js';
+import type { PendingRead, ReadView } from './read-queue.js';
+
+export interface QueuedRead {
+  readonly batch: ReadBatch;
+  readonly origin: Origin;
+  /**
+   * An op that the decoder rejected is undefined here, and its error is in the list of rejected
+   * ops.
+   */
+  readonly ops: readonly (DecodedOp | undefined)[];
+  readonly rejections: readonly RejectedOp[];
+  readonly deadlineMs: number;
+  readonly done: (response: ReadResponse) => void;
+}
+
+export class BatchRead implements PendingRead {
+  readonly origin: Origin;
+  readonly deadlineMs: number;
+  readonly opCount: number;
+  readonly #read: QueuedRead;
+  readonly #scans: number;
+  /** When the wait for the session's writes began; 0 until it did. */
+  #sinceMs = 0;
+  /** When its scans stop waiting for the ordered key index; 0 until they began to. */
+  #indexedByMs = 0;
+  #long: LongRead | undefined;
+
+  constructor(read: QueuedRead) {
+    this.origin = read.origin;
+    this.deadlineMs = read.deadlineMs;
+    this.opCount = read.ops.length;
+    this.#read = read;
+    this.#scans = scansIn(read);
+  }
+
+  serve(view: ReadView): Attempt {
+    const read = this.#read;
+    const { budget, clusterTimeMs, store } = view;
+    const session = sessionState(read, store);
+    if (session === 'behind') return this.#awaitSession(view);
+    if (session === 'unknown') {
+      this.fail(Code.SESSION_UNKNOWN, 'no such session: closed, or evicted while idle');
+      return 'served';
+    }
+    if (this.#scans > 0) {
+      // Scans need the ordered key index, of which each loop iteration builds a part.
+      budget.isIndexing ||= !store.order();
+      this.#indexedByMs ||=
+        view.nowMs + Math.min(INDEX_WAIT_MS, (read.deadlineMs - view.nowMs) / 2);
+      if (budget.isIndexing && view.nowMs < this.#indexedByMs) return 'waiting';
+    }
+    if (read.ops.some((op) => op && store.isDue(op, clusterTimeMs))) return 'unloggedExpiry';
+    const waiting = this.#long?.wait();
+    if (waiting !== undefined) return waiting;
+    const queries = queriesOf(read, view, this.#long?.run);
+    const response = serveRead(read, view, view.config.readAnswerBytesMax, queries);
+    budget.opsLeft -=
+      read.ops.length + this.#scans * OPS_PER_SCAN + (queries?.steps ?? 0) / STEPS_PER_OP;
+    if (queries?.needsLongRun) {
+      this.#long = view.commands.longRead(this.origin);
+      return 'waiting';
+    }
+    if (queries?.metUnloggedExpiry) return 'unloggedExpiry';
+    read.done(response);
+    return 'served';
+  }
+
+  fail(code: Code, message: string): void {
+    this.#long?.cancel();
+    this.#read.done(rejectedRead(this.#read.batch, code, message));
+  }
+
+  #awaitSession({ config, nowMs }: ReadView): Attempt {
+    this.#sinceMs ||= nowMs;
+    if (nowMs - this.#sinceMs < config.readWaitMs) return 'waiting';
+    this.fail(Code.RETRY, 'earlier writes of the session have not arrived');
+    return 'served';
+  }
+}
+
+/** A scan page takes 1-2 ms, so a batch of 1,024 scans would block the event loop. */
+const SCANS_PER_BATCH_MAX = 4;
+/** After this long, a scan of a shard whose index is incomplete gets an empty page and a cursor. */
+const INDEX_WAIT_MS = 250;
+/** The cost of one scan, in single-key reads of about 0.5 µs each. */
+const OPS_PER_SCAN = 4096;
+const RESPONSE_FULL = 'the response size limit was reached: retry this op';
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+/**
+ * Whether the session's writes that precede this read are applied. If the session is unknown, that
+ * cannot be decided: the client may still resend those writes in a new session.
+ */
+function sessionState({ batch }: QueuedRead, store: StateMachine): 'ready' | 'behind' | 'unknown' {
+  const { afterSequence, session } = batch;
+  if (afterSequence === 0) return 'ready';
+  const position = store.session(session);
+  if (position === undefined) return 'unknown';
+  const { appliedSequence, firstOutstanding } = position;
+  return appliedSequence >= afterSequence || firstOutstanding > afterSequence ? 'ready' : 'behind';
+}
+
+/** The number of scans in the batch that will be executed. */
+function scansIn({ ops }: QueuedRead): number {
+  let count = 0;
+  for (const op of ops) if (op !== undefined && opRule(op.kind).isRange) count += 1;
+  return Math.min(count, SCANS_PER_BATCH_MAX);
+}
+
+/** Returns the evaluator for the batch's commands, or undefined if it has none. */
+export function queriesOf(
+  { ops, origin }: QueuedRead,
+  view: QueryView,
+  run: LongRun | 'stale' | undefined,
+): Queries | undefined {
+  return ops.some((op) => op?.kind === 'query') ? new Queries(view, origin, run) : undefined;
+}
+
+/** Executes the batch's ops against the currently applied state and access policy. */
+export function serveRead(
+  read: QueuedRead,
+  view: Pick<ReadView, 'access' | 'clusterTimeMs' | 'hints' | 'looked' | 'store'>,
+  bytesMax: number,
+  queries?: Queries,
+): ReadResponse {
+  const { ops, rejections } = view.access.checkOps(read.origin, 'read', read);
+  const results: ReadResult[] = [];
+  let bytes = 0;
+  let prefetched = 0;
+  let scans = 0;
+  for (const op of ops) {
+    if (results.length === prefetched) prefetched = view.store.prefetch(ops, prefetched);
+    if (op === undefined) {
+      results.push(opRejection(Code.INVALID_ARGUMENT, ''));
+      continue;
+    }
+    const { isRange, isUse } = opRule(op.kind);
+    if (isRange) scans += 1;
+    if (scans > SCANS_PER_BATCH_MAX) {
+      results.push(opRejection(Code.RETRY, 'too many scans in one batch: retry this scan'));
+      continue;
+    }
+    if (bytes >= bytesMax) {
+      results.push(opRejection(Code.RETRY, RESPONSE_FULL));
+      continue;
+    }
+    const result =
+      queries !== undefined && op.kind === 'query'
+        ? queries.serve(op)
+        : view.store.read(op, view.clusterTimeMs, view.hints);
+    if (bytes > 0 && bytes + result.value.length > bytesMax) {
+      results.push(opRejection(Code.RETRY, RESPONSE_FULL));
+      continue;
+    }
+    if (isUse) view.looked(result.found);
+    bytes += result.value.length;
+    results.push(result);
+  }
+  for (const { index, code, message } of rejections) results[index] = opRejection(code, message);
+  return {
+    kind: 'read',
+    transmission: read.batch.transmission,
+    code: Code.OK,
+    message: '',
+    revision: view.store.stats().revision,
+    ageMs: 0,
+    results,
+  };
+}
+
+function opRejection(code: Code, message: string): ReadResult {
+  return { found: false, value: EMPTY, revision: 0, version: 0, ttlMs: undefined, code, message };
+}
+
+export function rejectedRead(batch: ReadBatch, code: Code, message: string): ReadResponse {
+  return {
+    kind: 'read',
+    transmission: batch.transmission,
+    code,
+    message,
+    revision: 0,
+    ageMs: 0,
+    results: [],
+  };
+}
+
+export type BarrierDone = (code: Code, message: string) => void;
+
+/** An empty linearizable read batch, from which the node derives its own. */
+export const BARRIER: ReadBatch = {
+  kind: 'read',
+  transmission: 0,
+  group: 0,
+  session: 0,
+  afterSequence: 0,
+  consistency: Consistency.LINEARIZABLE,
+  remainingMs: 0,
+  ops: new Uint8Array(0),
+};

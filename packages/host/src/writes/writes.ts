@@ -1,0 +1,611 @@
+/**
+ * The leader's write path: a bounded queue of batches and control ops, the builder that packs them
+ * into log entries, and the waiters that respond when an entry is applied.
+ */
+import {
+  Code,
+  type ControlOp,
+  type DecodedOp,
+  type DerivedLimits,
+  type EntryPayload,
+  formatVersionOf,
+  type KeySpan,
+  type LoggedRejection,
+  type OpException,
+  type Origin,
+  Outcome,
+  type StateDigest,
+  type WriteBatch,
+  type WriteResponse,
+} from '@cashe/codec';
+import type { LogIndex, Term } from '@cashe/raft';
+import {
+  type AppliedEntry,
+  type BatchResponse,
+  type DecodedEntry,
+  formatOfHints,
+} from '@cashe/store';
+import { chargeOf } from '../access/quotas.js';
+import { Deadlines } from '../context/deadlines.js';
+import type { HostConfig } from '../host-config.js';
+import { type UnloggedResult, UnloggedResults } from './unlogged-results.js';
+
+/** The result of a control op, such as opening a session or updating a node record. */
+export interface ControlResult {
+  readonly code: Code;
+  readonly outcome: Outcome;
+  readonly message: string;
+  /**
+   * The index of the control op's entry, if committed. Session and replica ids are derived from it.
+   */
+  readonly index: LogIndex;
+}
+
+/** A batch the leader has checked and decoded. */
+export interface QueuedWrite {
+  readonly batch: WriteBatch;
+  readonly origin: Origin;
+  readonly ops: readonly (DecodedOp | undefined)[];
+  readonly rejections: readonly (LoggedRejection & { readonly message: string })[];
+  /** The lowest log format version that supports all the ops. */
+  readonly format: number;
+  /** The batch's cost in ops, counted against `entryOpsMax`. */
+  readonly weight: number;
+  /**
+   * Whether the batch holds Redis commands, which the leader evaluates before it logs their
+   * results.
+   */
+  readonly isEvaluated: boolean;
+  readonly crc: number;
+  readonly deadlineMs: number;
+  /** Responds to the caller, at the deadline at the latest. */
+  readonly done: (response: WriteResponse) => void;
+  /**
+   * Releases the write's quota once it holds no resources, which may be long after its deadline.
+   */
+  readonly released: () => void;
+}
+
+interface QueuedControl {
+  readonly control: ControlOp;
+  readonly deadlineMs: number;
+  readonly done: (result: ControlResult) => void;
+}
+
+/** What the leader adds to the next entry. */
+export interface EntryStamp {
+  readonly clusterTimeMs: number;
+  readonly restartLeases: boolean;
+  readonly recencyHints: readonly KeySpan[];
+  readonly digest: StateDigest | undefined;
+}
+
+/** An entry and the requests waiting for it. */
+export interface BuiltEntry {
+  /** Undefined until the entry is encoded, which a large one never is as a whole. */
+  data: Uint8Array | undefined;
+  readonly decoded: DecodedEntry;
+  readonly writes: readonly QueuedWrite[];
+  readonly control: QueuedControl | undefined;
+  /**
+   * Called when an entry of evaluated Redis commands is applied, unless the state machine ignored
+   * it because it does not directly follow the state that they were evaluated against.
+   */
+  readonly onAccepted?: (() => void) | undefined;
+  /** Called instead if leadership is lost first. The entry may still commit. */
+  readonly onAbandoned?: (() => void) | undefined;
+  /** The results of those commands that the entry does not hold, because they are too large. */
+  readonly unlogged?: readonly UnloggedResult[] | undefined;
+}
+
+/** The part of `Round` that the queue uses. It evaluates Redis commands into one log entry. */
+interface OpenRound {
+  readonly isLarge: boolean;
+  add(write: QueuedWrite): boolean;
+  build(stamp: (roomBytes: number) => EntryStamp): BuiltEntry | undefined;
+}
+
+interface Waiter extends BuiltEntry {
+  readonly term: Term;
+}
+
+export class Writes {
+  /** The number of batches that are in the log but not applied yet. */
+  proposedCount = 0;
+  readonly #config: HostConfig;
+  #queue: QueuedWrite[] = [];
+  #head = 0;
+  #queueBytes = 0;
+  /** How many of the queued batches hold Redis commands. */
+  #evaluatedCount = 0;
+  #controls: QueuedControl[] = [];
+  /** Batches that wait for a long run, or behind one of their session that does. */
+  #parked: QueuedWrite[] = [];
+  readonly #waiters: Map<LogIndex, Waiter> = new Map();
+  readonly #deadlines = new Deadlines();
+  readonly #unlogged = new UnloggedResults();
+  /** Requests that already got a timeout response, but whose entry may still commit. */
+  readonly #timedOut: Set<QueuedWrite | QueuedControl> = new Set();
+
+  constructor(config: HostConfig) {
+    this.#config = config;
+  }
+
+  get hasQueued(): boolean {
+    return this.#queue.length > this.#head || this.#controls.length > 0;
+  }
+
+  get queuedBytes(): number {
+    return this.#queueBytes;
+  }
+
+  /** Whether a queued batch holds Redis commands, which the leader has yet to evaluate. */
+  get awaitsRound(): boolean {
+    return this.#evaluatedCount > 0;
+  }
+
+  /** Returns false if the queue is full, in which case the caller responds BUSY. */
+  push(write: QueuedWrite): boolean {
+    const { session } = write.batch;
+    if (this.#parked.length > 0 && this.#parked.some(inSession(session))) this.unpark(session);
+    const queued = this.#queue.length - this.#head;
+    const bytes = this.#queueBytes + this.#chargeOf(write);
+    if (queued >= this.#config.proposalsMax) return false;
+    if (bytes > this.#config.proposalBytesMax && queued > 0) return false;
+    this.#queue.push(write);
+    this.#queueBytes = bytes;
+    if (write.isEvaluated) this.#evaluatedCount += 1;
+    this.#deadlines.note(write.deadlineMs);
+    return true;
+  }
+
+  /** Sets the session's queued batches aside, until `unpark` or until it sends another one. */
+  park(session: number): void {
+    const queue = this.#queue.slice(this.#head);
+    this.#parked.push(...queue.filter(inSession(session)));
+    this.#replaceQueue(queue.filter(({ batch }) => batch.session !== session));
+  }
+
+  /** Returns the parked batches, of one session or of all, to the front of the queue. */
+  unpark(session?: number): void {
+    if (this.#parked.length === 0) return;
+    const isReturned = session === undefined ? () => true : inSession(session);
+    this.#replaceQueue([...this.#parked.filter(isReturned), ...this.#queue.slice(this.#head)]);
+    this.#parked = this.#parked.filter((write) => !isReturned(write));
+  }
+
+  isParked(write: QueuedWrite): boolean {
+    return this.#parked.includes(write);
+  }
+
+  /** Whether another batch of its session is queued behind this one. */
+  hasLater(write: QueuedWrite): boolean {
+    return this.#queue.findLast(inSession(write.batch.session)) !== write;
+  }
+
+  #chargeOf({ batch }: QueuedWrite): number {
+    return chargeOf(batch.ops.length, this.#config.proposalBytesMax);
+  }
+
+  pushControl(
+    control: ControlOp,
+    deadlineMs: number,
+    done: (result: ControlResult) => void,
+  ): boolean {
+    if (this.#controls.length >= this.#config.proposalsMax) return false;
+    this.#controls.push({ control, deadlineMs, done });
+    this.#deadlines.note(deadlineMs);
+    return true;
+  }
+
+  /**
+   * Responds to every request whose deadline has passed, even while the log makes no progress.
+   * `held` are entries that are built but not yet appended. Their requests get an unknown outcome,
+   * like those already in the log.
+   */
+  expire(nowMs: number, held: readonly BuiltEntry[]): void {
+    this.#unlogged.expire(nowMs);
+    if (!this.#deadlines.areDue(nowMs)) return;
+    this.unpark();
+    const isAwaited = (one: QueuedWrite | QueuedControl): boolean =>
+      this.#deadlines.awaits(one, nowMs);
+    const queue = this.#queue.slice(this.#head);
+    const controls = this.#controls;
+    this.#replaceQueue(queue.filter(isAwaited));
+    this.#controls = controls.filter(isAwaited);
+    for (const write of queue) {
+      if (write.deadlineMs <= nowMs)
+        this.#completeWrite(write, rejectedWrite(write, TOO_LATE, UNSENT));
+    }
+    for (const control of controls) {
+      if (control.deadlineMs <= nowMs) control.done(rejectedControl(TOO_LATE, UNSENT));
+    }
+    for (const entry of [...this.#waiters.values(), ...held]) this.#timeOut(entry, nowMs);
+  }
+
+  #replaceQueue(queue: QueuedWrite[]): void {
+    this.#queue = queue;
+    this.#head = 0;
+    this.#queueBytes = 0;
+    this.#evaluatedCount = 0;
+    for (const write of queue) {
+      this.#queueBytes += this.#chargeOf(write);
+      if (write.isEvaluated) this.#evaluatedCount += 1;
+    }
+  }
+
+  #timeOut({ writes, control }: BuiltEntry, nowMs: number): void {
+    for (const write of writes) {
+      if (this.#timedOut.has(write) || this.#deadlines.awaits(write, nowMs)) continue;
+      this.#timedOut.add(write);
+      write.done(writeResponse(write, TOO_LATE, Outcome.UNKNOWN, UNAPPLIED));
+    }
+    if (control === undefined || this.#timedOut.has(control)) return;
+    if (this.#deadlines.awaits(control, nowMs)) return;
+    this.#timedOut.add(control);
+    control.done({ code: TOO_LATE, outcome: Outcome.UNKNOWN, message: UNAPPLIED, index: 0 });
+  }
+
+  #completeWrite(write: QueuedWrite, response: WriteResponse): void {
+    write.released();
+    if (!this.#timedOut.delete(write)) write.done(response);
+  }
+
+  #completeControl(control: QueuedControl | undefined, result: ControlResult): void {
+    if (control !== undefined && !this.#timedOut.delete(control)) control.done(result);
+  }
+
+  /**
+   * Builds entries from the queue: batches are packed into as few as the limits allow, and each
+   * control op (such as opening a session) gets its own. `permit` rejects forbidden ops. It
+   * runs this late so that the current policy decides, not the one from when the batch arrived.
+   */
+  take(
+    limits: DerivedLimits,
+    stamp: (roomBytes: number) => EntryStamp,
+    permit: (write: QueuedWrite) => QueuedWrite,
+  ): BuiltEntry[] {
+    const built: BuiltEntry[] = [];
+    // Control ops, such as opening a session, get at most half of the entries built in one
+    // call, so that they cannot starve write batches.
+    while (built.length < this.#config.entriesPerStepMax / 2) {
+      const control = this.#controls.shift();
+      if (control === undefined) break;
+      built.push(buildEntry([], control, stamp(0)));
+    }
+    while (built.length < this.#config.entriesPerStepMax) {
+      const writes = this.#takeBatches(limits, permit);
+      if (writes.length === 0) break;
+      const used = writes.reduce((sum, write) => sum + sizeOf(write), HEADER_BYTES);
+      built.push(buildEntry(writes, undefined, stamp(limits.entryBytesMax - used)));
+    }
+    return built;
+  }
+
+  /**
+   * Evaluates the queued batches of Redis commands into one entry. `takePlain` then builds entries
+   * from the other requests, which follow it in the log. Each session's batches stay in order.
+   * If the round is large, no entry is built and the other requests stay queued.
+   */
+  takeRound(
+    round: OpenRound,
+    stamp: (roomBytes: number) => EntryStamp,
+    takePlain: () => BuiltEntry[],
+  ): BuiltEntry[] {
+    const plain: QueuedWrite[] = [];
+    const later: QueuedWrite[] = [];
+    /**
+     * To keep each session's batches in order: `afterRound` has the sessions with a batch that
+     * follows the commands' entry (`plain`), and `blocked` those with a batch that stays queued
+     * (`later`).
+     */
+    const afterRound = new Set<number>();
+    const blocked = new Set<number>();
+    let isFull = false;
+    for (let at = this.#head; at < this.#queue.length; at++) {
+      const write = this.#queue[at] as QueuedWrite;
+      const { session } = write.batch;
+      if (!write.isEvaluated && !blocked.has(session)) {
+        plain.push(write);
+        afterRound.add(session);
+        continue;
+      }
+      const isNext = write.isEvaluated && !blocked.has(session) && !afterRound.has(session);
+      if (isNext && !isFull) isFull = !round.add(write);
+      if (isNext && !isFull) continue;
+      later.push(write);
+      blocked.add(session);
+    }
+    if (round.isLarge) {
+      this.#replaceQueue([...plain, ...later]);
+      return [];
+    }
+    const first = round.build(stamp);
+    this.#replaceQueue(plain);
+    const built = this.hasQueued ? takePlain() : [];
+    this.#replaceQueue([...this.#queue.slice(this.#head), ...later]);
+    return first === undefined ? built : [first, ...built];
+  }
+
+  #takeBatches(limits: DerivedLimits, permit: (write: QueuedWrite) => QueuedWrite): QueuedWrite[] {
+    const writes: QueuedWrite[] = [];
+    let bytes = 0;
+    let weight = 0;
+    while (this.#head < this.#queue.length) {
+      const next = permit(this.#queue[this.#head] as QueuedWrite);
+      this.#queue[this.#head] = next;
+      const size = sizeOf(next);
+      if (writes.length > 0 && bytes + size > limits.entryBytesMax - HEADER_BYTES) break;
+      if (writes.length > 0 && weight + next.weight > this.#config.entryOpsMax) break;
+      this.#head += 1;
+      this.#queueBytes -= this.#chargeOf(next);
+      if (next.isEvaluated) this.#evaluatedCount -= 1;
+      writes.push(next);
+      bytes += size;
+      weight += next.weight;
+    }
+    // Compact the queue, so that proposed batches are freed even if it never becomes empty.
+    if (this.#head * 2 >= this.#queue.length) {
+      this.#queue = this.#queue.slice(this.#head);
+      this.#head = 0;
+    }
+    return writes;
+  }
+
+  /**
+   * Called when the entries have been appended at `firstIndex`. Their requests then wait for them
+   * to be applied.
+   */
+  appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
+    for (const [i, entry] of built.entries()) {
+      const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged } = entry;
+      const waiter = { data, decoded, writes, control, onAccepted, onAbandoned, unlogged, term };
+      this.#waiters.set(firstIndex + i, waiter);
+      this.proposedCount += writes.length;
+    }
+  }
+
+  /** Rejects the requests in entries that certainly will not commit. */
+  reject(built: readonly BuiltEntry[], code: Code, message: string): void {
+    for (const entry of built) {
+      this.rejectBatches(entry.writes, code, message);
+      this.#completeControl(entry.control, rejectedControl(code, message));
+    }
+  }
+
+  rejectBatches(writes: readonly QueuedWrite[], code: Code, message: string): void {
+    for (const write of writes) this.#completeWrite(write, rejectedWrite(write, code, message));
+  }
+
+  /** Rejects the queued batches of some clients. */
+  rejectFrom(isAffected: (origin: Origin) => boolean, code: Code, message: string): void {
+    const queued = this.#queue.slice(this.#head);
+    const affected = [...this.#parked, ...queued].filter(({ origin }) => isAffected(origin));
+    if (affected.length === 0) return;
+    this.#parked = this.#parked.filter(({ origin }) => !isAffected(origin));
+    this.#replaceQueue(queued.filter(({ origin }) => !isAffected(origin)));
+    this.rejectBatches(affected, code, message);
+  }
+
+  /** Rejects everything that is queued and not yet proposed. */
+  rejectQueued(code: Code, message: string): void {
+    this.unpark();
+    const queued = this.#queue.slice(this.#head);
+    const controls = this.#controls;
+    this.#replaceQueue([]);
+    this.#controls = [];
+    this.rejectBatches(queued, code, message);
+    for (const control of controls) control.done(rejectedControl(code, message));
+  }
+
+  /**
+   * The decoded form of the entry at `index`, if it is the one that this leader proposed in `term`.
+   */
+  decodedAt(index: LogIndex, term: Term): DecodedEntry | undefined {
+    const waiter = this.#waiters.get(index);
+    return waiter !== undefined && waiter.term === term ? waiter.decoded : undefined;
+  }
+
+  /**
+   * Responds to the requests at `index`. If the applied entry has another term, they certainly did
+   * not commit.
+   */
+  applied(index: LogIndex, term: Term, result: AppliedEntry | undefined): void {
+    const waiter = this.#waiters.get(index);
+    if (waiter === undefined) return;
+    this.#waiters.delete(index);
+    this.proposedCount -= waiter.writes.length;
+    if (waiter.term !== term || result === undefined) {
+      this.reject([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
+      return;
+    }
+    // The state machine rejects every batch of a round that it ignores.
+    if (result.responses.some(isExecuted)) {
+      waiter.onAccepted?.();
+      if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
+    }
+    for (const [i, write] of waiter.writes.entries()) {
+      const applied = result.responses[i] as BatchResponse;
+      if (applied.hasUncachedValues) this.#unlogged.keepPrevious(write.batch, applied);
+      const response = this.#unlogged.restore(write.batch, applied);
+      this.#completeWrite(write, responseOf(write, response));
+    }
+    this.#completeControl(waiter.control, controlResult(result, index));
+  }
+
+  /**
+   * Called on losing leadership. Appended entries may or may not commit, so their requests get
+   * UNKNOWN_OUTCOME. The client learns the result by resending the same sequence number.
+   */
+  abandon(): void {
+    const waiters = [...this.#waiters.values()];
+    this.#waiters.clear();
+    this.proposedCount = 0;
+    const message = 'leadership was lost after the batch was proposed';
+    for (const waiter of waiters) {
+      waiter.onAbandoned?.();
+      for (const write of waiter.writes) {
+        const response = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
+        this.#completeWrite(write, response);
+      }
+      this.#completeControl(waiter.control, {
+        code: Code.UNKNOWN_OUTCOME,
+        outcome: Outcome.UNKNOWN,
+        message,
+        index: 0,
+      });
+    }
+  }
+}
+
+function inSession(session: number): (write: QueuedWrite) => boolean {
+  return ({ batch }) => batch.session === session;
+}
+
+function isExecuted({ code }: BatchResponse): boolean {
+  return code === Code.OK;
+}
+
+const TOO_LATE = Code.DEADLINE_EXCEEDED;
+const UNSENT = 'deadline passed before proposing';
+const UNAPPLIED = 'deadline passed before the entry was applied';
+
+/**
+ * Upper bounds on the parts of an entry's header: the fixed part without LRU recency hints, the
+ * metadata of one batch, and one rejected op.
+ */
+const HEADER_BYTES = 64;
+const ENVELOPE_BYTES = 192;
+const REJECTED_OP_BYTES = 16;
+
+function sizeOf(write: QueuedWrite): number {
+  return write.batch.ops.length + ENVELOPE_BYTES + write.rejections.length * REJECTED_OP_BYTES;
+}
+
+function buildEntry(
+  writes: readonly QueuedWrite[],
+  control: QueuedControl | undefined,
+  stamp: EntryStamp,
+): BuiltEntry {
+  const payload: EntryPayload = {
+    header: {
+      formatVersion: Math.max(
+        formatVersionOf(control?.control),
+        formatOfHints(stamp.recencyHints),
+        ...writes.map((write) => write.format),
+      ),
+      clusterTimeMs: stamp.clusterTimeMs,
+      restartLeases: stamp.restartLeases,
+      envelopes: writes.map(envelopeOf),
+      recencyHints: stamp.recencyHints,
+      digest: stamp.digest,
+      control: control?.control,
+    },
+    batches: writes.map((write) => write.batch.ops),
+  };
+  const decoded = { payload, ops: writes.map((write) => write.ops) };
+  return { data: undefined, decoded, writes, control };
+}
+
+function envelopeOf(write: QueuedWrite): EntryPayload['header']['envelopes'][number] {
+  const { batch } = write;
+  return {
+    session: batch.session,
+    sequence: batch.sequence,
+    firstOutstanding: batch.firstOutstanding,
+    crc: write.crc,
+    principal: write.origin.principal,
+    opCount: write.ops.length,
+    rejections: write.rejections,
+  };
+}
+
+/**
+ * Builds an entry without ops. It carries only the cluster time, and any recency hints or digest.
+ */
+export function clockEntry(stamp: EntryStamp): BuiltEntry {
+  return buildEntry([], undefined, stamp);
+}
+
+function writeResponse(
+  write: { readonly batch: WriteBatch },
+  code: Code,
+  outcome: Outcome,
+  message: string,
+): WriteResponse {
+  return {
+    kind: 'write',
+    transmission: write.batch.transmission,
+    code,
+    outcome,
+    message,
+    firstRevision: 0,
+    exceptions: [],
+  };
+}
+
+/** The response for a batch that this attempt did not execute and never will. */
+export function rejectedWrite(
+  write: { readonly batch: WriteBatch },
+  code: Code,
+  message: string,
+): WriteResponse {
+  return writeResponse(write, code, Outcome.NOT_COMMITTED, message);
+}
+
+export function rejectedControl(code: Code, message: string): ControlResult {
+  return { code, outcome: Outcome.NOT_COMMITTED, message, index: 0 };
+}
+
+function controlResult(result: AppliedEntry, index: LogIndex): ControlResult {
+  const response = result.control ?? { code: Code.OK, message: '' };
+  const outcome = response.code === Code.OK ? Outcome.COMMITTED : Outcome.NOT_COMMITTED;
+  return { code: response.code, outcome, message: response.message, index };
+}
+
+/** Converts the state machine's result for a batch into the client response. */
+export function responseOf(
+  write: Pick<QueuedWrite, 'batch' | 'rejections'>,
+  response: BatchResponse,
+): WriteResponse {
+  if (response.code !== Code.OK) {
+    return rejectedWrite(write, response.code, REJECTIONS[response.code] ?? '');
+  }
+  return {
+    kind: 'write',
+    transmission: write.batch.transmission,
+    code: Code.OK,
+    outcome: Outcome.COMMITTED,
+    message: '',
+    firstRevision: response.firstRevision,
+    exceptions:
+      write.rejections.length === 0 ? response.exceptions : explained(response.exceptions, write),
+  };
+}
+
+/**
+ * Adds the leader's detailed messages to the ops it rejected. The codes must match, because the
+ * cached result may come from an earlier attempt in which other ops, or none, were rejected.
+ */
+function explained(
+  exceptions: readonly OpException[],
+  write: Pick<QueuedWrite, 'rejections'>,
+): OpException[] {
+  const rejections = new Map(write.rejections.map((rejection) => [rejection.index, rejection]));
+  return exceptions.map((exception) => {
+    const rejection = rejections.get(exception.index);
+    return rejection?.code === exception.code
+      ? { ...exception, message: rejection.message }
+      : exception;
+  });
+}
+
+const REJECTIONS: Partial<Record<Code, string>> = {
+  [Code.SESSION_UNKNOWN]: 'no such session: closed, or evicted while idle',
+  [Code.STALE]: 'the sequence is below first_outstanding',
+  [Code.TOO_MANY]: "the sequence is beyond the session's window",
+  [Code.SESSION_CONFLICT]: 'the sequence number was used for another batch or by another principal',
+  [Code.BUSY]: 'the commands were not evaluated against the latest state',
+  [Code.OUT_OF_ORDER]: 'an earlier sequence is missing',
+  [Code.RESOURCE_EXHAUSTED]: 'the session table is full of unacknowledged responses',
+};
