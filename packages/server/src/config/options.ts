@@ -106,6 +106,8 @@ export interface RunningNode {
   stop(): Promise<void>;
   /** Leaves the cluster and stops. If the node cannot leave, this rejects and it keeps running. */
   leave(): Promise<void>;
+  /** True while the node waits for other members to take over its data. */
+  readonly isLeaving?: boolean;
   /** Resolves when the node has shut down for any reason. Never rejects. */
   readonly closed: Promise<ExitReason>;
 }

@@ -1,25 +1,14 @@
-/** A node's own membership tasks: updating its record, leaving, and leader transfer at shutdown. */
-import { FORMAT_VERSION, Outcome } from '@cashe/codec';
-import {
-  type AdminResponse,
-  byNode,
-  knowZones,
-  type Logger,
-  type NodeCalls,
-  type ReplicaAddress,
-} from '@cashe/host';
+/** A node's own membership tasks: updating its record, and leader transfer at shutdown. */
+import { FORMAT_VERSION } from '@cashe/codec';
+import { byNode, knowZones, type Logger, type NodeCalls, type ReplicaAddress } from '@cashe/host';
 import type { RaftCore, RaftStatus, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
-import type { ExitReason } from '../config/options.js';
 import type { LocalIdentity } from '../rpc/index.js';
 import { realClock, realScheduler } from '../system/real-time.js';
 import { type Pausing, pause } from './bootstrap/admission.js';
 
 const UPDATE_MS = 5_000;
 const UPDATE_AGAIN_MS = 10_000;
-const LEAVE_MS = 60_000;
-/** How long to wait for a removal notice if the response to the leave request was lost. */
-const GONE_NOTICE_MS = 15_000;
 /** How long shutdown waits for leader transfers. */
 const LEADER_TRANSFER_MS = 2_000;
 const LEADER_TRANSFER_STEP_MS = 10;
@@ -73,44 +62,6 @@ export function keepRecordCurrent(
   };
   calls.onServing(check);
   calls.onTopology(check);
-}
-
-/**
- * Asks the leader to remove this node, and rejects with the reason if it cannot leave. The response
- * can be lost because a removed node is cut off. In that case the node learns of its removal from a
- * peer and shuts down, which also counts as success.
- */
-export async function leaveCluster(
-  calls: Pick<NodeCalls, 'admin'>,
-  nodeId: string,
-  closed: Promise<ExitReason>,
-): Promise<void> {
-  const removal = new Promise<AdminResponse>((resolve) => {
-    const call = { kind: 'removeMember', nodeId, replace: true } as const;
-    calls.admin(call, byNode(nodeId), LEAVE_MS, resolve);
-  });
-  // The node can shut down before the response arrives, for example after a disk failure.
-  const response = await Promise.race([removal, closed]);
-  if (response.kind !== 'admin') {
-    if (response.kind === 'removed') return;
-    throw new Error('the node stopped before it was removed');
-  }
-  if (response.result === 'removed') return;
-  if (response.result !== 'rejected') throw new Error('unexpected response to the leave request');
-  const isUnknown = response.outcome === Outcome.UNKNOWN;
-  if (isUnknown && (await endOf(closed, GONE_NOTICE_MS))?.kind === 'removed') return;
-  throw new Error(response.message);
-}
-
-/** Resolves with the node's exit reason, or with undefined after `withinMs`. */
-function endOf(closed: Promise<ExitReason>, withinMs: number): Promise<ExitReason | undefined> {
-  return new Promise((resolve) => {
-    const timer = realScheduler.after(withinMs, () => resolve(undefined));
-    void closed.then((reason) => {
-      timer.cancel();
-      resolve(reason);
-    });
-  });
 }
 
 /** The part of the host that leader transfer uses. */

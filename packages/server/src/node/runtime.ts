@@ -65,7 +65,8 @@ import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
-import { keepRecordCurrent, leaveCluster, transferLeaderships } from './membership.js';
+import { leaveCluster, stepsOfMembers } from './leave.js';
+import { keepRecordCurrent, transferLeaderships } from './membership.js';
 import { LEDGER_CHECK_MS, MemoryLedger } from './memory-ledger.js';
 import { ScriptReadiness } from './script-readiness.js';
 import { warnAtStart, warnOfSmallHeap } from './start-warnings.js';
@@ -107,6 +108,7 @@ const NOTICE_MS = 5_000;
 export class NodeRuntime implements RunningNode {
   readonly id: string;
   readonly closed: Promise<ExitReason>;
+  isLeaving = false;
   readonly ready: Promise<void>;
   readonly #options: NodeOptions;
   readonly #log: Logger;
@@ -615,7 +617,15 @@ export class NodeRuntime implements RunningNode {
   }
 
   async leave(): Promise<void> {
-    await leaveCluster(this.#calls, this.id, this.closed);
+    const relay: Relay = (...args) => this.#transport.relay(...args);
+    this.isLeaving = true;
+    try {
+      await leaveCluster(this.#calls, this.id, this.closed, () =>
+        stepsOfMembers(this.#calls, relay),
+      );
+    } finally {
+      this.isLeaving = false;
+    }
     await this.#end('removed');
   }
 

@@ -6,7 +6,8 @@ import type { ProgressStatus, RaftStatus, ReplicaId, TransferResult } from '@cas
 import type { NodeRecord } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import type { ExitReason } from '../../src/config/options.js';
-import { keepRecordCurrent, leaveCluster, transferLeaderships } from '../../src/node/membership.js';
+import { leaveCluster } from '../../src/node/leave.js';
+import { keepRecordCurrent, transferLeaderships } from '../../src/node/membership.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { HeldPauses } from '../support/held-pauses.js';
 
@@ -116,8 +117,23 @@ describe('a node that leads nothing', () => {
 });
 
 describe('a node that leaves', () => {
+  const noSteps = async () => [];
   const leaving = (response: AdminResponse, end: ExitReason): Promise<void> =>
-    leaveCluster({ admin: (_call, _who, _ms, done) => done(response) }, 'n', Promise.resolve(end));
+    leaveCluster(
+      { admin: (_call, _who, _ms, done) => done(response) },
+      'n',
+      Promise.resolve(end),
+      noSteps,
+    );
+
+  it('waits while a copy makes progress, but not while it repeats itself', async () => {
+    const percents = [10, 50, 90, 10, 95];
+    const steps = async () => [{ group: 0, step: 'catching up', percent: percents.shift() }];
+    const calls = { admin: (_call, _who, _ms, done) => done(rejection(Outcome.UNKNOWN)) };
+    const left = leaveCluster(calls, 'n', Promise.resolve({ kind: 'stopped' }), steps);
+    await expect(left).rejects.toThrow('not reachable');
+    expect(percents).toEqual([95]);
+  });
 
   it('has left if the response is lost but a removal notice arrives', async () => {
     await expect(leaving(rejection(Outcome.UNKNOWN), { kind: 'removed' })).resolves.toBeUndefined();
@@ -126,9 +142,11 @@ describe('a node that leaves', () => {
   it('does not wait for a response once the node has shut down', async () => {
     const unresponsive = { admin: () => undefined };
     const failed = Promise.resolve({ kind: 'failed', message: 'disk' } as const);
-    await expect(leaveCluster(unresponsive, 'n', failed)).rejects.toThrow('stopped before');
+    await expect(leaveCluster(unresponsive, 'n', failed, noSteps)).rejects.toThrow(
+      'stopped before',
+    );
     const removed = Promise.resolve({ kind: 'removed' } as const);
-    await expect(leaveCluster(unresponsive, 'n', removed)).resolves.toBeUndefined();
+    await expect(leaveCluster(unresponsive, 'n', removed, noSteps)).resolves.toBeUndefined();
   });
 
   it('has not left if it shut down for another reason or nothing committed', async () => {

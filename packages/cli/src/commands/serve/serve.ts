@@ -36,8 +36,6 @@ export interface ServeHost {
 const secondSignalMs = 500;
 /** The process exits anyway if shutdown exceeds the drain time by this much. */
 const stopGraceMs = 5_000;
-/** Extra shutdown time with --leave-on-exit, during which other members may have to catch up. */
-const leaveMsMax = 60_000;
 const secondSignalExitCode = 130;
 
 type Ended = { readonly kind: 'ended'; readonly reason: ExitReason };
@@ -129,9 +127,12 @@ async function stopWithin(
   host: ServeHost,
 ): Promise<number> {
   const stopping = node.stop().then(() => ended);
-  const leaveMs = options.leaveOnExit ? leaveMsMax : 0;
-  const result = await within(stopping, leaveMs + options.drainMs + stopGraceMs, host);
-  if (result.kind === 'ended') return endCode(result.reason);
+  // Leaving ends by itself when it makes no progress, and the time to drain starts after it.
+  for (let wasLeaving = true; wasLeaving; ) {
+    wasLeaving = node.isLeaving === true;
+    const result = await within(stopping, options.drainMs + stopGraceMs, host);
+    if (result.kind === 'ended') return endCode(result.reason);
+  }
   logger.error('the stop took too long; exiting', { drainMs: options.drainMs });
   return 1;
 }

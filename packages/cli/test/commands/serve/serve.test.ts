@@ -53,6 +53,7 @@ class FakeNode implements RunningNode {
   readonly ready: Promise<void> = Promise.resolve();
   end: (reason: ExitReason) => void = () => {};
   isStuck = false;
+  isLeaving = false;
 
   constructor() {
     this.closed = new Promise((resolve) => {
@@ -158,17 +159,24 @@ describe('a node process', () => {
 });
 
 describe('with --leave-on-exit', () => {
-  it('the shutdown gets extra time for leaving the cluster', async () => {
+  it.each([
+    ['waits for as long as the node is leaving', 1, 0],
+    ['is still cut short if it hangs afterwards', 2, 1],
+  ])('the shutdown %s', async (_, laterWaits, expected) => {
     const flags = { 'node.drain_ms': '1000', 'node.leave_on_exit': true };
     const { host, node, code } = served(undefined, flags);
     node.isStuck = true;
+    node.isLeaving = true;
     await settle();
     host.signal('SIGTERM');
     await settle();
-    host.advance(60_000);
-    await settle();
+    for (let wait = -30; wait < laterWaits; wait++) {
+      node.isLeaving = wait < 0;
+      host.advance(6_000);
+      await settle();
+    }
     node.end({ kind: 'removed' });
-    expect(await code).toBe(0);
+    expect(await code).toBe(expected);
   });
 });
 
