@@ -7,11 +7,11 @@ import { anchors, linkTargets, readPage, root } from './markdown.js';
 // The tree is walked instead of asking git, because `npm test` must work with Node.js alone.
 const untracked = /^(\.git|\.tsbuild|node_modules|dist|coverage|data)$/;
 
-function markdownFiles(directory = ''): string[] {
+function filesEnding(ending: string, directory = ''): string[] {
   return readdirSync(join(root, directory), { withFileTypes: true }).flatMap((entry) => {
     const path = join(directory, entry.name);
-    if (entry.isDirectory()) return untracked.test(entry.name) ? [] : markdownFiles(path);
-    return path.endsWith('.md') ? [path] : [];
+    if (entry.isDirectory()) return untracked.test(entry.name) ? [] : filesEnding(ending, path);
+    return path.endsWith(ending) ? [path] : [];
   });
 }
 
@@ -31,8 +31,17 @@ it('reports missing files and anchors, and ignores code and external links', () 
   expect(brokenLinks('README.md', page)).toEqual(['gone.md', 'README.md#gone']);
 });
 
-it.each(markdownFiles())('%s has no broken links', (path) => {
+it.each(filesEnding('.md'))('%s has no broken links', (path) => {
   expect(brokenLinks(path)).toEqual([]);
+});
+
+it('the pages and sections that comments cite exist', () => {
+  const cited = filesEnding('.ts', 'packages').flatMap(
+    (path) => readPage(path).match(/\bdocs\/[\w/-]+\.md(#[\w-]+)?/g) ?? [],
+  );
+  expect(cited.length).toBeGreaterThan(0);
+  const page = [...new Set(cited)].map((target) => `[a](${target})`).join(' ');
+  expect(brokenLinks('README.md', page)).toEqual([]);
 });
 
 it('every alert runbook links to a procedure or a reference', () => {

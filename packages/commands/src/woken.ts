@@ -1,6 +1,6 @@
 /**
  * An attempt of a blocking command that takes elements, with the name of its waiter. See
- * docs/internals.md#blocking-commands.
+ * docs/internals/commands.md#blocking-commands.
  */
 import { type Bytes, type CommandArgs, type CommandUnit, WOKEN_COMMAND } from '@cashe/codec';
 import { SYNTAX_ERROR } from './arguments.js';

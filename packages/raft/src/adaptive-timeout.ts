@@ -6,7 +6,7 @@
  * A follower learns from its leader's silences, and a leader from its quorum's. Both measure in
  * local ticks, most of which are dropped while the replica itself is paused. A slow replica
  * therefore does not mistake its peers for slow, and does not rely on what peers report about
- * themselves. See docs/internals.md#elections.
+ * themselves. See docs/internals/consensus.md#elections.
  */
 import type { RaftConfig, Term } from './types.js';
 

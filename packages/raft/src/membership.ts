@@ -4,7 +4,7 @@
  * A configuration takes effect when it is appended and cannot be taken back. If its voters have no
  * live quorum, the group never commits again, and timeouts detect a recent failure too late. So the
  * leader first sends a fresh heartbeat round, and appends a change of voters only after a quorum of
- * the new configuration has responded. See docs/internals.md#membership.
+ * the new configuration has responded. See docs/internals/membership.md.
  */
 import { appendConfiguration } from './append.js';
 import { maybeCommit } from './commit.js';

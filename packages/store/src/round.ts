@@ -1,6 +1,6 @@
 /**
  * Applies a round: a log entry with the results and writes of Redis commands, which the leader
- * evaluated against the state right before this entry. See docs/internals.md#commands.
+ * evaluated against the state right before this entry. See docs/internals/commands.md.
  */
 import { type BatchEnvelope, Code, type DecodedEffect, type OpException } from '@cashe/codec';
 import { applyChanges } from './engine/effects.js';

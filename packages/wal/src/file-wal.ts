@@ -2,7 +2,7 @@
  * The on-disk write-ahead log (WAL), shared by all Raft groups of a node. Each append is one block,
  * one write and one fdatasync, and a block is written only after the previous block is synced.
  * Preallocating the next segment, reading entries back and deleting segments that snapshots cover
- * all run concurrently with appends. See docs/internals.md#durability.
+ * all run concurrently with appends. See docs/internals/consensus.md#durability.
  */
 
 import type {

@@ -1,6 +1,6 @@
 /**
  * WAL crash recovery at startup. Finds the segments, replays every block, distinguishes a torn
- * final write from corruption, and zeroes the torn tail. See docs/internals.md#recovery.
+ * final write from corruption, and zeroes the torn tail. See docs/internals/membership.md#recovery.
  */
 import { blockFormatVersion, blockPayload, equalBytes, FORMAT_VERSION } from './block.js';
 import { MalformedBytes } from './bytes.js';

@@ -1,6 +1,6 @@
 /**
  * Keeps the order of one client's calls when some must be sent again: slots migrate, or a leader
- * skips commands. The rules are explained in docs/internals.md#order-of-calls.
+ * skips commands. The rules are explained in docs/internals/requests.md#order-of-calls.
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import { CallQueue } from './call-queue.js';

@@ -10,7 +10,8 @@ interface Sent {
 
 /**
  * The commands that a client has sent to one group, and that the leader may yet skip. Later calls
- * on their keys must not take effect until that is known. See docs/internals.md#order-of-calls.
+ * on their keys must not take effect until that is known. See
+ * docs/internals/requests.md#order-of-calls.
  */
 export class UnconfirmedCommands {
   #sent: Sent[] = [];

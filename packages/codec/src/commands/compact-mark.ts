@@ -2,7 +2,7 @@ import type { Bytes } from './binary.js';
 
 /**
  * Starts the stored value of a collection in the compact layout. The plain layout of older log
- * formats starts with a minimal varint, which this is not. See docs/internals.md#collections.
+ * formats starts with a minimal varint, which this is not. See docs/internals/store.md#collections.
  */
 export const COMPACT_MARK: Bytes = '\x80\0';
 

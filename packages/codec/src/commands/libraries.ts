@@ -1,6 +1,6 @@
 /**
  * The function libraries of a cluster. Every shard stores a copy of the whole table. See
- * docs/internals.md#functions.
+ * docs/internals/commands.md#functions.
  */
 import { CodecError } from '../errors.js';
 import { FeatureFormat } from '../log/feature-formats.js';

@@ -1,7 +1,7 @@
 /**
  * Codecs of `cashe.v1.CommandRequest` and `CommandResult`, the value and the result of the
  * `execute` and `query` ops. They are hand-written, because they convert a whole message to or from
- * a binary string at once, rather than each argument. See docs/internals.md#commands.
+ * a binary string at once, rather than each argument. See docs/internals/commands.md.
  */
 import { CodecError } from '../errors.js';
 import { allocate } from '../wire/memory.js';

@@ -1,6 +1,6 @@
 /**
  * Codec of a `cashe.v1.CommandRequest` that holds a `CommandWait`: the long poll of a blocked
- * client. See docs/internals.md#blocking-commands.
+ * client. See docs/internals/commands.md#blocking-commands.
  */
 import { CodecError } from '../errors.js';
 import { KEY_BYTES_MAX } from '../limits.js';

@@ -1,7 +1,7 @@
 /**
  * What each release can do: the log format that added each feature. A node reports the newest
  * format that it knows, and a feature is used only once all members have its format. Ops and
- * settings declare theirs in their own tables. See docs/internals.md#format-versions.
+ * settings declare theirs in their own tables. See docs/internals/formats.md#format-versions.
  */
 
 export const FeatureFormat = {

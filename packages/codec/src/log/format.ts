@@ -1,6 +1,6 @@
 /**
  * Log format versions: the oldest format that supports each control op and cluster feature. See
- * docs/internals.md#format-versions.
+ * docs/internals/formats.md#format-versions.
  */
 
 import type { AccessPolicy } from '../access/access-policy.js';

@@ -1,7 +1,7 @@
 /**
  * Evaluates requests in order over one write buffer (the overlay), so that each request sees the
  * writes of those before it. The store is not changed; the caller logs the buffered writes. See
- * docs/internals.md#commands.
+ * docs/internals/commands.md.
  */
 import {
   type Bytes,

@@ -1,7 +1,7 @@
 /**
  * Checks that the writes of a round fit beside the keys that cannot be evicted. `apply` cannot
  * reject them any more. Consumers of queues may exceed the limit by a reserve, because only they
- * can free the memory. See docs/internals.md#the-consumers-reserve.
+ * can free the memory. See docs/internals/store.md#the-consumers-reserve.
  */
 import { type Bytes, EffectKind, FeatureFormat, type KeyView } from '@cashe/codec';
 import type { Backlog, Environment } from './environment.js';

@@ -1,6 +1,7 @@
 /**
  * Keeps the order within a batch of one client: once a command has not run, the later ones on its
- * slots are skipped too, and the client resends them all. See docs/internals.md#order-of-calls.
+ * slots are skipped too, and the client resends them all. See
+ * docs/internals/requests.md#order-of-calls.
  */
 import { type Bytes, type CommandRequest, slotOfBinary } from '@cashe/codec';
 import { keysOf } from '../command.js';

@@ -1,6 +1,6 @@
 /**
  * A HyperLogLog is a string in Redis's format, so that it can be copied between the two. See
- * docs/internals.md#encodings-of-the-collection-types.
+ * docs/internals/formats.md#encodings-of-the-collection-types.
  */
 import { type Bytes, binaryOf } from '@cashe/codec';
 import { CommandError } from '../errors.js';

@@ -2,7 +2,7 @@
  * Authorization checks on the node that serves a request. Every batch and call is checked against
  * the policy this node has currently applied, so a policy change also affects streams that are
  * already open. Forwarded calls carry the original principal and are accepted only from cluster
- * members. See docs/internals.md#access-control.
+ * members. See docs/internals/requests.md#access-control.
  */
 import {
   AccessChecks,

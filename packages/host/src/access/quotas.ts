@@ -8,7 +8,7 @@
  * limit, competing clients get equal shares, and a light user always finds capacity. The heaviest
  * user is rejected first, and nothing granted is revoked. Even when a client is at its quota, each
  * of its connections may use a small part of the free capacity, so a light connection is not
- * starved by greedy ones from the same address. See docs/internals.md#quotas.
+ * starved by greedy ones from the same address. See docs/internals/requests.md#quotas.
  */
 import { BATCH_BYTES_TARGET, type Origin } from '@cashe/codec';
 import { type SharedLimit, sharedLimits } from './shared-limits.js';

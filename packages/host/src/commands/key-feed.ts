@@ -1,6 +1,6 @@
 /**
  * The keys that changed recently in a shard, recorded by its leader while nodes read them for
- * client-side caching or the console. See docs/internals.md#client-side-caching.
+ * client-side caching or the console. See docs/internals/events.md#client-side-caching.
  */
 import { type Bytes, databaseOfStored, keyOfStored } from '@cashe/codec';
 import type { KeyChangeListener, KeyChanges } from './key-changes.js';

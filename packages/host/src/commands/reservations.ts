@@ -1,7 +1,7 @@
 /**
  * Keeps other clients from taking an element ahead of a blocked client. Redis serves that client
  * right after the push. Here its pop arrives later, so the commands that would overtake it wait.
- * See docs/internals.md#blocking-commands.
+ * See docs/internals/commands.md#blocking-commands.
  */
 import { type Bytes, type CommandRequest, isEncodedNull, type Origin } from '@cashe/codec';
 import { type KeyChange, takeableCount, waiterIdOf, waitPlanOf } from '@cashe/commands';

@@ -1,6 +1,6 @@
 /**
  * A round: the leader evaluates waiting batches of commands in order, against its applied state,
- * and logs their results and effects as one entry. See docs/internals.md#commands.
+ * and logs their results and effects as one entry. See docs/internals/commands.md.
  */
 import {
   type BatchEnvelope,

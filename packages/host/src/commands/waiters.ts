@@ -1,7 +1,7 @@
 /**
  * The leader's queues of blocked clients. A waiter long-polls until its command is worth trying
  * again, and then sends that command like any other. Nothing here is logged, and the leader never
- * pops on a waiter's behalf. See docs/internals.md#blocking-commands.
+ * pops on a waiter's behalf. See docs/internals/commands.md#blocking-commands.
  */
 import {
   type Bytes,

@@ -3,7 +3,7 @@
  * It is not wall time. Each replica's estimate is a lower bound of one leader's clock, and becomes
  * invalid once a later leader has stamped entries. That leader may have started from a lower time,
  * and a TTL that it set must not be judged by a clock that is ahead of its own. See
- * docs/internals.md#cluster-time-and-expiry.
+ * docs/internals/store.md#cluster-time-and-expiry.
  */
 import { MessageDelay } from './message-delay.js';
 

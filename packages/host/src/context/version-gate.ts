@@ -1,7 +1,7 @@
 /**
  * The format version gate for rolling upgrades. An op or control op that some member could not
  * apply is rejected, naming that member, until all are upgraded. See
- * docs/internals.md#format-versions.
+ * docs/internals/formats.md#format-versions.
  */
 import {
   AUTO_SPLIT_FORMAT,

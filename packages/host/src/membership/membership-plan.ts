@@ -6,7 +6,7 @@
  * A member is removed only if its record is marked as leaving, never because a record is missing.
  * The leaving flag is permanent, so a stale node table can delay a removal but not cause one. A
  * record is dropped only after the removal commits. So if a member has no record, the record has
- * not reached this node yet, and the member stays. See docs/internals.md#membership.
+ * not reached this node yet, and the member stays. See docs/internals/membership.md.
  */
 import { type Configuration, isGone, type MembershipChange, type ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';

@@ -1,7 +1,7 @@
 /**
  * Schedules the node's long runs. A command that exceeds the short budget is rolled back and runs
  * again in an announced pause: one at a time, with a rest in between in which the node serves other
- * requests. See docs/internals.md#long-commands.
+ * requests. See docs/internals/commands.md#long-commands.
  */
 import { type CommandUnit, type Origin, transferMs } from '@cashe/codec';
 import { exceedsTime, LimitError, overTime } from '@cashe/commands';

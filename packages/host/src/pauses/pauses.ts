@@ -1,7 +1,7 @@
 /**
  * Announced pauses. Work that blocks the event loop for longer than the election timeout is first
  * announced to all peers, which then do not count this node's silence as a failure. Only liveness
- * depends on a notice: a lost one costs an election. See docs/internals.md#pauses.
+ * depends on a notice: a lost one costs an election. See docs/internals/consensus.md#pauses.
  */
 import type { CommandArgs, Origin } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';

@@ -1,7 +1,7 @@
 /**
  * Ends the loans of memory that a split leaves behind when one shard's data exceeds the share of
  * its slots. That shard returns to its share once its data fits again, and the lenders follow when
- * no shard has more than its share. See docs/internals.md#memory-during-a-split.
+ * no shard has more than its share. See docs/internals/sharding.md#memory-during-a-split.
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import type { GroupsState } from '@cashe/store';

@@ -1,6 +1,6 @@
 /**
  * Chooses two shards to merge. The target's nodes need room for the source's budget. If that lowers
- * the limits of all shards, their data must still fit. See docs/internals.md#merges.
+ * the limits of all shards, their data must still fit. See docs/internals/sharding.md#merges.
  */
 
 /** A shard as the planner sees it. Memory is counted in slots. */

@@ -2,7 +2,7 @@
  * Plans replica placement: returns the next step towards an even load on all nodes.
  * membership-plan.ts turns placements into Raft membership changes. A blocked move does not block
  * later ones: the planner applies it to a simulated placement and looks at the next move. See
- * docs/internals.md#replica-placement.
+ * docs/internals/sharding.md#replica-placement.
  */
 import { isGone, type ReplicaId } from '@cashe/raft';
 import { evensOut, type PlacementInput, PlacementView } from './placement-view.js';

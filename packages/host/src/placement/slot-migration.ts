@@ -6,7 +6,7 @@
  *
  * The source keeps serving while keys are copied. Then it gives up the slots, the remaining changes
  * are copied, and the target opens the slots. They are unavailable only between those two steps.
- * See docs/internals.md#shards-and-slots.
+ * See docs/internals/sharding.md#shards-and-slots.
  */
 import { bytesOfBinary, Code, type ControlOp, encodeLibraries, type SlotStep } from '@cashe/codec';
 import type { KeyWalk, SlotPart, StateMachine } from '@cashe/store';

@@ -2,7 +2,7 @@
  * Divides the memory of a split's source between it and the new shard that slots are migrating to.
  * Data need not be spread evenly over slots, so each gets what its keys occupy plus a part of the
  * free memory. All amounts are counted in slots: the cache limits of a shard with that many slots.
- * See docs/internals.md#memory-during-a-split.
+ * See docs/internals/sharding.md#memory-during-a-split.
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';

@@ -6,7 +6,7 @@
  * 3. for conditions of its own, such as its session's earlier writes,
  * 4. for the log to record the expiry of any of its keys whose TTL has passed.
  *
- * Every wait ends at the read's deadline. See docs/internals.md#linearizable-reads.
+ * Every wait ends at the read's deadline. See docs/internals/reads.md#linearizable-reads.
  */
 
 import { Code, type Origin } from '@cashe/codec';

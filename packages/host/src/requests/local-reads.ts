@@ -1,6 +1,6 @@
 /**
  * Reads that this node's own frontends pass as objects. They are served by the local replica of
- * their shard, or declined. See docs/internals.md#linearizable-reads.
+ * their shard, or declined. See docs/internals/reads.md#linearizable-reads.
  */
 
 import {

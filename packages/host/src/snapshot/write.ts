@@ -1,6 +1,6 @@
 /**
  * Writes a state machine's point-in-time (copy-on-write) view to a snapshot file, in bounded steps,
- * and makes `apply` wait while the view keeps too much memory. See docs/internals.md#snapshots.
+ * and makes `apply` wait while the view keeps too much memory. See docs/internals/snapshots.md.
  */
 import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';

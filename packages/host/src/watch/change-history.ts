@@ -2,7 +2,7 @@
  * A replica's change history for watches. It keeps the recent changes of each range that is watched
  * on any replica, and nothing else. So it costs nothing without watchers, and a busy range does not
  * push out a quiet range's history. Its memory is under a fair-share quota: the heaviest user loses
- * history first. See docs/internals.md#watches.
+ * history first. See docs/internals/events.md#watches.
  */
 import {
   BATCH_BYTES_TARGET,

@@ -1,7 +1,7 @@
 /**
  * Which groups have owned a watch's keys, and in what order. A slot can leave a group and return,
  * so a group's revisions are divided into stages: each move into the group starts one, after the
- * move's `revision`. See docs/internals.md#watches.
+ * move's `revision`. See docs/internals/events.md#watches.
  */
 import { initialSlots } from '@cashe/codec';
 import { type GroupsState, type RangeMove, rangeMoves } from '@cashe/store';

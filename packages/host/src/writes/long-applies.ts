@@ -1,6 +1,7 @@
 /**
  * Announces a pause before an entry whose apply could outlast the election timeout. An entry is
- * applied in one piece, so that nothing sees half of it. See docs/internals.md#large-payloads.
+ * applied in one piece, so that nothing sees half of it. See
+ * docs/internals/requests.md#large-payloads.
  */
 import { ENTRY_BYTES_FLOOR, STALLING_BYTES_MIN, transferMs } from '@cashe/codec';
 import type { Entry, LogIndex } from '@cashe/raft';

@@ -2,7 +2,7 @@
  * The results of Redis commands that are too large for the log and the session table. Those hold an
  * error in place of each large reply, as the table may for a large previous value. The leader keeps
  * the real result in its memory, for the response and for retries that reach it soon. See
- * docs/internals.md#large-payloads.
+ * docs/internals/requests.md#large-payloads.
  */
 import {
   type Bytes,

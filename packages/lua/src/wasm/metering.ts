@@ -1,6 +1,6 @@
 /**
  * Adds fuel metering to a WebAssembly binary. Every function call and every loop iteration takes
- * fuel, so no code can run for long without using some. See docs/internals.md#scripts.
+ * fuel, so no code can run for long without using some. See docs/internals/commands.md#scripts.
  */
 
 const GLOBAL_SECTION = 6;

@@ -1,6 +1,7 @@
 /**
  * Keeps the process within its memory. It goes by resident memory, which is what the limit of a
- * container counts, so no use of memory can be left out. See docs/internals.md#the-memory-ledger.
+ * container counts, so no use of memory can be left out. See
+ * docs/internals/store.md#the-memory-ledger.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

@@ -1,6 +1,6 @@
 /**
  * Pub/sub for the whole cluster, as seen from one node. Messages are not logged: the publishing
- * node sends them straight to the nodes that have subscribers. See docs/internals.md#pubsub.
+ * node sends them straight to the nodes that have subscribers. See docs/internals/events.md#pubsub.
  */
 import type { AccessPolicy, Bytes, Origin } from '@cashe/codec';
 import {

@@ -2,7 +2,7 @@
  * Disaster recovery: restarts a group from one replica after all others are lost. The lost replicas
  * may have been ahead and issued log indexes (used as replica and session ids) and revisions (used
  * as fencing tokens and ETags) that this one never saw. The group therefore continues from a much
- * higher index and revision. See docs/internals.md#recovery.
+ * higher index and revision. See docs/internals/membership.md#recovery.
  */
 import type { SlotMap } from '@cashe/codec';
 import { StateMachineError } from '../error.js';

@@ -1,6 +1,6 @@
 /**
  * Packs the parts from which the collection types build their elements. The functions follow the
- * conventions of numbers.ts. See docs/internals.md#encodings-of-the-collection-types.
+ * conventions of numbers.ts. See docs/internals/formats.md#encodings-of-the-collection-types.
  */
 import type { Bytes } from '@cashe/codec';
 import { copy } from './layout.js';

@@ -1,7 +1,7 @@
 /**
  * The ordered map behind every collection: a copy-on-write B+ tree whose nodes count their elements
  * and whose leaves are byte buffers. Its size, accounted memory and digest depend only on its
- * content, so its shape may differ between replicas. See docs/internals.md#collections.
+ * content, so its shape may differ between replicas. See docs/internals/store.md#collections.
  */
 import { allocate, type Bytes, type OrderedMap } from '@cashe/codec';
 import type { Hashed } from '../digest/digest-sum.js';

@@ -2,7 +2,7 @@
  * How a collection's elements are encoded in leaves, small collections, snapshots and migrations. A
  * run is a sequence of entries in ascending order of their elements. No entry depends on its
  * neighbours, so runs can be cut, joined, compared and hashed without decoding them. See
- * docs/internals.md#collections.
+ * docs/internals/store.md#collections.
  */
 import { type Bytes, writeBinary } from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';

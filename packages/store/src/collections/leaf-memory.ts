@@ -1,7 +1,7 @@
 /**
  * The memory of a group's stored trees. Trees share nodes, so each node counts the references to
  * it. One that loses its last is freed later, in bounded steps, which lets a huge collection be
- * deleted at once. Nothing here waits for the GC. See docs/internals.md#collections.
+ * deleted at once. Nothing here waits for the GC. See docs/internals/store.md#collections.
  */
 import { PageMemory } from '../engine/page-memory.js';
 import { SHARED_ITEM_BYTES_MAX } from '../engine/pages.js';

@@ -2,7 +2,7 @@
  * The memory behind the pages of all stores of a node. Each page is a resizable ArrayBuffer, which
  * V8 maps by itself and not through `malloc`, so shrinking it returns its memory to the system at
  * once and without a GC. A released page is first a spare, which any store may reuse, and `trim`
- * returns the spares gradually. See docs/internals.md#memory-layout.
+ * returns the spares gradually. See docs/internals/store.md#memory-layout.
  *
  * Typed arrays over such a buffer are about as fast as others, but a DataView is five times slower.
  */

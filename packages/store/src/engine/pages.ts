@@ -3,7 +3,7 @@
  * is overwritten in place, and an empty page is released at once, so a view of a page is valid only
  * until the next write. When too much of the memory is dead, `clean` compacts the sparsest page
  * incrementally by moving its live items to the current page. Addresses are not replicated state.
- * See docs/internals.md#memory-layout.
+ * See docs/internals/store.md#memory-layout.
  *
  * Item layout: two header words with the first holder (0 once freed) and both lengths, then the
  * key, then the value. Key and value are each padded to a multiple of four bytes.

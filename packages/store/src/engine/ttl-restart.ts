@@ -8,7 +8,7 @@
  *
  * `atMs`, `walked` and `boundary` are replicated state, so a replica restored from a snapshot
  * resumes at the same point. The expiry heap is cleared at the start and holds only updated TTLs.
- * See docs/internals.md#cluster-time-and-expiry.
+ * See docs/internals/store.md#cluster-time-and-expiry.
  */
 import { TTL_RESTARTS_PER_ENTRY_MAX } from '../limits.js';
 import type { RecencyList } from './recency-list.js';

@@ -4,7 +4,7 @@
  *
  * Decoding is strict, because every replica and every later replay must read exactly what the
  * leader wrote. An unknown field means a newer format, which this release must not apply. See
- * docs/internals.md#format-versions.
+ * docs/internals/formats.md#format-versions.
  */
 
 import {

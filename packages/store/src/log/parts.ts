@@ -1,6 +1,6 @@
 /**
  * An entry that is too large for one log entry is cut into consecutive parts. Replicas stage the
- * parts, and apply the entry at the last one. See docs/internals.md#large-payloads.
+ * parts, and apply the entry at the last one. See docs/internals/requests.md#large-payloads.
  */
 import { allocate, type EntryPayload, LARGE_FORMAT, MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import { effectCountOf } from '../decoded-entry.js';

@@ -1,7 +1,7 @@
 /**
  * Codec of `BatchOutcome`. For a batch of Redis commands, the log holds this message instead of the
  * ops: the leader has evaluated the commands, and logs only their results and the writes they made
- * (effects). See docs/internals.md#commands.
+ * (effects). See docs/internals/commands.md.
  */
 import {
   allocate,

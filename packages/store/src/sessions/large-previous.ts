@@ -1,7 +1,7 @@
 /**
  * A value may be larger than a shard's whole session table. So a large previous value is always
  * returned, but cached for retries only while the table has room to spare. See
- * docs/internals.md#large-payloads.
+ * docs/internals/requests.md#large-payloads.
  */
 import { Code, type OpException, type Settings, WHOLE_VALUE_BYTES_MAX } from '@cashe/codec';
 import type { BatchResponse } from '../types.js';

@@ -30,7 +30,7 @@
  * and never forgets a response that a live client may still retry. Previous values may fill only
  * three quarters of the limit (plus one value), which leaves space for other writes. After
  * sessionsMax is lowered, each log entry evicts idle sessions until the limit is met. See
- * docs/internals.md#exactly-once-writes.
+ * docs/internals/requests.md#exactly-once-writes.
  */
 import {
   type BatchEnvelope,

@@ -10,7 +10,7 @@
  * seen in the target's log, and `keep` may follow only after the target's `drop`, so two groups
  * never own a slot at the same time. An attempt's leftover keys must be deleted before the next
  * attempt starts. Slots can return to a group, so it rejects the steps of a split or merge that is
- * older than its latest one. See docs/internals.md#shards-and-slots.
+ * older than its latest one. See docs/internals/sharding.md#shards-and-slots.
  */
 import {
   Code,

@@ -46,7 +46,7 @@ export interface Usage {
 
 /**
  * A share of the cache limits that follows a group's data instead of its slots. See
- * docs/internals.md#memory-during-a-split.
+ * docs/internals/sharding.md#memory-during-a-split.
  */
 export interface Grant {
   /** The group gets the limits of a shard with this many slots. */

@@ -15,7 +15,7 @@
  * pending flushes 16, and function libraries, staged parts and a value limit above 8 MiB 17.
  * The header's counts show whether it is complete, and the restored state must
  * match the header's digest. Any change here requires a new FORMAT_VERSION.
- * See docs/internals.md#on-disk-formats.
+ * See docs/internals/formats.md#on-disk-formats.
  *
  * The messages that are private to snapshots have no .proto definition, and are hand-written.
  */

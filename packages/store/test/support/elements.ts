@@ -1,4 +1,7 @@
-/** Elements as the commands encode them (docs/internals.md#encodings-of-the-collection-types). */
+/**
+ * Elements as the commands encode them
+ * (docs/internals/formats.md#encodings-of-the-collection-types).
+ */
 import { type Bytes, binaryOf, type CollectionType } from '@cashe/codec';
 import type { seeded } from './random.js';
 

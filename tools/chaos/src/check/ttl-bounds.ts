@@ -1,7 +1,7 @@
 /**
  * Computes the latest time by which each value with a TTL must have expired. If a majority was down
  * at once, the cluster may lose track of time and restart every TTL at its full length. See
- * docs/internals.md#cluster-time-and-expiry.
+ * docs/internals/store.md#cluster-time-and-expiry.
  */
 import type { HistoryOp } from '@cashe/simulator';
 

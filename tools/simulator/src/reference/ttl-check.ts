@@ -2,7 +2,7 @@
  * Checks TTL expiry against true (virtual) time. Never early: at least the TTL passes between the
  * call of a set and its key's expiry. Never late: under one leader, a read that starts more than
  * the TTL after the write was applied must miss. A leader change may add some delay. See
- * docs/internals.md#cluster-time-and-expiry.
+ * docs/internals/store.md#cluster-time-and-expiry.
  */
 import { fail } from '../run/failure.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';

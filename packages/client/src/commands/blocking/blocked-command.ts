@@ -1,7 +1,7 @@
 /**
  * A blocking command, in the SDK or on the node that a Redis, gRPC or REST client is connected to.
  * It alternates between a non-blocking attempt and a long poll on the shard's leader, which says
- * when to try again. See docs/internals.md#blocking-commands.
+ * when to try again. See docs/internals/commands.md#blocking-commands.
  */
 import {
   Code,

@@ -1,6 +1,6 @@
 /**
  * Runs FUNCTION. The owner of slot 0 decides every change, and its table of libraries is then
- * copied to the other shards. See docs/internals.md#functions.
+ * copied to the other shards. See docs/internals/commands.md#functions.
  */
 import { type CommandArgs, errorTextOf, type Reply, SLOT_COUNT } from '@cashe/codec';
 import { partlyApplied, queryShard, type Shards } from './shards.js';

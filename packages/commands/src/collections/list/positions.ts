@@ -3,7 +3,7 @@
  * section in a book, so there is always another one between two neighbours. Positions grow with
  * the logarithm of the number of pushes and insertions. The worst case is to insert between the two
  * newest items again and again, which adds half a byte each time.
- * See docs/internals.md#encodings-of-the-collection-types.
+ * See docs/internals/formats.md#encodings-of-the-collection-types.
  */
 import type { Bytes } from '@cashe/codec';
 

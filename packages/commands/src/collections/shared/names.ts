@@ -1,7 +1,7 @@
 /**
  * The stored form of a hash's field or of a member: a 31-bit hash of the name, then the name. The
  * hash gives each element a number that never changes, which serves as a scan cursor.
- * See docs/internals.md#encodings-of-the-collection-types.
+ * See docs/internals/formats.md#encodings-of-the-collection-types.
  */
 import type { Bytes } from '@cashe/codec';
 import type { CommandContext } from '../../command.js';

@@ -1,7 +1,7 @@
 /**
  * A sorted set is stored as an ordered map with two elements per member. The first half of the map
  * takes each member to its score. The second half is an index whose elements are the score followed
- * by the member. See docs/internals.md#encodings-of-the-collection-types.
+ * by the member. See docs/internals/formats.md#encodings-of-the-collection-types.
  */
 import type { Bytes, Reply } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';

@@ -1,6 +1,6 @@
 /**
  * Consumer groups. They are stored in the stream's own collection, after its entries, so they go
- * wherever the key goes. See docs/internals.md#encodings-of-the-collection-types.
+ * wherever the key goes. See docs/internals/formats.md#encodings-of-the-collection-types.
  */
 import { type Bytes, FeatureFormat, type ReadonlyOrderedMap } from '@cashe/codec';
 import type { Collection } from '../../command.js';

@@ -1,7 +1,7 @@
 /**
  * A stream has one element per entry, after a metadata element that keeps the key alive when the
  * stream is empty, and before the elements of its consumer groups. See
- * docs/internals.md#encodings-of-the-collection-types.
+ * docs/internals/formats.md#encodings-of-the-collection-types.
  */
 import type { Bytes, Reply } from '@cashe/codec';
 import type { Collection, CommandContext } from '../../command.js';

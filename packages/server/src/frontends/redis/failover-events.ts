@@ -2,7 +2,7 @@
  * Publishes Sentinel's failover events when a node to which clients may have been sent stops
  * serving. A healthy leader transfer publishes nothing: the former leader still serves every
  * command, and some clients resend their unanswered commands when they reconnect. See
- * docs/internals.md#sentinel-and-cluster-mode.
+ * docs/internals/commands.md#sentinel-and-cluster-mode.
  */
 import { type Bytes, detached } from '@cashe/codec';
 import type { Calls, Logger } from '@cashe/host';

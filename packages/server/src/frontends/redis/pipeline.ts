@@ -1,7 +1,7 @@
 /**
  * The queue of one connection's units (single commands or MULTI transactions). To keep them in
  * order, only one request is in flight at a time, and it carries all the units that were waiting.
- * A unit stays in the queue until it has a reply. See docs/internals.md#commands.
+ * A unit stays in the queue until it has a reply. See docs/internals/commands.md.
  */
 import { mayRunAcross } from '@cashe/client/commands';
 import type { Bytes, CommandResult } from '@cashe/codec';

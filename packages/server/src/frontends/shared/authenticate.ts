@@ -2,7 +2,7 @@
  * Authentication. The node that a client connects to identifies it once per unary call, REST
  * request or stream, and forwarded calls carry the resulting principal. A bearer token takes
  * precedence over the client certificate. An unknown token is rejected, never treated as anonymous.
- * See docs/internals.md#access-control.
+ * See docs/internals/requests.md#access-control.
  */
 import type { AccessPolicy, Origin } from '@cashe/codec';
 import type { AccessAudit } from '@cashe/host';

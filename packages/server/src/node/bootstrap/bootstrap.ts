@@ -3,7 +3,7 @@
  * running with empty data directories, the first in the list creates and distributes the genesis
  * record (the cluster's id, initial members and settings). A node whose uid (the random id of its
  * data directory) is in the record adopts it, no matter how late it arrives. Any other node joins
- * as a new member. See docs/internals.md#membership.
+ * as a new member. See docs/internals/membership.md.
  */
 import { createHash } from 'node:crypto';
 import { memoryBudgetError, type Room } from '@cashe/host';

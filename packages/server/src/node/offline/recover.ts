@@ -1,7 +1,7 @@
 /**
  * `cashe recover`: disaster recovery from one node after a cluster has permanently lost its quorum.
  * It first reads the data directory and probes the other members. Nothing is modified until `run`
- * is called. See docs/internals.md#recovery.
+ * is called. See docs/internals/membership.md#recovery.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '@cashe/host';

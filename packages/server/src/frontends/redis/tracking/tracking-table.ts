@@ -1,6 +1,6 @@
 /**
  * The keys and prefixes that this node's connections track, and the delivery of the cluster's
- * changes to them. See docs/internals.md#client-side-caching.
+ * changes to them. See docs/internals/events.md#client-side-caching.
  */
 import { type Bytes, detached } from '@cashe/codec';
 import type { ChangedKey } from '@cashe/host';

@@ -1,6 +1,6 @@
 /**
  * Blocking commands of Redis, gRPC and REST clients, on the node that the client is connected to.
- * See docs/internals.md#blocking-commands.
+ * See docs/internals/commands.md#blocking-commands.
  */
 import {
   BlockedCommand,

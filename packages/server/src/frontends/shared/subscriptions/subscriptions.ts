@@ -1,6 +1,6 @@
 /**
  * The subscriptions of gRPC and REST, independent of the protocol. Unlike a Redis connection, a
- * stream is told whenever it may have missed messages. See docs/internals.md#pubsub.
+ * stream is told whenever it may have missed messages. See docs/internals/events.md#pubsub.
  */
 import { type Bytes, textOfBinary } from '@cashe/codec';
 import type { Scheduler, TimerHandle } from '@cashe/host';
