@@ -249,6 +249,15 @@ export {
   type MovedKeys,
   MovedKeysWriter,
 } from './log/moved-keys.js';
+export {
+  COORDINATOR_KEY,
+  compareSpans,
+  type ReadStamp,
+  type SpanDecision,
+  type SpanId,
+  type SpanPrepare,
+  type SpanStep,
+} from './log/span.js';
 export type {
   ClearPage,
   ClearRange,

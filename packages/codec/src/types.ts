@@ -9,6 +9,7 @@ import type { AccessPolicy } from './access/access-policy.js';
 import type { SettingsChanges } from './cluster/settings.js';
 import type { Code, Consistency, Outcome } from './code.js';
 import type { CommandRequest } from './commands/request.js';
+import type { SpanStep } from './log/span.js';
 import type { Count } from './ops/counter.js';
 import type { KeySpan } from './ops/key-span.js';
 
@@ -191,6 +192,8 @@ export interface EntryHeader {
   readonly recencyHints: readonly KeySpan[];
   readonly digest: StateDigest | undefined;
   readonly control: ControlOp | undefined;
+  /** A step of two-phase commit. A round may have a decision; any other step has no batches. */
+  readonly span?: SpanStep | undefined;
   /**
    * Set if the entry holds Redis commands that the leader has evaluated: the log index of the state
    * that they ran against. The batches then hold results and writes instead of ops.

@@ -9,6 +9,7 @@
  * 6. Record the state digest.
  *
  * A part of a large entry is only staged, and the steps run for the whole entry at its last part.
+ * From a prepared transaction until its decision, the shard is held, and no step runs.
  */
 import {
   type AccessPolicy,
@@ -18,6 +19,7 @@ import {
   Code,
   type ControlOp,
   type CountPage,
+  compareSpans,
   DATABASE_COUNT,
   type DecodedOp,
   decodeLibraries,
@@ -29,6 +31,7 @@ import {
   type ReadResult,
   type ScanPage,
   type Settings,
+  type SpanPrepare,
   type StateDigest,
   validateSettings,
 } from '@cashe/codec';
@@ -43,6 +46,7 @@ import { decodeCommitted } from './decoded-entry.js';
 import { DigestSum, type Hashed } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import { Changes } from './engine/changes.js';
+import { applyChanges } from './engine/effects.js';
 import { Engine } from './engine/engine.js';
 import type { KeyListener } from './engine/key-listener.js';
 import { createKeyView } from './engine/key-view.js';
@@ -67,6 +71,7 @@ import { beforeFlush, elsewhere, moveKeys, withSlots } from './slots/results.js'
 import { noUsage, SlotTable } from './slots/slot-table.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/types.js';
 import { SnapshotScan } from './snapshot/snapshot-scan.js';
+import type { SpansView } from './spans/span-table.js';
 import type {
   AppliedEntry,
   BatchResponse,
@@ -97,6 +102,11 @@ const onlyStaged: AppliedEntry = Object.freeze({
   metaChanged: false,
   digest: undefined,
 });
+
+const held: ControlResponse = {
+  code: Code.BUSY,
+  message: 'the shard waits for the decision on a transaction',
+};
 
 /** Creates a group's initial state. Throws a StateMachineError if the settings are invalid. */
 export function createStore(genesis: StoreGenesis, pageMemory?: PageMemory): StateMachine {
@@ -158,7 +168,16 @@ export class Store implements StateMachine {
     const { payload } = decoded;
     const { header } = payload;
     const { engine } = this;
+    const { prepared } = engine.spans;
+    if (prepared !== undefined && !this.finishSpan(prepared, payload)) {
+      return this.applyHeld(index, payload);
+    }
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
+    if (header.span?.kind === 'prepare') {
+      engine.spans.prepare(header.span, firstIndex);
+      this.keepRoundFormat(header.formatVersion);
+      if (engine.spans.prepared !== undefined) return this.applyHeld(index, payload);
+    }
     if (decoded.outcomes !== undefined && header.formatVersion >= FeatureFormat.stringEdits) {
       engine.edits.firstRevision ||= engine.revision + 1;
     }
@@ -167,7 +186,7 @@ export class Store implements StateMachine {
     const round = decoded.outcomes && this.applyRound(firstIndex, payload, decoded.outcomes);
     const addsKeys = round !== undefined || header.control?.kind === 'moveKeys';
     if (addsKeys) this.keepRoundFormat(header.formatVersion);
-    if (header.restartLeases) engine.restartLeases();
+    if (header.restartLeases || prepared?.restartsLeases) engine.restartLeases();
     engine.maintain();
     engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
     engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);
@@ -181,11 +200,38 @@ export class Store implements StateMachine {
     return { responses, control: response, metaChanged, digest: header.digest };
   }
 
+  /**
+   * Applies the committed part of what was prepared, if the entry has its decision. Cluster time
+   * has stood still since, so the effects meet exactly the state that they were evaluated against.
+   */
+  private finishSpan(prepared: SpanPrepare, { header: { span } }: EntryPayload): boolean {
+    if (span?.kind !== 'decision' || compareSpans(span, prepared) !== 0) return false;
+    const { engine } = this;
+    engine.edits.firstRevision ||= engine.revision + 1;
+    applyChanges(engine, engine.spans.finish(span, engine.revision));
+    return true;
+  }
+
+  /** A new leader may log an entry before it knows that its shard is held. */
+  private applyHeld(index: number, { header }: EntryPayload): AppliedEntry {
+    if (header.restartLeases) this.engine.spans.deferRestart();
+    this.digests.put(index, this.sum());
+    const responses = rejectRound(header.envelopes);
+    const control = header.control && held;
+    return { responses, control, metaChanged: false, digest: header.digest };
+  }
+
+  get spans(): SpansView {
+    return this.engine.spans;
+  }
+
   get isStaging(): boolean {
     return this.staged.parts.length > 0;
   }
 
   rewrittenBytes({ outcomes }: DecodedEntry): number {
+    const { prepared, preparedEffects } = this.spans;
+    if (prepared !== undefined) return rewrittenBytes(this.engine, preparedEffects);
     const rewrites = ({ changes }: DecodedOutcome): boolean =>
       changes.some((effects) => effects.some(rewritesString));
     if (!outcomes?.some((batch) => batch.some(rewrites))) return 0;
@@ -229,6 +275,11 @@ export class Store implements StateMachine {
   }
 
   isDue(op: DecodedOp, clusterTimeMs: number): boolean {
+    const { heldKeys } = this.engine.spans;
+    if (heldKeys?.size) {
+      const key = binaryOf(op.bytes, op.keyStart, op.keyEnd);
+      if (opRule(op.kind).isRange || heldKeys.has(key)) return true;
+    }
     if (this.engine.nextExpiryMs() > clusterTimeMs) return false;
     if (opRule(op.kind).isRange) return this.engine.nowMs < clusterTimeMs;
     const record = this.engine.find(op, this.engine.nowMs);
@@ -436,6 +487,7 @@ export class Store implements StateMachine {
   finishRestore(index: number): void {
     this.appliedIndex = index;
     this.engine.finishRestore();
+    this.engine.spans.marks.changedAll(this.engine.revision);
     this.hashOfNodes = this.nodeTable.hash();
     this.digests.put(index, this.sum());
   }
@@ -468,6 +520,7 @@ export class Store implements StateMachine {
     sum.add(this.hashOfNodes);
     if (engine.libraries.hash !== undefined) sum.add(engine.libraries.hash);
     if (engine.databases.isFlushing) sum.add(engine.databases.hash());
+    if (engine.spans.hash !== undefined) sum.add(engine.spans.hash);
     if (!this.slots.isInitial) sum.add(this.slots.hash());
     return sum;
   }
@@ -527,7 +580,9 @@ export class Store implements StateMachine {
   private share(): void {
     const share = this.shareOf(this.settings());
     this.engine.capacity.settings = share;
-    this.sessions.settings = share;
+    // The meta group has no slots, but caches the replies of the transactions that it coordinates.
+    const coordinates = this.genesis.groupId === 0 && this.engine.spans.hash !== undefined;
+    this.sessions.settings = coordinates ? this.settings() : share;
     this.followSlots();
   }
 
@@ -545,6 +600,11 @@ export class Store implements StateMachine {
     return isBootstrapped
       ? groupBudget(settings, groupCount)
       : splitBudget(settings, groupCount, this.slots.state);
+  }
+
+  restoreSpans(encoded: Uint8Array): void {
+    this.engine.spans.restore(encoded);
+    this.share();
   }
 
   restoreSlots(state: SlotState): void {
@@ -571,6 +631,7 @@ export class Store implements StateMachine {
     // When an import commits, the control op carries the source group's revision. Continue from
     // there, so that a migrated key's revision never decreases.
     this.engine.revision = Math.max(this.engine.revision, control.revision);
+    if (control.step === 'open') this.engine.spans.marks.changedAll(this.engine.revision);
     this.share();
     return response;
   }
@@ -600,7 +661,14 @@ export class Store implements StateMachine {
     outcomes: readonly (readonly DecodedOutcome[])[],
   ): readonly BatchResponse[] {
     if (header.evaluatedAfter !== index - 1) return rejectRound(header.envelopes);
-    return applyRound(this, header.envelopes, outcomes);
+    const responses = applyRound(this, header.envelopes, outcomes);
+    if (header.span?.kind === 'decision') {
+      this.engine.spans.decide(header.span);
+      // During the first split, the round holds the meta group's own parts.
+      this.engine.spans.marks.changedAll(this.engine.revision);
+      this.share();
+    }
+    return responses;
   }
 
   private applyBatches({ payload, ops }: DecodedEntry): readonly BatchResponse[] {

@@ -2,6 +2,7 @@
  * The interface of the replicated state machine. It is pure and deterministic: the same entries in
  * the same order produce the same state, responses and digest on every replica.
  */
+
 import type {
   AccessPolicy,
   BatchEnvelope,
@@ -23,6 +24,7 @@ import type { KeyListener } from './engine/key-listener.js';
 import type { DecodedOutcome } from './log/round.js';
 import type { RecencyHints } from './recency-hints.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';
+import type { SpansView } from './spans/span-table.js';
 
 /** A member's record in the cluster metadata (Raft group 0). */
 export interface NodeRecord {
@@ -227,7 +229,8 @@ export interface StateMachine {
   prefetch(ops: readonly (DecodedOp | undefined)[], first: number): number;
   /**
    * Whether the op's key is live at the applied cluster time but expires by `clusterTimeMs`. For a
-   * range read, whether that could be true of any key.
+   * range read, whether that could be true of any key. A key that a prepared transaction changes
+   * is due as well.
    */
   isDue(op: DecodedOp, clusterTimeMs: number): boolean;
   /** Returns the cluster time at which a log entry is next needed to expire keys, or Infinity. */
@@ -277,6 +280,7 @@ export interface StateMachine {
   groups(): GroupsState;
   /** This group's slots and migration state. */
   readonly slots: SlotsView;
+  readonly spans: SpansView;
   /** Starts reading the keys of some slots for a migration. Only one walk may run at a time. */
   walkKeys(options: KeyWalkOptions): KeyWalk;
   /** The banned ids of removed nodes, which no node may join with; group 0 only. */

@@ -1,4 +1,5 @@
 /** The interfaces through which the command layer reads the store. */
+import type { ReadStamp } from '../log/span.js';
 import type { Bytes } from './binary.js';
 import type { LibraryTable } from './libraries.js';
 
@@ -81,7 +82,8 @@ export interface KeyView {
   /**
    * Whether a lookup or scan has skipped a key that has expired by `nowMs`, but not by the time of
    * the last applied log entry. A read must not return such a result, because a later leader with a
-   * slower clock might find the key alive.
+   * slower clock might find the key alive. It is also set by a key that a prepared transaction
+   * changes, which must likewise wait for a later entry.
    */
   readonly metUnloggedExpiry: boolean;
   /**
@@ -97,6 +99,8 @@ export interface KeyView {
   scan(database: number, cursor: number, count: number, prefix?: Bytes): KeyPage;
   /** The database's number of keys, in O(1) time. It may include expired keys not yet removed. */
   size(database: number): number;
+  /** Takes keys without their database. Absent in a store that is never sharded. */
+  stampOf?(keys: readonly Bytes[]): ReadStamp;
   readonly libraries: LibraryTable;
   /** `isCompact` selects the layout, and with it the map's `bytes`; see COMPACT_MARK. */
   emptyMap(type: CollectionType, isCompact: boolean): OrderedMap;

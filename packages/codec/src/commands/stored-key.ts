@@ -3,8 +3,10 @@
  * so that commands and ops share it. Every other key is an extended key: it is stored behind a
  * prefix of two bytes, 0xff and the database. No UTF-8 text contains 0xff.
  */
+
 import { EXTENDED_KEY_MARK, SLOT_COUNT, slotOfKey, slotOfKeyAt } from '../cluster/slot.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
+import { COORDINATOR_KEY } from '../log/span.js';
 import { isUtf8 } from '../wire/utf8.js';
 import { type Bytes, bytesOfBinary, textOfBinary } from './binary.js';
 
@@ -48,7 +50,7 @@ export class RoutingKeys {
   ofKey(key: Bytes): string {
     const text =
       key.length > 0 && key.length <= SHORT_KEY_BYTES_MAX ? textOfBinary(key) : undefined;
-    return text ?? this.ofSlot(slotOfBinary(key));
+    return text === undefined || text === COORDINATOR_KEY ? this.ofSlot(slotOfBinary(key)) : text;
   }
 
   ofSlot(slot: number): string {

@@ -35,6 +35,8 @@ export const FeatureFormat = {
   earlyRecords: 18,
   /** Shards merge, and splits reuse the retired ones. */
   merges: 18,
+  /** Transactions span shards. */
+  spans: 18,
   /** A node needs no second copy of its data, so it allows a higher `cache.max_bytes`. */
   fullMemory: 18,
 } as const;

@@ -4,6 +4,7 @@
  * decisions depend only on the calls made to it. Record numbers, memory addresses and the layout of
  * heaps and hash tables may differ between replicas.
  */
+
 import {
   type Bytes,
   type ChangeKind,
@@ -32,6 +33,7 @@ import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
 import { SlotCounts } from '../slots/slot-counts.js';
 import type { KeyWatcher } from '../slots/types.js';
+import { SpanTable } from '../spans/span-table.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
 import { Databases } from './databases.js';
@@ -75,6 +77,7 @@ export class Engine {
   readonly tags: Tags;
   readonly locks: Locks;
   readonly collections: Collections;
+  readonly spans: SpanTable = new SpanTable();
   readonly libraries: Libraries = new Libraries();
   readonly databases: Databases;
   /** Counts all records except the flushed ones. */

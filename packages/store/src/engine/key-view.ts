@@ -1,4 +1,5 @@
 /** The read-only view of an engine's keys against which Redis commands are evaluated. */
+import type { ReadStamp } from '@cashe/codec';
 import {
   BinaryParts,
   type Bytes,
@@ -49,6 +50,7 @@ class EngineView implements KeyView {
 
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined {
     const { engine } = this;
+    if (engine.spans.heldKeys?.has(key)) this.metUnloggedExpiry = true;
     const record = engine.storedBinary(key);
     if (record === NONE || !this.isLive(record)) return undefined;
     if (isUse) this.hints?.note(record, engine.records.counter(record, Counter.revision));
@@ -58,6 +60,7 @@ class EngineView implements KeyView {
   scan(database: number, cursor: number, count: number, prefix: Bytes = ''): KeyPage {
     const { databases, pages } = this.engine;
     const keys: Bytes[] = [];
+    this.readsAllKeys();
     if (databases.size(database) === 0) return { keys, cursor: 0 };
     const found: number[] = [];
     const next = this.engine.indexOf(database).scan(cursor, count, found);
@@ -73,7 +76,16 @@ class EngineView implements KeyView {
   }
 
   size(database: number): number {
+    this.readsAllKeys();
     return this.engine.sizeOf(database);
+  }
+
+  private readsAllKeys(): void {
+    if (this.engine.spans.heldKeys?.size) this.metUnloggedExpiry = true;
+  }
+
+  stampOf(keys: readonly Bytes[]): ReadStamp {
+    return this.engine.spans.marks.stampOf(keys, this.engine.revision);
   }
 
   get libraries(): LibraryTable {

@@ -20,6 +20,7 @@ import {
   type EntryPart,
   type EntryPayload,
   EXTENDED_KEY_MARK,
+  FeatureFormat,
   FORMAT_VERSION,
   fieldBytes,
   formatVersionOf,
@@ -28,6 +29,7 @@ import {
   LARGE_FORMAT,
   ownedBytes,
   RECENCY_HINTS_MAX,
+  type SpanStep,
   seenOnce,
   utf8Bytes,
   type WireReader,
@@ -43,11 +45,14 @@ import {
   writeEntryPart,
   writeStateDigest,
 } from './gen/stored.js';
+import { readSpanStep, spanStepBytesMax, writeSpanStep } from './span-step.js';
 
 /** Upper bound on an entry's fixed overhead: framing, the header's scalar fields and the digest. */
 const BASE_BYTES_MAX = 112;
 /** Upper bound on a batch's fixed overhead: framing and its envelope's scalar fields. */
 const ENVELOPE_BASE_BYTES_MAX = 64;
+const SPAN_FIELD = 40;
+const SPAN_TAG: number = 8 * SPAN_FIELD + 2;
 const REJECTION_BYTES_MAX = 10;
 const PART_FRAMING_BYTES_MAX = 32;
 const STRING_FRAMING_BYTES_MAX = 6;
@@ -86,6 +91,7 @@ function bytesWithoutControl(payload: EntryPayload): number {
   }
   for (const key of header.recencyHints) bytes += recencyHintBytesMax(key);
   for (const batch of batches) bytes += batch.length;
+  if (header.span !== undefined) bytes += spanStepBytesMax(header.span);
   if (payload.part !== undefined) bytes += PART_FRAMING_BYTES_MAX + payload.part.bytes.length;
   return bytes;
 }
@@ -145,6 +151,7 @@ function writerWithHeader(header: EntryHeader, bytesHint: number): WireWriter {
   }
   if (control !== undefined) writer.raw(control);
   writer.uint(24, header.evaluatedAfter ?? 0);
+  if (header.span !== undefined) writeSpanStep(writer, SPAN_FIELD, header.span);
   writer.end();
   return writer;
 }
@@ -176,9 +183,14 @@ function readHeader(reader: WireReader): EntryHeader {
   let digest: EntryHeader['digest'];
   let control: ControlOp | undefined;
   let evaluatedAfter = 0;
+  let span: SpanStep | undefined;
   let seen = 0;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === SPAN_TAG && span === undefined) {
+      span = readSpanStep(reader);
+      continue;
+    }
     if (tag !== 0x22 && tag !== 0x2a && tag !== 0xca) seen = seenOnce(seen, tag);
     if (tag === 0x08) formatVersion = readFormatVersion(reader);
     else if (tag === 0x10) clusterTimeMs = reader.uint();
@@ -201,7 +213,8 @@ function readHeader(reader: WireReader): EntryHeader {
     digest,
     control,
   };
-  return evaluatedAfter === 0 ? header : { ...header, evaluatedAfter };
+  const whole = evaluatedAfter === 0 ? header : { ...header, evaluatedAfter };
+  return span === undefined ? whole : { ...whole, span };
 }
 
 /**
@@ -227,6 +240,12 @@ function checkEntry({ header, batches, part }: EntryPayload): void {
       control === undefined && !header.restartLeases,
       'no control op or TTL reset together with Redis commands',
     );
+  }
+  if (header.span !== undefined) {
+    check(formatVersion >= FeatureFormat.spans, 'a format that supports two-phase commit');
+    const isAlone = control === undefined && batches.length === 0 && part === undefined;
+    const fits = header.evaluatedAfter === undefined ? isAlone : header.span.kind === 'decision';
+    check(fits, 'a step of two-phase commit to stand alone, or to decide in a round');
   }
   if (part !== undefined) {
     check(formatVersion >= LARGE_FORMAT, 'a format that supports parts');

@@ -61,6 +61,8 @@ export const SnapshotField = {
   replica: 8,
   stagedPart: 9,
   libraries: 10,
+  /** The state of two-phase commit, in pieces. An empty piece ends it. */
+  spans: 11,
   slots: 12,
   groups: 13,
   invalidTag: 14,

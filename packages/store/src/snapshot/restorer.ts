@@ -1,4 +1,4 @@
-import { binaryOf, CodecError, decodeLibraries, formatOfGroups } from '@cashe/codec';
+import { binaryOf, CodecError, createWriter, decodeLibraries, formatOfGroups } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { layoutOf } from '../collections/layouts.js';
 import type { PageMemory } from '../engine/page-memory.js';
@@ -44,6 +44,7 @@ class SnapshotRestorer implements Restorer {
   private readonly pageMemory: PageMemory | undefined;
   private readonly entriesMax: number;
   private readonly buffer = new MessageBuffer();
+  private readonly spans = createWriter();
   private header: SnapshotHeader | undefined = undefined;
   private store: Store | undefined = undefined;
   /** The session whose cached responses are being read. */
@@ -170,6 +171,10 @@ class SnapshotRestorer implements Restorer {
         return;
       case SnapshotField.stagedPart:
         restorePart(store, body);
+        return;
+      case SnapshotField.spans:
+        if (body.length > 0) this.spans.raw(body);
+        else store.restoreSpans(this.spans.finish());
         return;
       case SnapshotField.session:
         this.restoreSession(store, body);

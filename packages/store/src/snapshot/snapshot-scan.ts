@@ -29,6 +29,7 @@ import type { CachedBatch } from '../sessions/session.js';
 import type { SessionTable } from '../sessions/session-table.js';
 import type { SlotTable } from '../slots/slot-table.js';
 import type { GroupsState, SlotState } from '../slots/types.js';
+import { encodeSteps } from '../spans/span-table.js';
 import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';
 import {
   SnapshotField,
@@ -46,6 +47,7 @@ import { type SnapshotHeader, writeHeader } from './header.js';
 import { writeGroups, writeSlots } from './slots-format.js';
 
 const FRAMING_BYTES = 4096;
+const SPAN_PIECE_BYTES = 65_536;
 /** LRU order is random in memory, so this many records' keys and values are loaded together. */
 const PREFETCHED = 32;
 
@@ -91,6 +93,8 @@ export class SnapshotScan {
   private readonly engine: Engine;
   /** The staged parts that are not written yet. */
   private readonly parts: EntryPayload[];
+  /** What is not written yet of the state of two-phase commit. */
+  private spans: Uint8Array | undefined;
   private started = false;
   private recordCount = 0;
   private sessionsDone = false;
@@ -124,6 +128,8 @@ export class SnapshotScan {
     this.access = source.access();
     this.libraries = source.engine.libraries.table;
     this.parts = [...source.staged.parts];
+    const { steps } = source.engine.spans;
+    this.spans = steps.length === 0 ? undefined : encodeSteps(steps);
     this.header = headerOf(source, earlyAboveBytes < Number.POSITIVE_INFINITY);
   }
 
@@ -167,6 +173,10 @@ export class SnapshotScan {
     }
     while (this.parts.length > 0 && writer.length < bytesMax) {
       writer.bytesAlways(SnapshotField.stagedPart, encodeEntry(this.parts.shift()!));
+    }
+    while (this.spans !== undefined && writer.length < bytesMax) {
+      writer.bytesAlways(SnapshotField.spans, this.spans.subarray(0, SPAN_PIECE_BYTES));
+      this.spans = this.spans.length === 0 ? undefined : this.spans.subarray(SPAN_PIECE_BYTES);
     }
     while (!this.sessionsDone && writer.length < bytesMax) this.writeNextSession(writer);
     this.writeRecords(writer, bytesMax);

@@ -211,6 +211,26 @@ export interface EntryHeader {
   evaluatedAfter: number;
   /** Replaces recency_hints if one of the keys is not UTF-8 or not in database 0. Format 16. */
   storedRecencyHints: Uint8Array[];
+  /** A step of two-phase commit. Format 18. */
+  span: SpanStep | undefined;
+}
+
+/** SpanStep prepares or decides a span: the transactions across shards that commit together. */
+export interface SpanStep {
+  /** The term of the meta group's leader that began the span. */
+  term: number;
+  /** Counts the spans of that term. */
+  number: number;
+  /** Makes the step a prepare, which is ignored unless its entry directly follows this index. */
+  evaluatedAfter: number;
+  /** In a prepare: the effects of each transaction in this shard. */
+  changes: EffectList[];
+  /** In a snapshot's prepare: TTLs restart once the decision is applied. */
+  restartsLeases: boolean;
+  /** In a decision: the positions of the transactions that take effect, in ascending order. */
+  committed: number[];
+  /** In the meta group's decision: the shards that have prepared. */
+  groups: number[];
 }
 
 /** BatchOutcome holds the results and effects of a batch of commands in a round. */
@@ -874,6 +894,7 @@ function createBaseEntryHeader(): EntryHeader {
     command: undefined,
     evaluatedAfter: 0,
     storedRecencyHints: [],
+    span: undefined,
   };
 }
 
@@ -955,6 +976,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     for (const v of message.storedRecencyHints) {
       writer.uint32(202).bytes(v!);
+    }
+    if (message.span !== undefined) {
+      SpanStep.encode(message.span, writer.uint32(322).fork()).join();
     }
     return writer;
   },
@@ -1172,6 +1196,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             message.storedRecencyHints.push(reader.bytes());
             continue;
           }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.span = SpanStep.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1289,6 +1321,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         : globalThis.Array.isArray(object?.stored_recency_hints)
         ? object.stored_recency_hints.map((e: any) => bytesFromBase64(e))
         : [],
+      span: isSet(object.span) ? SpanStep.fromJSON(object.span) : undefined,
     };
   },
 
@@ -1352,6 +1385,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     if (message.storedRecencyHints?.length) {
       obj.storedRecencyHints = message.storedRecencyHints.map((e) => base64FromBytes(e));
+    }
+    if (message.span !== undefined) {
+      obj.span = SpanStep.toJSON(message.span);
     }
     return obj;
   },
@@ -1475,6 +1511,210 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     message.evaluatedAfter = object.evaluatedAfter ?? 0;
     message.storedRecencyHints = object.storedRecencyHints?.map((e) => e) || [];
+    message.span = (object.span !== undefined && object.span !== null) ? SpanStep.fromPartial(object.span) : undefined;
+    return message;
+  },
+};
+
+function createBaseSpanStep(): SpanStep {
+  return { term: 0, number: 0, evaluatedAfter: 0, changes: [], restartsLeases: false, committed: [], groups: [] };
+}
+
+export const SpanStep: MessageFns<SpanStep> = {
+  encode(message: SpanStep, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.term !== 0) {
+      writer.uint32(8).uint64(message.term);
+    }
+    if (message.number !== 0) {
+      writer.uint32(16).uint64(message.number);
+    }
+    if (message.evaluatedAfter !== 0) {
+      writer.uint32(24).uint64(message.evaluatedAfter);
+    }
+    for (const v of message.changes) {
+      EffectList.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.restartsLeases !== false) {
+      writer.uint32(40).bool(message.restartsLeases);
+    }
+    if (message.committed.length !== 0) {
+      writer.uint32(50).fork();
+      for (const v of message.committed) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.groups.length !== 0) {
+      writer.uint32(58).fork();
+      for (const v of message.groups) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SpanStep {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSpanStep();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.term = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.evaluatedAfter = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.changes.push(EffectList.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.restartsLeases = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag === 48) {
+              message.committed.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 50) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.committed.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 7: {
+            if (tag === 56) {
+              message.groups.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 58) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.groups.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SpanStep {
+    return {
+      term: isSet(object.term) ? globalThis.Number(object.term) : 0,
+      number: isSet(object.number) ? globalThis.Number(object.number) : 0,
+      evaluatedAfter: isSet(object.evaluatedAfter)
+        ? globalThis.Number(object.evaluatedAfter)
+        : isSet(object.evaluated_after)
+        ? globalThis.Number(object.evaluated_after)
+        : 0,
+      changes: globalThis.Array.isArray(object?.changes) ? object.changes.map((e: any) => EffectList.fromJSON(e)) : [],
+      restartsLeases: isSet(object.restartsLeases)
+        ? globalThis.Boolean(object.restartsLeases)
+        : isSet(object.restarts_leases)
+        ? globalThis.Boolean(object.restarts_leases)
+        : false,
+      committed: globalThis.Array.isArray(object?.committed)
+        ? object.committed.map((e: any) => globalThis.Number(e))
+        : [],
+      groups: globalThis.Array.isArray(object?.groups) ? object.groups.map((e: any) => globalThis.Number(e)) : [],
+    };
+  },
+
+  toJSON(message: SpanStep): unknown {
+    const obj: any = {};
+    if (message.term !== 0) {
+      obj.term = Math.round(message.term);
+    }
+    if (message.number !== 0) {
+      obj.number = Math.round(message.number);
+    }
+    if (message.evaluatedAfter !== 0) {
+      obj.evaluatedAfter = Math.round(message.evaluatedAfter);
+    }
+    if (message.changes?.length) {
+      obj.changes = message.changes.map((e) => EffectList.toJSON(e));
+    }
+    if (message.restartsLeases !== false) {
+      obj.restartsLeases = message.restartsLeases;
+    }
+    if (message.committed?.length) {
+      obj.committed = message.committed.map((e) => Math.round(e));
+    }
+    if (message.groups?.length) {
+      obj.groups = message.groups.map((e) => Math.round(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SpanStep>): SpanStep {
+    return SpanStep.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SpanStep>): SpanStep {
+    const message = createBaseSpanStep();
+    message.term = object.term ?? 0;
+    message.number = object.number ?? 0;
+    message.evaluatedAfter = object.evaluatedAfter ?? 0;
+    message.changes = object.changes?.map((e) => EffectList.fromPartial(e)) || [];
+    message.restartsLeases = object.restartsLeases ?? false;
+    message.committed = object.committed?.map((e) => e) || [];
+    message.groups = object.groups?.map((e) => e) || [];
     return message;
   },
 };
