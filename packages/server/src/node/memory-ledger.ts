@@ -20,6 +20,11 @@ const SPARE_BYTES_MIN = 128 * MIB;
 const SPARE_PART = 1 / 20;
 /** A collection is repeated only after this much was allocated, or it would free nothing. */
 const GROWTH_BYTES = 24 * MIB;
+/**
+ * V8 starts a major GC for every 64 MiB of new Buffers, even if all are young and dead, as a
+ * snapshot's chunks are. A minor GC after this much frees them at a hundredth of the cost.
+ */
+const YOUNG_BYTES = 16 * MIB;
 export const LEDGER_CHECK_MS = 20;
 
 interface ProcessMemory {
@@ -28,6 +33,7 @@ interface ProcessMemory {
   managedBytes(): number;
   freeHeapBytes(): number;
   collect(): void;
+  collectYoung(): void;
 }
 
 export class MemoryLedger {
@@ -37,6 +43,8 @@ export class MemoryLedger {
   /** The lowest values since the last collection. */
   #leastManagedBytes = Number.POSITIVE_INFINITY;
   #leastResidentBytes = Number.POSITIVE_INFINITY;
+  /** The lowest `managedBytes` since the last minor collection. */
+  #survivedBytes = Number.POSITIVE_INFINITY;
 
   constructor(limitBytes: number, memory: ProcessMemory = ownMemory()) {
     this.#usableBytes = limitBytes * (1 - KERNEL_PART) - KERNEL_BYTES;
@@ -46,6 +54,10 @@ export class MemoryLedger {
 
   /** Call this every LEDGER_CHECK_MS. */
   check(): void {
+    const managed = this.#memory.managedBytes();
+    const isDue = managed - this.#survivedBytes >= YOUNG_BYTES;
+    if (isDue) this.#memory.collectYoung();
+    if (isDue || managed < this.#survivedBytes) this.#survivedBytes = managed;
     this.makeRoom(0);
   }
 
@@ -66,14 +78,19 @@ export class MemoryLedger {
 
   /** How much more memory the node can use without risking the process. May be negative. */
   freeBytes(): number {
-    this.check();
+    this.makeRoom(0);
     const memory = this.#memory;
     return Math.min(memory.freeHeapBytes(), this.#usableBytes - memory.residentBytes());
   }
 }
 
 function ownMemory(): ProcessMemory {
-  let gc: ((options?: { type: 'minor' }) => void) | undefined;
+  let exposed: ((...options: { type: 'minor' }[]) => void) | undefined;
+  const gc: NonNullable<typeof exposed> = (...options) => {
+    if (exposed === undefined) setFlagsFromString('--expose-gc');
+    exposed ??= runInNewContext('gc') as typeof gc;
+    exposed(...options);
+  };
   return {
     residentBytes: () => process.memoryUsage.rss(),
     managedBytes: () => {
@@ -85,11 +102,10 @@ function ownMemory(): ProcessMemory {
       return heap.heap_size_limit * HEAP_PART - heap.used_heap_size;
     },
     collect: () => {
-      if (gc === undefined) setFlagsFromString('--expose-gc');
-      gc ??= runInNewContext('gc') as NonNullable<typeof gc>;
       gc();
       // Buffers are freed in the background, and the next collection waits for that.
       gc({ type: 'minor' });
     },
+    collectYoung: () => gc({ type: 'minor' }),
   };
 }

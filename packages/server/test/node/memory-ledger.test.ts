@@ -5,11 +5,12 @@ const MIB = 2 ** 20;
 
 /** A process in a container of 1 GiB. Sizes are in MiB. */
 function processWith(data: number) {
-  const memory = { data, buffers: 0, garbage: 0, collections: 0 };
+  const memory = { data, buffers: 0, garbage: 0, collections: 0, minor: 0 };
   const ledger = new MemoryLedger(1024 * MIB, {
     residentBytes: () => (memory.data + memory.buffers + memory.garbage) * MIB,
     managedBytes: () => (memory.buffers + memory.garbage) * MIB,
     freeHeapBytes: () => Number.POSITIVE_INFINITY,
+    collectYoung: () => void memory.minor++,
     collect: () => {
       memory.garbage = 0;
       memory.collections++;
@@ -28,6 +29,16 @@ describe('the memory ledger', () => {
     memory.garbage = 350;
     ledger.check();
     expect(memory).toMatchObject({ garbage: 0, collections: 1 });
+  });
+
+  it('runs a minor collection whenever Buffers have piled up', () => {
+    const { memory, ledger } = processWith(100);
+    const minorAt = (buffers: number): number => {
+      memory.buffers = buffers;
+      ledger.check();
+      return memory.minor;
+    };
+    expect([10, 20, 30, 2, 20].map(minorAt)).toEqual([0, 1, 1, 1, 2]);
   });
 
   it('does not collect again until more has been allocated', () => {
