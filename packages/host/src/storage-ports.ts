@@ -148,6 +148,8 @@ export interface Wal {
 
 /** One write to a snapshot may be this many times `chunkBytesMax`. */
 export const CHUNKS_PER_WRITE_MAX = 16;
+/** Each read takes an event loop iteration, of which a busy node has few. */
+export const CHUNKS_PER_READ = 6;
 
 /**
  * Writes one snapshot. Each call must wait for the previous call's callback, which provides
@@ -173,8 +175,14 @@ export interface SnapshotReader {
   readonly group: number;
   /** Size of the byte stream. */
   readonly bytes: number;
-  /** The next chunk; undefined after the last one, when everything was verified. */
-  read(done: (error: WalError | undefined, chunk: Uint8Array | undefined) => void): void;
+  /**
+   * The next chunk, or as many joined as fit in `chunksMax` full ones; undefined after the last,
+   * when everything was verified.
+   */
+  read(
+    done: (error: WalError | undefined, chunk: Uint8Array | undefined) => void,
+    chunksMax?: number,
+  ): void;
   close(done: StorageDone): void;
 }
 

@@ -1,6 +1,6 @@
 import type { SnapshotReader, StorageDone, WalError } from '@cashe/host';
 import type { SnapshotMeta } from '@cashe/raft';
-import { MalformedBytes } from './bytes.js';
+import { ByteReader, MalformedBytes } from './bytes.js';
 import type { DiskFile } from './disk.js';
 import { assert, corrupt } from './errors.js';
 import {
@@ -17,6 +17,8 @@ import {
 } from './snapshot-format.js';
 
 type Done<T> = (error: WalError | undefined, value: T | undefined) => void;
+
+const FRAME_BYTES_MAX: number = FRAME_HEAD_BYTES + SNAPSHOT_CHUNK_BYTES_MAX;
 
 interface Extent {
   readonly headBytes: number;
@@ -62,39 +64,44 @@ class FileSnapshotReader implements SnapshotReader {
     this.#framesEnd = extent.fileBytes - TRAILER_BYTES;
   }
 
-  read(done: (error: WalError | undefined, chunk: Uint8Array | undefined) => void): void {
+  read(done: Done<Uint8Array>, chunksMax = 1): void {
     assert(!this.#busy, 'one read at a time');
     this.#busy = true;
     const left = this.#framesEnd - this.#offset;
-    const bytes = Math.min(left, FRAME_HEAD_BYTES + SNAPSHOT_CHUNK_BYTES_MAX);
+    const into = new Uint8Array(Math.min(left, chunksMax * FRAME_BYTES_MAX));
     // At the end of the file, still read zero bytes, so that `done` is never called synchronously.
-    this.#readFrame(new Uint8Array(bytes), done);
+    this.#file.read(into, this.#offset, (error, read) => {
+      this.#busy = false;
+      if (error !== undefined) return done(error, undefined);
+      if (left === 0) return done(this.#endError(), undefined);
+      const chunks = this.#decode(into.subarray(0, read), chunksMax);
+      if (chunks instanceof Uint8Array) done(undefined, chunks);
+      else done(chunks, undefined);
+    });
   }
 
   close(done: StorageDone): void {
     this.#file.close(done);
   }
 
-  #readFrame(into: Uint8Array, done: Done<Uint8Array>): void {
-    this.#file.read(into, this.#offset, (error, read) => {
-      this.#busy = false;
-      if (error !== undefined) return done(error, undefined);
-      if (into.length === 0) return done(this.#endError(), undefined);
-      const chunk = this.#decode(into.subarray(0, read));
-      if (!(chunk instanceof Uint8Array)) return done(chunk, undefined);
-      this.#offset += FRAME_HEAD_BYTES + chunk.length;
-      this.#frame += 1;
-      this.#bytesRead += chunk.length;
-      done(undefined, chunk);
-    });
-  }
-
-  #decode(bytes: Uint8Array): Uint8Array | WalError {
+  /** Checks the frames at the start of `bytes`, and joins their chunks in place. */
+  #decode(bytes: Uint8Array, chunksMax: number): Uint8Array | WalError {
+    let rest = bytes;
+    let end = FRAME_HEAD_BYTES;
     try {
-      return decodeFrame(bytes, this.#frame);
+      do {
+        const chunk = decodeFrame(rest, this.#frame);
+        if (rest !== bytes) bytes.set(chunk, end);
+        rest = rest.subarray(FRAME_HEAD_BYTES + chunk.length);
+        end += chunk.length;
+        this.#offset += FRAME_HEAD_BYTES + chunk.length;
+        this.#frame += 1;
+        this.#bytesRead += chunk.length;
+      } while (chunksMax > 1 && startsWithFrame(rest));
     } catch (error) {
       return asCorrupt(error, this.#file, this.#offset);
     }
+    return bytes.subarray(FRAME_HEAD_BYTES, end);
   }
 
   #endError(): WalError | undefined {
@@ -102,6 +109,11 @@ class FileSnapshotReader implements SnapshotReader {
     if (this.#bytesRead === streamBytes && this.#frame === frameCount) return undefined;
     return corrupt(this.#file.path, this.#offset, 'the snapshot is shorter than its trailer says');
   }
+}
+
+function startsWithFrame(bytes: Uint8Array): boolean {
+  const chunkBytesMax = bytes.length - FRAME_HEAD_BYTES;
+  return chunkBytesMax > 0 && new ByteReader(bytes).u32() <= chunkBytesMax;
 }
 
 function readHead(

@@ -52,6 +52,18 @@ describe('a snapshot', () => {
     await completed((done) => reader.close(done));
   });
 
+  it('is read back in fewer reads when chunks are joined', async () => {
+    const store = await openStore(new SteppedDisk());
+    const sizes = [store.chunkBytesMax, 1, 70_000, store.chunkBytesMax, 9];
+    const chunks = sizes.map((size) => randomBytes(randomNumbers(size))(size));
+    const reader = await openSnapshot(store, await writeSnapshot(store, 0, meta(1), chunks));
+    for (const joined of [chunks.slice(0, 3), chunks.slice(3)]) {
+      const bytes = await result((done) => reader.read(done, 2));
+      expect(Buffer.concat(joined).equals(bytes)).toBe(true);
+    }
+    expect(await nextChunk(reader)).toBeUndefined();
+  });
+
   it('is complete if it is listed after a crash', async () => {
     const disk = new SteppedDisk();
     const bytes = Buffer.alloc(9_000, 1);

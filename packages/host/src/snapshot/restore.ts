@@ -4,7 +4,7 @@
  */
 import { createRestorer, type PageMemory, type Restorer, type StateMachine } from '@cashe/store';
 import type { Scheduler } from '../ports.js';
-import type { SnapshotReader, SnapshotStore } from '../storage-ports.js';
+import { CHUNKS_PER_READ, type SnapshotReader, type SnapshotStore } from '../storage-ports.js';
 
 type RestoreDone = (error: Error | undefined, store: StateMachine | undefined) => void;
 
@@ -60,7 +60,7 @@ class Restore {
       this.#chunk = chunk;
       this.#error ??= error;
       this.#ended();
-    });
+    }, CHUNKS_PER_READ);
   }
 
   #ended(): void {

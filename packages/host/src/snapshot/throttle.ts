@@ -68,8 +68,11 @@ function throttledReader(reader: SnapshotReader, sleeps: SleepSchedule): Snapsho
     bytes,
     group,
     meta,
-    read: (done) =>
-      reader.read((error, chunk) => sleeps.after(chunk?.length ?? 0, () => done(error, chunk))),
+    read: (done, chunksMax) =>
+      reader.read(
+        (error, chunk) => sleeps.after(chunk?.length ?? 0, () => done(error, chunk)),
+        sleeps.isActive ? 1 : chunksMax,
+      ),
     close: (done) => reader.close(done),
   };
 }
@@ -90,6 +93,10 @@ class SleepSchedule {
     this.#throttle = throttle;
     this.#sizeBytes = Math.max(1, sizeBytes);
     this.#sinceMs = throttle.clock.nowMs();
+  }
+
+  get isActive(): boolean {
+    return this.#throttle.isThrottled();
   }
 
   /** Called after a chunk of `bytes`. Calls `next`, after a sleep if throttled. */

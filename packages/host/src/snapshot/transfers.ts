@@ -7,7 +7,7 @@ import type { InstallSnapshotRequest, LogIndex, ProgressStatus, ReplicaId } from
 import { lacksRedundancy } from '../context/redundancy.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { Scheduler, SnapshotSource } from '../ports.js';
-import type { SnapshotReader, Wal } from '../storage-ports.js';
+import { CHUNKS_PER_READ, type SnapshotReader, type Wal } from '../storage-ports.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 
 /** A replica's newest snapshot. `index` is 0 if it has none. */
@@ -194,7 +194,7 @@ export class SnapshotTransfers {
       log.info('snapshot transfer started', { group, to, index });
       const clusterTime = clusterClock.published(clock.nowMs());
       const message = { ...transfer.message, snapshot: reader.meta, clusterTime };
-      transport.sendSnapshot(group, message, sourceOf(reader), (delivered) => {
+      transport.sendSnapshot(group, message, sourceOf(reader, files.chunkBytesMax), (delivered) => {
         log.info('snapshot transfer ended', { group, to, index, delivered });
         observer?.snapshot('sent', clock.nowMs() - startedMs, delivered);
         this.#end(transfer, delivered);
@@ -214,11 +214,19 @@ export class SnapshotTransfers {
 }
 
 /** Adapts a snapshot file to the stream that is sent to a peer. */
-
-function sourceOf(reader: SnapshotReader): SnapshotSource {
+function sourceOf(reader: SnapshotReader, chunkBytesMax: number): SnapshotSource {
+  let rest: Uint8Array | undefined;
+  const firstChunkOf = (bytes: Uint8Array): Uint8Array => {
+    rest = bytes.length > chunkBytesMax ? bytes.subarray(chunkBytesMax) : undefined;
+    return bytes.subarray(0, chunkBytesMax);
+  };
   return {
     sizeBytes: reader.bytes,
-    read: (done) => reader.read(done),
+    read: (done) => {
+      if (rest !== undefined) done(undefined, firstChunkOf(rest));
+      else
+        reader.read((error, bytes) => done(error, bytes && firstChunkOf(bytes)), CHUNKS_PER_READ);
+    },
     // The file is read-only, so an error on closing it can be ignored.
     close: () => reader.close(ignoreCloseError),
   };

@@ -4,7 +4,7 @@
  */
 import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
-import { CHUNKS_PER_WRITE_MAX, type SnapshotWriter } from '../storage-ports.js';
+import { CHUNKS_PER_READ, CHUNKS_PER_WRITE_MAX, type SnapshotWriter } from '../storage-ports.js';
 import { type SnapshotBudget, unlimited } from './budget.js';
 import type { SnapshotFiles } from './throttle.js';
 
@@ -163,7 +163,7 @@ export function verifySnapshot(
       reader.read((readError, chunk) => {
         if (readError === undefined && chunk !== undefined) next();
         else reader.close((closeError) => done(readError ?? closeError));
-      });
+      }, CHUNKS_PER_READ);
     next();
   });
 }
