@@ -45,7 +45,7 @@ describe('imports', () => {
     expect(forbiddenImports(repository)).toEqual([]);
   });
 
-  it.each(['host'])('point down the table of the folders of %s', (pkg) => {
+  it.each(['host', 'server'])('point down the table of the folders of %s', (pkg) => {
     const architecture = readFileSync(join(__dirname, '../docs/architecture.md'), 'utf8');
     expect(upwardImports(repository, pkg, layersOf(architecture, pkg))).toEqual([]);
   });

@@ -68,35 +68,18 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|wal|server\/simulation|client\/core)$))/],
 ]);
 
-/**
- * What each of the server's folders may import. Relative imports are matched by their path inside
- * src/.
- */
-const allowedInServer: ReadonlyMap<string, RegExp> = new Map([
-  ['wire', /^(?!(rpc|frontends|telemetry|config|node|net)\/)/],
-  ['net', /^(?!(rpc|frontends|config|node)\/)/],
-  ['config', /^(?!(rpc|telemetry|node)\/)/],
-  ['telemetry', /^(?!(rpc|frontends|node)\/)/],
-  ['legacy', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$)/],
-  ['rpc', /^(?!(frontends|telemetry|config|node)\/|@cashe\/client)/],
-  ['frontends/shared', /^(?!(rpc|node|frontends\/(grpc|redis|rest))\/|@cashe\/client$)/],
-  ['frontends/grpc', /^(?!(rpc|node|frontends\/(redis|rest))\/|@cashe\/client$)/],
-  ['frontends/rest', /^(?!(rpc|node|frontends\/(grpc|redis))\/|@cashe\/client$)/],
-  ['frontends/redis', /^(?!(rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$)/],
-]);
-
 export function forbiddenImports(repository: Repository): string[] {
   const isForbidden = ({ source, import: { specifier }, target }: Edge): boolean => {
     if (source.area !== 'src') return false;
     const allowed = allowedImports.get(source.pkg);
     if (!specifier.startsWith('.') && allowed?.test(specifier) === false) return true;
-    const folder =
-      /^packages\/server\/src\/(frontends\/[^/]+|[^/]+)\//.exec(source.file)?.[1] ?? '';
-    if (specifier === '@cashe/wal' && folder !== '' && folder !== 'node') return true;
-    const inside = specifier.startsWith('.')
-      ? (target ?? '').replace('packages/server/src/', '')
-      : specifier;
-    return allowedInServer.get(folder)?.test(inside) === false;
+    // What the server's layers alone would allow.
+    const folder = /^packages\/server\/src\/([^/]+)\//.exec(source.file)?.[1] ?? 'node';
+    if (folder === 'node') return false;
+    if (specifier === '@cashe/wal') return true;
+    if (folder === 'rpc') return specifier.startsWith('@cashe/client');
+    if (specifier === '@cashe/client') return folder !== 'embedding';
+    return target?.startsWith('packages/server/src/rpc/') === true;
   };
   return edgesOf(repository).filter(isForbidden).map(describeEdge);
 }

@@ -7,10 +7,10 @@
 export { ConfigError } from './config/errors.js';
 export { redisFlagHint } from './config/redis-directives.js';
 export { formatAddress, parseAddress } from './net/address.js';
-export { AddressInUseError, BindError, errorCode, errorText } from './net/errors.js';
 export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
-export { describeFailure } from './system/failure.js';
+export { describeFailure } from './node/failure.js';
+export { AddressInUseError, BindError, errorCode, errorText } from './system/errors.js';
 export { readTextFile, unreadable } from './system/text-file.js';
 export {
   BACKUP_FIRST_LINE,

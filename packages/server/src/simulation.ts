@@ -2,9 +2,10 @@
  * Internal exports for the simulator and the host's tests, which run the real bootstrap and Session
  * streams on a simulated disk and network. They may change in any release.
  */
+
+export { defaultSessionLimits } from './config/call-limits.js';
 export type { Founder } from './config/options.js';
 export { type BlockedCall, BlockingCommands } from './frontends/shared/commands/blocking.js';
-export { defaultSessionLimits } from './frontends/shared/limits.js';
 export { localConnector } from './frontends/shared/local-link.js';
 export { type SessionSink, SessionStream } from './frontends/shared/session-stream.js';
 export {

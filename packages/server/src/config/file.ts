@@ -1,9 +1,9 @@
 /** Reads a configuration file, YAML or JSON, as one source of option values. */
 import { decodeYaml, TextInputError } from '@cashe/codec';
 import { Lexer } from 'yaml';
-import { isMinicache, minicacheSource } from '../legacy/minicache-file.js';
 import { readTextFile } from '../system/text-file.js';
 import { ConfigError } from './errors.js';
+import { isMinicache, minicacheSource } from './legacy/minicache-file.js';
 import { redisConfError } from './redis-directives.js';
 import { sectionsSource } from './sections-file.js';
 import type { Source } from './source.js';

@@ -3,10 +3,10 @@
  * Node configuration: the option table, loading from flags, environment and files, and printing.
  */
 
-export { GO_CONFIG_FLAG, legacyFlags, translateLegacy } from '../legacy/flags.js';
 export { effectiveSettings, effectiveValues } from './effective.js';
 export type { Variables } from './environment.js';
 export { examineConfig, parseConfig, readConfigText } from './file.js';
+export { GO_CONFIG_FLAG, legacyFlags, translateLegacy } from './legacy/flags.js';
 export { type Loaded, loadConfig } from './load.js';
 export { containerBytesFor } from './memory.js';
 export { defaultText, type OptionSpec } from './option.js';

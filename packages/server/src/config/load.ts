@@ -1,8 +1,8 @@
 /** Loads a node's configuration. Flags override the environment, which overrides the file. */
 
-import { translateLegacy } from '../legacy/flags.js';
 import { environmentConfig, type Variables } from './environment.js';
 import { readConfigFile } from './file.js';
+import { translateLegacy } from './legacy/flags.js';
 import { nodeMemory } from './memory.js';
 import { type Resolved, resolveOptions } from './resolve.js';
 import type { Source } from './source.js';

@@ -2,8 +2,8 @@
 import { changeableSettings, settingRules } from '@cashe/codec';
 import { hostConfig } from '@cashe/host';
 import type { z } from 'zod';
-import { defaultCallLimits } from '../frontends/shared/limits.js';
 import { defaultTrafficLimits } from '../net/traffic-guard.js';
+import { defaultCallLimits } from './call-limits.js';
 import { ConfigError, type ConfigPlace } from './errors.js';
 import { withFallback } from './fallback.js';
 import { fieldsOf } from './fields.js';

@@ -4,9 +4,9 @@
  */
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Quotas } from '@cashe/host';
+import { AddressInUseError, BindError, errorCode } from '../system/errors.js';
 import { formatAddress, type HostPort } from './address.js';
 import { originOfSocket } from './connection-origins.js';
-import { AddressInUseError, BindError, errorCode } from './errors.js';
 import { type ConnectionOptions, GrpcConnections } from './grpc-connections.js';
 import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';

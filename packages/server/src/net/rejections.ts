@@ -1,6 +1,27 @@
 /** Counts rejected connections and logs them, rate-limited per reason. */
 import type { Logger } from '@cashe/host';
-import type { RejectionReporter } from '../telemetry/metrics/reporters.js';
+
+/** Why a connection, stream or request was rejected before execution. */
+export type RejectedCallReason =
+  | 'connections'
+  | 'handshakes'
+  | 'handshakeTimeout'
+  | 'streams'
+  | 'calls'
+  | 'bytesInFlight'
+  | 'window'
+  | 'slowReader'
+  | 'slowSender'
+  | 'helloTimeout'
+  | 'malformed'
+  | 'unauthenticated'
+  | 'permission'
+  | 'principals'
+  | 'draining';
+
+export interface RejectionReporter {
+  rejected(reason: RejectedCallReason): void;
+}
 
 type RejectionReason =
   | 'handshakeLimit'

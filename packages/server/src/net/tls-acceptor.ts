@@ -6,8 +6,8 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { status } from '@grpc/grpc-js';
+import { errorText } from '../system/errors.js';
 import { remoteOf } from './connection-origins.js';
-import { errorText } from './errors.js';
 import { Handshakes } from './handshakes.js';
 import type { ConnectionLimits } from './limits.js';
 import { type CertificateIdentity, identityOfSocket } from './peer-identity.js';

@@ -1,7 +1,7 @@
 /** Parses a node's PEM certificate, key and CA, and validates them as its peers will. */
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { errorText } from './errors.js';
+import { errorText } from '../system/errors.js';
 import { identityOfNames } from './peer-identity.js';
 import {
   type RevocationList,

@@ -7,7 +7,7 @@ import { duplexPair } from 'node:stream';
 import { connect, type SecureContext, TLSSocket } from 'node:tls';
 import { decodePem, TextInputError } from '@cashe/codec';
 import type { Logger, Scheduler, TimerHandle } from '@cashe/host';
-import { errorCode, errorText } from './errors.js';
+import { errorCode, errorText } from '../system/errors.js';
 import { checkedBundle, type TlsBundle, type TlsFiles, TlsMaterialError } from './tls-bundle.js';
 
 interface TlsMaterialOptions {

@@ -14,11 +14,11 @@ import {
 } from '@cashe/host';
 import type { LuaEngine } from '@cashe/lua';
 import { PageMemory } from '@cashe/store';
+import { defaultGrpcLimits, type GrpcLimits } from '../config/grpc-limits.js';
 import { tailError } from '../config/limit-rules.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory, raisedBytesMax } from '../config/memory.js';
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
-import { defaultGrpcLimits, type GrpcLimits } from '../frontends/grpc/limits.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
 import type { RedisLimits } from '../frontends/redis/limits.js';
 import { ChangedKeys } from '../frontends/shared/changed-keys/changed-keys.js';
@@ -37,7 +37,6 @@ import {
   type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
-import { describeFailure } from '../system/failure.js';
 import { realClock, realScheduler, turnScheduler } from '../system/real-time.js';
 import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
@@ -65,6 +64,7 @@ import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
+import { describeFailure } from './failure.js';
 import { leaveCluster, stepsOfMembers } from './leave.js';
 import { keepRecordCurrent, transferLeaderships } from './membership.js';
 import { LEDGER_CHECK_MS, MemoryLedger } from './memory-ledger.js';

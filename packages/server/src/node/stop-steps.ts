@@ -1,5 +1,5 @@
 import type { Logger } from '@cashe/host';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 
 type Step = 'calls' | 'replicas' | 'ports' | 'storage';
 

@@ -1,7 +1,7 @@
 import { CodecError } from '@cashe/codec';
 import { GroupConfiguration } from '@cashe/proto';
 import type { Configuration, ConfigurationCodec, ReplicaId } from '@cashe/raft';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 
 /** Encodes the data of Raft configuration entries as `GroupConfiguration` messages. */
 export const configurationCodec: ConfigurationCodec = {

@@ -1,6 +1,6 @@
 import { CodecError } from '@cashe/codec';
 import type { status } from '@grpc/grpc-js';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 
 /** The gRPC status with which a peer's call is rejected. */
 export interface CallRejection {

@@ -1,7 +1,7 @@
 import { CodecError } from '@cashe/codec';
 import type { GroupState } from '@cashe/host';
 import { GroupState as Message } from '@cashe/proto';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 import { fromGroupConfiguration, toGroupConfiguration } from './configuration-codec.js';
 
 /** Encodes the shard status carried by a group heartbeat (`GroupNotice`) as a `GroupState`. */

@@ -6,7 +6,7 @@
 import { CodecError } from '@cashe/codec';
 import { AdmitRequest, AdmitResponse, IntroduceRequest, IntroduceResponse } from '@cashe/proto';
 import { type handleUnaryCall, status } from '@grpc/grpc-js';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 import { type AddressResponse, callAddress, responderIdentityError } from './address-call.js';
 import { tryDecode } from './errors.js';
 import type { TransportOptions } from './options.js';

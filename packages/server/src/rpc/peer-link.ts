@@ -1,8 +1,8 @@
 import type { TimerHandle } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import type { Client, StatusObject } from '@grpc/grpc-js';
-import { errorText } from '../net/errors.js';
 import { plainReason } from '../net/plain-reason.js';
+import { errorText } from '../system/errors.js';
 import { createPeerClient, type DialTarget, probe, resolveAddress } from './dial.js';
 import { checkResponse } from './hello.js';
 import type { HelloExchange } from './hello-exchange.js';

@@ -37,7 +37,7 @@ import type {
   HeartbeatResponse,
 } from '@cashe/raft';
 import { decodeForApply } from '@cashe/store';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 import { checkMembers, configurationCodec } from './configuration-codec.js';
 import {
   readAppendResponse,

@@ -19,7 +19,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 import type { CallRejection } from './errors.js';
 
 export type OutgoingStream = ClientDuplexStream<Buffer, Buffer>;

@@ -3,7 +3,7 @@ import type { ReplicaAddress, SnapshotSink, TimerHandle } from '@cashe/host';
 import { type InstallSnapshotHead, InstallSnapshotResponse as Reply } from '@cashe/proto';
 import type { InstallSnapshotResponse, ReplicaId } from '@cashe/raft';
 import { type handleClientStreamingCall, type sendUnaryData, status } from '@grpc/grpc-js';
-import { errorText } from '../net/errors.js';
+import { errorText } from '../system/errors.js';
 import type { CallRejection } from './errors.js';
 import { shownName } from './hello.js';
 import { type HelloExchange, isRejection } from './hello-exchange.js';

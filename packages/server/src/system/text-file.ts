@@ -1,7 +1,7 @@
 /** Reads the text files that users provide: configuration, policies, tokens and PEM files. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { decodeText, TextInputError } from '@cashe/codec';
-import { errorCode } from '../net/errors.js';
+import { errorCode } from './errors.js';
 
 const reasons: ReadonlyMap<string | undefined, string> = new Map([
   ['ENOENT', 'no such file'],

@@ -6,8 +6,8 @@
 
 import type { AccessAudit, AuditEvent, Clock, Scheduler, TimerHandle } from '@cashe/host';
 import type { AuditLevel } from '../config/options.js';
+import type { RejectionReporter } from '../net/rejections.js';
 import type { AuditSink } from './log.js';
-import type { RejectionReporter } from './metrics/reporters.js';
 
 interface AuditLimits {
   readonly windowMs: number;

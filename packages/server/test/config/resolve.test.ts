@@ -1,7 +1,7 @@
 import { hostConfig } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { effectiveSettings } from '../../src/config/effective.js';
-import { defaultGrpcLimits } from '../../src/frontends/grpc/limits.js';
+import { defaultGrpcLimits } from '../../src/config/grpc-limits.js';
 import { hostSettings, storageSizes } from '../../src/node/wiring/tuning.js';
 import { errorOf, resolve } from '../support/config.js';
 

@@ -2,9 +2,9 @@ import { connect } from 'node:net';
 import { AppendEntriesRequest } from '@cashe/proto';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { AddressInUseError } from '../../src/net/errors.js';
 import { encodeFrame } from '../../src/rpc/raft-codec.js';
 import { openStream } from '../../src/rpc/service.js';
+import { AddressInUseError } from '../../src/system/errors.js';
 import { heartbeat, type TestNode, TestNodes, until } from './support/nodes.js';
 
 const nodes = new TestNodes();

@@ -7,8 +7,8 @@ import {
   type Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
+import { defaultGrpcLimits, type GrpcLimits } from '../../src/config/grpc-limits.js';
 import { GrpcServer } from '../../src/frontends/grpc/grpc-server.js';
-import { defaultGrpcLimits, type GrpcLimits } from '../../src/frontends/grpc/limits.js';
 import { NodeConfiguration } from '../../src/frontends/grpc/node-configuration.js';
 import { Authenticator } from '../../src/frontends/shared/authenticate.js';
 import { createDispatcher, type Dispatcher } from '../../src/frontends/shared/dispatcher.js';

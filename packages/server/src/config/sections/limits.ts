@@ -1,6 +1,7 @@
 /** The `limits` section: configurable limits of the client-facing services. */
-import { defaultGrpcLimits } from '../../frontends/grpc/limits.js';
+
 import { defaultTrafficLimits } from '../../net/traffic-guard.js';
+import { defaultGrpcLimits } from '../grpc-limits.js';
 import type { Defaulted, Field } from '../option.js';
 import { bytes, bytesText, integer } from '../values.js';
 

@@ -3,6 +3,7 @@ import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, wholeEntryLimitsMax } f
 import type { Logger } from '@cashe/host';
 import { ClusterService as clusterDefinition, HealthService } from '@cashe/proto';
 import { Server, type ServerOptions } from '@grpc/grpc-js';
+import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { HostPort } from '../../net/address.js';
 import { connectionOrigins } from '../../net/connection-origins.js';
 import { rejectCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
@@ -22,7 +23,6 @@ import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
 import { ClusterService } from './cluster-service.js';
 import { Health } from './health.js';
 import { KvService } from './kv-service.js';
-import type { GrpcLimits } from './limits.js';
 import type { NodeConfiguration } from './node-configuration.js';
 import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';

@@ -42,6 +42,7 @@ import {
   type TtlResponse,
 } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
+import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { CommandExecutor, ExecuteInput } from '../shared/commands/execute.js';
 import {
   clearOf,
@@ -76,7 +77,6 @@ import {
   setManyResults,
   setResponse,
 } from './kv-results.js';
-import type { GrpcLimits } from './limits.js';
 import { receiving, receivingBytes } from './received.js';
 import { type SubscribeCall, type SubscribeService, subscribeMethod } from './subscribe-service.js';
 import type { ServeBytes, UnaryHandler, UnaryMethods } from './unary-methods.js';

@@ -3,9 +3,9 @@
 import { PAYLOAD_BYTES_DEFAULT } from '@cashe/codec';
 import { type Changes, differences } from '@cashe/host';
 import { type ConfigureNodeRequest, type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
+import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { LogLevel as LevelName } from '../../config/options.js';
 import { invalidArgument } from '../shared/failure.js';
-import type { GrpcLimits } from './limits.js';
 
 interface LogLevelControl {
   readonly level: LevelName;

@@ -3,7 +3,7 @@
  * return the error instead, and the handler rejects the call with INVALID_ARGUMENT.
  */
 import type { MethodDefinition } from '@grpc/grpc-js';
-import { errorText } from '../../net/errors.js';
+import { errorText } from '../../system/errors.js';
 import type { CallFailure } from '../shared/failure.js';
 
 export type Received<T> =

@@ -14,17 +14,17 @@ import { decodeSessionRequest, MESSAGE_BYTES_LIMIT, type SessionRequest } from '
 import { Quotas } from '@cashe/host';
 import { KVService } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
+import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
-import { errorText } from '../../net/errors.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { countStream } from '../../net/grpc-js/http2-servers.js';
+import { errorText } from '../../system/errors.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
 import { BatchObserver } from '../shared/batch-observer.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { mayBeOldClient } from '../shared/old-clients.js';
 import { SessionStream } from '../shared/session-stream.js';
 import { fail } from './grpc-stream.js';
-import type { GrpcLimits } from './limits.js';
 import { GrpcSessionSink } from './session-sink.js';
 import { toStatus } from './status.js';
 

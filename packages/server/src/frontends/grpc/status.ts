@@ -2,7 +2,7 @@
 import type { CasheOutcome } from '@cashe/client/core';
 import { Outcome } from '@cashe/codec';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
-import { errorText } from '../../net/errors.js';
+import { errorText } from '../../system/errors.js';
 import { type CallFailure, type FailureCode, outcomeTexts } from '../shared/failure.js';
 
 const statusByCode: Readonly<Record<FailureCode, status>> = {

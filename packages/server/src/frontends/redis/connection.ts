@@ -12,7 +12,7 @@ import {
 import { CommandError, resolveCommand, unknownCommand, wrongArity } from '@cashe/commands';
 import { ANONYMOUS } from '@cashe/host';
 import type { HostPort } from '../../net/address.js';
-import { errorText } from '../../net/errors.js';
+import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
 import type { Authenticated } from '../shared/authenticate.js';
 import {

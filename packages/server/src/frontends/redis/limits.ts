@@ -1,5 +1,5 @@
+import type { CallLimits } from '../../config/call-limits.js';
 import type { ConnectionLimits } from '../../net/limits.js';
-import type { CallLimits } from '../shared/limits.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -18,7 +18,7 @@ import {
   transferMs,
 } from '@cashe/codec';
 import type { LocalRead } from '@cashe/host';
-import { errorText } from '../../net/errors.js';
+import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
 import { type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
 import type { SettledOp } from '../shared/ops.js';

@@ -3,7 +3,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { errorCode } from '../../net/errors.js';
+import { errorCode } from '../../system/errors.js';
 import { errorBody } from './error-replies.js';
 import type { HttpLimits } from './limits.js';
 import { type HttpFailure, publicFailure } from './status.js';

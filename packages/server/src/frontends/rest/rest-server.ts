@@ -1,7 +1,6 @@
 /** The REST frontend: creates the HTTP port and registers its routes. */
 import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
-import { addCompatRoutes, compatHint } from '../../legacy/rest/routes.js';
 import { connectionOrigins } from '../../net/connection-origins.js';
 import { addBackupRoute } from './backup-route.js';
 import { addBatchRoute } from './batch-route.js';
@@ -16,6 +15,7 @@ import { addDesiredStateRoutes } from './desired-state-routes.js';
 import { addExecuteRoute } from './execute-route.js';
 import { HttpPort, type HttpTls } from './http-port.js';
 import { addKeyRoutes } from './key-routes.js';
+import { addCompatRoutes, compatHint } from './legacy/routes.js';
 import type { HttpLimits, RestLimits } from './limits.js';
 import { addOpenApi, addOpenApiRoute } from './openapi.js';
 import { addOverviewRoute } from './overview-route.js';

@@ -21,6 +21,7 @@ import {
   Quotas,
   type Requester,
 } from '@cashe/host';
+import type { CallLimits, SessionLimits } from '../../config/call-limits.js';
 import { LargeInputs } from '../../net/large-inputs.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import type { Frontend, Reporters } from '../../telemetry/metrics/reporters.js';
@@ -30,7 +31,6 @@ import type { Authenticator } from './authenticate.js';
 import { CallOutput, type ResponseStream, resultBytesOf } from './call-output.js';
 import { BlockingCommands } from './commands/blocking.js';
 import { CallError, type CallFailure, failureOf, notInCluster, rejectedCall } from './failure.js';
-import type { CallLimits, SessionLimits } from './limits.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
 import { orderedRunsOf, RESULT_BYTES, type SettledOp } from './ops.js';
 import { FREE_BYTES, OutputBudget } from './output-budget.js';

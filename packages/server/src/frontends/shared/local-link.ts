@@ -13,8 +13,8 @@ import type {
 } from '@cashe/client/core';
 import type { Origin, SessionResponse } from '@cashe/codec';
 import type { Calls, Quotas } from '@cashe/host';
+import type { SessionLimits } from '../../config/call-limits.js';
 import type { CallFailure } from './failure.js';
-import type { SessionLimits } from './limits.js';
 import { type SessionSink, SessionStream } from './session-stream.js';
 
 interface LocalConnectorOptions {

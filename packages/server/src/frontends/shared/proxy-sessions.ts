@@ -24,10 +24,10 @@ import {
   type ReadResult,
 } from '@cashe/codec';
 import { type Calls, Quotas } from '@cashe/host';
+import type { CallLimits, SessionLimits } from '../../config/call-limits.js';
+import type { RejectionReporter } from '../../net/rejections.js';
 import { realRandom, realScheduler } from '../../system/real-time.js';
-import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import { CallError, notInCluster, rejectedCall } from './failure.js';
-import type { CallLimits, SessionLimits } from './limits.js';
 import { localConnector } from './local-link.js';
 import type { SettledOp } from './ops.js';
 

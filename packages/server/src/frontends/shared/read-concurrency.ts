@@ -3,7 +3,7 @@
  * large. It is higher while requests and recent responses are small, so that a read does not queue
  * behind the ReadIndex rounds of other reads.
  */
-import type { SessionLimits } from './limits.js';
+import type { SessionLimits } from '../../config/call-limits.js';
 
 type ReadLimits = Pick<SessionLimits, 'readsInFlightMax' | 'readBytesMax' | 'readAnswersBytesMax'>;
 

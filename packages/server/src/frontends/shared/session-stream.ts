@@ -20,10 +20,10 @@ import {
   windowBytesFor,
 } from '@cashe/codec';
 import type { Calls, HelloView, Quotas } from '@cashe/host';
-import type { RejectedCallReason, RejectionReporter } from '../../telemetry/metrics/reporters.js';
+import type { SessionLimits } from '../../config/call-limits.js';
+import type { RejectedCallReason, RejectionReporter } from '../../net/rejections.js';
 import type { BatchObserver } from './batch-observer.js';
 import { type CallFailure, notInCluster } from './failure.js';
-import type { SessionLimits } from './limits.js';
 import { withUpgradeAdvice } from './old-clients.js';
 import { ReadConcurrency } from './read-concurrency.js';
 import { SessionWaits } from './session-waits.js';

@@ -2,11 +2,11 @@
 import { ClusterClient, type StatusResponse, type WatchTopologyResponse } from '@cashe/proto';
 import type { NodeRecord } from '@cashe/store';
 import { type CallOptions, Metadata, type ServiceError, status } from '@grpc/grpc-js';
-import { clientAddressBehind } from '../../legacy/rest-member.js';
 import { plainReason } from '../../net/plain-reason.js';
 import { dialCredentials, dialOptions, type PeerMaterial } from '../../rpc/index.js';
 import { JoinRejectedError, type MemberClient } from './join.js';
 import { recordsOf } from './records.js';
+import { clientAddressBehind } from './rest-member.js';
 
 const CALL_MS = 10_000;
 const TOPOLOGY_TIMEOUT_MS = 3_000;

@@ -20,8 +20,8 @@ import {
   type SegmentView,
   StorageError,
 } from '@cashe/wal';
-import { errorText } from '../../net/errors.js';
 import { configurationCodec } from '../../rpc/configuration-codec.js';
+import { errorText } from '../../system/errors.js';
 import { realScheduler } from '../../system/real-time.js';
 import { logError, recordError } from '../bootstrap/directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from '../bootstrap/records.js';

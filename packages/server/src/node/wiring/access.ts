@@ -3,10 +3,10 @@
 import type { AccessPorts, Calls, Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
 import { Authenticator } from '../../frontends/shared/authenticate.js';
+import type { RejectionReporter } from '../../net/rejections.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import { AuditLog } from '../../telemetry/audit-log.js';
 import { auditSinkOf } from '../../telemetry/log.js';
-import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 
 export interface NodeAccess {
   /** Shared by the gRPC and REST frontends. */

@@ -3,6 +3,7 @@
  * sets and never contain keys, addresses or principals; excess values are counted as `other`.
  */
 import type { GapReason } from '@cashe/codec';
+import type { RejectionReporter } from '../../net/rejections.js';
 
 /** The frontend through which a call arrived. */
 export type Frontend = 'session' | 'unary' | 'rest' | 'redis';
@@ -14,28 +15,6 @@ export interface CallReporter {
    * error code, or `OK`.
    */
   responded(verb: string, code: string, ms: number): void;
-}
-
-/** Why a connection, stream or request was rejected before execution. */
-export type RejectedCallReason =
-  | 'connections'
-  | 'handshakes'
-  | 'handshakeTimeout'
-  | 'streams'
-  | 'calls'
-  | 'bytesInFlight'
-  | 'window'
-  | 'slowReader'
-  | 'slowSender'
-  | 'helloTimeout'
-  | 'malformed'
-  | 'unauthenticated'
-  | 'permission'
-  | 'principals'
-  | 'draining';
-
-export interface RejectionReporter {
-  rejected(reason: RejectedCallReason): void;
 }
 
 /** The reporters given to the frontends; implemented in `call-metrics.ts`. */

@@ -8,7 +8,7 @@ import { type ForwardedCall, Quotas } from '@cashe/host';
 import { HealthClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { expect } from '@jest/globals';
-import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { defaultGrpcLimits } from '../../../src/config/grpc-limits.js';
 import { createProxySessions } from '../../../src/frontends/shared/proxy-sessions.js';
 import { Handshakes } from '../../../src/net/handshakes.js';
 import { RestFixture } from '../../frontends/rest/support/rest-fixture.js';

@@ -1,6 +1,6 @@
 /** A client port backed by a fake host, with attacker connections and one well-behaved client. */
 
-import type { GrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import type { GrpcLimits } from '../../../src/config/grpc-limits.js';
 import { defaultTrafficLimits, type TrafficLimits } from '../../../src/net/traffic-guard.js';
 import { ApiFixture, responseOf } from '../../support/api-fixture.js';
 import { Attacker } from './attacker.js';

@@ -7,7 +7,7 @@ import { HealthCheckResponse_ServingStatus as Serving } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { GrpcServer } from '../../../src/frontends/grpc/grpc-server.js';
-import { AddressInUseError, BindError } from '../../../src/net/errors.js';
+import { AddressInUseError, BindError } from '../../../src/system/errors.js';
 import {
   ApiFixture,
   failure,

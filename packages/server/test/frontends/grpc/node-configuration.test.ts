@@ -1,7 +1,7 @@
 // ConfigureNode changes the shared limits object and the log level.
 import { LogLevel } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
-import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { defaultGrpcLimits } from '../../../src/config/grpc-limits.js';
 import { NodeConfiguration } from '../../../src/frontends/grpc/node-configuration.js';
 
 const unchanged = { logLevel: LogLevel.UNSPECIFIED };

@@ -3,7 +3,7 @@
 import { Code, Outcome, type SessionResponse } from '@cashe/codec';
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import type { GrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import type { GrpcLimits } from '../../../src/config/grpc-limits.js';
 import { ApiFixture, trailer, until } from '../../support/api-fixture.js';
 import { clusterId, hello, leader } from '../../support/fake-calls.js';
 import { clientHello, getOps, SessionClient, setOps } from '../../support/session-client.js';

@@ -7,7 +7,7 @@ import {
   encodeCommandResult,
   openPolicy,
 } from '@cashe/codec';
-import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { defaultGrpcLimits } from '../../../src/config/grpc-limits.js';
 import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
 import { RedisServer } from '../../../src/frontends/redis/redis-server.js';
 import { ChangedKeys } from '../../../src/frontends/shared/changed-keys/changed-keys.js';

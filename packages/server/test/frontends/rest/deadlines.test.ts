@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { defaultCallLimits } from '../../../src/frontends/shared/limits.js';
+import { defaultCallLimits } from '../../../src/config/call-limits.js';
 import { failed, RestFixture } from './support/rest-fixture.js';
 
 const fixture = new RestFixture();

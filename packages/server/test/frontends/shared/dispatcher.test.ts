@@ -2,7 +2,7 @@
 // must implement itself.
 import { noAudit } from '@cashe/host';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { defaultGrpcLimits } from '../../../src/config/grpc-limits.js';
 import { removeMemberCall } from '../../../src/frontends/shared/admin-calls.js';
 import { Authenticator } from '../../../src/frontends/shared/authenticate.js';
 import {

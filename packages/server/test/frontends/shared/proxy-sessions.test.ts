@@ -4,7 +4,7 @@ import type { Caller, Core } from '@cashe/client/core';
 import { opFor } from '@cashe/codec';
 import { Quotas } from '@cashe/host';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { defaultGrpcLimits } from '../../../src/config/grpc-limits.js';
 import { CallError } from '../../../src/frontends/shared/failure.js';
 import {
   createProxySessions,

@@ -1,7 +1,7 @@
 // The long polls of blocked SDK commands on a Session stream, without a transport.
 import { Code, decodeCommandWait, waitBatch, waitIn } from '@cashe/codec';
 import { Quotas } from '@cashe/host';
-import { defaultSessionLimits } from '../../../src/frontends/shared/limits.js';
+import { defaultSessionLimits } from '../../../src/config/call-limits.js';
 import { SessionStream } from '../../../src/frontends/shared/session-stream.js';
 import { FakeCalls } from '../../support/fake-calls.js';
 import { originOf } from '../../support/origins.js';

@@ -9,7 +9,7 @@ import {
   type Reply,
 } from '@cashe/codec';
 import { CommandError, globMatches, wrongArity } from '@cashe/commands';
-import { errorText } from '../../../net/errors.js';
+import { errorText } from '../../../system/errors.js';
 import { failureOf } from '../../shared/failure.js';
 import { type Client, whenSettled } from '../client.js';
 import { failureText } from '../error-replies.js';

@@ -4,6 +4,7 @@ import { CasheError, type CasheErrorCode, type CasheOutcome } from '@cashe/clien
 import { type Op, type Origin, opRule, type ReadResult } from '@cashe/codec';
 import { type AdminResponse, noAudit, Quotas } from '@cashe/host';
 import { BackupResponse, GetOverviewResponse } from '@cashe/proto';
+import { defaultCallLimits } from '../../../../src/config/call-limits.js';
 import type { HttpPort } from '../../../../src/frontends/rest/http-port.js';
 import {
   defaultHttpLimits,
@@ -18,7 +19,6 @@ import {
 } from '../../../../src/frontends/shared/authenticate.js';
 import { Dispatcher } from '../../../../src/frontends/shared/dispatcher.js';
 import type { CallFailure } from '../../../../src/frontends/shared/failure.js';
-import { defaultCallLimits } from '../../../../src/frontends/shared/limits.js';
 import type { SettledOp } from '../../../../src/frontends/shared/ops.js';
 import type { OpRunOptions } from '../../../../src/frontends/shared/proxy-sessions.js';
 import { clusterId, FakeCalls, member } from '../../../support/fake-calls.js';

@@ -2,8 +2,8 @@
 
 import type { NodeView } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
-import type { RouteParts } from '../../frontends/rest/parts.js';
-import { invalidArgument, rejectedCall } from '../../frontends/shared/failure.js';
+import { invalidArgument, rejectedCall } from '../../shared/failure.js';
+import type { RouteParts } from '../parts.js';
 import { addNode, removeNode } from './members.js';
 import { bodyOf, has, pathField, readText, removeKey, textField, writeText } from './values.js';
 

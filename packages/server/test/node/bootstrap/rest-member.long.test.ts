@@ -3,7 +3,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { RestNodes, sendRequest } from '../frontends/rest/support/rest-nodes.js';
+import { RestNodes, sendRequest } from '../../frontends/rest/support/rest-nodes.js';
 
 const nodes = new RestNodes();
 

@@ -1,8 +1,8 @@
 // Adding nodes, removing nodes and stepping down through the compatibility routes. One real node
 // bootstraps a cluster, and others with empty data directories wait to be added.
 import { afterEach, describe, expect, it } from '@jest/globals';
-import type { RunningNode } from '../../src/index.js';
-import { post, type Reply, RestNodes, sendRequest } from '../frontends/rest/support/rest-nodes.js';
+import type { RunningNode } from '../../../../src/index.js';
+import { post, type Reply, RestNodes, sendRequest } from '../support/rest-nodes.js';
 
 const nodes = new RestNodes();
 afterEach(() => nodes.stopAll());

@@ -3,12 +3,12 @@
  * flags and defaults are translated into ordinary option sources; see docs/migration.md.
  */
 import { hostname } from 'node:os';
-import { ConfigError, show } from '../config/errors.js';
-import type { OptionKey } from '../config/schema.js';
-import type { GenesisEntry } from '../config/sections/cluster.js';
-import { anyHost } from '../config/sections/listen.js';
-import type { Given, Source } from '../config/source.js';
-import { isLoopback, parseAddress } from '../net/address.js';
+import { isLoopback, parseAddress } from '../../net/address.js';
+import { ConfigError, show } from '../errors.js';
+import type { OptionKey } from '../schema.js';
+import type { GenesisEntry } from '../sections/cluster.js';
+import { anyHost } from '../sections/listen.js';
+import type { Given, Source } from '../source.js';
 import { isMinicacheSource, minicacheCertificates, RAFT_PORT_OFFSET } from './minicache-file.js';
 
 const systems = ['raft-cache', 'minicache', 'minicacher'] as const;

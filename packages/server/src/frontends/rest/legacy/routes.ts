@@ -4,9 +4,9 @@
  * all can be served at once.
  */
 import type { FastifyInstance } from 'fastify';
-import { acceptRawBodies } from '../../frontends/rest/body.js';
-import { failureOfRequest, sendFailure } from '../../frontends/rest/error-replies.js';
-import type { RouteParts } from '../../frontends/rest/parts.js';
+import { acceptRawBodies } from '../body.js';
+import { failureOfRequest, sendFailure } from '../error-replies.js';
+import type { RouteParts } from '../parts.js';
 import { addMinicacheRoutes } from './minicache.js';
 import { addMinicacherRoutes } from './minicacher.js';
 import { addRaftCacheRoutes } from './raft-cache.js';

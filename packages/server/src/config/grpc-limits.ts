@@ -1,11 +1,11 @@
-import { type ConnectionLimits, defaultConnectionLimits } from '../../net/limits.js';
-import { defaultTrafficLimits, type TrafficLimits } from '../../net/traffic-guard.js';
+import { type ConnectionLimits, defaultConnectionLimits } from '../net/limits.js';
+import { defaultTrafficLimits, type TrafficLimits } from '../net/traffic-guard.js';
 import {
   type CallLimits,
   defaultCallLimits,
   defaultSessionLimits,
   type SessionLimits,
-} from '../shared/limits.js';
+} from './call-limits.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

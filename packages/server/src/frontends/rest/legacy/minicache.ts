@@ -1,6 +1,6 @@
 /** Compatibility routes for minicache, which returns 200 for a miss. */
 import type { FastifyInstance } from 'fastify';
-import type { RouteParts } from '../../frontends/rest/parts.js';
+import type { RouteParts } from '../parts.js';
 import { bodyOf, pathField, readText, textField, textOrEmpty, writeText } from './values.js';
 
 export function addMinicacheRoutes(scope: FastifyInstance, { served }: RouteParts): void {

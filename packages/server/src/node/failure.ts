@@ -1,6 +1,6 @@
 /** Formats fatal errors: one line for an operational error, plus a stack trace for a bug. */
 import { ConfigError } from '../config/errors.js';
-import { AddressInUseError, BindError, errorCode } from '../net/errors.js';
+import { AddressInUseError, BindError, errorCode } from '../system/errors.js';
 
 interface Failure {
   readonly line: string;

@@ -1,11 +1,11 @@
 // Tests that existing minicache configuration files work unchanged.
 import { describe, expect, it } from '@jest/globals';
-import { parseConfig } from '../../src/config/file.js';
-import type { Resolved } from '../../src/config/resolve.js';
-import { resolveOptions } from '../../src/config/resolve.js';
-import { Tree } from '../../src/config/tree.js';
-import { minicacheSource } from '../../src/legacy/minicache-file.js';
-import { errorOf, type flags, resolve } from '../support/config.js';
+import { parseConfig } from '../../../src/config/file.js';
+import { minicacheSource } from '../../../src/config/legacy/minicache-file.js';
+import type { Resolved } from '../../../src/config/resolve.js';
+import { resolveOptions } from '../../../src/config/resolve.js';
+import { Tree } from '../../../src/config/tree.js';
+import { errorOf, type flags, resolve } from '../../support/config.js';
 
 const node = (id: string, host: string, restPort: number, grpcPort: number): string =>
   `        "${id}": {

@@ -7,13 +7,13 @@ import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { didYouMean } from '@cashe/codec';
 import { z } from 'zod';
-import type { ConfigError } from '../config/errors.js';
-import type { OptionKey } from '../config/schema.js';
-import { sectionNames } from '../config/sections-file.js';
-import type { Given, Source } from '../config/source.js';
-import type { Tree } from '../config/tree.js';
-import { integer, nodeId, text } from '../config/values.js';
-import { formatAddress } from '../net/address.js';
+import { formatAddress } from '../../net/address.js';
+import type { ConfigError } from '../errors.js';
+import type { OptionKey } from '../schema.js';
+import { sectionNames } from '../sections-file.js';
+import type { Given, Source } from '../source.js';
+import type { Tree } from '../tree.js';
+import { integer, nodeId, text } from '../values.js';
 
 /** Recognizes a minicache file: it has a map of maps named `nodes` and no Cashe section. */
 export function isMinicache(tree: Tree): boolean {

@@ -1,8 +1,8 @@
 // Users of raft-cache, minicacher and minicache can migrate by changing a port. Checks the status
 // codes and bodies of each of their routes against real nodes.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { RunningNode } from '../../src/index.js';
-import { type Reply, RestNodes, sendRequest } from '../frontends/rest/support/rest-nodes.js';
+import type { RunningNode } from '../../../../src/index.js';
+import { type Reply, RestNodes, sendRequest } from '../support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let node: RunningNode;

@@ -2,11 +2,11 @@
  * Adds and removes nodes for the compatibility routes, which identify them by id and Raft address.
  */
 import type { FastifyReply } from 'fastify';
-import type { RestNode } from '../../frontends/rest/parts.js';
-import { expectResponse, requireAddress } from '../../frontends/shared/admin-calls.js';
-import type { CallContext } from '../../frontends/shared/dispatcher.js';
-import { invalidArgument } from '../../frontends/shared/failure.js';
-import { isNodeId, nodeIdAllowed } from '../../wire/ids.js';
+import { isNodeId, nodeIdAllowed } from '../../../wire/ids.js';
+import { expectResponse, requireAddress } from '../../shared/admin-calls.js';
+import type { CallContext } from '../../shared/dispatcher.js';
+import { invalidArgument } from '../../shared/failure.js';
+import type { RestNode } from '../parts.js';
 
 interface AddRequest {
   readonly nodeId: string;

@@ -1,11 +1,11 @@
 /** Helpers for the compatibility routes, in which keys and values are text. */
 import { opFor } from '@cashe/codec';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { parseJson } from '../../frontends/rest/body.js';
-import { rejectedByHttp } from '../../frontends/rest/status.js';
-import type { CallContext } from '../../frontends/shared/dispatcher.js';
-import { invalidArgument } from '../../frontends/shared/failure.js';
-import { readOf, writtenOf } from '../../frontends/shared/ops.js';
+import type { CallContext } from '../../shared/dispatcher.js';
+import { invalidArgument } from '../../shared/failure.js';
+import { readOf, writtenOf } from '../../shared/ops.js';
+import { parseJson } from '../body.js';
+import { rejectedByHttp } from '../status.js';
 
 /** Parses the body, which must be a JSON object. */
 export function bodyOf(request: FastifyRequest): Readonly<Record<string, unknown>> {

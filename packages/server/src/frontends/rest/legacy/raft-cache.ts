@@ -1,7 +1,7 @@
 /** Compatibility routes for raft-cache: key and value are in the path; responses are plain text. */
 import type { FastifyInstance } from 'fastify';
-import type { RouteParts } from '../../frontends/rest/parts.js';
-import { rejectedCall } from '../../frontends/shared/failure.js';
+import { rejectedCall } from '../../shared/failure.js';
+import type { RouteParts } from '../parts.js';
 import { addNode, removeNode } from './members.js';
 import { bodyOf, pathField, readText, removeKey, textField, writeText } from './values.js';
 
