@@ -19,4 +19,4 @@ export {
 } from './embedding/embedding.js';
 export type { EmbeddedSettings } from './embedding/gen/options.js';
 export type { ClientAuth } from './net/tls-acceptor.js';
-export type { NodeTuning } from './node/runtime.js';
+export type { NodeTuning } from './node/wiring/tuning.js';

@@ -8,8 +8,8 @@ import { readConfigFile } from '../config/file.js';
 import { nodeMemory } from '../config/memory.js';
 import type { Founder, RunningNode } from '../config/options.js';
 import { resolveOptions } from '../config/resolve.js';
-import type { NodeTuning } from '../node/runtime.js';
 import { startNode as startResolved } from '../node/start-node.js';
+import type { NodeTuning } from '../node/wiring/tuning.js';
 import type { DeclaredOptions, DeclaredTlsOptions, EmbeddedSettings } from './gen/options.js';
 import { checkNames, sourceOf } from './option-source.js';
 

@@ -3,7 +3,8 @@
 import type { Logger } from '@cashe/host';
 import type { NodeOptions, RunningNode } from '../config/options.js';
 import { createLogger } from '../telemetry/log.js';
-import { NodeRuntime, type NodeTuning } from './runtime.js';
+import { NodeRuntime } from './runtime.js';
+import type { NodeTuning } from './wiring/tuning.js';
 
 /**
  * Starts a node in this process and resolves once its ports are bound. The result's `ready` promise

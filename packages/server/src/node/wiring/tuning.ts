@@ -2,8 +2,24 @@
 
 import { PAYLOAD_BYTES_DEFAULT } from '@cashe/codec';
 import type { HostConfig } from '@cashe/host';
+import type { GrpcLimits } from '../../config/grpc-limits.js';
+import type { NodeMemory } from '../../config/memory.js';
 import type { RaftOptions } from '../../config/options.js';
+import type { RedisLimits } from '../../frontends/redis/limits.js';
+import type { TransportLimits } from '../../rpc/index.js';
 import type { StorageSizes } from './storage.js';
+
+/** Overrides of internal limits and timers, for tests and benchmarks. */
+export interface NodeTuning {
+  readonly host?: Partial<HostConfig>;
+  readonly storage?: Partial<StorageSizes>;
+  readonly transport?: Partial<TransportLimits>;
+  readonly api?: Partial<GrpcLimits>;
+  readonly redis?: Partial<RedisLimits>;
+  readonly memory?: NodeMemory;
+  /** How often certificate files are checked for changes. */
+  readonly certificatePollMs?: number;
+}
 
 /**
  * A snapshot is due after a log of its own size. The rest holds what is written while a snapshot is

@@ -1,0 +1,275 @@
+/** Creates a node's components, and opens and closes its ports. */
+import { crc32 } from 'node:zlib';
+import { FeatureFormat, FORMAT_VERSION } from '@cashe/codec';
+import { type Cluster, type Logger, NodeCalls, type NodeView, ProgressMeter } from '@cashe/host';
+import type { LuaEngine } from '@cashe/lua';
+import { defaultGrpcLimits, type GrpcLimits } from '../config/grpc-limits.js';
+import { defaultBytesMax, type NodeMemory, nodeMemory, raisedBytesMax } from '../config/memory.js';
+import type { NodeOptions } from '../config/options.js';
+import { GrpcServer } from '../frontends/grpc/grpc-server.js';
+import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
+import { ChangedKeys } from '../frontends/shared/changed-keys/changed-keys.js';
+import { changedKeysPoll } from '../frontends/shared/changed-keys/poll.js';
+import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
+import type { Overview } from '../frontends/shared/overview/overview.js';
+import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
+import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.js';
+import type { TlsMaterial } from '../net/tls-material.js';
+import type { PubSub } from '../pubsub/pubsub.js';
+import { createTransport, type PeerTransport } from '../rpc/index.js';
+import { realClock, realScheduler } from '../system/real-time.js';
+import type { Activity } from '../telemetry/activity/activity.js';
+import { levelSetter } from '../telemetry/log.js';
+import type { NodeSources } from '../telemetry/metrics/sources.js';
+import type { Relay } from '../wire/relay.js';
+import { AddressBook } from './address-book.js';
+import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
+import { Introductions } from './bootstrap/waiting-for-join.js';
+import { MemoryLedger } from './memory-ledger.js';
+import { NodeState } from './node-state.js';
+import { ScriptReadiness } from './script-readiness.js';
+import { warnAtStart } from './start-warnings.js';
+import { createAccess, type NodeAccess } from './wiring/access.js';
+import { HttpPorts } from './wiring/http-ports.js';
+import { createOverview } from './wiring/overview.js';
+import { createPubSub } from './wiring/pubsub.js';
+import type { RedisPort } from './wiring/redis.js';
+import { createScriptEngine } from './wiring/scripts.js';
+import type { Storage } from './wiring/storage.js';
+import { Observation } from './wiring/telemetry.js';
+import { peerLimits, portTls } from './wiring/tls.js';
+import type { NodeTuning } from './wiring/tuning.js';
+
+/** Resources that are opened before the node is constructed, and that the node closes. */
+interface Owned {
+  readonly storage: Storage;
+  readonly material: TlsMaterial | undefined;
+}
+
+export class NodeServices {
+  readonly state: NodeState = new NodeState();
+  readonly options: NodeOptions;
+  readonly log: Logger;
+  readonly memory: NodeMemory;
+  readonly ledger: MemoryLedger;
+  readonly storage: Storage;
+  /** Undefined without TLS. */
+  readonly material: TlsMaterial | undefined;
+  readonly calls: NodeCalls;
+  readonly access: NodeAccess;
+  readonly #dispatcher: Dispatcher;
+  readonly #limits: GrpcLimits;
+  readonly grpc: GrpcServer;
+  readonly transport: PeerTransport;
+  readonly pubsub: PubSub;
+  readonly subscriptions: Subscriptions;
+  readonly scripts: LuaEngine;
+  readonly addresses: AddressBook;
+  readonly genesisTerms: GenesisTerms;
+  readonly introductions: Introductions;
+  readonly observation: Observation;
+  readonly startProgress: ProgressMeter;
+  readonly activity: Activity;
+  readonly #overview: Overview;
+  readonly #changedKeys: ChangedKeys;
+  readonly #startedMs: number = realClock.nowMs();
+  http: HttpPorts | undefined;
+  redis: RedisPort | undefined;
+
+  constructor(options: NodeOptions, log: Logger, tuning: NodeTuning, owned: Owned) {
+    const { storage, material } = owned;
+    this.options = options;
+    this.log = log;
+    this.storage = storage;
+    this.startProgress = new ProgressMeter(realClock, log);
+    this.material = material;
+    const memory = tuning.memory ?? nodeMemory();
+    this.memory = memory;
+    this.ledger = new MemoryLedger(memory.bytes);
+    this.genesisTerms = genesisTerms(options, defaultBytesMax(memory, options.raft.tailBytesMax));
+    this.addresses = new AddressBook(options, storage.nodeUid, memory.bytes);
+    this.calls = new NodeCalls({
+      clock: realClock,
+      scheduler: realScheduler,
+      crc32: (bytes) => crc32(bytes),
+      status: () => this.status(),
+    });
+    const sources: NodeSources = {
+      view: () => this.status(),
+      condition: () => this.state.cluster?.condition(),
+      peers: () => this.transport.peers(),
+      drops: () => ({ ...this.transport.drops() }),
+      load: () => this.grpc.load(),
+      httpConnections: () => [
+        ...(this.http?.connections() ?? []),
+        ...(this.redis ? [{ port: 'redis', count: this.redis.server.connectionCount }] : []),
+      ],
+      certificate: () => material,
+      ending: () => (this.state.exit?.kind === 'stopped' ? 'draining' : this.state.exit?.kind),
+    };
+    this.observation = new Observation(options.id, options.http, sources);
+    const { reporters, tracing } = this.observation;
+    this.access = createAccess(options, this.calls, log, reporters);
+    const { authenticator } = this.access;
+    const configuration = new NodeConfiguration(
+      { ...defaultGrpcLimits, ...options.limits, ...tuning.api },
+      { level: options.log.level, set: levelSetter(log) },
+      options.raft.payloadBytesDefault,
+    );
+    const { limits } = configuration;
+    this.#limits = limits;
+    this.#dispatcher = createDispatcher({
+      calls: this.calls,
+      limits,
+      freeBytes: () => this.ledger.freeBytes(),
+      makeRoom: (bytes) => this.ledger.makeRoom(bytes),
+      authenticator,
+      log,
+      reporters,
+      tracing,
+    });
+    const tls = portTls(options.tls, material);
+    const relay: Relay = (...args) => this.transport.relay(...args);
+    const cluster = (): Cluster | undefined => this.state.cluster;
+    const { activity, overview } = createOverview({
+      calls: this.calls,
+      sources,
+      relay,
+      cluster,
+      log,
+    });
+    this.activity = activity;
+    this.#overview = overview;
+    this.#changedKeys = new ChangedKeys(this.calls, changedKeysPoll(this.calls, relay));
+    const dispatcher = this.#dispatcher;
+    this.transport = createTransport({
+      identity: this.addresses,
+      scheduler: realScheduler,
+      logger: log,
+      tls: material,
+      limits: { ...peerLimits(options.limits), ...tuning.transport },
+      peerRoutes: options.peerRoutes,
+      isPaused: (nodeId) => this.state.cluster?.host.pauses.isPaused(nodeId) === true,
+      random: Math.random,
+    });
+    this.pubsub = createPubSub({
+      network: this.transport.pubsub,
+      calls: this.calls,
+      access: this.access.ports,
+      log,
+      eventFlags: () => this.state.cluster?.settings().notifyKeyspaceEvents ?? 0,
+    });
+    const subscriptions = new Subscriptions({
+      dispatcher,
+      pubsub: this.pubsub,
+      scheduler: realScheduler,
+      limits: defaultSubscriptionLimits,
+    });
+    this.subscriptions = subscriptions;
+    const served = { dispatcher, subscriptions, relay, overview };
+    this.grpc = new GrpcServer({ ...served, configuration, log, tls });
+    this.scripts = createScriptEngine(log, memory.bytes, this.pubsub, () => this.redis);
+    const scripts = new ScriptReadiness({ calls: this.calls, relay, log, engine: this.scripts });
+    this.transport.serveRelayed(scripts.serving(this.grpc.serveRelayed));
+    this.introductions = new Introductions(this.addresses);
+    this.transport.serveIntroductions(this.introductions);
+  }
+
+  async bind(): Promise<void> {
+    const plans = this.addresses.plans();
+    const raftPort = await this.transport.bind(plans.raft.addresses);
+    const clientPort = await this.grpc.bind(plans.client.addresses);
+    await this.addresses.bound(clientPort, raftPort);
+    this.log.info('listening', {
+      client: this.addresses.clientAddress,
+      clientScope: plans.client.reason,
+      raft: this.addresses.raftAddress,
+      raftScope: plans.raft.reason,
+    });
+    warnAtStart(this.log, this.options.insecure, process.versions.node);
+    this.http = await HttpPorts.open({
+      options: this.options,
+      log: this.log,
+      dispatcher: this.#dispatcher,
+      subscriptions: this.subscriptions,
+      transport: this.transport,
+      overview: this.#overview,
+      changedKeys: this.#changedKeys,
+      pubsub: this.pubsub,
+      redis: () => this.redis,
+      observation: this.observation,
+      material: this.material,
+      genesisRecord: () => this.state.admission?.genesis.bytes,
+      signal: this.state.stopping.signal,
+    });
+  }
+
+  async bindRedis(tuning: NodeTuning['redis']): Promise<void> {
+    const { listen } = this.options.redis;
+    if (listen === undefined) return;
+    const { openRedisPort } = await import('./wiring/redis.js');
+    this.redis = await openRedisPort({
+      options: this.options,
+      listen,
+      clientAddress: this.addresses.clientAddress,
+      log: this.log,
+      dispatcher: this.#dispatcher,
+      relay: (...args) => this.transport.relay(...args),
+      material: this.material,
+      pubsub: this.pubsub,
+      changedKeys: this.#changedKeys,
+      portLimits: this.#limits,
+      tuning,
+    });
+  }
+
+  /** For a cluster that an earlier release sized, maps `cache.max_bytes` to a higher one or 0. */
+  suggestion(): ((bytesMax: number) => number) | undefined {
+    const format = this.state.admission?.genesis.formatVersion;
+    if (format === undefined || format >= FeatureFormat.fullMemory) return undefined;
+    return (bytesMax) => raisedBytesMax(this.memory, this.options.raft.tailBytesMax, bytesMax);
+  }
+
+  status(): NodeView {
+    const { members: records, replicas } = this.calls.topology();
+    // Prefer the addresses from peer handshakes. The replicated membership records can be stale,
+    // because updating them needs a leader.
+    const peers = this.state.cluster?.members() ?? [];
+    const members = records.map((record) => {
+      const { clientAddress, raftAddress } =
+        peers.find((one) => one.nodeUid === record.nodeUid) ?? record;
+      return { ...record, clientAddress, raftAddress };
+    });
+    return {
+      clusterId: this.state.admission?.genesis.clusterId ?? '',
+      nodeId: this.options.id,
+      nodeUid: this.storage.nodeUid,
+      clientAddress: this.addresses.clientAddress,
+      raftAddress: this.addresses.raftAddress,
+      redisAddress: this.redis?.address,
+      formatVersionMax: FORMAT_VERSION,
+      waitingFor:
+        this.state.cluster?.historyError ??
+        this.state.rediscovery?.waitingFor ??
+        this.state.waitingFor,
+      steps: this.state.cluster?.steps() ?? [this.startProgress.current ?? []].flat(),
+      groups: this.state.cluster?.groups() ?? [],
+      members,
+      replicas,
+      settings: this.state.cluster?.settings(),
+      suggestedBytesMax: this.suggestion()?.(this.state.cluster?.settings().bytesMax ?? 0) ?? 0,
+      uptimeMs: Math.round(realClock.nowMs() - this.#startedMs),
+    };
+  }
+
+  async closePorts(graceMs: number): Promise<void> {
+    this.grpc.forceClose();
+    this.redis?.close();
+    this.subscriptions.close();
+    this.pubsub.close();
+    await this.transport.stop(graceMs);
+    await this.http?.close();
+    this.observation.close();
+    this.activity.stop();
+  }
+}

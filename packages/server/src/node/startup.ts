@@ -1,0 +1,281 @@
+/** Takes a node with open ports into its cluster, and stops it if that is the wrong one. */
+import { randomBytes } from 'node:crypto';
+import { getHeapStatistics } from 'node:v8';
+import { requestedSettingsError } from '@cashe/codec';
+import { Cluster, type HostConfig } from '@cashe/host';
+import { PageMemory } from '@cashe/store';
+import { tailError } from '../config/limit-rules.js';
+import { configurationCodec, type PeerHandler, type RecoveryNotice } from '../rpc/index.js';
+import { realClock, realScheduler, turnScheduler } from '../system/real-time.js';
+import {
+  type Admission,
+  type AdmissionContext,
+  AdmissionError,
+  clusterIdentity,
+  type Pausing,
+} from './bootstrap/admission.js';
+import { admit } from './bootstrap/admit.js';
+import { BootstrapResponder, foundersHash } from './bootstrap/bootstrap.js';
+import {
+  isNewCluster,
+  isRecovered,
+  membershipAgeMs,
+  notifyFormerMembers,
+  secondClusterText,
+} from './bootstrap/former-members.js';
+import { contactAt, memberAt } from './bootstrap/member-client.js';
+import { Rediscovery } from './bootstrap/rediscovery.js';
+import { checkSettings } from './bootstrap/settings-check.js';
+import { keepRecordCurrent } from './membership.js';
+import { LEDGER_CHECK_MS } from './memory-ledger.js';
+import type { NodeState } from './node-state.js';
+import type { NodeServices } from './services.js';
+import { warnOfSmallHeap } from './start-warnings.js';
+
+/** The timeout of the RPC that tells a former member where its recovered cluster runs. */
+const NOTICE_MS = 5_000;
+
+interface Lifecycle {
+  readonly ready: Promise<void>;
+  readonly closed: Promise<unknown>;
+  readonly onServing: () => void;
+  readonly onRemoved: () => void;
+  readonly fail: (error: Error) => void;
+}
+
+export class Startup {
+  readonly #node: NodeServices;
+  readonly #state: NodeState;
+  readonly #config: HostConfig;
+  readonly #life: Lifecycle;
+  readonly #pausing: Pausing;
+  #hasReportedRecovery = false;
+
+  constructor(node: NodeServices, config: HostConfig, life: Lifecycle) {
+    this.#node = node;
+    this.#state = node.state;
+    this.#config = config;
+    this.#life = life;
+    this.#pausing = {
+      signal: node.state.stopping.signal,
+      scheduler: realScheduler,
+      random: Math.random,
+    };
+  }
+
+  async enter(existing: Admission | undefined): Promise<void> {
+    try {
+      const admission = existing ?? (await this.#admit());
+      if (admission === undefined || this.#state.stopping.signal.aborted) return;
+      this.#node.introductions.belongsTo(admission.genesis.clusterId);
+      await this.#startCluster(admission);
+      this.#lookForPeers(admission, existing === undefined);
+    } catch (error) {
+      this.#life.fail(error as Error);
+    }
+  }
+
+  #admit(): Promise<Admission | undefined> {
+    const { addresses, options, storage } = this.#node;
+    storage.prepareLog();
+    const { nodeId, nodeUid, clientAddress, raftAddress, roomBytes, zone } = addresses;
+    const context: AdmissionContext = {
+      nodeId,
+      nodeUid,
+      clientAddress,
+      raftAddress,
+      roomBytes,
+      zone,
+      waitFor: (what) => this.#waitFor(what),
+      ...this.#pausing,
+    };
+    const transport = this.#node.transport;
+    return admit(options, context, storage, {
+      terms: this.#node.genesisTerms,
+      randomBytes,
+      serveBootstrapRequests: (handler) => transport.serveBootstrapRequests(handler),
+      serveWaiting: options.waitForJoin
+        ? (waiting) => this.#node.introductions.waits(waiting)
+        : undefined,
+      queryInitialMember: (address, request, ms) =>
+        transport.queryInitialMember(addresses.routeTo(address), request, ms),
+      dial: (address) => memberAt(address, this.#node.material),
+    });
+  }
+
+  #waitFor(what: string): void {
+    if (what === this.#state.waitingFor) return;
+    this.#state.waitingFor = what;
+    this.#node.log.info('waiting', { for: what });
+  }
+
+  async #startCluster(admission: Admission): Promise<void> {
+    const { activity, addresses, calls, ledger, log, options, storage, transport } = this.#node;
+    const { genesis, identity } = admission;
+    const unfit = tailError(options.raft, genesis.settings.valueBytesMax);
+    if (unfit !== undefined) throw new AdmissionError(unfit);
+    this.#waitFor('its log to be replayed');
+    const checks = realScheduler.every(LEDGER_CHECK_MS, () => ledger.check());
+    void this.#life.closed.then(() => checks.cancel());
+    const startProgress = this.#node.startProgress;
+    storage.onProgress = (done, total) =>
+      startProgress.report(0, { step: 'checking its log', done, total });
+    const openLog = await storage.log(admission);
+    const { nodeUid } = storage;
+    const own = { ...clusterIdentity(admission, nodeUid), raftAddress: addresses.raftAddress };
+    const cluster = await Cluster.load(own, {
+      ...openLog,
+      startProgress,
+      config: this.#config,
+      clock: realClock,
+      scheduler: turnScheduler(),
+      pageMemory: new PageMemory(),
+      log,
+      ...this.#node.observation.clusterPorts(transport),
+      activity: activity.traffic,
+      configurationCodec,
+      calls,
+      access: this.#node.access.ports,
+      commands: {
+        pubsub: this.#node.pubsub,
+        scripts: this.#node.scripts,
+        freeBytes: () => ledger.freeBytes(),
+        makeRoom: (bytes) => ledger.makeRoom(bytes),
+      },
+      settingsError: requestedSettingsError,
+      roomBytes: addresses.roomBytes,
+      random: Math.random,
+      fatal: (error) => this.#life.fail(error),
+      onRemoved: this.#life.onRemoved,
+    });
+    if (this.#state.stopping.signal.aborted) return;
+    this.#state.admission = admission;
+    this.#state.cluster = cluster;
+    transport.attach({
+      clusterId: genesis.clusterId,
+      get settingsHash(): number {
+        return cluster.hello().settingsHash;
+      },
+      handler: this.#peerHandler(cluster),
+    });
+    const { founders = [] } = options;
+    const hash = foundersHash(founders, this.#node.genesisTerms);
+    transport.serveBootstrapRequests(
+      new BootstrapResponder(addresses, genesis, hash, (notice) =>
+        this.#onRecovery(notice, genesis.clusterId),
+      ),
+    );
+    this.#watchServing();
+    const checkHeap = (): void =>
+      warnOfSmallHeap(log, cluster.settings().bytesMax, getHeapStatistics().heap_size_limit);
+    void this.#life.ready.then(checkHeap, () => undefined);
+    checkSettings(calls, options, this.#pausing, log, this.#node.suggestion());
+    cluster.start();
+    activity.start();
+    keepRecordCurrent(calls, addresses, log, this.#pausing, cluster);
+    const { clusterId } = genesis;
+    log.info('member of a cluster', { clusterId, replicaId: identity.replicaId });
+  }
+
+  /**
+   * Starts looking for peers whose addresses have changed. After `cashe recover`, also starts
+   * notifying the former members.
+   */
+  #lookForPeers(admission: Admission, isNewMember: boolean): void {
+    const { calls, log, options, transport } = this.#node;
+    const cluster = this.#state.cluster;
+    if (cluster === undefined) return;
+    const { clusterId } = admission.genesis;
+    const { join, founders = [] } = options;
+    const others = founders.filter(({ id }) => id !== options.id);
+    this.#state.rediscovery = new Rediscovery({
+      clusterId,
+      seeds: join === undefined ? others.map(({ client }) => client) : [join],
+      log,
+      pausing: this.#pausing,
+      send: (address) => contactAt(address, this.#node.material, this.#state.stopping.signal),
+      records: () => calls.topology().members,
+      unreachable: () => {
+        const lost = transport.peers().filter(({ connected }) => !connected);
+        return cluster.members().filter(({ nodeId }) => lost.some((one) => one.nodeId === nodeId));
+      },
+      introduce: (peer) => cluster.onPeerHello(peer),
+    });
+    this.#state.rediscovery.run(isNewMember).catch((error: Error) => this.#life.fail(error));
+    if (!isRecovered(admission, calls.topology().appliedIndex)) return;
+    const { nodeId, nodeUid, clientAddress } = this.#node.addresses;
+    notifyFormerMembers(admission, {
+      log,
+      pausing: this.#pausing,
+      members: () => cluster.members(),
+      notify: (member) => {
+        const recovery = { clusterId, clientAddress, toNodeId: member.nodeId };
+        const request = { nodeId, nodeUid, foundersHash: '', genesis: undefined, recovery };
+        const address = options.peerRoutes.get(member.nodeId) ?? member.raftAddress;
+        return transport.queryInitialMember(address, request, NOTICE_MS);
+      },
+    });
+  }
+
+  /**
+   * Handles a notice that `cashe recover` has restarted a cluster to which this node used to
+   * belong. If this node has since entered a different cluster, that may be a mistake: the node
+   * stops if that cluster is new, and otherwise logs an error.
+   */
+  #onRecovery(notice: RecoveryNotice, clusterId: string): void {
+    if (notice.clusterId === clusterId || this.#hasReportedRecovery) return;
+    this.#hasReportedRecovery = true;
+    const { groups, uptimeMs } = this.#node.status();
+    const text = secondClusterText(notice, clusterId);
+    // The time since joining comes from the wall clock, which can be set back, so use at least the
+    // uptime.
+    const ageMs = Math.max(uptimeMs, membershipAgeMs(this.#node.options.dataDir));
+    if (isNewCluster(groups, ageMs)) this.#life.fail(new AdmissionError(text));
+    else this.#node.log.error(text);
+  }
+
+  #watchServing(): void {
+    this.#waitFor('a leader');
+    this.#node.calls.onServing((serving) => {
+      this.#state.waitingFor = serving ? '' : 'a leader';
+      if (serving) this.#life.onServing();
+      this.#node.log.info(serving ? 'serving' : 'not serving: timed out waiting for a leader');
+    });
+  }
+
+  #peerHandler(cluster: Cluster): PeerHandler {
+    const { observation } = this.#node;
+    const { host } = cluster;
+    return {
+      onMessage: observation.received(host),
+      onUnreachable: (replica) => host.unreachable(replica),
+      onRefused: (replica) => host.connectionRefused(replica),
+      onConnected: () => host.connected(),
+      onSnapshot: (group, message, bytes) => host.receiveSnapshot(group, message, bytes),
+      onForwarded: observation.forwarded(this.#node.calls),
+      onPeerHello: (peer) => cluster.onPeerHello(peer),
+      onForeignCluster: (clusterId) => this.#onForeignCluster(clusterId),
+      onDuplicate: (reason) => {
+        if (this.#state.exit !== undefined) return;
+        const remedy = 'to add a node, start it on an empty data directory with an id of its own';
+        this.#life.fail(new AdmissionError(`${reason}; ${remedy}`));
+      },
+    };
+  }
+
+  /**
+   * Called when another cluster contacts this node as one of its members. If this node is a
+   * single-node cluster, it stops: it has probably lost its data directory and bootstrapped by
+   * mistake.
+   */
+  #onForeignCluster(clusterId: string): void {
+    const founders = this.#state.admission?.genesis.founders.length ?? 0;
+    if (founders !== 1 || this.#node.calls.topology().members.length !== 1) return;
+    this.#life.fail(
+      new AdmissionError(
+        `cluster ${clusterId} counts this node as a member; ` +
+          'remove it there and start with --leaderaddr',
+      ),
+    );
+  }
+}
