@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Tests the chart's behaviour: installs it on a real Kubernetes control plane, runs its pods with
 # runc, and restarts, scales and damages the cluster under a load whose results are checked.
-#   npm run build && deploy/helm/test.sh
+#   npm run build && deploy/helm/test.sh [PATTERN]
+# The pattern selects scenarios by title; the first and the last always run.
 # Prints one line per scenario and `N passed, N failed`. It stops at the first failure and names the
 # directory with the logs. Exit codes: 0 passed, 1 failed, 3 not run. "Test the deployments"
 # in CONTRIBUTING.md describes the setup.
@@ -22,4 +23,4 @@ done
 # The namespaces cut the test off from the machine's network, and its processes, mounts and
 # interfaces disappear with them.
 exec unshare --net --mount --pid --fork --kill-child=SIGTERM --mount-proc \
-  node deploy/helm/test/scenarios.mjs
+  node deploy/helm/test/scenarios.mjs "$@"

@@ -320,7 +320,9 @@ async function runScenario(scenario) {
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => fail(new Error(signal)));
 let [passed, failed] = [0, 0];
+const selection = new RegExp(process.argv[2] ?? '');
 for (const [title, scenario] of Object.entries(scenarios)) {
+  if (!selection.test(title) && scenario !== install && scenario !== verify) continue;
   const startMs = performance.now();
   try {
     const detail = await Promise.race([runScenario(scenario), failure]);
