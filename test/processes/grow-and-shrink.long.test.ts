@@ -24,21 +24,18 @@ const ports = new ExtraPorts('redisaddr');
 const connections: RespClient[] = [];
 let cluster: ClusterProcess;
 let cashe: Cashe;
-/** An invalidation fails its own client's earlier writes if their keys are moving. */
-let tagger: Cashe;
 let writer: Writer;
 
 beforeAll(async () => {
   const config = { limits: { call_deadline_ms: 60_000 } };
   cluster = await ClusterProcess.start({ args: ['--auto-split=on'], routes: ports, config });
   cashe = await connect({ endpoints: cluster.endpoints, timeoutMs: caseMs });
-  tagger = await connect({ endpoints: cluster.endpoints, timeoutMs: caseMs });
   writer = await Writer.connect(cluster.endpoints, { inFlight: 8 });
 }, caseMs);
 
 afterAll(async () => {
   for (const connection of connections) connection.close();
-  await Promise.all([cashe?.close(), tagger?.close(), writer?.close()]);
+  await Promise.all([cashe?.close(), writer?.close()]);
   await cluster?.stop('kill');
 });
 
@@ -89,8 +86,8 @@ const counters: Load = async (turn) => {
 
 const tags: Load = async (turn) => {
   const keys = NAMES.map((name) => `tagged:${name}`);
-  await Promise.all(keys.map((key) => tagger.set(key, `${turn}`, { tags: ['tag'] })));
-  await tagger.invalidateTag('tag');
+  await Promise.all(keys.map((key) => cashe.set(key, `${turn}`, { tags: ['tag'] })));
+  await cashe.invalidateTag('tag');
   expect(await cashe.getMany(keys)).toEqual(keys.map(() => undefined));
 };
 

@@ -26,6 +26,8 @@ interface Named extends ScanPage {
   readonly revision: number;
 }
 
+type GroupPage = Named & { readonly group: number };
+
 /** Approximate number of keys, over all groups, that a clear lists and deletes at a time. */
 const chunkKeys = 4096;
 const groupKeysMin = 64;
@@ -90,14 +92,17 @@ class ClearCall implements Caller {
   onRead(group: number, { revision, value }: ReadResult): void {
     // Copy the value, because the received buffer is only valid during this call.
     this.#pages.set(group, { revision, ...decodeScanPage(new Uint8Array(value)) });
-    this.#settleOne(() => this.#remove());
+    this.#settleOne(() => this.#checkPages());
   }
 
-  #remove(): void {
+  #checkPages(): void {
     const pages = [...this.#pages].flatMap(([group, page]) => (page ? [{ group, ...page }] : []));
-    const routes = this.#groups.routes();
     const ownedSlots = new Map(pages.map(({ group, slots = [] }) => [group, slots]));
-    const owners = this.#groups.ownersIn(ownedSlots);
+    this.#groups.checkOwners(ownedSlots, (owners) => this.#remove(pages, owners));
+  }
+
+  #remove(pages: readonly GroupPage[], owners: readonly number[] | undefined): void {
+    const routes = this.#groups.routes();
     if (routes === undefined || owners === undefined) {
       this.send();
       return;
@@ -149,7 +154,7 @@ class ClearCall implements Caller {
  * Captures each group's revision at the start of the clear, so that keys written later are kept.
  */
 function begun(
-  pages: readonly (Named & { readonly group: number })[],
+  pages: readonly GroupPage[],
   slots: readonly number[],
 ): Pick<ClearRange, 'before' | 'slots'> {
   const before: number[] = [];

@@ -315,11 +315,16 @@ class ClientCore implements Core {
   }
 
   #spread(call: OpCall): void {
-    this.#lanes.spread(call);
+    this.#lanes.spread.add(call);
     queryGroups(call, this.#ledger, {
       routes: () => this.#lanes.routes,
       send: (caller, op, group) => this.#lanes.push(this.#accept(caller, op, group)),
-      ownersIn: (ownedSlots) => this.#lanes.ownersIn(call, ownedSlots),
+      checkOwners: (ownedSlots, then) => {
+        const owners = this.#lanes.routes?.ownersIn(ownedSlots);
+        this.#lanes.spread.check(call, owners !== undefined, (mustRepeat) =>
+          then(mustRepeat ? undefined : owners),
+        );
+      },
     });
   }
 

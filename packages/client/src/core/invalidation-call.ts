@@ -67,7 +67,10 @@ export class InvalidationCall implements Caller {
   #settled(): void {
     this.#awaited -= 1;
     if (this.#awaited > 0 || this.#call.isSettled) return;
-    const isWhole = this.#groups.ownersIn(this.#done) !== undefined;
+    this.#groups.checkOwners(this.#done, (owners) => this.#finish(owners !== undefined));
+  }
+
+  #finish(isWhole: boolean): void {
     if (this.#failure === undefined && !isWhole) {
       this.send();
     } else if (this.#failure === undefined) {

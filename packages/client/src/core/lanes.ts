@@ -3,9 +3,10 @@ import { CallQueue } from './call-queue.js';
 import type { CasheErrorCode, Failure } from './error.js';
 import { GroupLane } from './group-lane.js';
 import type { LaneContext, Redirect } from './lane-context.js';
-import { isOrderedWrite, MovedCalls } from './moved-calls.js';
+import { MovedCalls } from './moved-calls.js';
 import type { OpCall } from './op-call.js';
 import { SlotRoutes } from './slot-routes.js';
+import { SpreadCalls } from './spread-calls.js';
 
 const overtaken: Failure = {
   code: 'UNAVAILABLE',
@@ -19,6 +20,7 @@ const overtaken: Failure = {
  * Holds one lane (a set of call queues) per Raft group, and routes each call to its group's lane.
  */
 export class Lanes {
+  readonly spread: SpreadCalls;
   readonly #context: LaneContext;
   /**
    * Indexed by group. Empty until the first handshake; lanes of new groups are created on demand.
@@ -28,19 +30,19 @@ export class Lanes {
   #routes: SlotRoutes | undefined;
   readonly #unrouted = new CallQueue();
   readonly #moved: MovedCalls;
-  /** The calls on all groups. True if an earlier write was redirected since they last asked. */
-  readonly #spread = new Map<OpCall, boolean>();
-  /** The submission-order position of the newest tag invalidation that has run in all groups. */
-  #lastInvalidation = 0;
   #isClosing = false;
 
   constructor(context: LaneContext) {
     this.#context = context;
+    this.spread = new SpreadCalls(context.ledger, () =>
+      this.#lanes.reduce((min, { writes }) => Math.min(min, writes.oldestPosition()), Infinity),
+    );
     this.#moved = new MovedCalls({
       groupOfSlot: (slot) => this.#routes?.groupOfSlot(slot) ?? 0,
       confirmed: (slot, group) => this.#routes?.confirm(slot, group),
       queuedWrites: () => this.#lanes.flatMap(({ writes }) => writes.queued),
       unqueue: (calls) => {
+        this.spread.returned(calls);
         for (const { group, writes } of this.#lanes) {
           writes.unqueue(calls);
           context.wake(group);
@@ -89,27 +91,6 @@ export class Lanes {
     this.#context.wake(lane.group);
   }
 
-  /** Registers a call that is about to ask every group. */
-  spread(call: OpCall): void {
-    if (!call.caller.isStale) this.#spread.set(call, false);
-  }
-
-  /** Implements `Groups.ownersIn` for a call that was registered with `spread`. */
-  ownersIn(
-    call: OpCall,
-    ownedSlots: ReadonlyMap<number, readonly number[]>,
-  ): readonly number[] | undefined {
-    const owners = this.#routes?.ownersIn(ownedSlots);
-    if (this.#spread.get(call) === true) {
-      this.#spread.set(call, false);
-      return undefined;
-    }
-    if (owners !== undefined && call.isWrite) {
-      this.#lastInvalidation = Math.max(this.#lastInvalidation, call.position);
-    }
-    return owners;
-  }
-
   /** Handles redirects: the calls are queued again for the groups that now own their slots. */
   moved(redirects: readonly Redirect[], from: number): void {
     for (const { call, to } of redirects) {
@@ -123,18 +104,8 @@ export class Lanes {
 
   /** Queues calls that are older than others which are already queued or sent. */
   hold(calls: readonly OpCall[]): void {
-    let oldestWrite = Infinity;
-    for (const { isSettled, isWrite, position } of calls) {
-      if (isWrite && !isSettled) oldestWrite = Math.min(oldestWrite, position);
-    }
-    for (const call of this.#spread.keys()) {
-      if (call.position > oldestWrite) this.#spread.set(call, true);
-    }
+    this.spread.returned(calls);
     this.#moved.returned(calls, this.#context.clock.nowMs());
-    for (const call of calls) {
-      const isOvertaken = isOrderedWrite(call) && call.position < this.#lastInvalidation;
-      if (isOvertaken) this.#context.ledger.failed(call, overtaken);
-    }
   }
 
   /** Queues a call ahead of those that `place` holds back, unless one of them has run. */
@@ -155,6 +126,7 @@ export class Lanes {
    * retry pause ends, if there is one.
    */
   release(nowMs: number): number | undefined {
+    this.spread.resume();
     if (this.#moved.isEmpty) return undefined;
     const byLane = new Map<GroupLane, OpCall[]>();
     const { calls: released, pauseMs } = this.#moved.take(nowMs);
@@ -174,7 +146,7 @@ export class Lanes {
   sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {
     this.#unrouted.sweep(nowMs, hasAborted, expire);
     for (const lane of this.#lanes) lane.sweep(nowMs, hasAborted);
-    for (const call of this.#spread.keys()) if (call.isSettled) this.#spread.delete(call);
+    this.spread.sweep(nowMs);
     if (this.#moved.isEmpty) return;
     this.#moved.sweep(nowMs, hasAborted, expire);
     // Expired calls may have held back others, which the next flush releases.
@@ -187,6 +159,7 @@ export class Lanes {
   }
 
   failAll(code: CasheErrorCode, message: string): void {
+    this.spread.failWaiting(code, message);
     const outcome = 'notCommitted' as const;
     for (const call of [...this.#unrouted.takeAll(), ...this.#moved.takeAll()]) {
       this.#context.ledger.failed(call, { code, message, outcome });

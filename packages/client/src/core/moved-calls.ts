@@ -278,6 +278,6 @@ export class MovedCalls {
   }
 }
 
-export function isOrderedWrite({ caller, isWrite }: OpCall): boolean {
+function isOrderedWrite({ caller, isWrite }: OpCall): boolean {
   return isWrite && caller.isUnordered !== true;
 }

@@ -14,10 +14,13 @@ export interface Groups {
    */
   send(caller: Caller, op: Op, group: number): void;
   /**
-   * Checks the slot maps that the groups returned. Returns the combined map, or undefined if all
+   * Checks the slot maps that the groups returned. `then` gets the combined map, or undefined if all
    * groups must be asked again, because they have missed a slot or an earlier write of this client.
    */
-  ownersIn(ownedSlots: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined;
+  checkOwners(
+    ownedSlots: ReadonlyMap<number, readonly number[]>,
+    then: (owners: readonly number[] | undefined) => void,
+  ): void;
 }
 
 /**
@@ -67,18 +70,21 @@ export class ScanCall implements Caller {
     this.#ageMs = Math.max(this.#ageMs, ageMs);
     // Copy the value, because the received buffer is only valid during this call.
     const { op } = this.#pages.get(group) ?? this.#call;
-    this.#pages.set(group, { op, value: new Uint8Array(result.value) });
+    const value = new Uint8Array(result.value);
+    this.#pages.set(group, { op, value });
     this.#awaited -= 1;
     if (this.#awaited > 0 || this.#call.isSettled) return;
+    const last = { ...result, value };
     const maps = new Map([...this.#pages].map(([at, page]) => [at, slotsOf(page)]));
-    if (this.#groups.ownersIn(maps) === undefined) {
-      this.send();
-      return;
-    }
-    if (maps.size === 1 && maps.get(group)?.length === 0) {
-      this.#ledger.read(this.#call, result, ageMs);
-      return;
-    }
+    const isOnlyPage = maps.size === 1 && maps.get(group)?.length === 0;
+    this.#groups.checkOwners(maps, (owners) => {
+      if (owners === undefined) this.send();
+      else if (isOnlyPage) this.#ledger.read(this.#call, last, ageMs);
+      else this.#merge(last);
+    });
+  }
+
+  #merge(result: ReadResult): void {
     const merged = mergePages(this.#call.op, this.#pages);
     if (merged.again === undefined) {
       this.#ledger.read(this.#call, { ...result, value: merged.value }, this.#ageMs);

@@ -79,6 +79,16 @@ export class WriteLane implements TransmissionOwner {
     });
   }
 
+  /** The submission-order position of the oldest write here that has not settled. */
+  oldestPosition(): number {
+    let oldest = this.#queue.peek()?.position ?? Infinity;
+    for (const { calls, state } of [...this.#carried, ...(this.#session?.outstanding ?? [])]) {
+      const first = state === 'live' ? calls.find(({ isSettled }) => !isSettled) : undefined;
+      oldest = Math.min(oldest, first?.position ?? Infinity);
+    }
+    return oldest;
+  }
+
   /** Records reads that were served. `mark` is the result of `mark()` when they were batched. */
   served(
     reads: readonly OpCall[],

@@ -1,6 +1,14 @@
 // An op whose slot has migrated is resent to the new shard as a new op, in call order, and later
 // ops go there directly. The core runs against a scripted node with two shards in virtual time.
-import { Code, encodeScanPage, type OpException, Outcome, opFor, packSlots } from '@cashe/codec';
+import {
+  Code,
+  encodeScanPage,
+  type Op,
+  type OpException,
+  Outcome,
+  opFor,
+  packSlots,
+} from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { FakeNode, Request } from '../support/fake-net.js';
 import { describeWrite, Harness, openOnly, respondToWrite } from '../support/harness.js';
@@ -177,6 +185,73 @@ describe('a migration that is aborted', () => {
     succeed(2);
     respondToRead(1, Buffer.from('new'));
     expect(read.summary).toBe('read new');
+  });
+});
+
+describe('a call on all shards after a write whose slot moves', () => {
+  const page = (group: number) =>
+    encodeScanPage({ keys: [], cursor: undefined, slots: allIn(group) });
+
+  /** Executes the batch's invalidations and redirects its other ops. `owner` has all slots. */
+  function invalidate(batch: number, owner: number): void {
+    const { ops, transmission } = node.of('write')[batch]!;
+    const exceptions = decodedOps(ops, 'write').map(({ kind }, index): OpException => {
+      const common = { index, message: '', revision: 1 };
+      if (kind !== 'invalidateTag') return { ...common, code: Code.WRONG_GROUP };
+      return { ...common, code: Code.OK, result: page(owner) };
+    });
+    const done = { code: Code.OK, outcome: Outcome.COMMITTED, message: '', firstRevision: 1 };
+    node.reply({ kind: 'write', transmission, ...done, exceptions });
+    harness.time.settle();
+  }
+
+  function writeThen(op: Op, waitMs = 1_000) {
+    harness.start([node.address]);
+    const write = harness.set('a', '1');
+    harness.time.settle();
+    const call = harness.submit(op, { waitMs });
+    harness.time.settle();
+    return { write, call };
+  }
+
+  it('repeats an invalidation that shared a batch with the write', () => {
+    harness.start([node.address]);
+    const write = harness.set('a', '1');
+    const invalidation = harness.submit(opFor.invalidateTag('tag'));
+    harness.time.settle();
+    invalidate(0, 0);
+    expect([write.summary, invalidation.summary]).toEqual(['pending', 'pending']);
+    succeed(1);
+    expect(written(1).sort()).toEqual(['0: 7/2 tag', '1: 8/1 a', '1: 8/2 tag']);
+    for (const batch of [2, 3]) invalidate(batch, 1);
+    expect([write.summary, invalidation.summary]).toEqual(['written 1', 'written 1']);
+  });
+
+  it.each([
+    ['scan', opFor.scan('', {})],
+    ['clear', opFor.clear('', new Uint8Array(0))],
+  ])('repeats a %s whose response came before the redirect', (_, op) => {
+    const { call } = writeThen(op);
+    respondToRead(0, page(0));
+    redirect(node.of('write')[0]!, [0]);
+    succeed(1);
+    expect(call.summary).toBe('pending');
+    for (const batch of [1, 2]) respondToRead(batch, page(1));
+    expect(call.summary).toContain('read');
+  });
+
+  it('does not repeat an invalidation if the write only responds late', () => {
+    const { call } = writeThen(opFor.invalidateTag('tag'));
+    invalidate(1, 0);
+    succeed(0);
+    expect([call.summary, ...written(2)]).toEqual(['written 1']);
+  });
+
+  it('keeps its own deadline while it waits for the write', () => {
+    const { write, call } = writeThen(opFor.invalidateTag('tag'), 100);
+    invalidate(1, 0);
+    harness.time.advance(300);
+    expect([write.summary, call.summary]).toEqual(['pending', 'UNKNOWN_OUTCOME unknown']);
   });
 });
 
