@@ -113,6 +113,18 @@ export {
   tagsOfEffect,
 } from './commands/effects.js';
 export {
+  BY_EXPIRY,
+  clockOffsetOf,
+  decodeExpiry,
+  EXPIRING_FIELD,
+  EXPIRY_BYTES,
+  encodeExpiry,
+  FIELD_EXPIRY_MS_MAX,
+  firstUnexpired,
+  HASH_CLOCK,
+  indexedField,
+} from './commands/field-ttls.js';
+export {
   type CollectionType,
   type KeyPage,
   type KeyView,

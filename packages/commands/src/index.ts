@@ -1,5 +1,5 @@
 export { integerOf } from './arguments.js';
-export { itemsOf } from './collections/items.js';
+export { hashItemsOf, itemsOf } from './collections/items.js';
 export { formatDouble, formattingSteps, isPrintedAsInteger } from './collections/shared/double.js';
 export { takeableCount } from './collections/takeable.js';
 export {
@@ -39,13 +39,14 @@ export {
 } from './keyspace-events.js';
 export { STEPS_MAX, STEPS_PER_MS } from './limits.js';
 export { Crc64 } from './rdb/crc64.js';
-export { FIELD_TTLS_LOST, PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
+export { PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
 export { type RdbRecord, readRdbFile } from './rdb/read-file.js';
 export { damaged, RdbError, RdbReader } from './rdb/reader.js';
 export {
   isRdbType,
   RDB_END,
   RdbKeyEncoder,
+  type RdbTarget,
   rdbDatabase,
   rdbHeader,
   rdbLibrary,

@@ -19,6 +19,7 @@ const EVENTS = {
   delete: ['g', 'del'],
   touch: ['g', 'expire'],
   expire: ['x', 'expired'],
+  expireFields: ['h', 'hexpired'],
   evict: ['e', 'evicted'],
   flush: undefined,
 } as const;

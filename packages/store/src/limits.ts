@@ -3,7 +3,7 @@
  * responsive. Op size limits are in the codec package.
  */
 
-/** Maximum number of expired keys that are removed when one log entry is applied. */
+/** Maximum number of expired keys, and of expired hash fields, that one log entry removes. */
 export const EXPIRE_PER_ENTRY_MAX = 2000;
 /**
  * Maximum keys evicted per log entry after a limit was lowered, in addition to what its ops evict.

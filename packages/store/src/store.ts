@@ -2,7 +2,7 @@
  * The replicated state machine of one group. Applying a log entry does the following, in order:
  *
  * 1. Advance cluster time. Apply a round's effects, or restart TTLs if the entry says so.
- * 2. Remove a bounded number of expired keys.
+ * 2. Remove a bounded number of expired keys and hash fields.
  * 3. Evict a bounded number of keys and sessions, if a limit was lowered.
  * 4. Apply the recency hints.
  * 5. Execute the control op, or the batches' ops in order, each with the evictions it causes.
@@ -48,6 +48,7 @@ import { Hash64 } from './digest/hash.js';
 import { Changes } from './engine/changes.js';
 import { applyChanges } from './engine/effects.js';
 import { Engine } from './engine/engine.js';
+import { expireFields } from './engine/field-expiry.js';
 import type { KeyListener } from './engine/key-listener.js';
 import { createKeyView } from './engine/key-view.js';
 import { keyspaceOf } from './engine/keyspace.js';
@@ -189,6 +190,7 @@ export class Store implements StateMachine {
     if (header.restartLeases || prepared?.restartsLeases) engine.restartLeases();
     engine.maintain();
     engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
+    expireFields(engine, EXPIRE_PER_ENTRY_MAX);
     engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);
     this.sessions.trim(engine.nowMs);
     useAll(engine, header.recencyHints);
@@ -291,7 +293,7 @@ export class Store implements StateMachine {
   }
 
   needsClock(): boolean {
-    return this.engine.hasTtls || this.sessions.size > 0;
+    return this.engine.hasTtls || this.engine.fieldTtls.size > 0 || this.sessions.size > 0;
   }
 
   keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView {
@@ -392,6 +394,7 @@ export class Store implements StateMachine {
       evictions: engine.evictions,
       evictedCollections: engine.evictedCollections,
       expiries: engine.expiries,
+      fieldExpiries: engine.fieldTtls.expiries,
       sessions: sessions.size,
       sessionBytes: sessions.bytes,
       revision: engine.revision,
@@ -615,6 +618,7 @@ export class Store implements StateMachine {
   private moveSlots(control: MoveSlots, index: number): ControlResponse {
     const response = this.slots.apply(control, index, this.engine.revision);
     if (response.code !== Code.OK) return response;
+    this.engine.fieldTtls.resume();
     if (control.step === 'open' || control.step === 'drop') {
       this.engine.changes?.lostCopies.ended(control.step === 'open');
     }

@@ -113,6 +113,8 @@ export interface StoreStats {
   /** Evictions of collections without a TTL, since this replica was started or restored. */
   readonly evictedCollections: number;
   readonly expiries: number;
+  /** The hash fields that have expired since this store was created or restored. */
+  readonly fieldExpiries?: number;
   readonly sessions: number;
   readonly sessionBytes: number;
   readonly revision: number;

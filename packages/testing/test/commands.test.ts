@@ -18,6 +18,16 @@ it('expires the keys of commands as the clock advances', async () => {
   expect(await commands.scard('brief')).toBe(0);
 });
 
+it('expires the fields of a hash as the clock advances, and the key with the last one', async () => {
+  const { commands } = cashe;
+  await commands.hsetex('fields', { first: 1, last: 2 }, { ex: 600 });
+  await commands.hexpire('fields', 300, ['first']);
+  await cluster.advance(300_000);
+  expect(await commands.hkeys('fields')).toEqual(['last']);
+  await cluster.advance(300_000);
+  expect(await cashe.has('fields')).toBe(false);
+});
+
 it('runs long commands, up to its limit', async () => {
   const limited = new TestCluster({ maxCommandMs: 100 });
   const lcs = async ({ commands }) => {

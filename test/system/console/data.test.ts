@@ -145,6 +145,27 @@ it('edits a binary key without loss, and the TTL of any key', async () => {
   expect(await redis.call('TTL', 'app:set')).toBe(-1);
 });
 
+it("shows and sets a field's TTL, and keeps it through edits", async () => {
+  const { button, confirm, dialog, open } = tab;
+  await open('keys?db=9');
+  await create('devices', 'hash', { Field: 'phone', Value: 'on' });
+  await button('Edit phone').click();
+  await dialog().getByLabel('Expiry').selectOption('after');
+  await dialog().getByLabel('Unit').selectOption('days');
+  await dialog().getByRole('spinbutton').fill('1.5');
+  await confirm('Save');
+  await expectRows('Elements', [/^phone on 1d 1[12]h$/]);
+  await change('Edit phone', { Value: 'off' });
+  await expectRows('Elements', [/^phone off 1d 1[12]h$/]);
+  await change('Edit phone', { Field: 'tv' });
+  await expectRows('Elements', [/^tv off 1d 1[12]h$/]);
+  await button('Edit tv').click();
+  await dialog().getByLabel('Expiry').selectOption('never');
+  await confirm('Save');
+  await expectRows('Elements', ['tv off']);
+  await inDatabase(9, 'DEL', 'devices');
+});
+
 it('creates and edits hashes and lists, unless the element has changed', async () => {
   const { button, dialog, open, page, sees } = tab;
   await open('keys?db=7');

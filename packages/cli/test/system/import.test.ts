@@ -216,7 +216,7 @@ it('names what it cannot hold of a file of Redis 8, also when it is compressed',
   writeFileSync(file, gzipSync(readFileSync(fixture)));
   const { code, text } = await importFrom(file);
   expect([code, text]).toEqual([1, expect.stringMatching(/^20 keys imported, 2 skipped\n/)]);
-  expect(text).toContain('2 imported in part: the TTLs of hash fields are not supported\n');
+  expect(text).not.toContain('hash fields');
   expect(text).toContain('vectorset is not supported\n  database 3, key "vectors"');
   expect(await inCashe(['GET', 'last'], 3)).toBe('value');
 });

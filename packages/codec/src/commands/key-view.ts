@@ -64,6 +64,8 @@ export interface StoredValue {
   readonly expireAtMs: number;
   /** Whether the key is never evicted. */
   readonly isLock?: boolean;
+  /** Whether the store has yet to reclaim expired fields of this hash. */
+  readonly hasExpiredFields?: boolean;
   /** Absent for a value that has not been applied to the store yet. */
   metadata?(): { readonly revision: number; readonly tags: readonly string[] };
 }
@@ -80,10 +82,10 @@ export interface KeyView {
   /** The cluster time. Keys that have expired by then do not exist. */
   readonly nowMs: number;
   /**
-   * Whether a lookup or scan has skipped a key that has expired by `nowMs`, but not by the time of
-   * the last applied log entry. A read must not return such a result, because a later leader with a
-   * slower clock might find the key alive. It is also set by a key that a prepared transaction
-   * changes, which must likewise wait for a later entry.
+   * Whether a lookup or scan has met a key or field that has expired by `nowMs`, but not by the
+   * time of the last applied log entry. A read must not return such a result, because a later
+   * leader with a slower clock might find it alive. It is also set by a key that a prepared
+   * transaction changes, which must likewise wait for a later entry.
    */
   readonly metUnloggedExpiry: boolean;
   /**

@@ -25,6 +25,8 @@ export const FeatureFormat = {
 
   /** New collections get the compact layout, and count its size. */
   compactCollections: 18,
+  /** Fields of hashes have TTLs, and `apply` deletes the expired ones. */
+  fieldTtls: 18,
   /** An effect can store a key as a lock. */
   consumerLocks: 18,
   /** The access policy may list a token's name twice. */

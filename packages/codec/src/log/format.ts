@@ -18,7 +18,12 @@ import { LARGE_FORMAT } from '../limits.js';
 import { opsFormat } from '../ops/ops.js';
 import type { ControlOp } from '../types.js';
 import { FeatureFormat } from './feature-formats.js';
-import { movesCommandKeys, movesCompactCollections, movesLongKeys } from './moved-keys.js';
+import {
+  movesCommandKeys,
+  movesCompactCollections,
+  movesFieldTtls,
+  movesLongKeys,
+} from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
 interface Place {
@@ -78,6 +83,7 @@ export function formatVersionOf(control: ControlOp | undefined): number {
   if (control?.kind === 'moveKeys' && movesCompactCollections(control.keys)) {
     return FeatureFormat.compactCollections;
   }
+  if (control?.kind === 'moveKeys' && movesFieldTtls(control.keys)) return FeatureFormat.fieldTtls;
   if (control?.kind === 'moveKeys' && movesLongKeys(control.keys)) return LARGE_FORMAT;
   if (control?.kind === 'moveKeys' && movesCommandKeys(control.keys)) return COMMANDS_FORMAT;
   if (control?.kind === 'moveSlots' && control.libraries !== undefined) return LIBRARIES_FORMAT;

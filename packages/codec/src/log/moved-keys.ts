@@ -127,6 +127,13 @@ export function movesCompactCollections(bytes: Uint8Array): boolean {
   return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(isCompact);
 }
 
+/** Whether the chunk has a hash in the plain layout whose first element is the empty HASH_CLOCK. */
+export function movesFieldTtls(bytes: Uint8Array): boolean {
+  const hasClock = ({ type, valueEnd, valueStart }: MovedKey): boolean =>
+    valueTypes[type] === 'hash' && valueEnd > valueStart && bytes[valueStart] === 0;
+  return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(hasClock);
+}
+
 /** Whether the chunk sets a key that is longer than releases before LARGE_FORMAT can store. */
 export function movesLongKeys(bytes: Uint8Array): boolean {
   const reader = createReader(bytes);

@@ -1,33 +1,24 @@
-/**
- * The hash commands. A field is stored as one element of the key's ordered map (see
- * shared/names.ts).
- */
+/** The hash commands, except for those about the TTLs of fields. */
 import { type Bytes, type CommandArgs, mapReply, OK_REPLY, type Reply } from '@cashe/codec';
 import { INT64_MAX, INT64_MIN, int64Of } from '../arguments.js';
-import { type Collection, type Command, type CommandContext, ONE_KEY } from '../command.js';
+import { type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError, wrongArity } from '../errors.js';
 import { additionSteps, addLongDoubles, NOT_A_FLOAT, parseLongDouble } from '../long-double.js';
-import {
-  type Entry,
-  elementOf,
-  entriesOf,
-  nameOf,
-  SMALL_SIZE_MAX,
-  sortIfSmall,
-} from './shared/names.js';
+import { Hash } from './hash/hash.js';
+import { type Entry, SMALL_SIZE_MAX, sortIfSmall } from './shared/names.js';
 import { alwaysBlind } from './shared/options.js';
 import { randomEntries, randomName, randomRequestOf } from './shared/random.js';
-import { SCAN_SYNTAX, scanReply } from './shared/scan.js';
+import { SCAN_SYNTAX, scanPage } from './shared/scan.js';
 
 const read = { group: 'hash', access: 'read', keys: ONE_KEY } as const;
 const write = { group: 'hash', access: 'write', keys: ONE_KEY } as const;
 
-function open(context: CommandContext, args: CommandArgs): Collection {
-  return context.keyspace.collection(args[1]!, 'hash');
+function open(context: CommandContext, args: CommandArgs): Hash {
+  return new Hash(context, args[1]!);
 }
 
 function getField(context: CommandContext, args: CommandArgs): Bytes | undefined {
-  return open(context, args).get(elementOf(context, args[2]!));
+  return open(context, args).find(args[2]!).value;
 }
 
 /** Lists the hash's fields, its values, or each field followed by its value. */
@@ -43,10 +34,11 @@ function listAll(
     if (part !== 'fields') items.push(value);
   };
   if (hash.size > SMALL_SIZE_MAX) {
-    hash.forEach(0, hash.size, (element, value) => add(nameOf(element), value));
+    hash.visit(add);
   } else {
-    const entries = sortIfSmall(context, entriesOf(hash.range(0, hash.size)));
-    for (const entry of entries) add(entry[0], entry[1]);
+    const entries: Entry[] = [];
+    hash.visit((field, value) => entries.push([field, value]));
+    for (const entry of sortIfSmall(context, entries)) add(entry[0], entry[1]);
   }
   return items;
 }
@@ -64,7 +56,7 @@ function setFields(context: CommandContext, args: CommandArgs): number {
   const hash = open(context, args);
   let added = 0;
   for (let at = 2; at < args.length; at += 2) {
-    if (hash.put(elementOf(context, args[at]!), args[at + 1]!)) added++;
+    if (hash.set(args[at]!, args[at + 1]!)) added++;
   }
   context.notify('h', 'hset', args[1]!);
   return added;
@@ -76,12 +68,12 @@ function incrementFloat(context: CommandContext, args: CommandArgs): Bytes {
   if (delta === undefined) throw new CommandError(NOT_A_FLOAT);
   if (delta.isInfinite) throw new CommandError('ERR value is NaN or Infinity');
   const hash = open(context, args);
-  const element = elementOf(context, args[2]!);
-  const old = hash.get(element) ?? '0';
+  const field = hash.find(args[2]!);
+  const old = field.value ?? '0';
   context.charge(additionSteps(old, args[3]!));
   if (parseLongDouble(old) === undefined) throw new CommandError('ERR hash value is not a float');
   const sum = addLongDoubles(old, args[3]!);
-  hash.put(element, sum);
+  hash.write(field, sum);
   context.notify('h', 'hincrbyfloat', args[1]!);
   return sum;
 }
@@ -138,7 +130,7 @@ export const hashCommands: readonly Command[] = [
       const hash = open(context, args);
       let deleted = 0;
       for (let at = 2; at < args.length; at++) {
-        if (hash.delete(elementOf(context, args[at]!))) deleted++;
+        if (hash.delete(hash.find(args[at]!))) deleted++;
       }
       if (deleted > 0) context.notify('h', 'hdel', args[1]!);
       return deleted;
@@ -154,12 +146,12 @@ export const hashCommands: readonly Command[] = [
     run(context, args) {
       const delta = int64Of(args[3]!);
       const hash = open(context, args);
-      const element = elementOf(context, args[2]!);
-      const sum = int64Of(hash.get(element) ?? '0', 'ERR hash value is not an integer') + delta;
+      const field = hash.find(args[2]!);
+      const sum = int64Of(field.value ?? '0', 'ERR hash value is not an integer') + delta;
       if (sum < INT64_MIN || sum > INT64_MAX) {
         throw new CommandError('ERR increment or decrement would overflow');
       }
-      hash.put(element, String(sum));
+      hash.write(field, String(sum));
       context.notify('h', 'hincrby', args[1]!);
       return sum;
     },
@@ -193,7 +185,7 @@ export const hashCommands: readonly Command[] = [
       const hash = open(context, args);
       const values: Reply[] = [];
       for (let at = 2; at < args.length; at++) {
-        values.push(hash.get(elementOf(context, args[at]!)) ?? null);
+        values.push(hash.find(args[at]!).value ?? null);
       }
       return values;
     },
@@ -265,11 +257,15 @@ export const hashCommands: readonly Command[] = [
   {
     ...read,
     name: 'hscan',
-    summary: 'Returns a page of the fields and values of a hash.',
+    summary: 'Returns a page of the fields and values of a hash, or with NOVALUES of its fields.',
+    // NOVALUES as an option of the SDK's method would change its released return types.
     syntax: SCAN_SYNTAX,
     arity: -3,
     reply: 'fieldPage',
-    run: (context, args) =>
-      scanReply(context, args, 'hash', (_, entries) => flatten(sortIfSmall(context, entries))),
+    run(context, args) {
+      const { cursor, entries, hasValues } = scanPage(context, args, () => open(context, args));
+      sortIfSmall(context, entries);
+      return [String(cursor), hasValues ? flatten(entries) : entries.map(([field]) => field)];
+    },
   },
 ];

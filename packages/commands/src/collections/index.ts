@@ -1,4 +1,5 @@
 import type { Command } from '../command.js';
+import { fieldTtlCommands } from './hash/ttls.js';
 import { hashCommands } from './hashes.js';
 import { listEndCommands } from './list/ends.js';
 import { listItemCommands } from './list/items.js';
@@ -16,6 +17,7 @@ import { streamWriteCommands } from './stream/writes.js';
 
 export const collectionCommands: readonly Command[] = [
   ...hashCommands,
+  ...fieldTtlCommands,
   ...setCommands,
   ...sortedSetMemberCommands,
   ...sortedSetRangeCommands,

@@ -1,7 +1,15 @@
 /**
  * Converts a collection's stored elements into command arguments that recreate them, for backups.
  */
-import type { Bytes, CollectionType } from '@cashe/codec';
+import {
+  BY_EXPIRY,
+  type Bytes,
+  type CollectionType,
+  decodeExpiry,
+  EXPIRING_FIELD,
+  EXPIRY_BYTES,
+  HASH_CLOCK,
+} from '@cashe/codec';
 import { formatDouble } from './shared/double.js';
 import { nameOf } from './shared/names.js';
 import { BY_SCORE, decodeScore } from './sorted-set/sorted-set.js';
@@ -34,6 +42,20 @@ export function itemsOf(type: CollectionType, elements: readonly Bytes[]): Colle
     } else if (type !== 'zset' || element < BY_SCORE) items.push(itemOf(type, element, value));
   }
   return { items, streamState, groupItems };
+}
+
+/** Returns each live field of a hash with field TTLs: its name, its value and any TTL in ms. */
+export function hashItemsOf(elements: readonly Bytes[], hashTimeMs: number): Bytes[][] {
+  const items: Bytes[][] = [];
+  for (let at = 0; at < elements.length && elements[at]! < BY_EXPIRY; at += 2) {
+    const [element, value] = [elements[at]!, elements[at + 1]!];
+    if (element >= EXPIRING_FIELD) {
+      const ttlMs = decodeExpiry(value, 0) - hashTimeMs;
+      if (ttlMs > 0)
+        items.push([nameOf(element.slice(1)), value.slice(EXPIRY_BYTES), String(ttlMs)]);
+    } else if (element !== HASH_CLOCK) items.push([nameOf(element), value]);
+  }
+  return items;
 }
 
 function itemOf(type: CollectionType, element: Bytes, value: Bytes): Bytes[] {

@@ -126,6 +126,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.memory = new MemoryRoom(this);
   }
 
+  get clusterTimeMs(): number {
+    return this.environment.view.nowMs;
+  }
+
   get consumerBytesLeft(): number {
     return this.memory.consumerBytesLeft;
   }
@@ -234,8 +238,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (!this.mayRead(keyOfStored(stored))) return false;
     if (this.overlay.hasChanged(stored)) return false;
     // The registry of watched keys can miss an expiry or a flush, so also check that the key exists
-    // exactly if it did at WATCH.
-    return (this.overlay.lookup(stored, false) === undefined) === (token[space + 1] === '0');
+    // exactly if it did at WATCH, and that none of its fields has expired.
+    const value = this.overlay.lookup(stored, false);
+    return !value?.hasExpiredFields && (value === undefined) === (token[space + 1] === '0');
   }
 
   call(args: CommandArgs, { protocol, isReadOnly }: CallOptions): Reply {

@@ -1,6 +1,7 @@
 /** DUMP and RESTORE, with payloads that Redis and Valkey also read and write. */
 import { type Bytes, type CommandArgs, OK_REPLY, type Reply } from '@cashe/codec';
 import { expiryOf, integerOf, SYNTAX_ERROR } from '../arguments.js';
+import { Hash, NEVER } from '../collections/hash/hash.js';
 import { openList, push } from '../collections/list/list.js';
 import { elementOf } from '../collections/shared/names.js';
 import { SortedSet } from '../collections/sorted-set/sorted-set.js';
@@ -10,7 +11,7 @@ import { Stream } from '../collections/stream/stream.js';
 import { type Command, type CommandContext, ONE_KEY } from '../command.js';
 import { CommandError } from '../errors.js';
 import { STEPS_PER_ACCESS } from '../limits.js';
-import { FIELD_TTLS_LOST, type RdbPart } from '../rdb/parts.js';
+import type { RdbPart } from '../rdb/parts.js';
 import { openPayload } from '../rdb/payload.js';
 import { readValue } from '../rdb/read-value.js';
 import { RdbError } from '../rdb/reader.js';
@@ -125,10 +126,15 @@ function writePart(context: CommandContext, key: Bytes, part: RdbPart): boolean 
       return true;
     case 'member':
       return keyspace.collection(key, 'set').put(elementOf(context, part.value), '');
-    case 'field':
-      if (part.expiresAtMs > context.nowMs) throw cannotRestore(FIELD_TTLS_LOST);
-      if (part.expiresAtMs > 0) return true;
-      return keyspace.collection(key, 'hash').put(elementOf(context, part.name), part.value);
+    case 'field': {
+      const expiresAtMs = part.expiresAtMs || NEVER;
+      if (expiresAtMs <= context.nowMs) return true;
+      const hash = new Hash(context, key);
+      if (expiresAtMs === NEVER) return hash.set(part.name, part.value);
+      const field = hash.find(part.name);
+      hash.write(field, part.value, expiresAtMs);
+      return field.value === undefined;
+    }
     case 'scored': {
       const set = new SortedSet(context, key);
       const { size } = set;

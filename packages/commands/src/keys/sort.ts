@@ -1,10 +1,11 @@
 /** SORT, which orders the items of a list, set or sorted set, optionally by other keys' values. */
 import { type Bytes, type CommandArgs, KEY_BYTES_MAX, type Reply } from '@cashe/codec';
 import { integerOf, SYNTAX_ERROR } from '../arguments.js';
+import { Hash } from '../collections/hash/hash.js';
 import { openList, push, valuesIn } from '../collections/list/list.js';
 import { clearDestination, keysWithStore } from '../collections/shared/destination.js';
 import { parseDouble } from '../collections/shared/double.js';
-import { chargeSort, compareBytes, elementOf, entriesOf } from '../collections/shared/names.js';
+import { chargeSort, compareBytes, entriesOf } from '../collections/shared/names.js';
 import type { Span } from '../collections/shared/options.js';
 import { SortedSet } from '../collections/sorted-set/sorted-set.js';
 import { type Command, type CommandContext, ONE_KEY } from '../command.js';
@@ -99,9 +100,7 @@ function lookUp(context: CommandContext, pattern: Bytes, item: Bytes): Bytes | u
   }
   const { keyspace } = context;
   if (keyspace.type(key) !== (field ? 'hash' : 'string')) return undefined;
-  return field
-    ? keyspace.collection(key, 'hash').get(elementOf(context, field))
-    : keyspace.get(key);
+  return field ? new Hash(context, key).find(field).value : keyspace.get(key);
 }
 
 /** As with C's `strtod`, a number may follow white space, and the empty string is 0. */

@@ -61,5 +61,4 @@ export const RdbType = {
 /** Valkey 9 numbers its RDB versions from here. */
 export const VALKEY_VERSION_MIN = 80;
 
-export const FIELD_TTLS_LOST = 'the TTLs of hash fields are not supported';
 export const PRODUCERS_LOST = 'the idempotency records of a stream are not supported';

@@ -1,5 +1,5 @@
 /** Reads one value in any of the encodings that Redis 6 to 8 and Valkey write. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, FIELD_EXPIRY_MS_MAX } from '@cashe/codec';
 import { parseDouble } from '../collections/shared/double.js';
 import { doubleOfBytes } from './integers.js';
 import { intsetElements, listpackElements, ziplistElements } from './packed.js';
@@ -130,7 +130,7 @@ function following(elements: Elements): Bytes {
 
 function field(name: Bytes, value: Bytes, expiresAtMs: number): RdbPart {
   if (!(expiresAtMs >= 0)) throw damaged('a field has an invalid TTL');
-  return { kind: 'field', name, value, expiresAtMs };
+  return { kind: 'field', name, value, expiresAtMs: Math.min(expiresAtMs, FIELD_EXPIRY_MS_MAX) };
 }
 
 function* fields(elements: Elements, haveTtls = false): Parts {

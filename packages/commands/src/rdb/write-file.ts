@@ -4,10 +4,11 @@ import { parseDouble } from '../collections/shared/double.js';
 import { MIN_ID, parseId, type StreamId } from '../collections/stream/ids.js';
 import { bigEndian, bytesOfDouble } from './integers.js';
 import { isAmbiguousElement } from './packed.js';
-import { RdbType } from './parts.js';
+import { RdbType, VALKEY_VERSION_MIN } from './parts.js';
 import { rdbLength, rdbString } from './payload.js';
 import { Opcode } from './read-file.js';
 import { LENGTH_32 } from './reader.js';
+import { FIELD_TTLS_VERSION, redisField, valkeyField } from './write-hash.js';
 import { type SavedGroup, streamEndOf, streamNodesOf, timeOf } from './write-stream.js';
 import { BASIC_VERSION, STREAM_VERSION } from './write-value.js';
 
@@ -20,16 +21,30 @@ const TYPES: ReadonlyMap<string, number> = new Map([
   ['list', RdbType.LIST],
   ['set', RdbType.SET],
   ['hash', RdbType.HASH],
+  ['hash-ttls', RdbType.HASH],
   ['zset', RdbType.ZSET],
   ['stream', RdbType.STREAM_2],
+]);
+const TYPES_BY_TARGET: ReadonlyMap<string, number> = new Map([
+  ['stream redis-5', RdbType.STREAM_1],
+  ['hash-ttls redis-7.4', RdbType.HASH_TTLS],
+  ['hash-ttls valkey-9', RdbType.VALKEY_HASH_TTLS],
 ]);
 
 /** The last record, before the checksum. */
 export const RDB_END: Bytes = byte(Opcode.END);
 
-/** Redis 7.0's version holds all types, and every later Redis and Valkey reads it. */
-export function rdbHeader(isForRedis5: boolean): Bytes {
-  return `REDIS${String(isForRedis5 ? BASIC_VERSION : STREAM_VERSION).padStart(4, '0')}`;
+/** The oldest server that must load a file. */
+export type RdbTarget = 'redis-5' | 'redis-7' | 'redis-7.4' | 'valkey-9';
+
+/**
+ * Redis 7.0's version holds everything but field TTLs, and every later Redis and Valkey reads it.
+ * All headers have the same length.
+ */
+export function rdbHeader(target: RdbTarget, hasFieldTtls: boolean): Bytes {
+  if (hasFieldTtls)
+    return target === 'valkey-9' ? `VALKEY0${VALKEY_VERSION_MIN}` : `REDIS00${FIELD_TTLS_VERSION}`;
+  return `REDIS${String(target === 'redis-5' ? BASIC_VERSION : STREAM_VERSION).padStart(4, '0')}`;
 }
 
 export function rdbDatabase(database: number): Bytes {
@@ -47,21 +62,33 @@ export function isRdbType(type: string): boolean {
 /** A key is its `head`, its `count`, the results of `encode`, and its `end`. */
 export class RdbKeyEncoder {
   readonly head: Bytes;
+  readonly hasFieldTtls: boolean;
   /** How many stream entries were left out because they would crash some servers. */
   omitted = 0;
   readonly #type: string;
-  readonly #isForRedis5: boolean;
+  readonly #target: RdbTarget;
+  readonly #savedAtMs: number;
   readonly #groups = new Map<Bytes, SavedGroup>();
   #count = 0;
   #length = 0;
   #firstId: StreamId | undefined;
 
-  constructor(type: string, key: Bytes, expiresAtMs: number | undefined, isForRedis5: boolean) {
+  /** The TTLs of the key and its fields count from `savedAtMs`. */
+  constructor(
+    type: string,
+    key: Bytes,
+    ttlMs: number | undefined,
+    savedAtMs: number,
+    target: RdbTarget,
+  ) {
     this.#type = type;
-    this.#isForRedis5 = isForRedis5;
-    const expiry = expiresAtMs === undefined ? '' : byte(Opcode.EXPIRY_MS) + timeOf(expiresAtMs);
-    const rdbType = type === 'stream' && isForRedis5 ? RdbType.STREAM_1 : TYPES.get(type)!;
-    this.head = expiry + byte(rdbType) + rdbString(key);
+    this.#target = target;
+    this.#savedAtMs = savedAtMs;
+    const expiry = ttlMs === undefined ? '' : byte(Opcode.EXPIRY_MS) + timeOf(savedAtMs + ttlMs);
+    const rdbType = TYPES_BY_TARGET.get(`${type} ${target}`) ?? TYPES.get(type)!;
+    const origin = rdbType === RdbType.HASH_TTLS ? timeOf(savedAtMs) : '';
+    this.hasFieldTtls = type === 'hash-ttls' && rdbType !== RdbType.HASH;
+    this.head = expiry + byte(rdbType) + rdbString(key) + origin;
   }
 
   /** The number of items or nodes so far. Its width is fixed, so it can be overwritten later. */
@@ -72,6 +99,7 @@ export class RdbKeyEncoder {
   encode(items: readonly Item[]): Bytes {
     if (this.#type === 'stream') return this.#encodeEntries(items);
     this.#count += items.length;
+    if (this.#type === 'hash-ttls') return items.map((item) => this.#encodeField(item)).join('');
     if (this.#type !== 'zset') return items.flat().map(rdbString).join('');
     return items
       .map(([score = '', member = '']) => rdbString(member) + bytesOfDouble(parseDouble(score)!))
@@ -105,7 +133,14 @@ export class RdbKeyEncoder {
       entriesAdded: BigInt(added),
       groups: [...this.#groups.values()],
     };
-    return streamEndOf(stream, !this.#isForRedis5);
+    return streamEndOf(stream, this.#target !== 'redis-5');
+  }
+
+  #encodeField([name = '', value = '', ttl]: Item): Bytes {
+    if (!this.hasFieldTtls) return rdbString(name) + rdbString(value);
+    const ttlMs = Number(ttl ?? Infinity);
+    if (this.#target === 'valkey-9') return valkeyField(name, value, this.#savedAtMs + ttlMs);
+    return redisField(name, value, ttlMs);
   }
 
   #encodeEntries(items: readonly Item[]): Bytes {

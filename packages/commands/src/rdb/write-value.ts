@@ -1,5 +1,6 @@
 /** Serializes a key's value as RDB, in the oldest encodings that hold all of it. */
 import type { Bytes, ValueType } from '@cashe/codec';
+import { Hash, NEVER } from '../collections/hash/hash.js';
 import { entriesOf } from '../collections/shared/names.js';
 import { SortedSet } from '../collections/sorted-set/sorted-set.js';
 import { ConsumerGroup } from '../collections/stream/groups.js';
@@ -9,7 +10,8 @@ import { bytesOfDouble } from './integers.js';
 import { isAmbiguousElement } from './packed.js';
 import { RdbType } from './parts.js';
 import { counted, rdbString, sealPayload } from './payload.js';
-import { streamEndOf, streamNodesOf } from './write-stream.js';
+import { FIELD_TTLS_VERSION, redisField } from './write-hash.js';
+import { streamEndOf, streamNodesOf, timeOf } from './write-stream.js';
 
 /** The RDB versions of Redis 5.0 to 6.2, and of Redis 7.0, which added counters to streams. */
 export const BASIC_VERSION = 9;
@@ -22,7 +24,8 @@ const STEPS_PER_ID = 16;
 export function payloadOf(context: CommandContext, key: Bytes, type: ValueType): Bytes {
   if (type !== 'stream') {
     const [rdbType, body] = encodedValue(context, key, type);
-    return sealPayload(context, String.fromCharCode(rdbType) + body, BASIC_VERSION);
+    const version = rdbType === RdbType.HASH_TTLS ? FIELD_TTLS_VERSION : BASIC_VERSION;
+    return sealPayload(context, String.fromCharCode(rdbType) + body, version);
   }
   const stream = new Stream(context, key);
   context.charge(stream.length * STEPS_PER_ID);
@@ -38,6 +41,7 @@ function encodedValue(
   type: Exclude<ValueType, 'stream'>,
 ): [number, Bytes] {
   if (type === 'string') return [RdbType.STRING, rdbString(context.keyspace.get(key) ?? '')];
+  if (type === 'hash') return encodedHash(new Hash(context, key));
   if (type === 'zset') {
     const set = new SortedSet(context, key);
     const members = set.range({ start: 0, end: set.size });
@@ -49,8 +53,18 @@ function encodedValue(
   const collection = context.keyspace.collection(key, type);
   const entries = entriesOf(collection.range(0, collection.size));
   if (type === 'list') return [RdbType.LIST, counted(entries, ([, item]) => rdbString(item))];
-  if (type === 'set') return [RdbType.SET, counted(entries, ([member]) => rdbString(member))];
-  return [RdbType.HASH, counted(entries, ([name, value]) => rdbString(name) + rdbString(value))];
+  return [RdbType.SET, counted(entries, ([member]) => rdbString(member))];
+}
+
+function encodedHash(hash: Hash): [number, Bytes] {
+  const fields: [name: Bytes, value: Bytes, expiresAtMs: number][] = [];
+  hash.visit((...field) => fields.push(field));
+  const firstMs = fields.reduce((least, field) => Math.min(least, field[2]), NEVER);
+  if (firstMs === NEVER) {
+    return [RdbType.HASH, counted(fields, ([name, value]) => rdbString(name) + rdbString(value))];
+  }
+  const body = counted(fields, ([name, value, atMs]) => redisField(name, value, atMs - firstMs));
+  return [RdbType.HASH_TTLS, timeOf(firstMs) + body];
 }
 
 function streamOf(stream: Stream, entries: readonly Entry[]): Bytes {

@@ -59,11 +59,12 @@ it('applies the options, and keeps the old value after any error', () => {
     [[0, `x${payload}`, 'REPLACE'], 'checksum are wrong'],
     [[0, sealed('\x02\x02\x01a\x01a\x09\0'), 'REPLACE'], 'Bad data format'],
     [[0, sealed('\x01\x00\x09\0'), 'REPLACE'], 'Bad data format'],
-    [[0, fieldTtl, 'REPLACE'], 'TTLs of hash fields'],
   ]) {
     expect(restore(...args)).toEqual(errorWith(message));
   }
   expect(server.run('LLEN', 'list')).toBe(3);
+  expect(restore(0, fieldTtl, 'REPLACE')).toEqual(OK);
+  expect(server.run('HPEXPIRETIME', 'list', 'FIELDS', 1, 'f')).toEqual([2 ** 46 - 1]);
   expect([restore(5000, payload, 'REPLACE'), server.run('PTTL', 'list')]).toEqual([OK, 5000]);
   expect([restore(5000, payload, 'REPLACE', 'ABSTTL'), server.run('TTL', 'list')]).toEqual([
     OK,

@@ -11,6 +11,8 @@ export interface Element {
   readonly value: Bytes;
   /** A stream entry's fields and values, in turns. */
   readonly fields: readonly Bytes[];
+  /** The TTL of a hash's field, if it has one. In an edit, 'keep' leaves it as it is. */
+  readonly ttlMs?: number | 'keep' | undefined;
 }
 
 interface PageQuery {
@@ -48,8 +50,23 @@ export async function readPage(
   const read: Read = async (name, ...args) => itemsOf(await db.read([name, key, ...args], signal));
   if (type === 'stream') return { total, ...(await streamPage(read, query)) };
   if (type === 'list') return { total, ...(await listPage(read, query, total)) };
+  if (type === 'hash') return { total, ...(await withTtls(read, await scannedPage(read, query))) };
   const page = type === 'zset' && find === '' ? rankedPage : scannedPage;
   return { total, ...(await page(read, query)) };
+}
+
+async function withTtls(read: Read, page: Page): Promise<Page> {
+  const names = page.elements.map(({ name }) => name);
+  if (names.length === 0) return page;
+  const ttls = await read('HPTTL', 'FIELDS', names.length, ...names).catch((error: unknown) => {
+    // During an upgrade, the leader may not have the command yet.
+    if (/unknown command/.test(String(error))) return [];
+    throw error;
+  });
+  const elements = page.elements.map((element, at) =>
+    Number(ttls[at]) > 0 ? { ...element, ttlMs: Number(ttls[at]) } : element,
+  );
+  return { ...page, elements };
 }
 
 function elementOf(name: Reply | undefined, value?: Reply): Element {

@@ -5,7 +5,7 @@
 import type { Bytes } from '../ui/bytes.js';
 import { ApiError } from './client.js';
 import type { Element } from './collections.js';
-import type { Command, Database } from './execute.js';
+import { type Command, type Database, itemsOf } from './execute.js';
 import type { CollectionType, KeyType } from './keys.js';
 
 export interface CollectionKey {
@@ -43,7 +43,12 @@ const STALE =
   'loaded it. Reload the key to see its current state.';
 
 /** The command that adds an element. For a list, its name is LPUSH or RPUSH. */
-export function addCommand(key: Bytes, type: KeyType, { name, value, fields }: Element): Command {
+export function addCommand(key: Bytes, type: KeyType, element: Element): Command {
+  const { name, value, fields, ttlMs } = element;
+  if (ttlMs !== undefined) {
+    const expiry = ttlMs === 'keep' ? ['KEEPTTL'] : ['PX', ttlMs];
+    return ['HSETEX', key, ...expiry, 'FIELDS', 1, name, value];
+  }
   const commands = {
     string: ['SET', key, value],
     hash: ['HSET', key, name, value],
@@ -87,6 +92,11 @@ export async function changeElement(
   const isRenamed = shown?.name !== next?.name;
   if (next && isRenamed && type !== 'list' && type !== 'stream') {
     conditions.push(['-', lookups[type], key, next.name]);
+  }
+  if (shown && isRenamed && next?.ttlMs === 'keep') {
+    const [leftMs] = itemsOf(await db.read(['HPTTL', key, 'FIELDS', 1, shown.name])).map(Number);
+    const ttlMs = leftMs! > 0 ? leftMs : undefined;
+    return changeElement(db, collection, { shown, next: { ...next, ttlMs } });
   }
   // Add before removing, because a collection that becomes empty loses its TTL.
   if (next && shown && type === 'list') writes.push(['LSET', key, shown.name, next.value]);

@@ -6,7 +6,7 @@ import type { Database } from '../api/execute.js';
 import type { CollectionType, KeyState } from '../api/keys.js';
 import { escaped } from '../ui/bytes.js';
 import { TextField } from '../ui/fields.js';
-import { counted } from '../ui/format.js';
+import { counted, duration } from '../ui/format.js';
 import { Clipped, type Column, Failure, onFields, Table } from '../ui/parts.js';
 import { useLoad } from '../ui/use-load.js';
 import { type ElementAction, ElementDialog } from './element-dialog.js';
@@ -51,6 +51,12 @@ const layouts: Readonly<Record<CollectionType, { find: string; columns: Column<E
   },
 };
 
+const ttlColumn: Column<Element> = {
+  title: 'TTL',
+  class: 'number',
+  cell: ({ ttlMs }) => (typeof ttlMs === 'number' ? duration(ttlMs) : ''),
+};
+
 function entryFields({ fields }: Element): VNode {
   const omitted = fields.length / 2 - ENTRY_FIELDS_MAX;
   return (
@@ -87,6 +93,7 @@ export function Collection({ db, shown, type, reload }: CollectionProps): VNode 
   );
   const page = loaded.value;
   const next = loaded.isLoading ? undefined : page?.next;
+  const ttls = page?.elements.some(({ ttlMs }) => ttlMs) ? [ttlColumn] : [];
   const isOrdered = type === 'list' || type === 'stream' || (type === 'zset' && find === '');
   const rowButton = (kind: ElementAction['kind'], element: Element): VNode => (
     <button
@@ -135,7 +142,7 @@ export function Collection({ db, shown, type, reload }: CollectionProps): VNode 
         <Table
           key={page.number}
           label="Elements"
-          columns={[...layouts[type].columns, actions]}
+          columns={[...layouts[type].columns, ...ttls, actions]}
           rows={page.elements}
           idOf={({ name }) => name}
           empty={page.next === undefined ? 'No elements found.' : 'None so far. Next continues.'}

@@ -6,6 +6,7 @@ import type { Database } from '../api/execute.js';
 import { Dialog } from '../ui/dialog.js';
 import { Clipped, type Field, Name } from '../ui/parts.js';
 import { ElementFields, elementIn } from './element-fields.js';
+import { ExpiryFields, ttlIn } from './expiry-fields.js';
 
 export interface ElementAction {
   readonly kind: 'Add' | 'Edit' | 'Remove';
@@ -29,7 +30,8 @@ export function ElementDialog(props: ElementDialogProps): VNode {
   const { key, type } = collection;
   const isRemoval = kind === 'Remove';
   const confirm = async (field: Field): Promise<void> => {
-    const next = isRemoval ? undefined : elementIn(field, type);
+    const ttlMs: Element['ttlMs'] = field('expiry') === 'keep' ? 'keep' : ttlIn(field);
+    const next = isRemoval ? undefined : { ...elementIn(field, type), ttlMs };
     await changeElement(db, collection, { shown, next });
     onDone();
   };
@@ -49,6 +51,7 @@ export function ElementDialog(props: ElementDialogProps): VNode {
       ) : (
         <ElementFields type={type} shown={shown} />
       )}
+      {type === 'hash' && !isRemoval && <ExpiryFields initial={shown?.ttlMs ? 'keep' : 'never'} />}
     </Dialog>
   );
 }

@@ -5,13 +5,15 @@ import type { Field } from '../ui/parts.js';
 
 const unitsMs = { seconds: 1_000, minutes: 60_000, hours: 3_600_000, days: 86_400_000 };
 
-/** With `offersDefault`, the field `expiry` can be `default`, which `ttlIn` does not handle. */
+const presets = { default: "The cluster's default", keep: 'Unchanged' };
+
+/** The field `expiry` starts as `initial`. `ttlIn` does not handle `default` and `keep`. */
 export function ExpiryFields(props: {
-  offersDefault?: boolean;
+  initial?: keyof typeof presets | 'never';
   ttlMs?: number | undefined;
 }): VNode {
-  const { offersDefault, ttlMs } = props;
-  const [expiry, setExpiry] = useState(offersDefault ? 'default' : 'after');
+  const { initial, ttlMs } = props;
+  const [expiry, setExpiry] = useState<string>(initial ?? 'after');
   return (
     <div class="row fields">
       <label class="grow">
@@ -21,7 +23,7 @@ export function ExpiryFields(props: {
           value={expiry}
           onInput={(event) => setExpiry(event.currentTarget.value)}
         >
-          {offersDefault && <option value="default">The cluster's default</option>}
+          {initial && initial !== 'never' && <option value={initial}>{presets[initial]}</option>}
           <option value="never">Never</option>
           <option value="after">After a time</option>
         </select>

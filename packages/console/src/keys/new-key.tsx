@@ -45,7 +45,7 @@ export function NewKey({ db, prefix, onCreated, onClose }: NewKeyProps): VNode {
       </div>
       <p class="hint">In a name, \xNN stands for any byte.</p>
       <ElementFields key={type} type={type} />
-      <ExpiryFields offersDefault />
+      <ExpiryFields initial="default" />
     </Dialog>
   );
 }

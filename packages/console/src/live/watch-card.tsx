@@ -18,7 +18,11 @@ interface Batch {
 
 const GAP = 'Some changes may be missing here, for example because a leader changed.';
 const PREVIEW_BYTES = 80;
-const eventNames: Readonly<Record<string, string>> = { set: 'write', touch: 'TTL' };
+const eventNames: Readonly<Record<string, string>> = {
+  set: 'write',
+  touch: 'TTL',
+  expireFields: 'field expiry',
+};
 const tones: Readonly<Record<string, 'good' | 'info' | 'bad'>> = {
   set: 'good',
   touch: 'info',

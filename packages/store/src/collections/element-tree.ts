@@ -71,11 +71,21 @@ export class ElementTree implements OrderedMap {
   }
 
   get(element: Bytes): Bytes | undefined {
+    if (element === '') return this.getEmpty();
     const { layout } = this;
     let node = this.root;
     while (node instanceof Branch) node = node.children[node.route(layout, element)]!;
     const { isFound, offset } = node.seek(layout, element);
     return isFound ? layout.valueAt(node.run, offset) : undefined;
+  }
+
+  /** Every command on a hash or a stream looks up the empty element, which can only be first. */
+  private getEmpty(): Bytes | undefined {
+    const { layout } = this;
+    let node = this.root;
+    while (node instanceof Branch) node = node.children[0]!;
+    const isFound = node.size > 0 && layout.compare(node.run, 0, '') === 0;
+    return isFound ? layout.valueAt(node.run, 0) : undefined;
   }
 
   rank(element: Bytes): number {

@@ -152,7 +152,7 @@ function replacing(item: Item, ttlMs: number, tags: readonly string[]): Write {
 }
 
 /** Keeps the key's TTL and tags. */
-function updating(item: Item): Write {
+export function updating(item: Item): Write {
   return writeOf(item, 0, undefined);
 }
 

@@ -37,9 +37,10 @@ import { SpanTable } from '../spans/span-table.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
 import { Databases } from './databases.js';
+import { FieldTtlTable } from './field-ttl-table.js';
 import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
-import type { KeyListener } from './key-listener.js';
+import type { KeyEvent, KeyListener } from './key-listener.js';
 import { Libraries } from './libraries.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
 import type { PageMemory } from './page-memory.js';
@@ -74,6 +75,7 @@ export class Engine {
   readonly records: Records = new Records();
   readonly pages: Pages;
   readonly ttlTable: TtlTable;
+  readonly fieldTtls: FieldTtlTable;
   readonly tags: Tags;
   readonly locks: Locks;
   readonly collections: Collections;
@@ -116,6 +118,7 @@ export class Engine {
   constructor(settings: Settings, seed: number, pageMemory?: PageMemory) {
     this.pages = new Pages(this.records, pageMemory);
     this.ttlTable = new TtlTable(this.records, this.pages);
+    this.fieldTtls = new FieldTtlTable(this);
     this.order = new KeyOrder(this.records, this.pages);
     this.edits = new StringEdits(this.records, this.pages);
     this.index = new KeyIndex(this.pages);
@@ -171,10 +174,11 @@ export class Engine {
     return this.restart.expiryOf(record);
   }
 
-  /** Whether the record is logically deleted: by its TTL, a tag's invalidation or a flush. */
+  /** Whether the record is logically deleted: by TTLs, a tag's invalidation or a flush. */
   isExpired(record: number, atMs: number): boolean {
     if (this.records.arePlain) return false;
     if (this.tags.isInvalid(record) || this.databases.isFlushed(record)) return true;
+    if (this.fieldTtls.isEmptyAt(record, atMs)) return true;
     if (this.records.ttlIdOf(record) === NONE) return false;
     return this.expiryOf(record) <= atMs;
   }
@@ -245,11 +249,12 @@ export class Engine {
     const isShrinking = this.capacity.isShrinking || this.tags.areInvalid;
     if (this.restart.isInProgress || isShrinking || this.databases.isFlushing) return this.nowMs;
     const first = this.ttlTable.first();
-    return first === NONE ? Number.POSITIVE_INFINITY : this.expiryOf(first);
+    const fieldMs = this.fieldTtls.firstMs(this.fieldTtls.first());
+    return first === NONE ? fieldMs : Math.min(fieldMs, this.expiryOf(first));
   }
 
   /** Writes a key. With `content`, which only Redis commands use, the key becomes a collection. */
-  set(write: Write, content?: Content): Code {
+  set(write: Write, content?: Content, event: KeyEvent = 'set'): Code {
     const { capacity } = this;
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = write;
     const keyHash = this.hashes.of(write);
@@ -284,9 +289,16 @@ export class Engine {
       this.overwrite(old, write, content);
     }
     capacity.add(dataBytes, hasTtl, content?.tree?.elementBytes ?? 0);
-    this.keyListener?.('set', write, this.inEffects);
+    this.keyListener?.(event, write, this.inEffects);
     this.makeRoom();
     return Code.OK;
+  }
+
+  /** Writes a hash that has lost expired fields, under the current revision. */
+  setTrimmed(write: Write, content: Content): void {
+    this.inTransaction = true;
+    this.set(write, content, 'expireFields');
+    this.inTransaction = false;
   }
 
   /**
@@ -507,6 +519,7 @@ export class Engine {
       if (!this.databases.isFlushed(record)) this.databases.countTtl(record, 1);
       if (!this.restart.awaits(record)) ttlTable.put(ttlId);
     }
+    this.fieldTtls.written(record, restored, content);
     this.tags.replace(record, restored.tags);
     if (restored.lockHolder !== undefined) this.addLock(record, restored.lockHolder);
     this.digests.add(record);
@@ -605,6 +618,7 @@ export class Engine {
     this.records.renew(record, this.revision, hash.high, hash.low);
     this.list.append(record);
     if (!this.records.arePlain || ttlMs > 0 || write.tags?.length !== 0) {
+      this.fieldTtls.written(record, write, content);
       this.tags.replace(record, write.tags);
       this.setTtl(record, ttlMs, keptExpireAtMs);
       if (write.lock) this.addLock(record, this.session);
@@ -664,12 +678,16 @@ export class Engine {
     this.removeAt(victim, this.victims.hashOf(victim), 'evict');
   }
 
-  private expire(record: number): void {
+  /** Reclaims a record that is logically deleted. */
+  expire(record: number): void {
     if (this.databases.isFlushed(record)) {
       this.remove(record, 'clear');
       return;
     }
     this.expiries++;
+    if (this.fieldTtls.isEmptyAt(record, this.nowMs)) {
+      this.fieldTtls.expiries += this.elementsOf(record).size >> 1;
+    }
     this.remove(record, this.tags.isInvalid(record) ? 'invalidate' : 'expire');
   }
 
@@ -695,6 +713,7 @@ export class Engine {
     if (ttlId !== NONE) this.locks.remove(record);
     if (ttlId !== NONE && !this.databases.isFlushed(record)) this.databases.countTtl(record, -1);
     if (!arePlain) {
+      this.fieldTtls.remove(record);
       this.tags.release(record);
       this.collections.replace(record, undefined);
       this.databases.removed(record);
@@ -706,6 +725,11 @@ export class Engine {
   private reportRemoval(listener: KeyListener, record: number, kind: ChangeKind): void {
     const key = this.pages.peek(record);
     if (this.databases.isFlushed(record) || this.isForeign?.(key)) return;
+    if (kind === 'expire' && this.fieldTtls.isEmptyAt(record, this.nowMs)) {
+      listener('expireFields', key, false);
+      listener('delete', key, false);
+      return;
+    }
     const event = kind === 'expire' || kind === 'evict' ? kind : 'delete';
     listener(event, key, this.inEffects && kind === 'delete');
   }

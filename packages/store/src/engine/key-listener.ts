@@ -1,7 +1,7 @@
 import type { KeySpan } from '@cashe/codec';
 
 /** 'touch' is a change of the TTL. */
-export type KeyEvent = 'set' | 'delete' | 'expire' | 'evict' | 'touch' | 'flush';
+export type KeyEvent = 'set' | 'delete' | 'expire' | 'expireFields' | 'evict' | 'touch' | 'flush';
 
 /**
  * Called during each change of a key, so it must not read the engine or keep `key`. `isEffect` is

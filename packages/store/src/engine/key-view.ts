@@ -54,7 +54,9 @@ class EngineView implements KeyView {
     const record = engine.storedBinary(key);
     if (record === NONE || !this.isLive(record)) return undefined;
     if (isUse) this.hints?.note(record, engine.records.counter(record, Counter.revision));
-    return new RecordValue(engine, record, key.length);
+    const hasExpiredFields = engine.fieldTtls.firstMs(record) <= this.nowMs;
+    if (hasExpiredFields && this.nowMs > engine.nowMs) this.metUnloggedExpiry = true;
+    return new RecordValue(engine, record, key.length, hasExpiredFields);
   }
 
   scan(database: number, cursor: number, count: number, prefix: Bytes = ''): KeyPage {
@@ -155,13 +157,15 @@ const noEntries: Uint8Array = new Uint8Array(0);
 
 class RecordValue implements StoredValue {
   readonly type: ValueType;
+  readonly hasExpiredFields: boolean;
   private readonly engine: Engine;
   private readonly record: number;
   private readonly keyBytes: number;
   private text: Bytes | undefined = undefined;
   private map: OrderedMap | undefined = undefined;
 
-  constructor(engine: Engine, record: number, keyBytes: number) {
+  constructor(engine: Engine, record: number, keyBytes: number, hasExpiredFields: boolean) {
+    this.hasExpiredFields = hasExpiredFields;
     this.type = valueTypes[engine.records.typeOf(record)]!;
     this.engine = engine;
     this.record = record;

@@ -2,11 +2,13 @@
 import {
   Code,
   type ControlOp,
+  clockOffsetOf,
   decodeCountPage,
   decodeMovedKeys,
   decodeScanPage,
   encodeCountPage,
   encodeScanPage,
+  HASH_CLOCK,
   type MovedKey,
   type OpKind,
   packSlots,
@@ -16,6 +18,7 @@ import { ElementTree } from '../collections/element-tree.js';
 import { layoutOf, runOf } from '../collections/layouts.js';
 import { type ControlResponse, controlDone } from '../control-response.js';
 import type { Engine } from '../engine/engine.js';
+import { HASH_TYPE, startsWithClock } from '../engine/field-ttl-table.js';
 import { UNKNOWN_HOLDER } from '../engine/locks.js';
 import { NONE, STRING_TYPE } from '../engine/records.js';
 import { later } from '../engine/ttl-restart.js';
@@ -101,6 +104,9 @@ function takeCollection(engine: Engine, key: MovedKey, sourceMs: number): boolea
     elements.deleteRange(deleted[at]!, Math.min(deleted[at + 1]!, elements.size));
   }
   elements.putRun(runOf(layout, key));
+  if (key.type === HASH_TYPE && startsWithClock(key)) {
+    elements.put(HASH_CLOCK, String(clockOffsetOf(elements)! + sourceMs - engine.nowMs));
+  }
   const restored = { ...arrived(engine, key, sourceMs), ...collectionItem(key, elements) };
   engine.take(restored, contentOf(key.type, elements));
   return true;

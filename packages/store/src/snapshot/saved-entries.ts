@@ -5,6 +5,7 @@ import {
   databaseOfStored,
   decodeLibraries,
   EXTENDED_KEY_MARK,
+  HASH_CLOCK,
   type ValueType,
   valueTypes,
 } from '@cashe/codec';
@@ -42,15 +43,20 @@ export interface SavedPart {
   /** A string's value, or consecutive elements that are each followed by their value. */
   readonly content: readonly Bytes[];
   readonly isLast: boolean;
+  /** For a hash with field TTLs, the time of the backup on the hash's clock. */
+  readonly hashTimeMs?: number;
 }
 
 /** A part of a large collection is complete once it has this many elements or bytes. */
 const PART_ELEMENTS = 1000;
 const PART_BYTES: number = 128 * 1024;
 
+type HashClock = Pick<SavedPart, 'hashTimeMs'>;
+
 /** The large collection whose elements are being read. */
 interface OpenCollection extends Omit<SavedPart, 'isLast'> {
   readonly layout: Layout;
+  readonly clock?: HashClock;
   content: Bytes[];
   bytes: number;
   /** The number of elements that have not been returned in a part yet. */
@@ -169,7 +175,7 @@ export class SavedEntries {
     }
     const layout = layoutOf(record.type, record);
     unpackChecked(layout, runOf(layout, record), content);
-    if (record.treeSize === 0) found.push({ ...part, isLast: true });
+    if (record.treeSize === 0) found.push({ ...part, ...this.clockOf(part), isLast: true });
     else this.open = { ...part, layout, bytes: 0, left: record.treeSize };
   }
 
@@ -187,8 +193,17 @@ export class SavedEntries {
     if (size > open.left) throw wrongSize();
     const isLast = size === open.left;
     if (!isLast && size < PART_ELEMENTS && open.bytes < PART_BYTES) return;
-    found.push({ storedKey, type, ttlMs, tags, content, isLast });
-    this.open = isLast ? undefined : { ...open, content: [], bytes: 0, left: open.left - size };
+    const clock = open.clock ?? this.clockOf(open);
+    found.push({ storedKey, type, ttlMs, tags, content, isLast, ...clock });
+    this.open = isLast
+      ? undefined
+      : { ...open, clock, content: [], bytes: 0, left: open.left - size };
+  }
+
+  /** Takes the first part of a collection. */
+  private clockOf({ content, type }: Pick<SavedPart, 'content' | 'type'>): HashClock {
+    if (type !== 'hash' || content[0] !== HASH_CLOCK) return {};
+    return { hashTimeMs: Math.max(this.header!.nowMs, this.atMs) + Number(content[1]) };
   }
 }
 

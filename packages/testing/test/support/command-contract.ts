@@ -25,6 +25,17 @@ export function commandContract(client) {
     expect(await commands.execute(['LPOP', 'none', 2])).toBe(null);
   });
 
+  it('gives fields of a hash their own TTLs', async () => {
+    const { commands } = client();
+    expect(await commands.hsetex('devices', { phone: 1, tv: 2 }, { fnx: true, ex: 3600 })).toBe(1);
+    expect(await commands.hexpire('devices', 60, ['phone', 'car'], { gt: true })).toEqual([0, -2]);
+    expect(await commands.hgetex('devices', ['tv'], { persist: true })).toEqual(['2']);
+    expect(await commands.hpersist('devices', 'FIELDS', 2, 'phone', 'tv')).toEqual([1, -1]);
+    expect(await commands.hgetdel('devices', ['tv'])).toEqual(['2']);
+    expect(await commands.httl('devices', [])).toEqual([]);
+    expect(await commands.hscan('devices', 0, 'NOVALUES')).toEqual(['0', ['phone']]);
+  });
+
   it('keeps 64-bit integers and binary data', async () => {
     const { commands } = client();
     expect(await commands.incrby('wide', 2n ** 63n - 1n)).toBe(2n ** 63n - 1n);

@@ -3,6 +3,7 @@ import { clientMutants } from './client-mutants.js';
 import { commandMutants } from './command-mutants.js';
 import { coreMutants } from './core-mutants.js';
 import { edgeMutants } from './edge-mutants.js';
+import { fieldTtlMutants } from './field-ttl-mutants.js';
 import { groupMutants } from './group-mutants.js';
 import { hostMutants } from './host-mutants.js';
 import { installMutants } from './install-mutants.js';
@@ -33,6 +34,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...transactionMutants,
   ...commandMutants,
+  ...fieldTtlMutants,
   ...partMutants,
   ...pauseMutants,
   ...watchMutants,

@@ -62,8 +62,13 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
     },
     exportRdb: async (path, options) => {
       const { RdbExport } = await import('./rdb-export.js');
-      const isForRedis5 = options.redisVersion < 7;
-      const rdb = await save(path, options, 'exported', (file) => new RdbExport(file, isForRedis5));
+      const target = options.valkey ? 'valkey-9' : options.redisVersion;
+      const rdb = await save(path, options, 'exported', (file) => new RdbExport(file, target));
+      if (rdb.hasFieldTtls && !options.valkey) {
+        await io.write(
+          'The file has TTLs of hash fields, so it needs Redis 7.4. For Valkey, use --valkey.\n',
+        );
+      }
       const losses = rdb.losses();
       if (losses.length === 0) return exitCodes.ok;
       await io.write(`${losses.join('\n')}\n`);

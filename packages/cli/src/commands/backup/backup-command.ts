@@ -1,5 +1,6 @@
 /** Flags and help of `cashe backup`, `cashe restore` and `cashe export`. */
-import { type Command, InvalidArgumentError } from 'commander';
+import type { RdbTarget } from '@cashe/commands';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type CallOptions, callOptions, withCallOptions } from '../../connection/call-options.js';
 
 export interface BackupActions {
@@ -10,7 +11,8 @@ export interface BackupActions {
 
 interface ExportFlags {
   /** The oldest release of Redis that must load the file. */
-  readonly redisVersion: number;
+  readonly redisVersion: RdbTarget;
+  readonly valkey?: boolean;
 }
 
 interface RestoreFlags {
@@ -43,14 +45,27 @@ export function addBackupCommands(
       'save all keys to an RDB file for Redis or Valkey; exit code 1 if something was left out',
     )
     .argument('<file>', 'created when the export is complete; replaces an existing file')
-    .option('--redis-version <VERSION>', 'the oldest Redis that must load it, from 5', majorOf, 7)
+    .addOption(
+      new Option('--redis-version <VERSION>', 'the oldest Redis that must load it, from 5')
+        .argParser(targetOf)
+        .default('redis-7.4', '7.4'),
+    )
+    .addOption(
+      new Option(
+        '--valkey',
+        'write the TTLs of hash fields for Valkey 9 instead of Redis',
+      ).conflicts('redisVersion'),
+    )
     .action((file: string, options: CallOptions & ExportFlags) =>
       finish(actions.exportRdb(file, callOptions(options))),
     );
 }
 
-function majorOf(version: string): number {
-  const major = Number(/^(\d+)(\.\d+)*$/.exec(version)?.[1]);
-  if (major >= 5) return major;
+function targetOf(version: string): RdbTarget {
+  const [major = 0, minor = 0] = /^\d+(\.\d+)*$/.test(version)
+    ? version.split('.').map(Number)
+    : [];
+  if (major > 7 || (major === 7 && minor >= 4)) return 'redis-7.4';
+  if (major >= 5) return major === 7 ? 'redis-7' : 'redis-5';
   throw new InvalidArgumentError('expected a version of Redis from 5 on, such as 6.2');
 }

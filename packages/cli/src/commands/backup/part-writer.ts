@@ -23,6 +23,7 @@ type KeyOutcome = 'written' | 'expired' | { readonly rejection: string };
 const commandsByType: ReadonlyMap<string, string> = new Map([
   ['string', 'SET'],
   ['hash', 'HSET'],
+  ['hash-ttls', 'HSET'],
   ['set', 'SADD'],
   ['zset', 'ZADD'],
   ['list', 'RPUSH'],
@@ -34,6 +35,8 @@ const commandsByType: ReadonlyMap<string, string> = new Map([
 export class PartWriter {
   readonly #writer: KeyWriter;
   readonly #streamState: readonly Bytes[];
+  /** The Unix time from which the TTLs of fields count. */
+  readonly #savedAtMs: number;
   #outcome: Promise<KeyOutcome> = Promise.resolve('written');
 
   /** `ageMs`, the age of the backup, is subtracted from the key's TTL. */
@@ -42,6 +45,7 @@ export class PartWriter {
     const expiresAtMs = ttlMs === undefined ? undefined : performance.now() + ttlMs - ageMs;
     const source = { key: binaryOf(key), expiresAtMs };
     this.#writer = new KeyWriter(destination, database, source, first.tags.map(binaryOfText));
+    this.#savedAtMs = Date.now() - ageMs;
     this.#streamState = streamState.map((field) => binaryOf(field));
   }
 
@@ -57,9 +61,9 @@ export class PartWriter {
     const writer = this.#writer;
     if (writer.hasExpired) return 'expired';
     try {
-      await writer.write(pageOf(part));
+      await writer.write(pageOf(part, this.#savedAtMs));
       if (part.isLast && part.type.startsWith('stream')) await this.#finishStream();
-      return 'written';
+      return part.isLast && !writer.hasWritten ? 'expired' : 'written';
     } catch (error) {
       if (!(error instanceof Skip)) throw error;
       await writer.discard();
@@ -101,9 +105,19 @@ export async function writeLibrary(kv: KvApi, { items }: BackupPart): Promise<Ke
   return error === undefined ? 'written' : { rejection: partsOfError(error).message };
 }
 
-function pageOf(part: BackupPart): Page {
+function pageOf(part: BackupPart, savedAtMs: number): Page {
   const name = commandsByType.get(part.type);
   if (name === undefined) throw new Skip('its type is from a newer release; upgrade cashe');
   const items = part.items.map(({ fields }) => fields.map((field) => binaryOf(field)));
+  for (const item of part.type === 'hash-ttls' ? items : []) {
+    if (item.length > 2) item[2] = String(savedAtMs + Number(item[2]));
+  }
   return part.type.startsWith('stream') ? { name, items, isCommandPerItem: true } : { name, items };
+}
+
+/** Returns the longest TTL of the part's items, or Infinity if one has none. */
+export function itemsTtlMs({ items, type }: BackupPart): number {
+  if (type !== 'hash-ttls') return Infinity;
+  const ttls = items.map(({ fields }) => (fields[2] ? Number(binaryOf(fields[2])) : Infinity));
+  return ttls.reduce((longest, ttlMs) => Math.max(longest, ttlMs), 0);
 }

@@ -5,6 +5,7 @@ import {
   isRdbType,
   RDB_END,
   RdbKeyEncoder,
+  type RdbTarget,
   rdbDatabase,
   rdbHeader,
   rdbLibrary,
@@ -24,6 +25,7 @@ const CHUNK_BYTES = 1024 * 1024;
 const NO_TAGS = 'exported without their tags, which Redis does not have';
 const NO_LOCKS = 'locks exported as plain strings';
 const NO_LIBRARIES = 'function libraries left out, because they need Redis 7.0';
+const NO_FIELD_TTLS = 'hashes exported without the TTLs of their fields, which need Redis 7.4';
 const NO_ENTRIES =
   'streams exported without the entries that have a field or value of 16378 or 2097146 bytes, ' +
   'which would crash some releases of Redis and Valkey';
@@ -42,8 +44,10 @@ interface OpenKey {
 }
 
 export class RdbExport implements BackupFormat {
+  /** Whether the file has field TTLs, so that it suits either Redis or Valkey but not both. */
+  hasFieldTtls = false;
   readonly #file: PartialFile;
-  readonly #isForRedis5: boolean;
+  readonly #target: RdbTarget;
   #losses = new Map<string, Loss>();
   /** The code of each library, by name. Several shards may send the same one. */
   #libraries = new Map<Bytes, Bytes>();
@@ -56,13 +60,13 @@ export class RdbExport implements BackupFormat {
   /** The final counts of the keys that start in `#unwritten`. */
   readonly #counts: [position: number, count: Bytes][] = [];
 
-  constructor(file: PartialFile, isForRedis5: boolean) {
+  constructor(file: PartialFile, target: RdbTarget) {
     this.#file = file;
-    this.#isForRedis5 = isForRedis5;
+    this.#target = target;
   }
 
   start(): Promise<void> {
-    return this.#write(rdbHeader(this.#isForRedis5));
+    return this.#write(rdbHeader(this.#target, false));
   }
 
   async add(message: Uint8Array): Promise<void> {
@@ -83,10 +87,11 @@ export class RdbExport implements BackupFormat {
   /** Counts are written after their items, so the checksum needs a pass of its own. */
   async finish(): Promise<void> {
     for (const [name, code] of this.#libraries) {
-      if (this.#isForRedis5) this.#lose(NO_LIBRARIES, () => name);
+      if (this.#target === 'redis-5') this.#lose(NO_LIBRARIES, () => name);
       else await this.#write(rdbLibrary(code));
     }
     await this.#write(RDB_END);
+    await this.#file.overwrite(Buffer.from(rdbHeader(this.#target, this.hasFieldTtls)), 0);
     const [crc, buffer] = [new Crc64(), Buffer.allocUnsafe(CHUNK_BYTES)];
     for (let at = 0, count = 1; count > 0; at += count) {
       count = await this.#file.read(buffer, at);
@@ -132,6 +137,8 @@ export class RdbExport implements BackupFormat {
       this.#libraries.set(key, items[0]?.[0] ?? '');
       return;
     }
+    // All fields of a hash may have expired.
+    if (type === 'hash-ttls' && this.#open === undefined && items.length === 0) return;
     this.#open ??= {
       ...this.#begin(
         type === 'stream-groups' ? 'stream' : type,
@@ -170,8 +177,9 @@ export class RdbExport implements BackupFormat {
     if (tags.length > 0) this.#lose(NO_TAGS, () => placeOf(database, key));
     if (database !== this.#database) this.#unwritten += rdbDatabase(database);
     this.#database = database;
-    const expiresAtMs = ttlMs === undefined ? undefined : this.#savedAtMs + ttlMs;
-    const encoder = new RdbKeyEncoder(type, key, expiresAtMs, this.#isForRedis5);
+    const encoder = new RdbKeyEncoder(type, key, ttlMs, this.#savedAtMs, this.#target);
+    if (encoder.hasFieldTtls) this.hasFieldTtls = true;
+    else if (type === 'hash-ttls') this.#lose(NO_FIELD_TTLS, () => placeOf(database, key));
     this.#unwritten += encoder.head;
     const countPosition = this.#file.bytes + this.#unwritten.length;
     this.#unwritten += encoder.count;

@@ -16,7 +16,7 @@ import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { readBackup } from './backup-file.js';
 import { keyCountOf, Progress } from './backup-progress.js';
 import { isAsLarge, settingDifferences } from './kept-settings.js';
-import { PartWriter, withReserve, writeLibrary } from './part-writer.js';
+import { itemsTtlMs, PartWriter, withReserve, writeLibrary } from './part-writer.js';
 
 const batchEntriesMax = 1_000;
 const batchBytesMax = 512 * 1024;
@@ -87,6 +87,8 @@ class Restore {
   #held = 0;
   /** The writer of the key whose last part has not been read yet. */
   #partWriter: PartWriter | undefined;
+  /** The longest TTL among the items so far of the key that is being verified. */
+  #itemsTtlMs = 0;
 
   constructor(kv: KvApi, io: Io, total: number, { keepsTtl, usesReserve }: Policy) {
     this.#kv = kv;
@@ -194,7 +196,7 @@ class Restore {
    * write responses do not report evictions.
    */
   async verify({ entries, parts, first, savedAtMs }: Batch): Promise<void> {
-    const keys = [...entries, ...parts.filter(({ isLast }) => isLast)];
+    const keys = [...entries, ...parts.flatMap((part) => this.#wholeKey(part))];
     const written = keys.filter((_entry, at) => this.#isWritten[first + at] === 1);
     const found = await this.#kv.callEach((cashe, left) =>
       Promise.all(written.map((one) => exists(cashe, one, left))),
@@ -205,6 +207,13 @@ class Restore {
       if (hasExpired(entry, ageMs)) this.#expired += 1;
       else this.#evicted += 1;
     }
+  }
+
+  /** Returns a key's last part, with the TTL after which the key or all its fields are gone. */
+  #wholeKey(part: BackupPart): BackupPart[] {
+    const longestMs = Math.max(this.#itemsTtlMs, itemsTtlMs(part));
+    this.#itemsTtlMs = part.isLast ? 0 : longestMs;
+    return part.isLast ? [{ ...part, ttlMs: Math.min(part.ttlMs ?? Infinity, longestMs) }] : [];
   }
 
   async report(): Promise<number> {

@@ -3,7 +3,7 @@
  * flush or build on keys that it already has, and would expire keys that later commands keep.
  */
 import { type Bytes, DATABASE_COUNT, errorTextOf, type Reply, unitOf } from '@cashe/codec';
-import { FIELD_TTLS_LOST, RdbError, type RdbReader, readRdbFile } from '@cashe/commands';
+import { RdbError, type RdbReader, readRdbFile } from '@cashe/commands';
 import { ScratchKeys } from '@cashe/store';
 import { readCommand } from './aof-files.js';
 import {
@@ -16,11 +16,11 @@ import {
 import type { ImportReport } from './import-report.js';
 import { copyDatabase } from './key-copies.js';
 import { runLocally } from './local-commands.js';
-import { Skip } from './page.js';
+import { commandsOf, Skip } from './page.js';
 import { ONE_PRIMARY } from './rdb-import.js';
 import type { RdbInput } from './rdb-input.js';
 import { checkedParts, type KeyRecord, pagesOf } from './rdb-pages.js';
-import { type Readable, RedisError } from './redis-source.js';
+import { listOf, type Readable, RedisError } from './redis-source.js';
 
 export class AofImport implements ImportSource {
   readonly #keys = new ScratchKeys();
@@ -83,8 +83,8 @@ export class AofImport implements ImportSource {
     try {
       const parts = checkedParts(record, reader, isNameOversized);
       for (const page of pagesOf(parts, (reason) => this.#lose(database, key, reason))) {
-        for (const args of page.isCommandPerItem ? page.items : [page.items.flat()]) {
-          const error = errorTextOf(this.#run([page.name, key, ...args], database));
+        for (const args of commandsOf(page, key, 0)) {
+          const error = errorTextOf(this.#run(args, database));
           if (error !== undefined) throw new Skip(error);
         }
       }
@@ -118,13 +118,7 @@ export class AofImport implements ImportSource {
     else if (name === 'FLUSHALL') this.#run(args, 0);
     else if (!(database < DATABASE_COUNT))
       this.#leaveOut(`database ${database}: ${NO_SUCH_DATABASE}`);
-    else if (/^HP?EXPIRE(AT)?$/.test(name)) this.#lose(database, key, FIELD_TTLS_LOST);
-    else if (name === 'HSETEX') {
-      const at = args.findIndex((word, index) => index > 1 && /^fields$/i.test(word));
-      this.#apply(['HSET', key, ...args.slice(at + 2)]);
-      if (args.slice(2, at).some((word) => /^[ep]x/i.test(word)))
-        this.#lose(database, key, FIELD_TTLS_LOST);
-    } else if (name !== 'HPERSIST' && name !== 'SCRIPT') {
+    else if (name !== 'SCRIPT') {
       const error = errorTextOf(this.#run(args, database));
       if (error === undefined) return;
       const reason = /unknown command/.test(error)
@@ -161,15 +155,21 @@ export class AofImport implements ImportSource {
 
   #readable(database: number): Readable {
     return {
-      callIfKnown: async () => undefined,
+      callIfKnown: async (...args) =>
+        args[0] === 'HPTTL' ? listOf(this.#run(args, database)).map(realTtl) : undefined,
       call: async (...args) => {
         const reply = this.#run(args, database);
         const error = errorTextOf(reply);
         if (error !== undefined) throw new RedisError(error);
-        if (args[0] !== 'PTTL' || Number(reply) < 0) return reply;
-        const leftMs = Number(reply) - Date.now();
-        return leftMs > 0 ? leftMs : -2;
+        return args[0] === 'PTTL' ? realTtl(reply) : reply;
       },
     };
   }
+}
+
+/** Converts a TTL that counts from the Unix time 0 into one that counts from now. */
+function realTtl(reply: Reply): Reply {
+  if (Number(reply) < 0) return reply;
+  const leftMs = Number(reply) - Date.now();
+  return leftMs > 0 ? leftMs : -2;
 }

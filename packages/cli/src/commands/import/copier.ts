@@ -67,6 +67,7 @@ export class Copier {
     }
     report.imported += 1;
     for (const reason of losses) report.incomplete(database, source.key, reason);
+    if (writer.mayRunEmpty) return;
     const witnesses = source.expiresAtMs === undefined ? this.#lasting : this.#expiring;
     if (witnesses.length < WITNESSES_MAX && outlasts(source)) witnesses.push({ database, source });
   }

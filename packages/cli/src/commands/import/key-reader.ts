@@ -1,6 +1,5 @@
 /** Reads a key from a running Redis in pages. */
 import { type Bytes, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
-import { FIELD_TTLS_LOST } from '@cashe/commands';
 import { PAGE_BYTES, PAGE_ITEMS_MAX, type Page, Skip, type SourceKey, TOO_LARGE } from './page.js';
 import { listOf, type Readable, RedisError, textOf } from './redis-source.js';
 import { streamPages } from './stream-reader.js';
@@ -51,8 +50,7 @@ export async function* pagesOf(
     yield* streamPages(redis, key, await pageSize(redis, source, 'XLEN'), onLoss);
   } else if (type === 'hash' || type === 'set' || type === 'zset') {
     for await (const page of scannedPages(redis, source, type)) {
-      if (type === 'hash' && (await haveTtls(redis, key, page))) onLoss(FIELD_TTLS_LOST);
-      yield page;
+      yield type === 'hash' ? await withExpiries(redis, key, page) : page;
     }
   } else throw new Skip(`the type ${type} is not supported`);
 }
@@ -94,12 +92,18 @@ async function* scannedPages(
   } while (cursor !== '0');
 }
 
-/** Whether any field of the page has a TTL of its own, which Redis 7.4 and Valkey 9 allow. */
-async function haveTtls(redis: Readable, key: Bytes, { items }: Page): Promise<boolean> {
-  if (items.length === 0) return false;
-  const names = items.map(([name = '']) => name);
-  const ttls = await redis.callIfKnown('HPTTL', key, 'FIELDS', String(names.length), ...names);
-  return listOf(ttls ?? []).some((ttlMs) => Number(ttlMs) >= 0);
+/** Adds the fields' own expiries, which Redis 7.4 and Valkey 9 allow. */
+async function withExpiries(redis: Readable, key: Bytes, page: Page): Promise<Page> {
+  if (page.items.length === 0) return page;
+  const names = page.items.map(([name = '']) => name);
+  const reply = await redis.callIfKnown('HPTTL', key, 'FIELDS', String(names.length), ...names);
+  if (reply === undefined) return page;
+  const [ttls, nowMs] = [listOf(reply).map(Number), Date.now()];
+  // A field that is gone by now has the TTL -2, and so gets an expiry in the past.
+  const items = page.items.map((item, at) =>
+    ttls[at] === -1 ? item : [...item, String(nowMs + ttls[at]!)],
+  );
+  return { ...page, items };
 }
 
 async function* listPages(redis: Readable, source: RedisKey): AsyncGenerator<Page> {

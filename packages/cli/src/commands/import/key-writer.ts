@@ -2,7 +2,7 @@
 import { partsOfError } from '@cashe/client/commands';
 import { type Bytes, type CommandArgs, errorTextOf, type Reply } from '@cashe/codec';
 import type { Destination } from './destination.js';
-import { type Page, Skip, type SourceKey, TOO_LARGE } from './page.js';
+import { commandsOf, expiryOfItem, type Page, Skip, type SourceKey, TOO_LARGE } from './page.js';
 import { listOf } from './redis-source.js';
 
 /**
@@ -15,6 +15,8 @@ export class KeyWriter {
   readonly #source: SourceKey;
   readonly #tags: readonly Bytes[];
   #hasWritten = false;
+  /** The Unix time at which the last of the written items expires. */
+  #itemsEndMs = 0;
 
   constructor(
     destination: Destination,
@@ -32,6 +34,11 @@ export class KeyWriter {
     return this.#hasWritten;
   }
 
+  /** Whether nothing has been written but hash fields with a TTL. */
+  get mayRunEmpty(): boolean {
+    return this.#itemsEndMs < Infinity;
+  }
+
   get hasExpired(): boolean {
     return (this.#source.expiresAtMs ?? Number.POSITIVE_INFINITY) <= performance.now();
   }
@@ -41,11 +48,12 @@ export class KeyWriter {
    * halves of the page separately. Throws a Skip if even a single item is rejected.
    */
   async write(page: Page): Promise<void> {
-    const { items } = page;
+    const nowMs = Date.now();
+    const items = page.items.filter((item) => expiryOfItem(page, item) > nowMs);
     if (items.length === 0) return;
-    const reply = await this.#send(this.#commandsOf(page));
+    const reply = await this.#send(this.#commandsOf({ ...page, items }, nowMs));
     const rejection = reply === undefined ? TOO_LARGE : rejectionOf(reply);
-    if (rejection === undefined) return this.#check(listOf(reply ?? null));
+    if (rejection === undefined) return this.#check(page, listOf(reply ?? null));
     if (items.length === 1) throw new Skip(rejection);
     await this.write({ ...page, items: items.slice(0, items.length >> 1) });
     await this.write({ ...page, items: items.slice(items.length >> 1) });
@@ -56,21 +64,24 @@ export class KeyWriter {
     if (this.#hasWritten) await this.#send([['DEL', this.#source.key]]);
   }
 
-  #commandsOf({ name, items, isCommandPerItem }: Page): CommandArgs[] {
+  #commandsOf(page: Page, nowMs: number): CommandArgs[] {
     const { key, expiresAtMs } = this.#source;
-    const groups: readonly (readonly Bytes[])[] = isCommandPerItem ? items : [items.flat()];
+    const needsTags = this.#tags.length > 0 && this.mayRunEmpty;
     const leftMs = Math.max(1, Math.round((expiresAtMs ?? 0) - performance.now()));
     return [
       [this.#hasWritten ? 'EXISTS' : 'DEL', key],
-      ...groups.map((args) => [name, key, ...args]),
-      ...(this.#hasWritten || this.#tags.length === 0 ? [] : [['SETTAGS', key, ...this.#tags]]),
+      ...commandsOf(page, key, nowMs),
+      ...(needsTags ? [['SETTAGS', key, ...this.#tags]] : []),
       // A key without a TTL needs PERSIST, or it would get the cluster's default TTL.
       expiresAtMs === undefined ? ['PERSIST', key] : ['PEXPIRE', key, String(leftMs)],
     ];
   }
 
-  #check(replies: readonly Reply[]): void {
-    const wasEvicted = this.#hasWritten && replies[0] === 0;
+  #check(page: Page, replies: readonly Reply[]): void {
+    const wasEvicted = replies[0] === 0 && this.#itemsEndMs > Date.now();
+    for (const item of page.items) {
+      this.#itemsEndMs = Math.max(this.#itemsEndMs, expiryOfItem(page, item));
+    }
     this.#hasWritten = true;
     const reason = replies.map(rejectionOf).find(Boolean);
     if (reason !== undefined) throw new Skip(reason);

@@ -1,5 +1,5 @@
 /** What an import or a restore writes: a key, and its content in chunks ("pages"). */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, type CommandArgs, FIELD_EXPIRY_MS_MAX } from '@cashe/codec';
 
 export interface SourceKey {
   readonly key: Bytes;
@@ -9,12 +9,38 @@ export interface SourceKey {
 
 /**
  * A chunk of a key's content, as the command that writes it: `name key ...items`. With
- * `isCommandPerItem`, each item is sent as a command of its own.
+ * `isCommandPerItem`, each item is sent as a command of its own. An item of HSET may end with the
+ * field's expiry, as a Unix time in ms on this machine's clock.
  */
 export interface Page {
   readonly name: string;
   readonly items: readonly (readonly Bytes[])[];
   readonly isCommandPerItem?: true;
+}
+
+/** Returns when an item of the page expires, or Infinity. */
+export function expiryOfItem({ name }: Page, item: readonly Bytes[]): number {
+  return Number((name === 'HSET' && item[2]) || Infinity);
+}
+
+/** Leaves room for the cluster's clock to be ahead of this machine's. */
+const EXPIRY_MS_MAX: number = FIELD_EXPIRY_MS_MAX - 86_400_000;
+
+/** Returns the commands that write the page at the Unix time `nowMs`. */
+export function commandsOf(page: Page, key: Bytes, nowMs: number): CommandArgs[] {
+  const { name, items, isCommandPerItem } = page;
+  if (isCommandPerItem) return items.map((item) => [name, key, ...item]);
+  const commands: CommandArgs[] = [];
+  const lasting = [name, key];
+  for (const item of items) {
+    const atMs = expiryOfItem(page, item);
+    if (atMs === Infinity) lasting.push(...item);
+    else {
+      const ttlMs = Math.min(atMs, EXPIRY_MS_MAX) - nowMs;
+      commands.push(['HSETEX', key, 'PX', String(ttlMs), 'FIELDS', '1', item[0]!, item[1]!]);
+    }
+  }
+  return lasting.length > 2 ? [lasting, ...commands] : commands;
 }
 
 /** The reason why a key is not imported. */

@@ -1,6 +1,6 @@
 /** Converts the parts of an RDB value into the pages that write it. */
 import type { Bytes } from '@cashe/codec';
-import { FIELD_TTLS_LOST, type RdbPart, type RdbReader, type RdbRecord } from '@cashe/commands';
+import type { RdbPart, RdbReader, RdbRecord } from '@cashe/commands';
 import {
   EMPTY_STREAM,
   PAGE_BYTES,
@@ -41,10 +41,6 @@ export function* pagesOf(
   for (const part of parts) {
     if (part.kind === 'unsupported') throw new Skip(part.reason);
     if (part.kind === 'lost') onLoss(part.reason);
-    if (part.kind === 'field' && part.expiresAtMs > 0) {
-      if (part.expiresAtMs <= Date.now()) continue;
-      onLoss(FIELD_TTLS_LOST);
-    }
     if (part.kind === 'stream' && page === undefined) yield EMPTY_STREAM;
     const next = pageOf(part);
     if (next === undefined) continue;
@@ -67,8 +63,10 @@ export function pageOf(part: RdbPart): Page | undefined {
       return { name: 'RPUSH', items: [[part.value]] };
     case 'member':
       return { name: 'SADD', items: [[part.value]] };
-    case 'field':
-      return { name: 'HSET', items: [[part.name, part.value]] };
+    case 'field': {
+      const expiry = part.expiresAtMs > 0 ? [String(part.expiresAtMs)] : [];
+      return { name: 'HSET', items: [[part.name, part.value, ...expiry]] };
+    }
     case 'scored':
       return { name: 'ZADD', items: [[String(part.score), part.member]] };
     case 'entry':

@@ -24,6 +24,12 @@ type SortRoOptions = CallOptions & { by?: Text | undefined; limit?: { offset: Nu
 type MemoryUsageOptions = CallOptions & { samples?: Numeric | undefined };
 type HrandfieldOptions = CallOptions & { count?: Numeric | undefined; withValues?: boolean | undefined };
 type HscanOptions = CallOptions & { match?: Text | undefined; count?: Numeric | undefined };
+type HexpireOptions = CallOptions & ({ nx?: boolean | undefined; xx?: undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: boolean | undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: boolean | undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: undefined; lt?: boolean | undefined });
+type HpexpireOptions = CallOptions & ({ nx?: boolean | undefined; xx?: undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: boolean | undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: boolean | undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: undefined; lt?: boolean | undefined });
+type HexpireatOptions = CallOptions & ({ nx?: boolean | undefined; xx?: undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: boolean | undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: boolean | undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: undefined; lt?: boolean | undefined });
+type HpexpireatOptions = CallOptions & ({ nx?: boolean | undefined; xx?: undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: boolean | undefined; gt?: undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: boolean | undefined; lt?: undefined } | { nx?: undefined; xx?: undefined; gt?: undefined; lt?: boolean | undefined });
+type HgetexOptions = CallOptions & ({ ex?: Numeric | undefined; px?: undefined; exAt?: undefined; pxAt?: undefined; persist?: undefined } | { ex?: undefined; px?: Numeric | undefined; exAt?: undefined; pxAt?: undefined; persist?: undefined } | { ex?: undefined; px?: undefined; exAt?: Numeric | undefined; pxAt?: undefined; persist?: undefined } | { ex?: undefined; px?: undefined; exAt?: undefined; pxAt?: Numeric | undefined; persist?: undefined } | { ex?: undefined; px?: undefined; exAt?: undefined; pxAt?: undefined; persist?: boolean | undefined });
+type HsetexOptions = CallOptions & ({ fnx?: boolean | undefined; fxx?: undefined } | { fnx?: undefined; fxx?: boolean | undefined }) & ({ ex?: Numeric | undefined; px?: undefined; exAt?: undefined; pxAt?: undefined; keepTtl?: undefined } | { ex?: undefined; px?: Numeric | undefined; exAt?: undefined; pxAt?: undefined; keepTtl?: undefined } | { ex?: undefined; px?: undefined; exAt?: Numeric | undefined; pxAt?: undefined; keepTtl?: undefined } | { ex?: undefined; px?: undefined; exAt?: undefined; pxAt?: Numeric | undefined; keepTtl?: undefined } | { ex?: undefined; px?: undefined; exAt?: undefined; pxAt?: undefined; keepTtl?: boolean | undefined });
 type SpopOptions = CallOptions & { count?: Numeric | undefined };
 type SrandmemberOptions = CallOptions & { count?: Numeric | undefined };
 type SscanOptions = CallOptions & { match?: Text | undefined; count?: Numeric | undefined };
@@ -935,7 +941,7 @@ export interface CommandMethods<V, R, K extends keyof Results<unknown> = 'run'> 
     ...args: EitherForm<T, [...options: (HrandfieldOptions | Positional<HrandfieldOptions>)[]], [options: HrandfieldOptions]>
   ): Results<Untyped | Faked<T>>[K];
   /**
-   * Returns a page of the fields and values of a hash.
+   * Returns a page of the fields and values of a hash, or with NOVALUES of its fields.
    *
    * `HSCAN key cursor [MATCH pattern] [COUNT count]`
    */
@@ -955,6 +961,176 @@ export interface CommandMethods<V, R, K extends keyof Results<unknown> = 'run'> 
     cursor: CommandArgument,
     ...args: EitherForm<T, [...options: (HscanOptions | Positional<HscanOptions>)[]], [options: HscanOptions]>
   ): Results<Untyped | Faked<T>>[K];
+  /**
+   * Sets the TTL of fields of a hash in seconds.
+   *
+   * `HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]`
+   */
+  hexpire(key: Text, seconds: Numeric, ...rest: CommandArgument[]): Results<number[]>[K];
+  hexpire(
+    key: Text,
+    seconds: Numeric,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: HexpireOptions
+  ): Results<number[]>[K];
+  /**
+   * Sets the TTL of fields of a hash in milliseconds.
+   *
+   * `HPEXPIRE key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]`
+   */
+  hpexpire(key: Text, milliseconds: Numeric, ...rest: CommandArgument[]): Results<number[]>[K];
+  hpexpire(
+    key: Text,
+    milliseconds: Numeric,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: HpexpireOptions
+  ): Results<number[]>[K];
+  /**
+   * Sets the expiry of fields as a Unix time in seconds.
+   *
+   * `HEXPIREAT key time [NX | XX | GT | LT] FIELDS numfields field [field ...]`
+   */
+  hexpireat(key: Text, time: Numeric, ...rest: CommandArgument[]): Results<number[]>[K];
+  hexpireat(
+    key: Text,
+    time: Numeric,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: HexpireatOptions
+  ): Results<number[]>[K];
+  /**
+   * Sets the expiry of fields as a Unix time in ms.
+   *
+   * `HPEXPIREAT key time-ms [NX | XX | GT | LT] FIELDS numfields field [field ...]`
+   */
+  hpexpireat(key: Text, timeMs: Numeric, ...rest: CommandArgument[]): Results<number[]>[K];
+  hpexpireat(
+    key: Text,
+    timeMs: Numeric,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: HpexpireatOptions
+  ): Results<number[]>[K];
+  /**
+   * Returns the TTLs of fields of a hash in seconds.
+   *
+   * `HTTL key FIELDS numfields field [field ...]`
+   */
+  httl(
+    key: Text,
+    option2: 'FIELDS',
+    numfields: CommandArgument,
+    field: CommandArgument,
+    ...more: CommandArgument[]
+  ): Results<number[]>[K];
+  httl(
+    key: Text,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: CallOptions
+  ): Results<number[]>[K];
+  /**
+   * Returns the TTLs of fields of a hash in milliseconds.
+   *
+   * `HPTTL key FIELDS numfields field [field ...]`
+   */
+  hpttl(
+    key: Text,
+    option2: 'FIELDS',
+    numfields: CommandArgument,
+    field: CommandArgument,
+    ...more: CommandArgument[]
+  ): Results<number[]>[K];
+  hpttl(
+    key: Text,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: CallOptions
+  ): Results<number[]>[K];
+  /**
+   * Returns the expiries of fields as Unix times in seconds.
+   *
+   * `HEXPIRETIME key FIELDS numfields field [field ...]`
+   */
+  hexpiretime(
+    key: Text,
+    option2: 'FIELDS',
+    numfields: CommandArgument,
+    field: CommandArgument,
+    ...more: CommandArgument[]
+  ): Results<number[]>[K];
+  hexpiretime(
+    key: Text,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: CallOptions
+  ): Results<number[]>[K];
+  /**
+   * Returns the expiries of fields as Unix times in ms.
+   *
+   * `HPEXPIRETIME key FIELDS numfields field [field ...]`
+   */
+  hpexpiretime(
+    key: Text,
+    option2: 'FIELDS',
+    numfields: CommandArgument,
+    field: CommandArgument,
+    ...more: CommandArgument[]
+  ): Results<number[]>[K];
+  hpexpiretime(
+    key: Text,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: CallOptions
+  ): Results<number[]>[K];
+  /**
+   * Removes the TTLs of fields of a hash.
+   *
+   * `HPERSIST key FIELDS numfields field [field ...]`
+   */
+  hpersist(
+    key: Text,
+    option2: 'FIELDS',
+    numfields: CommandArgument,
+    field: CommandArgument,
+    ...more: CommandArgument[]
+  ): Results<number[]>[K];
+  hpersist(
+    key: Text,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: CallOptions
+  ): Results<number[]>[K];
+  /**
+   * Returns the values of fields of a hash, and deletes the fields.
+   *
+   * `HGETDEL key FIELDS numfields field [field ...]`
+   */
+  hgetdel(
+    key: Text,
+    option2: 'FIELDS',
+    numfields: CommandArgument,
+    field: CommandArgument,
+    ...more: CommandArgument[]
+  ): Results<(V | null)[]>[K];
+  hgetdel(
+    key: Text,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: CallOptions
+  ): Results<(V | null)[]>[K];
+  /**
+   * Returns the values of fields of a hash, and sets or removes their TTL.
+   *
+   * `HGETEX key [EX seconds | PX milliseconds | EXAT time | PXAT time-ms | PERSIST] FIELDS
+   * numfields field [field ...]`
+   */
+  hgetex(key: Text, ...rest: CommandArgument[]): Results<(V | null)[]>[K];
+  hgetex(
+    key: Text,
+    fields: CommandArgument | readonly CommandArgument[] | ReadonlySet<CommandArgument>,
+    options?: HgetexOptions
+  ): Results<(V | null)[]>[K];
+  /**
+   * Sets fields of a hash with a TTL. Returns 0 if the condition fails for any of them.
+   *
+   * `HSETEX key [FNX | FXX] [EX seconds | PX milliseconds | EXAT time | PXAT time-ms | KEEPTTL]
+   * FIELDS numfields field value [field value ...]`
+   */
+  hsetex(key: Text, ...rest: CommandArgument[]): Results<number>[K];
+  hsetex<T>(key: Text, values: Pairs | Fields<T>, options?: HsetexOptions): Results<number>[K];
   /**
    * Adds members to a set, and returns how many are new.
    *
@@ -3402,6 +3578,18 @@ export interface CommandReplies<V, R> {
   hvals: V[];
   hrandfield: V | null | [field: V, value: V][] | V[];
   hscan: [cursor: V, entries: V[]];
+  hexpire: number[];
+  hpexpire: number[];
+  hexpireat: number[];
+  hpexpireat: number[];
+  httl: number[];
+  hpttl: number[];
+  hexpiretime: number[];
+  hpexpiretime: number[];
+  hpersist: number[];
+  hgetdel: (V | null)[];
+  hgetex: (V | null)[];
+  hsetex: number;
   sadd: number;
   srem: number;
   smove: number;

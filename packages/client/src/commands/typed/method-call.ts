@@ -61,10 +61,20 @@ export function callsOf(name: string): (given: unknown[]) => MethodCall {
     if (args.length < signature.parameters.length && (perItem.has(name) || counting.has(name))) {
       return new EmptyCall(perItem.has(name) ? [] : 0, callOptions);
     }
+    if (
+      syntax.endsWith('numfields field [field ...]') &&
+      isEmpty(given[signature.parameters.length - 1])
+    ) {
+      return new EmptyCall([], callOptions);
+    }
     const has = (word: string): boolean => options.has(word) || word === signature.subcommand;
     const type = variantOf(plain, variants, has);
     const convert: ReplyConverter = (reply, as, outcome) =>
       naturalReply(reply, type, { as, outcome, has });
     return new MethodCall(argsOf([name, ...args]), convert, callOptions);
   };
+}
+
+function isEmpty(list: unknown): boolean {
+  return list instanceof Set ? list.size === 0 : Array.isArray(list) && list.length === 0;
 }

@@ -1,7 +1,7 @@
 /** Turns a call with arrays, records and an options object into a command's arguments. */
 import { quoted } from '@cashe/codec';
 import { invalid } from '../../options/known-options.js';
-import type { Signature, Step, ValueShape } from './signature.js';
+import type { RecordShape, Signature, Step, ValueShape } from './signature.js';
 
 interface EncodedCall {
   /** Without the command's name. */
@@ -157,7 +157,7 @@ class Encoder {
         return;
       }
       case 'record':
-        this.#addRecord(name, shape.isColumns, value);
+        this.#addRecord(name, shape, value);
         return;
       case 'operation': {
         if (!isRecord(value)) throw this.#invalid(name, 'an object');
@@ -167,7 +167,7 @@ class Encoder {
     }
   }
 
-  #addRecord(name: string, isColumns: boolean, value: unknown): void {
+  #addRecord(name: string, { isColumns, isCounted }: RecordShape, value: unknown): void {
     const isIterable = isCompound(value) && Symbol.iterator in value;
     if (!isIterable && !isRecord(value)) throw this.#invalid(name, 'an object or a Map');
     const entries = isIterable ? [...(value as Iterable<unknown>)] : Object.entries(value);
@@ -176,6 +176,7 @@ class Encoder {
       throw this.#invalid(`an item of ${name}`, 'a pair of a name and a value');
     });
     const scalar = { kind: 'scalar', name } as const;
+    if (isCounted) this.args.push(pairs.length);
     if (isColumns) for (const [field] of pairs) this.#add(`a name in ${name}`, scalar, field);
     for (const [field, item] of pairs) {
       if (!isColumns) this.#add(`a name in ${name}`, scalar, field);

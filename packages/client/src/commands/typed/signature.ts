@@ -13,9 +13,16 @@ export type ValueShape =
   /** `token` precedes each item. With `isCounted`, the length precedes the list. */
   | { readonly kind: 'list'; readonly item: ValueShape; token?: string; isCounted?: true }
   /** With `isColumns`, all names precede all values. */
-  | { readonly kind: 'record'; readonly value: string; readonly isColumns: boolean }
+  | {
+      readonly kind: 'record';
+      readonly value: string;
+      readonly isColumns: boolean;
+      isCounted?: true;
+    }
   /** An object with exactly one of the options. */
   | { readonly kind: 'operation'; readonly signature: Signature };
+
+export type RecordShape = Extract<ValueShape, { kind: 'record' }>;
 
 interface Field {
   readonly name: string;
@@ -205,11 +212,14 @@ function addRepetition(items: (Field | SyntaxNode)[], group: SyntaxGroup): void 
   // In `member [member ...]`, the first occurrence belongs to the list.
   if (isNamed(-fields.length, fields[0]!.name)) items.length -= fields.length;
   const name = `${fields.at(-1)!.name}s`;
+  const isCounted = isNamed(-1, 'numkeys') || isNamed(-1, 'numfields');
   if (isNamed(-2, 'STREAMS')) {
     items[items.length - 1] = { name: 'streams', shape: recordOf('id', true) };
   } else if (fields.length === 2 && fields[1]!.name === 'value') {
-    items.push({ name, shape: recordOf('value', false) });
-  } else if (isNamed(-1, 'numkeys')) {
+    const shape = recordOf('value', false);
+    if (isCounted) items[items.length - 1] = { name, shape: { ...shape, isCounted } };
+    else items.push({ name, shape });
+  } else if (isCounted) {
     items[items.length - 1] = {
       name,
       shape: { kind: 'list', item: shapeOf(fields), isCounted: true },
@@ -219,6 +229,6 @@ function addRepetition(items: (Field | SyntaxNode)[], group: SyntaxGroup): void 
   }
 }
 
-function recordOf(value: string, isColumns: boolean): ValueShape {
+function recordOf(value: string, isColumns: boolean): RecordShape {
   return { kind: 'record', value, isColumns };
 }

@@ -6,6 +6,8 @@ import { CommandError } from '../../errors.js';
 import { type Entry, entriesOf, nameOf } from './names.js';
 import { negatableOf } from './options.js';
 
+type Ranked = Pick<Collection, 'range'>;
+
 interface RandomRequest {
   /** A negative count allows repetitions. */
   readonly count: number;
@@ -39,14 +41,14 @@ export function distinctRanks(context: CommandContext, size: number, count: numb
   return [...ranks];
 }
 
-export function nameAt(collection: Collection, rank: number): Bytes {
+export function nameAt(collection: Ranked, rank: number): Bytes {
   return nameOf(collection.range(rank, rank + 1)[0]!);
 }
 
 /** Picks one of the first `size` elements. */
 export function randomName(
   context: CommandContext,
-  collection: Collection,
+  collection: Ranked,
   size: number,
 ): Bytes | null {
   return size === 0 ? null : nameAt(collection, randomRank(context, size));
@@ -58,7 +60,7 @@ export function randomName(
  */
 export function randomEntries(
   context: CommandContext,
-  collection: Collection,
+  collection: Ranked,
   size: number,
   count: number,
 ): Entry[] {

@@ -18,44 +18,69 @@ const PAGE_BYTES_MAX = 256 * 1024;
 const RUN_ELEMENTS = 16;
 const CURSOR = /^([+-]?\d{1,20})?$/;
 
-interface Page {
+export interface Page {
   readonly cursor: number;
   readonly entries: Entry[];
+}
+
+interface Scanned {
+  readonly size: number;
+  page(from: number, wanted: number): Page;
 }
 
 /** `itemsOf` turns the entries of a page into the items of the reply. */
 export function scanReply(
   context: CommandContext,
   args: CommandArgs,
-  type: 'hash' | 'set' | 'zset',
+  type: 'set' | 'zset',
   itemsOf: (context: CommandContext, entries: Entry[]) => Bytes[],
 ): Reply {
+  const open = (): Scanned => {
+    const collection = context.keyspace.collection(args[1]!, type);
+    // A sorted set stores two elements per member. Scan only the first half, not the index by score.
+    const size = type === 'zset' ? collection.size / 2 : collection.size;
+    return { size, page: (from, wanted) => readPage(collection, size, from, wanted) };
+  };
+  const { cursor, entries } = scanPage(context, args, open);
+  return [String(cursor), itemsOf(context, entries)];
+}
+
+export function scanPage(
+  context: CommandContext,
+  args: CommandArgs,
+  open: () => Scanned,
+): Page & { readonly hasValues: boolean } {
   const from = cursorOf(args[2]!);
-  const collection = context.keyspace.collection(args[1]!, type);
-  // A sorted set stores two elements per member. Scan only the first half, not the index by score.
-  const size = type === 'zset' ? collection.size / 2 : collection.size;
-  if (size === 0) return ['0', []];
-  const { count, pattern } = optionsOf(args);
-  const wanted = size <= UNPAGED_SIZE_MAX ? size : Math.min(count, PAGE_ELEMENTS_MAX);
-  const { cursor, entries } = readPage(collection, size, from, wanted);
+  const scanned = open();
+  const { size } = scanned;
+  if (size === 0) return { cursor: 0, entries: [], hasValues: true };
+  const { count, hasValues, pattern } = optionsOf(args);
+  const wanted = size <= UNPAGED_SIZE_MAX ? UNPAGED_SIZE_MAX : Math.min(count, PAGE_ELEMENTS_MAX);
+  const { cursor, entries } = scanned.page(from, wanted);
   const charge = (steps: number): void => context.charge(steps);
   const matching =
     pattern === '*' ? entries : entries.filter(([name]) => globMatches(pattern, name, charge));
-  return [String(cursor), itemsOf(context, matching)];
+  return { cursor, entries: matching, hasValues };
 }
 
 /**
  * A page never ends between two elements with the same hash, because the cursor is a hash and could
- * not point between them.
+ * not point between them. `mark` precedes each element, and `size` is the rank after the last.
  */
-function readPage(collection: Collection, size: number, from: number, wanted: number): Page {
+export function readPage(
+  collection: Collection,
+  size: number,
+  from: number,
+  wanted: number,
+  mark: Bytes = '',
+): Page {
   const entries: Entry[] = [];
   let bytes = 0;
   let lastHash = -1;
-  for (let rank = collection.rank(prefixOf(from)); rank < size; rank += RUN_ELEMENTS) {
+  for (let rank = collection.rank(mark + prefixOf(from)); rank < size; rank += RUN_ELEMENTS) {
     const items = collection.range(rank, Math.min(size, rank + RUN_ELEMENTS));
     for (let at = 0; at < items.length; at += 2) {
-      const [element, value] = [items[at]!, items[at + 1]!];
+      const [element, value] = [items[at]!.slice(mark.length), items[at + 1]!];
       const hash = hashOf(element);
       const isFull = entries.length >= wanted || bytes >= PAGE_BYTES_MAX;
       if (isFull && hash !== lastHash) return { cursor: hash, entries };
@@ -76,16 +101,23 @@ function cursorOf(text: Bytes): number {
   return cursor < 0 ? HASH_END : Math.min(cursor, HASH_END);
 }
 
-function optionsOf(args: CommandArgs): { readonly count: number; readonly pattern: Bytes } {
+function optionsOf(args: CommandArgs): { count: number; pattern: Bytes; hasValues: boolean } {
   let count = DEFAULT_COUNT;
   let pattern = '*';
-  for (let at = 3; at < args.length; at += 2) {
+  let hasValues = true;
+  for (let at = 3; at < args.length; at++) {
     const option = args[at]!.toLowerCase();
-    const value = args[at + 1];
+    if (option === 'novalues') {
+      if (args[0]!.toLowerCase() !== 'hscan')
+        throw new CommandError('ERR NOVALUES option can only be used in HSCAN');
+      hasValues = false;
+      continue;
+    }
+    const value = args[++at];
     if (option === 'count' && value !== undefined) count = integerOf(value);
     else if (option === 'match' && value !== undefined) pattern = value;
     else throw new CommandError(SYNTAX_ERROR);
     if (count < 1) throw new CommandError(SYNTAX_ERROR);
   }
-  return { count, pattern };
+  return { count, pattern, hasValues };
 }

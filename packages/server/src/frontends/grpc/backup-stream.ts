@@ -8,7 +8,7 @@ import {
   type Origin,
   Outcome,
 } from '@cashe/codec';
-import { itemsOf } from '@cashe/commands';
+import { hashItemsOf, itemsOf } from '@cashe/commands';
 import type { Backup } from '@cashe/host';
 import type { BackupPart, BackupRequest, BackupStart } from '@cashe/proto';
 import type { SavedPart } from '@cashe/store';
@@ -87,14 +87,13 @@ export function serveBackup(
 }
 
 /**
- * A stream's consumer groups go into parts of their own type. An older `cashe backup` then keeps
- * them, and an older `cashe restore` rejects the file instead of leaving them out.
+ * Consumer groups, and hashes with field TTLs, go into parts of their own types. An older `cashe
+ * backup` then keeps them, and an older `cashe restore` rejects them instead of leaving them out.
  */
-function backupPartsOf({ content, isLast, storedKey, tags, ttlMs, type }: SavedPart): BackupPart[] {
-  const { items, streamState, groupItems } =
-    type === 'string' || type === 'function'
-      ? { items: [content], streamState: [], groupItems: [] }
-      : itemsOf(type, content);
+function backupPartsOf(saved: SavedPart): BackupPart[] {
+  const { hashTimeMs, isLast, storedKey, tags, ttlMs } = saved;
+  const type = hashTimeMs === undefined ? saved.type : 'hash-ttls';
+  const { items, streamState, groupItems } = contentOf(saved);
   const encoded = (all: readonly (readonly Bytes[])[]) =>
     all.map((fields) => ({ fields: fields.map(bytesOfBinary) }));
   const part: BackupPart = {
@@ -112,6 +111,13 @@ function backupPartsOf({ content, isLast, storedKey, tags, ttlMs, type }: SavedP
     { ...part, isLast: false },
     { ...part, type: 'stream-groups', items: encoded(groupItems), streamState: [] },
   ];
+}
+
+function contentOf({ content, hashTimeMs, type }: SavedPart): ReturnType<typeof itemsOf> {
+  const noStream = { streamState: [], groupItems: [] };
+  if (type === 'string' || type === 'function') return { items: [[...content]], ...noStream };
+  if (hashTimeMs === undefined) return itemsOf(type, content);
+  return { items: hashItemsOf(content, hashTimeMs), ...noStream };
 }
 
 function partsRequired(group: number): string {

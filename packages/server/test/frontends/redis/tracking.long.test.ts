@@ -77,6 +77,26 @@ describe.each(['follower', 'leader'])('through the %s', (role) => {
     while ((await other.call('EXISTS', expiring)) === 1);
   });
 
+  it('invalidates a hash when a field expires, and publishes the events', async () => {
+    const hash = key('fields');
+    await other.call('CONFIG', 'SET', 'notify-keyspace-events', 'Kghx');
+    const events = await tracking(role);
+    await events.call('SUBSCRIBE', `__keyspace@0__:${hash}`);
+    await other.call('HSET', hash, 'first', 1, 'last', 2);
+    for (const field of ['first', 'last']) {
+      await other.call('HPEXPIRE', hash, 300, 'FIELDS', 1, field);
+      const client = await tracking(role);
+      // Read again only after an invalidation, as a client with a cache does.
+      for (let reply = await client.call('HEXISTS', hash, field); reply !== 0; ) {
+        reply = await (reply === 1 ? client.read() : client.call('HEXISTS', hash, field));
+      }
+    }
+    for (const event of ['hset', 'hexpire', 'hexpired', 'hexpire', 'hexpired', 'del']) {
+      expect((await events.read())[2]).toBe(event);
+    }
+    await other.call('CONFIG', 'SET', 'notify-keyspace-events', '');
+  });
+
   it('sends the invalidation of its own write before the next reply', async () => {
     const client = await tracking(role);
     for (let turn = 0; turn < 20; turn++) {

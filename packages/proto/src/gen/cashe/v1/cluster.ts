@@ -602,7 +602,8 @@ export interface BackupPart {
   /**
    * string, hash, set, zset, list or stream. A stream's parts may be followed by parts of the type
    * stream-groups, with its consumer groups. With the type function, the key is the name of a
-   * function library and the only item is its code.
+   * function library and the only item is its code. A hash with field TTLs has the type hash-ttls;
+   * the item of an expiring field ends with its remaining TTL in ms, in decimal.
    */
   type: string;
   /** Remaining TTL in ms; absent if the key does not expire. */

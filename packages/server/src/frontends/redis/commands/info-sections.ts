@@ -168,6 +168,7 @@ function humanSize(bytes: number): string {
 
 function keyStats({ node }: NodeSource): Section {
   return {
+    expired_subkeys: sum(node, ({ stats }) => stats.fieldExpiries ?? 0),
     expired_keys: sum(node, ({ stats }) => stats.expiries),
     evicted_keys: sum(node, ({ stats }) => stats.evictions),
     keyspace_hits: sum(node, ({ hits }) => hits),
