@@ -119,7 +119,7 @@ export interface Blocking {
 }
 
 /** The classes of keyspace events, by their letters in `notify-keyspace-events`. */
-export type EventClass = 'g' | '$' | 'l' | 's' | 'h' | 'z' | 't' | 'x' | 'e';
+export type EventClass = 'g' | '$' | 'l' | 's' | 'h' | 'z' | 't' | 'x' | 'e' | 'n';
 
 export interface CommandContext {
   /** The selected database. */
@@ -172,6 +172,8 @@ export interface CommandContext {
    * that names `feature` while a member runs such a release.
    */
   requireFormat(format: number, feature: string): void;
+  /** Like `requireFormat`, but returns false instead of throwing. */
+  tryFormat(format: number): boolean;
   /** Whether the caller may read a key that the command has not declared. */
   mayRead(key: Bytes): boolean;
   /** Throws a NOPERM error unless the caller may write every key. */

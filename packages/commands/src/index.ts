@@ -1,6 +1,11 @@
 export { integerOf } from './arguments.js';
 export { hashItemsOf, itemsOf } from './collections/items.js';
-export { formatDouble, formattingSteps, isPrintedAsInteger } from './collections/shared/double.js';
+export {
+  formatDouble,
+  formatRounded,
+  formattingSteps,
+  isPrintedAsInteger,
+} from './collections/shared/double.js';
 export { takeableCount } from './collections/takeable.js';
 export {
   type Blocking,

@@ -2,6 +2,7 @@
 import type { Bytes } from '@cashe/codec';
 import {
   formatDouble,
+  formatRounded,
   formattingSteps,
   isPrintedAsInteger,
   type ScriptContext,
@@ -9,16 +10,16 @@ import {
 
 const INT64_LIMIT = 2 ** 63;
 
-/** Formats a number like `printf("%.*g")`, and charges the work to `payer`. */
+/** Formats a number as in a reply, or with a precision like `%.*g`. Charges the work to `payer`. */
 export function formatNumber(
   payer: Pick<ScriptContext, 'charge'>,
   value: number,
-  precision: number,
+  precision?: number,
 ): Bytes {
-  if (Number.isFinite(value) && !isPrintedAsInteger(value, precision)) {
+  if (Number.isFinite(value) && !isPrintedAsInteger(value, precision ?? Number.POSITIVE_INFINITY)) {
     payer.charge(formattingSteps(value));
   }
-  return formatDouble(value, precision);
+  return precision === undefined ? formatDouble(value) : formatRounded(value, precision);
 }
 
 /** Truncates like a cast to `long long` on x86-64, where a value out of range gives the minimum. */

@@ -126,7 +126,7 @@ function typedReply(
   if (has('err', LuaType.STRING)) return errorReply(errorLine(lua, lua.stringAt(L, -1)));
   if (has('ok', LuaType.STRING)) return statusReply(oneLine(lua, untilZero(lua.stringAt(L, -1))));
   if (has('double', LuaType.NUMBER)) {
-    return { kind: 'double', text: formatNumber(lua, api.lua_tonumber(L, -1), 17) };
+    return { kind: 'double', text: formatNumber(lua, api.lua_tonumber(L, -1)) };
   }
   if (has('big_number', LuaType.STRING)) {
     return { kind: 'bigNumber', text: oneLine(lua, lua.stringAt(L, -1)) };

@@ -86,6 +86,9 @@ export function buildSandbox(
     proxies.wrap();
     lua.setField(L, name);
   }
+  // Valkey's name for the same table.
+  standard('redis');
+  lua.setField(L, 'server');
   hideStringMetatable(lua, proxies);
 
   api.lua_createtable(L, 0, 1);

@@ -11,7 +11,6 @@ import { streamGroups } from './families/stream-groups.js';
 import { streams } from './families/streams.js';
 import { bits, counters, strings } from './families/strings.js';
 import { compareWithRedis } from './harness/differential.js';
-import type { Family } from './harness/family.js';
 import { RespConnection, type Subject } from './harness/subject.js';
 
 /** Few, because the writes wait for the disk. */
@@ -39,15 +38,8 @@ async function openNode(): Promise<Subject> {
   };
 }
 
-/** The connection handles SELECT, and words its error for an index beyond 32 bits differently. */
-const portKeys: Family = {
-  ...keys,
-  excludes: (args) =>
-    (/^select$/i.test(args[0]!) && Number(args[1]) >= 2 ** 31) || keys.excludes!(args),
-};
-
 compareWithRedis(
-  [strings, counters, bits, portKeys, hashes, sets, lists, sortedSets, streams, streamGroups],
+  [strings, counters, bits, keys, hashes, sets, lists, sortedSets, streams, streamGroups],
   openNode,
   SEEDS,
 );

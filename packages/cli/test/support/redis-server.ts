@@ -1,12 +1,26 @@
 /** Runs a real redis-server. TEST_REDIS_SERVER selects another release, or Valkey. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { delimiter, join } from 'node:path';
+
+/** Finds Redis 8 on the PATH, also after the older release that a distribution has installed. */
+export function redis8(): string {
+  const found = (process.env['PATH'] ?? '')
+    .split(delimiter)
+    .map((directory) => join(directory, 'redis-server'))
+    .find((path) => `${spawnSync(path, ['--version']).stdout}`.startsWith('Redis server v=8.'));
+  if (found === undefined) throw new Error('no redis-server of Redis 8 is on the PATH');
+  return found;
+}
 
 /** Resolves, once the server accepts connections, to a function that stops it. */
-export async function startRedis(directory: string, options: object) {
+export async function startRedis(
+  directory: string,
+  options: object,
+  command = process.env['TEST_REDIS_SERVER'] ?? 'redis-server',
+) {
   const all = { bind: '127.0.0.1', save: '', ...options };
   const args = Object.entries(all).flatMap(([name, value]) => [`--${name}`, String(value)]);
-  const command = process.env['TEST_REDIS_SERVER'] ?? 'redis-server';
   const server = spawn(command, args, { cwd: directory });
   await new Promise((resolve, reject) => {
     let log = '';

@@ -29,6 +29,8 @@ export const FeatureFormat = {
   fieldTtls: 18,
   /** An effect can store a key as a lock. */
   consumerLocks: 18,
+  /** A stream's consumer has a second time, that of its last delivery. */
+  activeTimes: 18,
   /** The access policy may list a token's name twice. */
   twoSecrets: 18,
   /** Large strings have a digest that a patch can update. */

@@ -16,6 +16,7 @@ import {
   encodeLibraries,
   errorReply,
   isArrayReply,
+  KEY_BYTES_MAX,
   keyOfStored,
   type LibraryTable,
   NULL_ARRAY,
@@ -115,6 +116,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   #isPerShard = false;
   #isReading = false;
   #edited: OpenCollection[] = [];
+  /** While events are wanted: the current command's keys that did not exist when it began. */
+  #absent: Set<Bytes> | undefined;
 
   constructor(environment: Environment, overlay: Overlay) {
     this.environment = environment;
@@ -271,6 +274,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (rejection !== undefined) return errorReply(rejection);
     const savepoint = this.overlay.savepoint();
     this.#isReading = command.access === 'read';
+    if (this.environment.wantsEvents && !this.#isReading) {
+      this.#absent = new Set(keysOf(command, args).filter((key) => !this.#exists(key)));
+    }
     try {
       const reply = command.run(this, args);
       if (this.#edited.length > 0) this.#finishCollections();
@@ -287,6 +293,11 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       this.overlay.rollBack(savepoint);
       return errorReply(error.message);
     }
+  }
+
+  #exists(key: Bytes): boolean {
+    if (key.length > KEY_BYTES_MAX) return false;
+    return this.overlay.lookup(storedKeyOf(this.keyspace.index, key), false) !== undefined;
   }
 
   #finishCollections(): void {
@@ -402,6 +413,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     database: number = this.keyspace.index,
   ): void {
     if (!this.environment.wantsEvents) return;
+    // A created key's first event follows `new`, which commands that replace keys report themselves.
+    if (this.#absent?.delete(key) && eventClass !== 'n' && this.#exists(key))
+      this.notify('n', 'new', key);
     this.overlay.publish({ kind: 'event', eventClass, event, database, key });
   }
 

@@ -1,6 +1,7 @@
 /** The commands that add positions to a geospatial index, and that look them up. */
 import { type Bytes, type CommandArgs, NULL_ARRAY, type Reply } from '@cashe/codec';
 import { SYNTAX_ERROR } from '../arguments.js';
+import { doubleReply } from '../collections/shared/double.js';
 import { addMembers } from '../collections/sorted-set/members.js';
 import { SortedSet } from '../collections/sorted-set/sorted-set.js';
 import { type Command, type CommandContext, ONE_KEY } from '../command.js';
@@ -27,9 +28,7 @@ export function formatDistance(distance: number): Bytes {
 }
 
 export function pointReply({ longitude, latitude }: Point): Reply {
-  return [longitude, latitude].map((degrees) => {
-    return { kind: 'double', text: degrees.toFixed(17).replace(/\.?0+$/, '') };
-  });
+  return [longitude, latitude].map(doubleReply);
 }
 
 function add(context: CommandContext, args: CommandArgs): Reply {

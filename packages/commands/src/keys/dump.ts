@@ -83,8 +83,10 @@ function restore(context: CommandContext, args: CommandArgs): Reply {
   const atMs =
     ttl === 0 ? undefined : expiryOf(args[2]!, isAbsolute ? 'pxat' : 'px', nowMs, 'restore');
   keyspace.expire(key, atMs);
-  if (keyspace.type(key) !== undefined) context.notify('g', 'restore', key);
-  else if (existed) context.notify('g', 'del', key);
+  if (keyspace.type(key) !== undefined) {
+    context.notify('n', 'new', key);
+    context.notify('g', 'restore', key);
+  } else if (existed) context.notify('g', 'del', key);
   return OK_REPLY;
 }
 

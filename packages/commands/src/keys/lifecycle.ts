@@ -118,6 +118,7 @@ export const lifecycleCommands: readonly Command[] = [
       if (target.index === keyspace.index && key === to) throw new CommandError(SAME_OBJECT);
       if (!keyspace.touch(key) || (!replaces && target.touch(to))) return 0;
       keyspace.copy(key, to, target.index);
+      context.notify('n', 'new', to, target.index);
       context.notify('g', 'copy_to', to, target.index);
       return 1;
     },
@@ -139,6 +140,7 @@ export const lifecycleCommands: readonly Command[] = [
       if (!keyspace.touch(key) || target.touch(key)) return 0;
       keyspace.copy(key, key, target.index);
       keyspace.delete(key);
+      context.notify('n', 'new', key, target.index);
       context.notify('g', 'move_from', key);
       context.notify('g', 'move_to', key, target.index);
       return 1;
@@ -162,6 +164,7 @@ function rename(context: CommandContext, key: Bytes, to: Bytes, replaces: boolea
   if (key === to || (!replaces && keyspace.touch(to))) return false;
   keyspace.copy(key, to, keyspace.index);
   keyspace.delete(key);
+  context.notify('n', 'new', to);
   context.notify('g', 'rename_from', key);
   context.notify('g', 'rename_to', to);
   return true;

@@ -130,9 +130,9 @@ function* readGroup(
   }
   for (let left = reader.length(); left > 0; left--) {
     const [consumer, seenMs] = [reader.string(), reader.time()];
-    // The time of its last successful read, which Redis 7.0's commands do not show.
-    if (type >= RdbType.STREAM_3) reader.time();
-    yield { kind: 'group', args: ['CONSUMER', group, consumer, String(seenMs)] };
+    const activeMs = type >= RdbType.STREAM_3 ? reader.time() : seenMs;
+    const times = activeMs === seenMs ? [seenMs] : [seenMs, activeMs];
+    yield { kind: 'group', args: ['CONSUMER', group, consumer, ...times.map(String)] };
     yield* ownedBy(consumer);
   }
   // Entries that XNACK has released stay pending, under the empty name that XPENDING shows.

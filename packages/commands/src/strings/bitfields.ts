@@ -115,6 +115,7 @@ function bitField(context: CommandContext, args: CommandArgs, isReadOnly: boolea
   const last = writes.reduce((most, field) => Math.max(most, lastByteOf(field)), -1);
   const grows = last >= value.length;
   if (grows) {
+    if (value.length === 0 && keyspace.type(key) === undefined) context.notify('n', 'new', key);
     keyspace.patch(key, last, '\0');
     value = keyspace.parts(key);
   }

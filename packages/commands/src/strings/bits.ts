@@ -115,12 +115,12 @@ function bitSpanOf(
 }
 
 function bitCount(context: CommandContext, args: CommandArgs): number {
-  const value = context.keyspace.get(args[1]!);
-  if (value === undefined) return 0;
   if (args.length === 3 || args.length > 5) throw new CommandError(SYNTAX_ERROR);
   const [start, end] = [integerOf(args[2] ?? '0'), integerOf(args[3] ?? '-1')];
-  if (start < 0 && start > end) return 0;
-  let [from, to] = bitSpanOf(value, start, end, bitsPerIndexOf(args[4]));
+  const bitsPerIndex = bitsPerIndexOf(args[4]);
+  const value = context.keyspace.get(args[1]!);
+  if (value === undefined || (start < 0 && start > end)) return 0;
+  let [from, to] = bitSpanOf(value, start, end, bitsPerIndex);
   if (from >= to) return 0;
   context.charge((to - from) / 8 / EXAMINED_BYTES_PER_STEP);
   let count = 0;
@@ -138,12 +138,13 @@ function bitCount(context: CommandContext, args: CommandArgs): number {
 function bitPosition(context: CommandContext, args: CommandArgs): number {
   const bit = integerOf(args[2]!);
   if (bit !== 0 && bit !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');
-  const value = context.keyspace.get(args[1]!);
-  if (value === undefined) return bit === 1 ? -1 : 0;
   if (args.length > 6) throw new CommandError(SYNTAX_ERROR);
   const start = integerOf(args[3] ?? '0');
   const bitsPerIndex = bitsPerIndexOf(args[5]);
-  const [from, to] = bitSpanOf(value, start, integerOf(args[4] ?? '-1'), bitsPerIndex);
+  const end = integerOf(args[4] ?? '-1');
+  const value = context.keyspace.get(args[1]!);
+  if (value === undefined) return bit === 1 ? -1 : 0;
+  const [from, to] = bitSpanOf(value, start, end, bitsPerIndex);
   if (from >= to) return -1;
   const withoutBit = bit === 1 ? 0 : 0xff;
   let offset = from;

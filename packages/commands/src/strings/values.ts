@@ -191,6 +191,10 @@ export const valueCommands: readonly Command[] = [
 ];
 
 function store(context: CommandContext, key: Bytes, value: Bytes, expiry: Expiry): void {
+  if (typeof expiry === 'number' && expiry <= context.nowMs) {
+    if (context.keyspace.delete(key)) context.notify('g', 'del', key);
+    return;
+  }
   context.keyspace.put(key, value, expiry);
   context.notify('$', 'set', key);
   if (typeof expiry === 'number') context.notify('g', 'expire', key);

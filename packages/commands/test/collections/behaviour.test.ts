@@ -1,6 +1,6 @@
 // What the comparison with Redis cannot see: waits, keys, randomness and the order of replies.
 import { NULL_ARRAY } from '@cashe/codec';
-import { formatDouble } from '../../src/collections/shared/double.js';
+import { formatDouble, formatRounded } from '../../src/collections/shared/double.js';
 import { commandNamed, keysOf } from '../../src/index.js';
 import { ModelServer } from '../support/model-server.js';
 import { numbered } from './support.js';
@@ -97,4 +97,16 @@ it.each([
   [1700000000 + 1 / 256, '1700000000.0039062'],
   [1700000000 + 3 / 256, '1700000000.0117188'],
   [Number.NEGATIVE_INFINITY, '-inf'],
-])('formats %d as C does', (value, text) => expect(formatDouble(value)).toBe(text));
+])('formats %d as C does', (value, text) => expect(formatRounded(value, 17)).toBe(text));
+
+it.each([
+  '0.1',
+  '-0.000001',
+  '1e-7',
+  '1.2345e-4',
+  '12345.678',
+  '1.23456789012e+4',
+  '1e+19',
+  '100000000000000000',
+  '12345678901230000000',
+])('prints the score %s as Redis does', (text) => expect(formatDouble(Number(text))).toBe(text));

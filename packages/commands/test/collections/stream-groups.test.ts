@@ -91,3 +91,37 @@ it('XREADGROUP needs read and write permission, and XACK only write', () => {
   }
   expect(server.run('xack', 's', 'g', '1-0')).toBe(1);
 });
+
+describe('the times of a consumer', () => {
+  const poll = (server, name) => server.run('xreadgroup', 'group', 'g', name, 'streams', 's', '>');
+  /** The idle and the inactive time of each consumer. */
+  const timesOf = (server) =>
+    server.run('xinfo', 'consumers', 's', 'g').map((one) => [one[5], one[7]]);
+
+  it('tell attempts, which are recorded once per second, from deliveries', () => {
+    const server = withPending(1);
+    poll(server, 'a');
+    server.nowMs += 999;
+    poll(server, 'a');
+    poll(server, 'b');
+    expect(timesOf(server)).toEqual([
+      [999, 999],
+      [0, -1],
+    ]);
+    server.nowMs += 1;
+    poll(server, 'a');
+    expect(timesOf(server)).toEqual([
+      [0, 1000],
+      [1, -1],
+    ]);
+  });
+
+  it('are one time while a member runs an older release', () => {
+    const server = withPending(1);
+    poll(server, 'a');
+    server.environment = { outdatedMember: (format) => (format > 17 ? 'old' : undefined) };
+    server.nowMs += 1000;
+    poll(server, 'a');
+    expect(timesOf(server)).toEqual([[0, 0]]);
+  });
+});

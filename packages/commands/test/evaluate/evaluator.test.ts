@@ -87,7 +87,7 @@ describe('rollback', () => {
     const [replies] = round(server, transaction('SET a 1', 'MSET a 2 b 2 c 12345', 'MGET a b'));
     expect(replies).toEqual([OK_REPLY, errorWith('maximum allowed size'), ['1', null]]);
     expect([...server.keys.keys()]).toEqual(['a']);
-    expect(server.publications).toHaveLength(1);
+    expect(server.publications.map(({ event }) => event)).toEqual(['new', 'set']);
   });
 
   it('discards a whole unit that exceeds its work budget, and carries on', () => {
@@ -127,7 +127,7 @@ describe('partial results', () => {
     expect(repliesOf(result)).toEqual([OK_REPLY]);
     expect(result.bytes).toBeGreaterThan(result.changes[0].length);
     expect([...server.keys.keys()]).toEqual(['a']);
-    expect(server.publications).toHaveLength(1);
+    expect(server.publications.map(({ event }) => event)).toEqual(['new', 'set']);
   });
 
   it('do not apply to a unit that can never fit, which gets an error', () => {

@@ -140,7 +140,7 @@ describe('keyspace events', () => {
     const [wanting, other] = [serverWith({}), serverWith({ wantsEvents: false })];
     for (const server of [wanting, other]) server.send(lines.map(unit));
     const events = wanting.publications.map(({ eventClass, event }) => `${eventClass} ${event}`);
-    expect(events).toEqual(['$ set', 'g expire', '$ incrby', 'g del']);
+    expect(events).toEqual(['n new', '$ set', 'g expire', '$ incrby', 'g del']);
     expect(other.publications).toEqual([]);
   });
 });

@@ -65,7 +65,7 @@ export function pushRedisLibrary(
       if (count < 2) fail(L, 'redis.log() requires two arguments or more.');
       if (api.lua_isnumber(L, 1) === 0) fail(L, 'First argument must be a number (log level).');
       const level = Math.trunc(api.lua_tonumber(L, 1));
-      if (!(level >= 0 && level <= 3)) fail(L, 'Invalid debug level.');
+      if (!(level >= 0 && level <= 3)) fail(L, 'Invalid log level.');
       const parts: Bytes[] = [];
       lua.charge(count);
       for (let at = 2; at <= count; at++) {
@@ -129,7 +129,7 @@ function replyOfCall(lua: Lua, L: State, run: ScriptRun, nodeCommands: NodeComma
     if (type === LuaType.STRING) args.push(lua.stringAt(L, at));
     else if (type === LuaType.NUMBER) {
       lua.charge(0.5);
-      args.push(formatNumber(lua, api.lua_tonumber(L, at), 17));
+      args.push(formatNumber(lua, api.lua_tonumber(L, at)));
     } else return errorReply('ERR Lua redis lib command arguments must be strings or integers');
   }
   const local = nodeCommands.get(args[0]!.toLowerCase());

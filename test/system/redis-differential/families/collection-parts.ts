@@ -64,9 +64,9 @@ export function scan(command: string): Generator {
   ];
 }
 
-/** Cursors other than 0 are specific to a server. */
+/** Cursors other than 0 are specific to a server. Cashe also reads the empty one as 0. */
 export function hasForeignCursor([command, , cursor]: CommandArgs): boolean {
-  return /^.scan$/i.test(command!) && /^[+-]?\d*[1-9]\d*$/.test(cursor ?? '');
+  return /^.scan$/i.test(command!) && /^([ +-]?\d*[1-9]\d*)?$/.test(cursor ?? '0');
 }
 
 export function scanPage(sort: (items: Reply) => Reply): Normalizer {

@@ -134,7 +134,7 @@ export const lists: Family = {
         ['BLMPOP', timeout(draw), multiPop(draw)],
       ),
   ],
-  // Redis overflows when it negates this rank.
-  excludes: (args) => /^lpos$/i.test(args[0]!) && args.includes('-9223372036854775808'),
+  // In a small list, Redis uses only the low 32 bits of this index.
+  excludes: ([command, , at]) => /^lset$/i.test(command!) && Math.abs(Number(at)) >= 2 ** 31,
   mayBlock: isBlockingPop,
 };

@@ -1,7 +1,7 @@
 import type { Reply } from '@cashe/codec';
 import type { Draw } from '../harness/draw.js';
 import type { Family, Generated, Generator } from '../harness/family.js';
-import { withItems } from '../harness/normalizers.js';
+import { nearestDigits, withItems } from '../harness/normalizers.js';
 import { disturbance } from './collection-parts.js';
 
 /** Clusters of points, also near the poles, the equator and the date line. */
@@ -52,6 +52,11 @@ function rounded(reply: Reply): Reply {
   return text.includes('.') ? Number(text).toPrecision(7) : text;
 }
 
+const WITH_POINTS = [
+  ...['geopos', 'geosearch', 'georadius', 'georadius_ro'],
+  ...['georadiusbymember', 'georadiusbymember_ro'],
+];
+
 export const geo: Family = {
   name: 'geospatial indexes',
   generators: [
@@ -77,5 +82,8 @@ export const geo: Family = {
       [size(draw), unit(draw), options(draw), storing(draw)],
     ],
   ],
-  normalizers: { zrange: rounded },
+  normalizers: {
+    zrange: rounded,
+    ...Object.fromEntries(WITH_POINTS.map((name) => [name, nearestDigits])),
+  },
 };

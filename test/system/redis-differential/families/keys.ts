@@ -80,8 +80,8 @@ export const keys: Family = {
     scan: (reply) => (reply as Reply[]).map(sorted),
   },
   excludes: ([name, ...args]) =>
-    // Cursors other than 0 are specific to a server.
-    (/^scan$/i.test(name!) && /^[+-]?\d*[1-9]\d*$/.test(args[0] ?? '')) ||
+    // Cursors other than 0 are specific to a server. Cashe also reads the empty one as 0.
+    (/^scan$/i.test(name!) && /^([ +-]?\d*[1-9]\d*)?$/.test(args[0] ?? '0')) ||
     // Redis matches the empty key with `*`, but not with `**`.
     args.some((arg) => /^\*\*+$/.test(arg)),
 };

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { CommandArgs } from '@cashe/codec';
 import type { Draw } from '../harness/draw.js';
 import type { Family, Generator } from '../harness/family.js';
+import { nearestDigits } from '../harness/normalizers.js';
 
 /** Lua source for a string. */
 function quoted(bytes: string): string {
@@ -138,6 +139,7 @@ export const scripts: Family = {
       ),
     ],
   ],
+  normalizers: { eval: nearestDigits, eval_ro: nearestDigits, get: nearestDigits },
   excludes: isMalformedScriptCommand,
 };
 

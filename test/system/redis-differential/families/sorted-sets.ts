@@ -1,7 +1,7 @@
 import type { Reply } from '@cashe/codec';
 import type { Draw } from '../harness/draw.js';
 import type { Family, Generated, Generator } from '../harness/family.js';
-import { sortedPairs, withItems } from '../harness/normalizers.js';
+import { nearestDigits, sortedPairs, withItems } from '../harness/normalizers.js';
 import {
   batch,
   count,
@@ -64,6 +64,8 @@ function unsigned(reply: Reply): Reply {
   return withItems(reply, (items) => items.map(unsigned));
 }
 
+const comparable = (reply: Reply): Reply => nearestDigits(unsigned(reply));
+
 /** ZSCAN of Redis prints a huge score in a form that depends on the size of the set. */
 function byValue(item: Reply, at: number): Reply {
   return at % 2 === 1 && Number.isFinite(Number(item)) ? String(Number(item)) : item;
@@ -71,7 +73,7 @@ function byValue(item: Reply, at: number): Reply {
 
 const WITH_SCORES = [
   ...['zadd', 'zincrby', 'zscore', 'zmscore', 'zunion', 'zinter', 'zdiff'],
-  ...['zrange', 'zrevrange', 'zrangebyscore', 'zrevrangebyscore'],
+  ...['zrank', 'zrevrank', 'zrange', 'zrevrange', 'zrangebyscore', 'zrevrangebyscore'],
   ...['zpopmin', 'zpopmax', 'zmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'],
 ];
 
@@ -87,7 +89,8 @@ export const sortedSets: Family = {
     ],
     (draw) => ['ZINCRBY', key(draw), anyScore(draw), name(draw)],
     (draw) => [draw.pick('ZREM', 'ZMSCORE'), key(draw), names(draw)],
-    (draw) => [draw.pick('ZSCORE', 'ZRANK', 'ZREVRANK'), key(draw), name(draw)],
+    (draw) => ['ZSCORE', key(draw), name(draw)],
+    (draw) => [draw.pick('ZRANK', 'ZREVRANK'), key(draw), name(draw), draw.maybe('WITHSCORE')],
     (draw) => draw.pick(['ZCARD', key(draw)], ['ZCOUNT', key(draw), scoreBounds(draw)]),
     (draw) => ['ZRANGE', key(draw), range(draw), withScores(draw)],
     (draw) => [
@@ -126,13 +129,11 @@ export const sortedSets: Family = {
     scan('ZSCAN'),
   ],
   normalizers: {
-    ...Object.fromEntries(WITH_SCORES.map((command) => [command, unsigned])),
-    zrandmember: (reply, ...rest) => randomPicked(unsigned(reply), ...rest),
+    ...Object.fromEntries(WITH_SCORES.map((command) => [command, comparable])),
+    zrandmember: (reply, ...rest) => randomPicked(comparable(reply), ...rest),
     zscan: scanPage((items) => sortedPairs(withItems(items, (all) => all.map(byValue)))),
   },
-  // Redis 7.0 has no ZRANK WITHSCORE.
-  excludes: (args) =>
-    hasForeignCursor(args) || (/^z(rev)?rank$/i.test(args[0]!) && args.length > 3),
+  excludes: hasForeignCursor,
   mayBlock: isBlockingPop,
 };
 

@@ -3,6 +3,7 @@ import type { Draw } from '../harness/draw.js';
 import type { Family, Generated, Generator, Normalizer } from '../harness/family.js';
 import { withItems } from '../harness/normalizers.js';
 import { count, disturbance } from './collection-parts.js';
+import { crossesBorder } from './streams.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -46,15 +47,24 @@ function claimOption(draw: Draw): Generated {
   );
 }
 
+/** The fields for Redis 8's idempotent producers and XNACK, which Cashe does not have. */
+const isNewer = (name: Reply | undefined) =>
+  typeof name === 'string' && /^(idmp|[pi]ids|nacked)-/.test(name);
+
 /** Rounds Unix times and idle times to hours, and drops the statistics of Redis's radix tree. */
 const comparable: Normalizer = (reply, _args, startMs) => {
   const hours = (ms: number) => Math.round((ms > startMs / 2 ? startMs - ms : ms) / HOUR_MS) + 0;
   const visit = (item: Reply, previous: Reply | undefined): Reply => {
     if (typeof item !== 'number') {
-      return withItems(item, (items) => items.map((one, at) => visit(one, items[at - 1])));
+      return withItems(item, (items) =>
+        items.flatMap((one, at) =>
+          isNewer(one) || isNewer(items[at - 1]) ? [] : [visit(one, items[at - 1])],
+        ),
+      );
     }
     if (typeof previous === 'string' && previous.startsWith('radix-tree')) return 0;
-    return previous === 'idle' || item > startMs / 2 ? hours(item) : item;
+    const isDuration = item >= 0 && (previous === 'idle' || previous === 'inactive');
+    return isDuration || item > startMs / 2 ? hours(item) : item;
   };
   return visit(reply, undefined);
 };
@@ -110,5 +120,6 @@ export const streamGroups: Family = {
     (draw) => ['XINFO', 'STREAM', key(draw), draw.maybe('FULL', draw.maybe('COUNT', count(draw)))],
   ],
   normalizers: { xinfo: comparable, xpending: roundedIdle },
+  excludes: (args) => crossesBorder(args, '1-12'),
   mayBlock: (args) => args.includes('BLOCK'),
 };

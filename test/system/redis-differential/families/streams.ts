@@ -1,9 +1,9 @@
+import type { CommandArgs } from '@cashe/codec';
 import type { Draw } from '../harness/draw.js';
 import type { Family, Generated, Generator, Normalizer } from '../harness/family.js';
 import { blanked, count, disturbance, key, name } from './collection-parts.js';
 
 const MAX = '18446744073709551615';
-/** XADD never gets `*` for the time 200: Redis 7.0 misreports an exhausted sequence. */
 const ODD_IDS = [
   ...[`${MAX}-${MAX}`, MAX, `200-${MAX}`, '18446744073709551616', '0-0', '0-1', '1-', '1-2-3'],
   ...['-', '+', '$', '>', '007-+1', '5--0', '(', '1-*1'],
@@ -35,8 +35,23 @@ function read(draw: Draw): Generated {
     ['XREAD', draw.maybe('COUNT', count(draw)), draw.maybe('BLOCK', draw.pick(0, 10, -1))],
     draw.chance(0.05) ? draw.pick<Generated>('NOACK', ['GROUP', 'g', 'c']) : [],
     ['STREAMS', draw.many(size, size, () => key(draw))],
-    draw.many(size, size, () => draw.pick(id(draw), 0, '$')),
+    draw.many(size, size, () => draw.pick(id(draw), 0, '$', '+')),
   ];
+}
+
+/**
+ * Unlike Redis, Cashe lets XSETID go below a deleted ID, which restoring a backup needs. So
+ * deletions stay at or below `border`, and XSETID at or above it.
+ */
+export function crossesBorder([command, , ...rest]: CommandArgs, border: string): boolean {
+  const rank = (text = 'none') => {
+    const [time, sequence = 0] = text.split('-').map(Number);
+    return time! * 1000 + Math.min(sequence, 999);
+  };
+  if (/^xdel$/i.test(command!)) return rest.some((text) => rank(text) > rank(border));
+  if (!/^xsetid$/i.test(command!)) return false;
+  const deleted = rank(rest.find((_, at) => rest[at - 1] === 'MAXDELETEDID'));
+  return rank(rest[0]) < rank(border) || (deleted > rank(border) && deleted <= rank(rest[0]));
 }
 
 export const streams: Family = {
@@ -44,7 +59,7 @@ export const streams: Family = {
   generators: [
     disturbance,
     (draw) => ['XADD', key(draw), draw.pick(id(draw), `${ms(draw)}-*`), fields(draw)],
-    (draw) => ['XADD', key(draw), `${draw.pick(0, 9, 10, 100)}-*`, fields(draw)],
+    (draw) => ['XADD', key(draw), `${draw.pick(0, 9, 10, 100, 200)}-*`, fields(draw)],
     (draw) => ['XADD', key(draw), options(draw), id(draw), fields(draw)],
     (draw) => ['XADD', TIMED, '*', fields(draw)],
     (draw) => ['XLEN', draw.pick(key(draw), TIMED)],
@@ -62,8 +77,9 @@ export const streams: Family = {
     read,
   ],
   normalizers: { xadd: blankedIfTimed, xrange: blankedIfTimed },
-  excludes: ([command, target, third]) =>
-    /^xadd$/i.test(command!) && third === '*' && target !== TIMED,
+  excludes: (args) =>
+    (/^xadd$/i.test(args[0]!) && args[2] === '*' && args[1] !== TIMED) ||
+    crossesBorder(args, '100-2'),
   mayBlock: (args) => args.includes('BLOCK'),
 };
 

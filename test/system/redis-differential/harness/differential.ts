@@ -1,5 +1,5 @@
 /**
- * Sends the same generated sequences to Redis 7.0 and to a subject, and compares their replies,
+ * Sends the same generated sequences to Redis 8 and to a subject, and compares their replies,
  * keyspace events and final keyspaces. `REDIS_SEEDS=500` runs more sequences, and `REDIS_SEED=17`
  * replays one.
  */

@@ -1,5 +1,6 @@
 /** Normalizers for order, randomness and time. */
 import { encodeReply, isArrayReply, type Reply } from '@cashe/codec';
+import { formatDouble } from '@cashe/commands';
 import { TTL_GRANULE_MS } from './draw.js';
 import type { Normalizer } from './family.js';
 
@@ -32,6 +33,20 @@ export function sortedPairs(reply: Reply): Reply {
 /** Keeps types and counts, but not the text of bulk strings. */
 export function shapeOnly(reply: Reply): Reply {
   return typeof reply === 'string' ? '' : withItems(reply, (items) => items.map(shapeOnly));
+}
+
+/** Redis does not always find the shortest or nearest digits of a double, so long ones are redone. */
+export function nearestDigits(reply: Reply): Reply {
+  const isDouble = (text: string) => text.includes('.') || Number(text) > 2 ** 62;
+  const redone = (text: string) =>
+    text.replace(/(?=[\d.]{17})\d+(\.\d+)?(e[+-]\d+)?/g, (long) =>
+      isDouble(long) ? formatDouble(Number(long)) : long,
+    );
+  if (typeof reply === 'string') return redone(reply);
+  const hasText = reply !== null && typeof reply === 'object' && 'text' in reply;
+  return hasText
+    ? { kind: reply.kind, text: redone(reply.text) }
+    : withItems(reply, (items) => items.map(nearestDigits));
 }
 
 function roundedTime(unitMs: number, isAbsolute: boolean): Normalizer {

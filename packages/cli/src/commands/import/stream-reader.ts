@@ -41,7 +41,13 @@ async function* groupPages(redis: Readable, key: Bytes, lastId: Bytes): AsyncGen
     const consumers = listOf(await redis.call('XINFO', 'CONSUMERS', key, name)).map(recordOf);
     yield page([
       ['GROUP', name, ...position],
-      ...consumers.map((one) => ['CONSUMER', name, one.get('name') ?? '', ago(one.get('idle'))]),
+      ...consumers.map((one) => {
+        const [idleMs, inactiveMs = idleMs] = [one.get('idle'), one.get('inactive')];
+        const item = ['CONSUMER', name, one.get('name') ?? '', ago(idleMs)];
+        return inactiveMs === idleMs
+          ? item
+          : [...item, inactiveMs === '-1' ? '-1' : ago(inactiveMs)];
+      }),
     ]);
     for await (const pending of ranges(
       redis,

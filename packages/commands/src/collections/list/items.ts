@@ -3,7 +3,13 @@ import { type Bytes, type CommandArgs, OK_REPLY, type Reply } from '@cashe/codec
 import { integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { type Collection, type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
-import { alwaysBlind, integerAtLeast, isSecondWord, spanOfIndexes } from '../shared/options.js';
+import {
+  alwaysBlind,
+  integerAtLeast,
+  isSecondWord,
+  negatableOf,
+  spanOfIndexes,
+} from '../shared/options.js';
 import { deleteRanks, visitRange } from '../shared/runs.js';
 import { openList, positionAt, valuesIn } from './list.js';
 import { positionBetween } from './positions.js';
@@ -47,7 +53,7 @@ function findIndexes(context: CommandContext, args: CommandArgs): Reply {
   for (let at = 3; at < args.length; at += 2) {
     const option = at + 1 < args.length ? args[at]!.toLowerCase() : '';
     const text = args[at + 1]!;
-    if (option === 'rank') rank = integerOf(text);
+    if (option === 'rank') rank = negatableOf(text);
     else if (option === 'count') count = integerAtLeast(text, 0, "ERR COUNT can't be negative");
     else if (option !== 'maxlen') throw new CommandError(SYNTAX_ERROR);
     else length = integerAtLeast(text, 0, "ERR MAXLEN can't be negative") || ALL;

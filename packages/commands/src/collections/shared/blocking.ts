@@ -17,9 +17,7 @@ export function checkTimeoutMs(timeoutMs: number): number {
 export function timeoutMsOf(text: Bytes): number {
   const seconds = parseDouble(text);
   if (seconds === undefined) throw new CommandError('ERR timeout is not a float or out of range');
-  const timeoutMs = Math.ceil(seconds * 1000) + 0;
-  // Redis reports a number of ms that overflows 64 bits as negative.
-  return checkTimeoutMs(timeoutMs > Number(INT64_MAX) ? -1 : timeoutMs);
+  return checkTimeoutMs(Math.ceil(seconds * 1000) + 0);
 }
 
 /** Describes how a blocking pop, such as BLPOP, waits for one of the keys to get an element. */

@@ -1,4 +1,4 @@
-/** Doubles as Redis 7.0 reads them, with C's `strtod`, and prints them, with `%.17g`. */
+/** Doubles as Redis reads them, with C's `strtod`, and as it prints them. */
 import type { Bytes, Reply } from '@cashe/codec';
 import { CommandError } from '../../errors.js';
 
@@ -8,7 +8,8 @@ const INFINITE = /^[+-]?inf(?:inity)?$/i;
 const ZERO = /^[+-]?(?:0x[0.]*(?:p|$)|[0.]*(?:e|$))/i;
 /** Longer text is not a number. The limit bounds the time of parsing. */
 const TEXT_BYTES_MAX = 5 * 1024;
-const PRECISION = 17;
+/** Redis prints every digit of an integer up to this size. */
+const WHOLE_MAX = 2 ** 62;
 /** No safe integer has more digits. */
 const SAFE_DIGITS = 16;
 /** Enough digits to tell whether a double lies exactly halfway between two rounded results. */
@@ -56,18 +57,34 @@ export function scoreSteps(score: number): number {
   return Number.isSafeInteger(score) || !Number.isFinite(score) ? 2 : formattingSteps(score);
 }
 
-/** Whether `formatDouble` prints the number as a plain integer, which is cheap. */
+/** Whether `formatRounded` prints the number as a plain integer, which is cheap. */
 export function isPrintedAsInteger(value: number, precision: number): boolean {
   return (
     Number.isSafeInteger(value) && (precision >= SAFE_DIGITS || Math.abs(value) < 10 ** precision)
   );
 }
 
+/** Prints the fewest digits that read back as the same number, in the notation of Redis's replies. */
+export function formatDouble(value: number): Bytes {
+  if (Number.isSafeInteger(value) || !Number.isFinite(value))
+    return formatRounded(value, SAFE_DIGITS);
+  if (value < 0) return `-${formatDouble(-value)}`;
+  if (value >= 1e-3 && value < 1e4) return String(value);
+  if (Number.isInteger(value) && value <= WHOLE_MAX) return String(BigInt(value));
+  const scientific = value.toExponential();
+  const [mantissa, power] = scientific.split('e');
+  const digits = mantissa!.replace('.', '');
+  const places = digits.length - 1 - Number(power);
+  // Plain notation has at most six decimal places, or ends in at most seven zeros.
+  if (places > 6 || places < -7) return scientific;
+  return places > 0 ? String(value) : digits + '0'.repeat(-places);
+}
+
 /** Formats a number like `printf("%.*g")`. */
-export function formatDouble(value: number, precision: number = PRECISION): Bytes {
+export function formatRounded(value: number, precision: number): Bytes {
   if (isPrintedAsInteger(value, precision)) return Object.is(value, -0) ? '-0' : String(value);
   if (Number.isNaN(value)) return 'nan';
-  if (value < 0) return `-${formatDouble(-value, precision)}`;
+  if (value < 0) return `-${formatRounded(-value, precision)}`;
   if (value === Number.POSITIVE_INFINITY) return 'inf';
   const plain = plainFraction(value, precision);
   if (plain !== undefined) return plain;

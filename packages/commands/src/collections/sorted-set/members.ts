@@ -104,7 +104,6 @@ function scanItems(context: CommandContext, entries: Entry[]): Bytes[] {
   return scored.flatMap(({ member, score }) => [member, formatDouble(score)]);
 }
 
-/** WITHSCORE is an option of Redis 7.2. */
 function rankCommand(name: string, isReverse: boolean): Command {
   const origin = isReverse ? 'highest' : 'lowest';
   return {

@@ -4,7 +4,7 @@ import { INT64_MAX, int64Of, integerOf, SYNTAX_ERROR } from '../../arguments.js'
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { idleMsOf, oneMore, openGroup } from './deliveries.js';
-import { markSeen } from './group-admin.js';
+import { markPolled, markSeen } from './group-admin.js';
 import type { ConsumerGroup, PendingEntry } from './groups.js';
 import { formatId, isId, MIN_ID, parseBound, parseId, type StreamId } from './ids.js';
 import { type Entry, entryReply } from './stream.js';
@@ -82,7 +82,8 @@ function claimListed(context: CommandContext, args: CommandArgs): Reply {
       claimed.push(take(group, claim, entry, old));
     }
   }
-  if (claimed.length > 0) markSeen(group, claim.consumer);
+  if (claimed.length > 0) markSeen(group, claim.consumer, true);
+  else markPolled(group, claim.consumer);
   return claimed;
 }
 
@@ -119,7 +120,8 @@ function claimIdle(context: CommandContext, args: CommandArgs): Reply {
     return true;
   });
   group.acknowledge(deleted);
-  if (idle.length > 0) markSeen(group, claim.consumer);
+  if (idle.length > 0) markSeen(group, claim.consumer, true);
+  else markPolled(group, claim.consumer);
   const claimed = idle.map(([entry, old]) => take(group, claim, entry, old));
   return [formatId(cursor), claimed, deleted.map(({ id }) => formatId(id))];
 }

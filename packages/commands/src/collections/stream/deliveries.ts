@@ -4,7 +4,7 @@ import { INT64_MAX, int64Of, integerOf, SYNTAX_ERROR } from '../../arguments.js'
 import { type Blocking, type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { alwaysBlind } from '../shared/options.js';
-import { markSeen } from './group-admin.js';
+import { markPolled, markSeen } from './group-admin.js';
 import { ConsumerGroup, type PendingEntry } from './groups.js';
 import { formatId, MAX_ID, nextId, parseBound, parseId, type StreamId } from './ids.js';
 import { Progress } from './progress.js';
@@ -53,7 +53,7 @@ function deliverNew(group: ConsumerGroup, request: ReadRequest): Reply | undefin
   const start = stream.countThrough(position.lastId);
   const entries = stream.range(start, start + count);
   if (entries.length === 0) return undefined;
-  markSeen(group, consumer);
+  markSeen(group, consumer, needsAck);
   const progress = new Progress(stream);
   const deliveredMs = Math.floor(stream.context.nowMs);
   // An entry is pending already only if XGROUP SETID went back, or XCLAIM forced it.
@@ -71,7 +71,7 @@ function deliverNew(group: ConsumerGroup, request: ReadRequest): Reply | undefin
 function deliverAgain(group: ConsumerGroup, request: ReadRequest, after: StreamId): Reply {
   const { stream } = group;
   const deliveredMs = Math.floor(stream.context.nowMs);
-  markSeen(group, request.consumer);
+  markSeen(group, request.consumer, false);
   return group.firstPending(request.count, request.consumer, nextId(after)).map((old) => {
     const entry = stream.get(old.id);
     if (entry === undefined) return [formatId(old.id), NULL_ARRAY];
@@ -86,11 +86,13 @@ function readGroup(context: CommandContext, args: CommandArgs): Reply {
   const found: [Bytes, Reply][] = [];
   for (const [at, key] of keys.entries()) {
     const group = openGroup(context, key, request.group!, ' in XREADGROUP with GROUP option');
-    if (ids[at] === '$') throw new CommandError(MEANINGLESS_ID);
+    if (ids[at] === '$' || ids[at] === '+')
+      throw new CommandError(MEANINGLESS_ID.replaceAll('$', ids[at]));
     const after = ids[at] === '>' ? MAX_ID : parseId(ids[at]!);
     const entries =
       after === MAX_ID ? deliverNew(group, request) : deliverAgain(group, request, after);
-    if (entries !== undefined) found.push([key, entries]);
+    if (entries === undefined) markPolled(group, request.consumer);
+    else found.push([key, entries]);
   }
   return streamsReply(context, found);
 }

@@ -4,7 +4,7 @@ import { int64Of, integerOf, SYNTAX_ERROR } from '../../arguments.js';
 import { type Command, type CommandContext, ONE_KEY } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { helpReply, KEY_AFTER_SUBCOMMAND, subcommandSyntaxError } from '../../subcommands.js';
-import { ConsumerGroup } from './groups.js';
+import { ConsumerGroup, NEVER_ACTIVE } from './groups.js';
 import { MAX_ID, MIN_ID, parseId } from './ids.js';
 import { Stream } from './stream.js';
 
@@ -19,6 +19,10 @@ const HELP = [
   'XGROUP DELCONSUMER <key> <group> <consumer>: removes a consumer and its pending entries.',
 ] as const;
 const FIRST_OPTION = 5;
+/** Attempts that find nothing are recorded at most this often, because each changes the key. */
+const POLL_RECORD_MS = 1000;
+/** More than the memory of a consumer, without its name and that of its group. */
+const CONSUMER_BYTES = 1024;
 
 /** Opens a group for XGROUP or XINFO. */
 export function existingGroup(stream: Stream, name: Bytes): ConsumerGroup {
@@ -27,17 +31,36 @@ export function existingGroup(stream: Stream, name: Bytes): ConsumerGroup {
   throw new CommandError(`NOGROUP No such consumer group '${name}' for key name '${stream.key}'`);
 }
 
-/** Records that the consumer is active, and creates it if needed. */
-export function markSeen(group: ConsumerGroup, consumer: Bytes): void {
+/** Creates the consumer if needed. It `isActive` if entries have become pending for it. */
+export function markSeen(group: ConsumerGroup, name: Bytes, isActive: boolean): void {
   const { context, key } = group.stream;
-  const isNew = group.putConsumer(consumer, Math.floor(context.nowMs));
-  if (isNew) context.notify('t', 'xgroup-createconsumer', key);
+  const old = group.consumer(name);
+  const seenMs = Math.floor(context.nowMs);
+  const activeMs = isActive ? seenMs : (old?.activeMs ?? NEVER_ACTIVE);
+  if (old?.seenMs === seenMs && old.activeMs === activeMs) return;
+  group.putConsumer({ name, seenMs, activeMs });
+  if (old === undefined) context.notify('t', 'xgroup-createconsumer', key);
+}
+
+/** Records an attempt that found nothing, unless that could fail it for lack of memory. */
+export function markPolled(group: ConsumerGroup, name: Bytes): void {
+  const { context } = group.stream;
+  const old = group.consumer(name);
+  if (old !== undefined && context.nowMs - old.seenMs < POLL_RECORD_MS) return;
+  if (context.consumerBytesLeft < CONSUMER_BYTES + group.name.length + name.length) return;
+  markSeen(group, name, false);
 }
 
 function entriesReadOf(text: Bytes): bigint | undefined {
   const count = int64Of(text);
   if (count < -1n) throw new CommandError('ERR value for ENTRIESREAD must be positive or -1');
   return count < 0n ? undefined : count;
+}
+
+/** A higher count would make the lag negative. */
+function atMostAdded(stream: Stream, entriesRead: bigint | undefined): bigint | undefined {
+  const { entriesAdded } = stream.metadata();
+  return entriesRead !== undefined && entriesRead > entriesAdded ? entriesAdded : entriesRead;
 }
 
 function optionsOf(args: CommandArgs, isCreate: boolean) {
@@ -67,7 +90,7 @@ function create(context: CommandContext, args: CommandArgs): Reply {
   if (ConsumerGroup.open(stream, name) !== undefined) {
     throw new CommandError('BUSYGROUP Consumer Group name already exists');
   }
-  ConsumerGroup.create(stream, name, { lastId, entriesRead });
+  ConsumerGroup.create(stream, name, { lastId, entriesRead: atMostAdded(stream, entriesRead) });
   context.notify('t', 'xgroup-create', key);
   return OK_REPLY;
 }
@@ -79,7 +102,7 @@ function setId(context: CommandContext, args: CommandArgs): Reply {
   if (args.length > FIRST_OPTION + 2) throw subcommandSyntaxError(args);
   const special = id === '-' ? MIN_ID : id === '+' ? MAX_ID : undefined;
   const lastId = id === '$' ? group.stream.metadata().lastId : (special ?? parseId(id));
-  group.moveTo({ lastId, entriesRead });
+  group.moveTo({ lastId, entriesRead: atMostAdded(group.stream, entriesRead) });
   context.notify('t', 'xgroup-setid', key);
   return OK_REPLY;
 }
@@ -100,9 +123,9 @@ function manageGroup(context: CommandContext, args: CommandArgs): Reply {
   if (subcommand === 'destroy') return destroy(context, args);
   const group = existingGroup(existingStream(context, args[2]!), args[3]!);
   const consumer = args[4]!;
-  const exists = group.hasConsumer(consumer);
+  const exists = group.consumer(consumer) !== undefined;
   if (subcommand === 'createconsumer') {
-    if (!exists) markSeen(group, consumer);
+    if (!exists) markSeen(group, consumer, false);
     return exists ? 0 : 1;
   }
   if (!exists) return 0;
@@ -147,7 +170,7 @@ export const restoreGroupCommand: Command = {
   group: 'stream',
   summary: 'Restores a consumer group, a consumer or a pending entry.',
   syntax:
-    'key GROUP name id entries-read | CONSUMER group name time | ' +
+    'key GROUP name id entries-read | CONSUMER group name time [active-time] | ' +
     'PENDING group consumer id time deliveries',
   arity: -6,
   access: 'write',
@@ -164,16 +187,21 @@ export const restoreGroupCommand: Command = {
 
 export function restoreGroupItem(stream: Stream, item: readonly Bytes[]): void {
   const [kind, name] = [item[0]!, item[1]!];
-  if (item.length !== (kind === 'PENDING' ? 6 : 4)) throw new CommandError(SYNTAX_ERROR);
+  const hasActiveTime = kind === 'CONSUMER' && item.length === 5;
+  if (!hasActiveTime && item.length !== (kind === 'PENDING' ? 6 : 4))
+    throw new CommandError(SYNTAX_ERROR);
   if (kind === 'GROUP') {
     const position = { lastId: parseId(item[2]!), entriesRead: entriesReadOf(item[3]!) };
     ConsumerGroup.create(stream, name, position);
   } else if (kind === 'CONSUMER') {
-    existingGroup(stream, name).putConsumer(item[2]!, timeOf(item[3]!));
+    const activeMs = item[4] === String(NEVER_ACTIVE) ? NEVER_ACTIVE : timeOf(item.at(-1)!);
+    existingGroup(stream, name).putConsumer({ name: item[2]!, seenMs: timeOf(item[3]!), activeMs });
   } else if (kind === 'PENDING') {
     const group = existingGroup(stream, name);
     const [consumer, id, deliveredMs] = [item[2]!, parseId(item[3]!), timeOf(item[4]!)];
-    if (!group.hasConsumer(consumer)) group.putConsumer(consumer, deliveredMs);
+    if (group.consumer(consumer) === undefined) {
+      group.putConsumer({ name: consumer, seenMs: deliveredMs, activeMs: deliveredMs });
+    }
     const deliveries = int64Of(item[5]!);
     group.assign({ id, consumer, deliveredMs, deliveries }, group.pending(id));
   } else throw new CommandError(SYNTAX_ERROR);

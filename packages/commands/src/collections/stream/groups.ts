@@ -16,6 +16,7 @@ const PENDING = '\x82';
 /** An index of the pending entries by consumer. */
 const OWNED = '\x83';
 const UNKNOWN = '-1';
+export const NEVER_ACTIVE = -1;
 
 export interface GroupPosition {
   /** The ID of the last entry that was delivered. */
@@ -26,8 +27,10 @@ export interface GroupPosition {
 
 interface Consumer {
   readonly name: Bytes;
-  /** The Unix time of its last read or claim. */
+  /** The Unix time of its last attempt to read or claim. */
   readonly seenMs: number;
+  /** The Unix time at which an entry last became pending for it, or NEVER_ACTIVE. */
+  readonly activeMs: number;
 }
 
 /** An entry that was delivered and not acknowledged. The entry itself may have been deleted. */
@@ -101,20 +104,19 @@ export class ConsumerGroup {
 
   /** Sorted by name. */
   consumers(): Consumer[] {
-    return named(this.#elements, CONSUMER + this.#scope, (name, seenMs) => {
-      return { name, seenMs: Number(seenMs) };
-    });
+    return named(this.#elements, CONSUMER + this.#scope, consumerOf);
   }
 
-  hasConsumer(name: Bytes): boolean {
-    return this.#elements.get(CONSUMER + this.#scope + name) !== undefined;
+  consumer(name: Bytes): Consumer | undefined {
+    const value = this.#elements.get(CONSUMER + this.#scope + name);
+    return value === undefined ? undefined : consumerOf(name, value);
   }
 
-  /** Returns whether the consumer is new. */
-  putConsumer(name: Bytes, seenMs: number): boolean {
-    const element = CONSUMER + this.#scope + name;
-    const value = String(seenMs);
-    return this.#elements.get(element) !== value && this.#elements.put(element, value);
+  /** Equal times are stored once, which is the only form that older releases read. */
+  putConsumer({ name, seenMs, activeMs }: Consumer): void {
+    const hasBoth = activeMs !== seenMs && this.stream.context.tryFormat(FeatureFormat.activeTimes);
+    const value = hasBoth ? `${seenMs} ${activeMs}` : String(seenMs);
+    this.#elements.put(CONSUMER + this.#scope + name, value);
   }
 
   /** Also deletes the consumer's pending entries, and returns their number. */
@@ -235,9 +237,14 @@ export function groupItemOf(element: Bytes, value: Bytes): Bytes[] | undefined {
   }
   const group = unpack(element.slice(1), 1)[0]!;
   const rest = element.slice(1 + pack([group], 0).length);
-  if (element[0] === CONSUMER) return ['CONSUMER', group, rest, value];
+  if (element[0] === CONSUMER) return ['CONSUMER', group, rest, ...value.split(' ')];
   const { consumer, deliveredMs, deliveries } = pendingOf(rest, value);
   return ['PENDING', group, consumer, formatId(rest), String(deliveredMs), String(deliveries)];
+}
+
+function consumerOf(name: Bytes, value: Bytes): Consumer {
+  const [seen, active = seen] = value.split(' ');
+  return { name, seenMs: Number(seen), activeMs: Number(active) };
 }
 
 function positionOf(packed: Bytes): GroupPosition {

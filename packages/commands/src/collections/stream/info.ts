@@ -6,7 +6,7 @@ import { CommandError } from '../../errors.js';
 import { helpReply, KEY_AFTER_SUBCOMMAND, subcommandSyntaxError } from '../../subcommands.js';
 import { idleMsOf } from './deliveries.js';
 import { existingGroup } from './group-admin.js';
-import { ConsumerGroup } from './groups.js';
+import { ConsumerGroup, NEVER_ACTIVE } from './groups.js';
 import { formatId } from './ids.js';
 import { Progress } from './progress.js';
 import { Stream } from './stream.js';
@@ -47,13 +47,14 @@ function positionFields({ position }: ConsumerGroup, progress: Progress): Fields
 }
 
 function describeGroupFully(group: ConsumerGroup, progress: Progress, count: number): Reply {
-  const consumers = group.consumers().map(({ name, seenMs }) => {
+  const consumers = group.consumers().map(({ name, seenMs, activeMs }) => {
     const pending = group
       .firstPending(count, name)
       .map((entry) => [formatId(entry.id), entry.deliveredMs, entry.deliveries]);
     return fieldsReply({
       name,
       'seen-time': seenMs,
+      'active-time': activeMs,
       'pel-count': group.pendingCount(name),
       pending,
     });
@@ -118,11 +119,12 @@ function describe(context: CommandContext, args: CommandArgs): Reply {
   if (subcommand === 'stream') return describeStream(stream, args);
   if (subcommand === 'groups') return listGroups(stream);
   const group = existingGroup(stream, args[3]!);
-  return group.consumers().map(({ name, seenMs }) => {
+  return group.consumers().map(({ name, seenMs, activeMs }) => {
     return fieldsReply({
       name,
       pending: group.pendingCount(name),
       idle: idleMsOf(context, seenMs),
+      inactive: activeMs === NEVER_ACTIVE ? NEVER_ACTIVE : idleMsOf(context, activeMs),
     });
   });
 }

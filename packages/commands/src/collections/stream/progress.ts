@@ -1,6 +1,6 @@
 /**
  * How far a consumer group has read, counted in entries that were ever added. The count is unknown
- * where XDEL may have left gaps. The rules are those of Redis 7.0, so `lag` has the same values.
+ * where XDEL may have left gaps. The rules are those of Redis 8, so `lag` has the same values.
  */
 import type { GroupPosition } from './groups.js';
 import { MIN_ID, type StreamId } from './ids.js';
@@ -17,7 +17,7 @@ export class Progress {
     this.#stream = stream;
   }
 
-  /** Read on demand, like `#firstId`, because an ordinary delivery needs neither. */
+  /** Read on demand, because an ordinary delivery does not need it. */
   get #length(): bigint {
     this.#knownLength ??= BigInt(this.#stream.length);
     return this.#knownLength;
@@ -29,8 +29,9 @@ export class Progress {
   }
 
   /** Returns a group's position after it has delivered the entry `id`. */
-  after({ entriesRead }: GroupPosition, id: StreamId): GroupPosition {
-    if (entriesRead !== undefined && !this.#hasGapFrom(id)) {
+  after({ entriesRead, lastId }: GroupPosition, id: StreamId): GroupPosition {
+    // Before the first entry, the group may have missed entries that were trimmed.
+    if (entriesRead !== undefined && lastId >= this.#firstId && !this.#hasGapFrom(lastId)) {
       return { lastId: id, entriesRead: BigInt.asIntN(64, entriesRead + 1n) };
     }
     const isCounted = this.#metadata.entriesAdded > 0n;
@@ -39,8 +40,9 @@ export class Progress {
 
   /** Returns the number of entries after the position, or undefined if it is unknown. */
   lag({ lastId, entriesRead }: GroupPosition): bigint | undefined {
-    const { entriesAdded } = this.#metadata;
-    if (entriesAdded === 0n) return 0n;
+    const { entriesAdded, maxDeletedId } = this.#metadata;
+    if (entriesAdded === 0n || this.#length === 0n) return 0n;
+    if (lastId < this.#firstId && maxDeletedId < this.#firstId) return this.#length;
     const isExact = entriesRead !== undefined && !this.#hasGapFrom(lastId);
     const read = isExact ? entriesRead : this.#addedThrough(lastId);
     return read === undefined ? undefined : entriesAdded - read;
@@ -48,16 +50,15 @@ export class Progress {
 
   #hasGapFrom(id: StreamId): boolean {
     const { maxDeletedId } = this.#metadata;
-    if (maxDeletedId === MIN_ID || this.#length === 0n) return false;
-    return this.#firstId <= maxDeletedId && id <= maxDeletedId;
+    return maxDeletedId !== MIN_ID && id <= maxDeletedId;
   }
 
   /** The count is known only at the two ends of the stream. */
   #addedThrough(id: StreamId): bigint | undefined {
-    const { entriesAdded, lastId } = this.#metadata;
-    if (id > lastId) return undefined;
-    if (id === lastId || this.#length === 0n) return entriesAdded;
-    if (id > this.#firstId || this.#hasGapFrom(MIN_ID)) return undefined;
+    const { entriesAdded, lastId, maxDeletedId } = this.#metadata;
+    if (id < maxDeletedId) return undefined;
+    if (id === lastId) return entriesAdded;
+    if (id > this.#firstId || maxDeletedId >= this.#firstId) return undefined;
     return entriesAdded - this.#length + (id === this.#firstId ? 1n : 0n);
   }
 }

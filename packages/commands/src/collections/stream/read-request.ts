@@ -5,9 +5,6 @@ import { type CommandContext, type KeySpec, NO_KEYS } from '../../command.js';
 import { CommandError } from '../../errors.js';
 import { checkTimeoutMs } from '../shared/blocking.js';
 
-const UNBALANCED =
-  "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
-
 export interface ReadRequest {
   keys: readonly Bytes[];
   ids: readonly Bytes[];
@@ -45,7 +42,12 @@ export function readRequestOf(args: CommandArgs, isForGroup: boolean): ReadReque
 }
 
 function withStreams(request: ReadRequest, rest: CommandArgs, isForGroup: boolean): ReadRequest {
-  if (rest.length % 2 === 1) throw new CommandError(UNBALANCED);
+  if (rest.length % 2 === 1) {
+    const [name, ids] = isForGroup ? ['xreadgroup', "ID or '>'"] : ['xread', "ID, '+', or '$'"];
+    throw new CommandError(
+      `ERR Unbalanced '${name}' list of streams: for each stream key an ${ids} must be specified.`,
+    );
+  }
   if (isForGroup && request.group === undefined) {
     throw new CommandError('ERR Missing GROUP option for XREADGROUP');
   }

@@ -38,7 +38,8 @@ function readStreams(context: CommandContext, args: CommandArgs): Reply {
     const stream = new Stream(context, key);
     if (ids[at] === '>') throw new CommandError(NEEDS_GROUP);
     if (ids[at] === '$') continue;
-    const start = stream.countThrough(parseId(ids[at]!));
+    const start =
+      ids[at] === '+' ? Math.max(0, stream.length - 1) : stream.countThrough(parseId(ids[at]!));
     if (start < stream.length) found.push([key, stream.entries(start, start + count)]);
   }
   return streamsReply(context, found);
