@@ -139,3 +139,15 @@ it.each([16_378, 2_097_146])('reads both back-lengths of an element of %d bytes'
     expect([...listpackElements(blob)]).toEqual(elements);
   }
 });
+
+it('reads the records with opcode 243 that real servers wrote', () => {
+  expect(read(fileOf('redis-8.8-key-metadata'))).toEqual({
+    [`0 marked ${future}`]: ['1', expect.stringMatching(/metadata/)],
+    '0 plain': ['2'],
+  });
+  expect(read(fileOf('valkey-9.1-slot-import'))).toEqual({
+    '0 a': ['1'],
+    '0 b': ['2'],
+    lost: expect.stringMatching(/slots that were moving/),
+  });
+});
