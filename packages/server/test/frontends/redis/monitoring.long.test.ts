@@ -1,4 +1,5 @@
 // What monitoring tools and cluster clients read from the Redis port.
+import { waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
 
@@ -152,4 +153,24 @@ it('INFO reports the recent rate of commands', async () => {
   let rate = 0;
   while (rate === 0) rate = Number((await info(client, 'stats')).instantaneous_ops_per_sec);
   expect(rate).toBeGreaterThan(0);
+});
+
+it('has what Redis 7.2 and 7.4 added to its server commands', async () => {
+  const [old, client] = [cluster.connect(), cluster.connect()];
+  const [, id] = await old.pipeline('WATCH a b', 'CLIENT ID');
+  expect(await client.call('CLIENT', 'LIST', 'ID', id)).toContain(' watch=2 ');
+  expect(await info(client)).toMatchObject({ watching_clients: '1', tracking_total_keys: '0' });
+  expect(await client.pipeline('WAITAOF 1 0 0', 'MODULE LIST', 'CLIENT KILL MAXAGE 9999')).toEqual([
+    [1, 0],
+    [],
+    0,
+  ]);
+  expect(await client.call('WAITAOF', 2, 0, 0)).toMatch(/between 0 and 1/);
+  expect(await client.call('CLUSTER', 'MYSHARDID')).toMatch(/^[\da-f]{40}$/);
+  expect(await client.call('EVAL', "return server.call('ECHO', 0.1)", 0)).toBe('0.1');
+  await waitUntil(
+    'the connection is old enough',
+    60_000,
+    async () => (await client.call('CLIENT', 'KILL', 'ID', id, 'MAXAGE', 1)) === 1 || undefined,
+  );
 });

@@ -112,6 +112,7 @@ function describe(client: Connection): Bytes {
     psub: client.subscriptionCounts.pattern,
     ssub: client.subscriptionCounts.shard,
     multi: transaction === undefined ? -1 : (transaction.unit?.commands.length ?? 0),
+    watch: client.watches?.tokens.length ?? 0,
     qbuf: client.inputBytes,
     'qbuf-free': 0,
     'argv-mem': 0,
@@ -179,6 +180,11 @@ function killFilter(caller: Connection, option: string, value: Bytes): Filter {
   if (option === 'laddr') return (client) => localAddressOf(client) === value;
   if (option === 'user') return (client) => client.origin.principal === value;
   if (option === 'type') return ofType(value);
+  if (option === 'maxage') {
+    const seconds = integerOf(value, 'ERR maxage is not an integer or out of range');
+    if (seconds <= 0) throw new CommandError('ERR maxage should be greater than 0');
+    return (client) => realClock.nowMs() - client.openedMs >= seconds * 1000;
+  }
   if (option === 'id') {
     const id = integerOf(value, 'ERR client-id should be greater than 0');
     return (client) => client.id === id;

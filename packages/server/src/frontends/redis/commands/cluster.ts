@@ -66,6 +66,10 @@ export function clusterCommands(
     replicas: query(3, replicasOf),
     slaves: query(3, replicasOf),
     myid: { arity: 2, run: ({ port }) => runIdOf(port.dispatcher.calls.status().nodeUid) },
+    myshardid: {
+      arity: 2,
+      run: ({ port }) => runIdOf(port.dispatcher.calls.hello()?.clusterId ?? ''),
+    },
     keyslot: { arity: 3, run: (_client, args) => redisSlotOf(args[2]!) },
   });
   const accepted = (name: string): PortCommand => ({

@@ -12,6 +12,7 @@ import { type SentinelParts, sentinelCommand } from './sentinel.js';
 import { sessionCommands } from './session.js';
 import type { PortCommand } from './subcommands.js';
 import { transactionCommands } from './transactions.js';
+import { waitCommands } from './wait.js';
 
 export interface CommandParts extends InfoParts, SentinelParts {
   /** Further commands, and further parameters for CONFIG. */
@@ -24,6 +25,7 @@ export function connectionCommands(parts: CommandParts): readonly PortCommand[] 
     ...sessionCommands,
     ...transactionCommands,
     ...infoCommands(parts),
+    ...waitCommands,
     clientCommand(parts.connections),
     slowLogCommand,
     configCommand(parts.port, parts.parameters),

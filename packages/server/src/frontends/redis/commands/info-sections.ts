@@ -52,6 +52,7 @@ export const infoSections: Readonly<Record<string, (source: InfoSource) => Secti
   Stats: stats,
   Replication: replication,
   CPU: cpu,
+  Modules: () => ({}),
   Commandstats: commandStats,
   Errorstats: ({ port }) =>
     Object.fromEntries(
@@ -88,7 +89,15 @@ function sum({ groups }: NodeView, of: (group: NodeView['groups'][number]) => nu
 }
 
 function persistence({ node }: NodeSource): Section {
-  return { loading: node.settings === undefined ? 1 : 0, aof_enabled: 1 };
+  return {
+    loading: node.settings === undefined ? 1 : 0,
+    async_loading: 0,
+    rdb_bgsave_in_progress: 0,
+    aof_enabled: 1,
+    aof_rewrite_in_progress: 0,
+    // A node stops if it cannot write its log.
+    aof_last_write_status: 'ok',
+  };
 }
 
 function server({ node, version }: NodeSource): Section {
@@ -127,6 +136,7 @@ function clients({ connections, port }: InfoSource): Section {
     blocked_clients: port.dispatcher.blocking.blockedCount,
     tracking_clients: count(({ tracking }) => tracking !== undefined),
     pubsub_clients: count(({ subscriptions }) => subscriptions > 0),
+    watching_clients: count(({ watches }) => watches !== undefined),
   };
 }
 
@@ -194,6 +204,9 @@ function stats(source: InfoSource): Section {
     pubsub_channels: pubsub.topicCount('channel'),
     pubsub_patterns: pubsub.topicCount('pattern'),
     pubsubshard_channels: pubsub.topicCount('shard'),
+    tracking_total_keys: port.tracking.stats.keys,
+    tracking_total_prefixes: port.tracking.stats.prefixes,
+    client_output_buffer_limit_disconnections: statistics.droppedReaders,
     total_error_replies: statistics.errors,
   };
 }

@@ -1,6 +1,5 @@
-/** INFO, ROLE and WAIT. By default every node presents itself as a Redis primary. */
+/** INFO and ROLE. By default every node presents itself as a Redis primary. */
 import type { CommandArgs } from '@cashe/codec';
-import { CommandError, integerOf } from '@cashe/commands';
 import type { Connection } from '../connection.js';
 import { textReply } from './clients.js';
 import type { InfoParts } from './info-sections.js';
@@ -37,25 +36,6 @@ export function infoCommands(
       run: ({ port, primary, socket }) => {
         if (port.modeAt(socket.localPort) === 'sentinel') return ['sentinel', parts.sentinelNames];
         return primary ? ['slave', primary.host, primary.port, 'connected', 0] : ['master', 0, []];
-      },
-    },
-    {
-      name: 'wait',
-      group: 'generic',
-      summary: 'Returns at once the number of followers that every acknowledged write is on.',
-      syntax: 'numreplicas timeout',
-      arity: 3,
-      inTransaction: 'queue',
-      run: (client, args) => {
-        integerOf(args[1]!);
-        if (integerOf(args[2]!, 'ERR timeout is not an integer or out of range') < 0) {
-          throw new CommandError('ERR timeout is negative');
-        }
-        const voters = new Map<number, number>();
-        for (const { group, role } of client.port.dispatcher.calls.topology().replicas) {
-          if (role === 'voter') voters.set(group, (voters.get(group) ?? 0) + 1);
-        }
-        return voters.size === 0 ? 0 : Math.floor(Math.min(...voters.values()) / 2);
       },
     },
   ];

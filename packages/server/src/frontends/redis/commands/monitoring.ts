@@ -1,4 +1,4 @@
-/** MONITOR, ACL WHOAMI and LATENCY. */
+/** MONITOR, ACL WHOAMI, MODULE LIST and LATENCY. */
 import { binaryOfText, mapReply, OK_REPLY } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import { ANONYMOUS } from '@cashe/host';
@@ -33,6 +33,12 @@ export const monitoringCommands: readonly PortCommand[] = [
           principal === ANONYMOUS ? 'default' : binaryOfText(principal),
       },
     }),
+  },
+  {
+    group: 'server',
+    summary: 'Returns an empty list, because Cashe has no modules.',
+    inTransaction: 'queue',
+    ...withSubcommands('module', { list: { arity: 2, run: () => [] } }),
   },
   {
     group: 'server',
