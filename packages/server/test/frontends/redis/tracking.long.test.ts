@@ -121,7 +121,8 @@ describe.each(['follower', 'leader'])('through the %s', (role) => {
   it('broadcasts the changes below its prefixes', async () => {
     const client = await tracking(role, `BCAST PREFIX ${key('user:')} PREFIX ${key('cart:')}`);
     await other.call('MSET', key('user:1'), 1, key('user'), 1, key('cart:2'), 1);
-    expect(await client.read()).toEqual(invalidation(key('user:1'), key('cart:2')));
+    expect(await client.read()).toEqual(invalidation(key('user:1')));
+    expect(await client.read()).toEqual(invalidation(key('cart:2')));
   });
 
   it('follows CLIENT CACHING for one command or transaction', async () => {

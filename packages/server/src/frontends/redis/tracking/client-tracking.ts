@@ -36,7 +36,8 @@ export class ClientTracking implements Tracker {
    * change, so the invalidation is repeated after it.
    */
   readonly #overtaken = new Set<Bytes>();
-  readonly #unsent = new Set<Bytes>();
+  /** Each key with the prefix that it has matched. */
+  readonly #unsent = new Map<Bytes, Bytes>();
   #isAllUnsent = false;
   #isHolding = false;
 
@@ -138,7 +139,7 @@ export class ClientTracking implements Tracker {
   replied(unit: CommandUnit): void {
     for (const key of this.#reads.get(unit) ?? []) {
       const count = this.#readCounts.get(key)! - 1;
-      if (this.#overtaken.has(key)) this.#unsent.add(key);
+      if (this.#overtaken.has(key) && !this.#unsent.has(key)) this.#unsent.set(key, '');
       if (count > 0) {
         this.#readCounts.set(key, count);
       } else {
@@ -149,10 +150,10 @@ export class ClientTracking implements Tracker {
     this.#reads.delete(unit);
   }
 
-  invalidate(key: Bytes): void {
+  invalidate(key: Bytes, prefix: Bytes = ''): void {
     if (this.options.mode === 'bcast' && !this.#mayRead(key)) return;
     if (this.#readCounts.has(key)) this.#overtaken.add(key);
-    this.#unsent.add(key);
+    this.#unsent.set(key, prefix);
   }
 
   invalidateAll(): void {
@@ -166,10 +167,14 @@ export class ClientTracking implements Tracker {
     if (this.#isAllUnsent) this.#send(null);
     this.#isAllUnsent = false;
     if (this.#unsent.size === 0) return;
-    const keys = [...this.#unsent];
+    // As in Redis, BCAST sends one message per prefix, and the other modes one per key.
+    const messages = new Map<Bytes, Bytes[]>();
+    for (const [key, prefix] of this.#unsent) {
+      const name = this.options.mode === 'bcast' ? prefix : key;
+      if (messages.get(name)?.push(key) === undefined) messages.set(name, [key]);
+    }
     this.#unsent.clear();
-    if (this.options.mode === 'bcast') this.#send(keys);
-    else for (const key of keys) this.#send([key]);
+    for (const keys of messages.values()) this.#send(keys);
   }
 
   /** As in Redis, a RESP2 connection gets invalidations only by REDIRECT and while subscribed. */

@@ -125,12 +125,12 @@ function mergeOptions(old: TrackingOptions | undefined, given: TrackingOptions):
     }
   }
   if (given.mode !== 'bcast') return given;
-  if (given.prefixes.length > 0) checkPrefixes([...(old?.prefixes ?? []), ...given.prefixes]);
+  if (given.prefixes.length > 0) checkPrefixes([...given.prefixes, ...(old?.prefixes ?? [])]);
   const added = given.prefixes.length > 0 ? given.prefixes : [''];
   return { ...given, prefixes: [...new Set([...(old?.prefixes ?? []), ...added])] };
 }
 
-function checkPrefixes(prefixes: Bytes[]): void {
+function checkPrefixes(prefixes: readonly Bytes[]): void {
   const bytes = prefixes.reduce((sum, { length }) => sum + length, 0);
   if (prefixes.length > PREFIXES_MAX || bytes > PREFIX_BYTES_MAX) {
     throw new CommandError(
@@ -139,12 +139,15 @@ function checkPrefixes(prefixes: Bytes[]): void {
     );
   }
   // After sorting, a prefix of other names directly precedes one of them.
-  prefixes.sort();
-  const at = prefixes.findIndex((prefix, index) => prefixes[index + 1]?.startsWith(prefix));
+  const sorted = prefixes.toSorted();
+  const at = sorted.findIndex((prefix, index) => sorted[index + 1]?.startsWith(prefix));
   if (at < 0) return;
+  const [first, second] = sorted
+    .slice(at, at + 2)
+    .sort((a, b) => prefixes.indexOf(a) - prefixes.indexOf(b));
   throw new CommandError(
-    `ERR Prefix '${prefixes[at + 1]!.slice(0, 128)}' overlaps with prefix ` +
-      `'${prefixes[at]!.slice(0, 128)}'. Prefixes for a single client must not overlap.`,
+    `ERR Prefix '${first!.slice(0, 128)}' overlaps with prefix ` +
+      `'${second!.slice(0, 128)}'. Prefixes for a single client must not overlap.`,
   );
 }
 

@@ -10,7 +10,7 @@ import type { ChangedKeysListener } from '../../shared/changed-keys/shard-reader
 export interface Tracker {
   /** Changes with this writer are not reported. 0 if all are. */
   readonly writer: number;
-  invalidate(key: Bytes): void;
+  invalidate(key: Bytes, prefix?: Bytes): void;
   invalidateAll(): void;
   /** Sends the invalidations so far. */
   flush(): void;
@@ -115,10 +115,10 @@ export class TrackingTable implements ChangedKeysListener {
         this.missed();
         continue;
       }
-      const notify = (tracker: Tracker): boolean => {
+      const notify = (tracker: Tracker, prefix?: Bytes): boolean => {
         if (writer !== 0 && writer === tracker.writer) return false;
         notified.add(tracker);
-        tracker.invalidate(key);
+        tracker.invalidate(key, prefix);
         return true;
       };
       // A key stays tracked after its tracker's own write, because the tracker may already have
@@ -128,7 +128,8 @@ export class TrackingTable implements ChangedKeysListener {
       }
       for (const [length, ofLength] of this.#byPrefix) {
         if (length > key.length) continue;
-        for (const tracker of ofLength.get(key.slice(0, length)) ?? []) notify(tracker);
+        const prefix = key.slice(0, length);
+        for (const tracker of ofLength.get(prefix) ?? []) notify(tracker, prefix);
       }
     }
     for (const tracker of notified) tracker.flush();
