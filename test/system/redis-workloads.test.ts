@@ -17,6 +17,7 @@ const workloads: readonly (readonly [title: string, file: string, ...args: strin
   ['Celery returns large results, also of a chord', 'celery_tasks.py'],
   ['RQ enqueues and removes 10,000 jobs', 'rq_jobs.py'],
   ['Django caches 2,000 values at once, and a page of 2 MB', 'django_cache.py'],
+  ['redis-py caches a value until it changes', 'redis_py_cache.py'],
   ['Rails caches 2,000 values at once, and overwrites one with 2 MB', 'rails_cache.rb'],
   ['Laravel moves 10,000 delayed jobs at once', 'laravel.php'],
   ['single commands handle collections of 200,000 elements', 'commands.js', 'collections'],

@@ -100,8 +100,8 @@ export function pushRedisLibrary(
     REPL_SLAVE: 2,
     REPL_REPLICA: 2,
     REPL_ALL: 3,
-    REDIS_VERSION: '7.0.0',
-    REDIS_VERSION_NUM: 0x07_00_00,
+    REDIS_VERSION: '7.4.0',
+    REDIS_VERSION_NUM: 0x07_04_00,
   });
 }
 

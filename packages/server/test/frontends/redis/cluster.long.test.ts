@@ -68,7 +68,7 @@ describe('three nodes', () => {
   it('report what libraries check when they connect', async () => {
     const client = cluster.connect(follower);
     const info = await client.call('INFO');
-    expect(info).toMatch(/redis_version:7\.0\.\d+\r\n/);
+    expect(info).toMatch(/redis_version:7\.4\.\d+\r\n/);
     for (const line of ['role:master', 'loading:0', 'maxmemory_policy:noeviction']) {
       expect(info).toContain(`${line}\r\n`);
     }

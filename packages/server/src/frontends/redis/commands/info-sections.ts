@@ -10,7 +10,7 @@ import type { PortState } from '../port-state.js';
 import { redisPolicyName } from '../setting-parameters.js';
 
 /** The release of Redis whose replies the port follows. */
-export const REDIS_VERSION = '7.0.15';
+export const REDIS_VERSION = '7.4.0';
 
 export interface InfoParts {
   readonly port: PortState;
