@@ -81,6 +81,10 @@ cluster:
   # leave: on, off, or auto, which holds the split of the only shard if it could break Redis
   # clients or old SDKs; replicated.
   auto_split: auto
+  # CASHE_CLUSTER_KEY_GROUPS: keys that stay in one shard: groups separated by commas, each with
+  # patterns (NAME, PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned
+  # groups; replicated.
+  key_groups: none
 
 cache:
   # --capacity, CASHE_CACHE_CAPACITY: maximum number of entries on one node, so nodes beyond the

@@ -152,7 +152,7 @@ const topology = {
   messages: {
     Topology: {
       proto: 'WatchTopologyResponse',
-      only: names('clusterId appliedIndex members leaders replicas slots'),
+      only: names('clusterId appliedIndex members leaders replicas slots keyGroups'),
     },
     Member: {
       only: names('nodeId nodeUid clientAddress role leaving zone cordoned'),

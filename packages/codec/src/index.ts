@@ -26,6 +26,18 @@ export {
   accessPolicyBytes,
   validateAccessPolicy,
 } from './access/access-rules.js';
+export { familyOf, maskedKey, type UsedKey } from './cluster/key-families.js';
+export { KeyGroups, noKeyGroups } from './cluster/key-groups.js';
+export { groupText, NO_KEY_GROUPS } from './cluster/key-patterns.js';
+export {
+  decodeKeyUse,
+  encodeKeyUse,
+  isOverflowing,
+  joinKeyGroups,
+  joinKeyUse,
+  type KeyUse,
+  noKeyUse,
+} from './cluster/key-use.js';
 export {
   formatKeyspaceEvents,
   keyspaceEventBit,
@@ -37,6 +49,7 @@ export {
   type SettingRule,
   type SettingRules,
   settingRules,
+  type TextRule,
 } from './cluster/setting-rules.js';
 export {
   type ChangeableSetting,
@@ -54,9 +67,10 @@ export {
   type SettingsChanges,
   type SettingValue,
   settingNames,
-  settingNumber,
+  settingOnWire,
   settingsFrom,
   settingsInUse,
+  settingTextError,
   settingValue,
   validateSettings,
 } from './cluster/settings.js';

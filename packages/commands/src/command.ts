@@ -140,6 +140,8 @@ export interface CommandContext {
   setLibraries(table: LibraryTable): void;
   /** Whether the keys are divided among shards, so that a command can use only one slot. */
   readonly isSharded: boolean;
+  /** Notes for the split plan that the command would fail; see `KeyObserver`. */
+  needsOneShard(failure: string): void;
   database(index: number): Keyspace;
   /** Selects a database for the rest of the transaction or script. */
   select(index: number): void;
@@ -182,9 +184,9 @@ export interface CommandContext {
   watch(key: Bytes): Bytes;
   /**
    * Runs a command for a script, with all checks. Errors are returned as replies, except for a
-   * LimitError: it is thrown, and must end the script.
+   * LimitError: it is thrown, and must end the script. `isProtected` is true within `pcall`.
    */
-  call(args: CommandArgs, options: CallOptions): Reply;
+  call(args: CommandArgs, options: CallOptions, isProtected?: boolean): Reply;
 }
 
 export interface CallOptions {

@@ -17,7 +17,13 @@ export {
   keysOf,
 } from './command.js';
 export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
-export type { Authorizer, Environment, Publication, WatchedKeys } from './evaluate/environment.js';
+export type {
+  Authorizer,
+  Environment,
+  KeyObserver,
+  Publication,
+  WatchedKeys,
+} from './evaluate/environment.js';
 export type { KeyChange, RequestContext } from './evaluate/evaluation.js';
 export {
   type EvaluatedRequest,
@@ -25,6 +31,7 @@ export {
   isReadOnlyUnit,
   type RequestBudget,
 } from './evaluate/evaluator.js';
+export { firstKeyOf } from './evaluate/listed-keys.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
 export {
   exceedsTime,

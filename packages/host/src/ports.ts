@@ -8,6 +8,7 @@ import type {
   CloseSession,
   Code,
   ForwardedWrite,
+  KeyUse,
   OpenSession,
   Origin,
   Outcome,
@@ -153,6 +154,8 @@ export interface GroupState {
   readonly isMovingSlots: boolean;
   /** The shard's part of the cache limits, counted in slots. 0 if it follows `slots`. */
   readonly budgetSlots: number;
+  /** The stored keys to which `cluster.next_key_groups` would give another slot, if any. */
+  readonly changingKeys?: number | undefined;
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   readonly usedSlots: number;
   readonly revision: number;
@@ -338,7 +341,10 @@ export type AdminCall =
       readonly to: string;
     }
   /** `into` is the number of shards to split into, or 0 for the default. */
-  | { readonly kind: 'splitGroup'; readonly group: number; readonly into: number }
+  | ({ readonly kind: 'splitGroup' } & SplitRequest)
+  | ({ readonly kind: 'planSplit' } & SplitRequest)
+  /** What a node has learned about its commands. */
+  | { readonly kind: 'reportKeyUse'; readonly keyUse: KeyUse }
   /** The leader picks each shard that is given as 0. */
   | { readonly kind: 'mergeGroup'; readonly group: number; readonly into: number }
   /**
@@ -443,6 +449,7 @@ export type AdminResponse = { readonly kind: 'admin' } & (
    * slots.
    */
   | { readonly result: 'splitting'; readonly groups: readonly number[] }
+  | { readonly result: 'splitPlan'; readonly plan: SplitPlan }
   /** The merge is recorded and proceeds in the background. */
   | { readonly result: 'merging'; readonly group: number; readonly into: number }
   /** The response to cordonMember and uncordonMember. */
@@ -464,3 +471,26 @@ export type AdminResponse = { readonly kind: 'admin' } & (
       readonly clientAddress: string;
     }
 );
+
+export interface SplitRequest {
+  readonly group: number;
+  /** The number of shards to split into, or 0 for the default. */
+  readonly into: number;
+  /** Leaves `cluster.key_groups` as it is. */
+  readonly ignoreLearned?: boolean | undefined;
+}
+
+interface PlannedSize {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** See `PlanSplitResponse` in cluster.proto. */
+export interface SplitPlan {
+  readonly group: number;
+  readonly shards: (PlannedSize & { firstSlot: number; lastSlot: number })[];
+  readonly keyGroups: (PlannedSize & { patterns: string; learned: boolean; slot: number })[];
+  readonly observedMs: number;
+  readonly failures: string[];
+  readonly warnings: string[];
+}

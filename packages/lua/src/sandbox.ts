@@ -172,7 +172,13 @@ function guardBaseFunctions(lua: Lua, proxies: Proxies): void {
   });
   // As in Redis, `pcall` returns the text of an error that `redis.call` raises as a table.
   guard(lua, 'pcall', (pcall) => (L) => {
-    const results = pcall(L);
+    let results: number;
+    lua.protectedCalls++;
+    try {
+      results = pcall(L);
+    } finally {
+      lua.protectedCalls--;
+    }
     if (api.lua_toboolean(L, 1) !== 0 || api.lua_type(L, 2) !== LuaType.TABLE) return results;
     lua.pushField(L, 2, 'err');
     if (api.lua_isstring(L, -1) !== 0) api.lua_replace(L, 2);

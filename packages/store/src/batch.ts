@@ -5,8 +5,11 @@
  */
 import {
   type BatchEnvelope,
+  binaryOfText,
+  bytesOfBinary,
   Code,
   type DecodedOp,
+  decodeTransaction,
   type OpException,
   opRule,
   type Previous,
@@ -112,8 +115,24 @@ function routeAfterSplit({ engine, slots }: BatchState, op: DecodedOp): OpRespon
       result: slotsPayload(slots),
     };
   }
-  if (slots.has(op)) return undefined;
+  if (slots.serves(op)) return isTornApart(op, slots) ? tornApart : undefined;
   return { code: Code.WRONG_GROUP, message: '', revision: slots.groupOf(op) };
+}
+
+const tornApart: OpResponse = {
+  code: Code.INVALID_ARGUMENT,
+  message: "a key group has separated the transaction's keys: give them the same {tag}",
+  revision: 0,
+};
+
+/** The keys of a transaction have the same hash, but that may be by chance. */
+function isTornApart(op: DecodedOp, slots: BatchState['slots']): boolean {
+  if (op.kind !== 'transaction' || slots.keys.arePlain) return false;
+  const { conditions, elseOps, ops } = decodeTransaction(op);
+  return [...conditions, ...ops, ...elseOps].some(({ key }) => {
+    const bytes = bytesOfBinary(binaryOfText(key));
+    return !slots.serves({ bytes, keyStart: 0, keyEnd: bytes.length });
+  });
 }
 
 /**

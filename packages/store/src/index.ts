@@ -1,7 +1,15 @@
 export { slotsPerNode } from './cluster/group-budget.js';
 export { beginHistory, type ClusterStart } from './cluster/new-history.js';
 export { rangeMoves } from './cluster/range-moves.js';
-export { isResharded, mergeTarget, retiredGroups, shardsOf } from './cluster/shards.js';
+export {
+  hasOneShard,
+  isResharded,
+  mergeTarget,
+  namedShard,
+  retiredGroups,
+  shardsOf,
+  splitRanges,
+} from './cluster/shards.js';
 export { decodeElements } from './collections/layouts.js';
 export { decodeCommitted, decodeForApply, decodeRound, effectCountOf } from './decoded-entry.js';
 export type { KeyEvent, KeyListener } from './engine/key-listener.js';

@@ -39,6 +39,7 @@ import { executeBatch } from './batch.js';
 import { AccessTable } from './cluster/access-table.js';
 import { groupBudget, slotsFor, splitBudget } from './cluster/group-budget.js';
 import { NodeTable } from './cluster/nodes.js';
+import { regroupingRejection } from './cluster/regrouping.js';
 import { SettingsTable } from './cluster/settings-table.js';
 import { shardsOf } from './cluster/shards.js';
 import { type ControlResponse, controlDone, isMeta } from './control-response.js';
@@ -66,11 +67,18 @@ import type { RecencyHints } from './recency-hints.js';
 import { applyRound, rejectRound } from './round.js';
 import { TableAdmission } from './sessions/round-admission.js';
 import { SessionTable } from './sessions/session-table.js';
+import { sampleKeys } from './slots/key-sample.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
 import { beforeFlush, elsewhere, moveKeys, withSlots } from './slots/results.js';
 import { noUsage, SlotTable } from './slots/slot-table.js';
-import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/types.js';
+import type {
+  GroupsState,
+  KeyWalk,
+  KeyWalkOptions,
+  SampleVisitor,
+  SlotState,
+} from './slots/types.js';
 import { SnapshotScan } from './snapshot/snapshot-scan.js';
 import type { SpansView } from './spans/span-table.js';
 import type {
@@ -251,7 +259,7 @@ export class Store implements StateMachine {
     const atMs = Math.max(this.engine.nowMs, hideDueAtMs);
     const { slots } = this;
     const isRange = opRule(op.kind).isRange === true;
-    if (slots.isPartial && !isRange && !slots.has(op)) return elsewhere(slots.groupOf(op));
+    if (slots.isPartial && !isRange && !slots.serves(op)) return elsewhere(slots.groupOf(op));
     const result = serveRead(this.engine, op, atMs, hints);
     return slots.isPartial && isRange ? withSlots(op.kind, result, slots) : result;
   }
@@ -416,6 +424,14 @@ export class Store implements StateMachine {
     return keys;
   }
 
+  changingKeys(): number {
+    return this.engine.slotCounts.changing;
+  }
+
+  sampleKeys(visit: SampleVisitor): void {
+    sampleKeys(this.engine, visit);
+  }
+
   slotsNeeded(): number {
     const { bytes, entries } = this.engine.capacity;
     const imported = this.slots.state.grant?.imported ?? noUsage;
@@ -545,6 +561,9 @@ export class Store implements StateMachine {
       const code = this.sessions.close(control.session, control.principal);
       return code === Code.OK ? controlDone : { code, message: '' };
     }
+    const isMetaGroup = this.genesis.groupId === 0;
+    const rejection = isMetaGroup && regroupingRejection(control, this.settings(), this.groups());
+    if (rejection) return rejection;
     if (control.kind === 'changeSettings') return this.changeSettings(control);
     if (control.kind === 'moveSlots') return this.moveSlots(control, index);
     if (control.kind === 'moveKeys') return this.moveKeys(control);
@@ -576,6 +595,7 @@ export class Store implements StateMachine {
 
   changeSettings(control: Extract<ControlOp, { kind: 'changeSettings' }>): ControlResponse {
     const response = this.settingsTable.apply(control, this.genesis.groupId);
+    if (this.slots.regroup(this.settings())) this.engine.recountSlots(this.slots.keys);
     this.share();
     return response;
   }

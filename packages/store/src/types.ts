@@ -23,7 +23,13 @@ import type {
 import type { KeyListener } from './engine/key-listener.js';
 import type { DecodedOutcome } from './log/round.js';
 import type { RecencyHints } from './recency-hints.js';
-import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';
+import type {
+  GroupsState,
+  KeyWalk,
+  KeyWalkOptions,
+  SampleVisitor,
+  SlotsView,
+} from './slots/types.js';
 import type { SpansView } from './spans/span-table.js';
 
 /** A member's record in the cluster metadata (Raft group 0). */
@@ -308,6 +314,9 @@ export interface StateMachine {
    * It excludes the keys of an import in progress.
    */
   slotsNeeded(): number;
+  /** The number of keys to which `cluster.next_key_groups` would give another slot. */
+  changingKeys(): number;
+  sampleKeys(visit: SampleVisitor): void;
   digest(): StateDigest;
   /** Returns the digest right after `index`, if it is among the last DIGESTS_KEPT_MAX indexes. */
   digestAt(index: number): StateDigest | undefined;

@@ -91,6 +91,7 @@ const settingsChanges = fc.record(
 );
 function valueFor(rule: SettingRule): fc.Arbitrary<number | string> {
   if (rule.kind === 'choice') return fc.constantFrom(...rule.choices);
+  if (rule.kind === 'text') return fc.constantFrom('', 'a* b, db=1', '*');
   return rule.max > 0xffffffff ? strange : word;
 }
 const control: fc.Arbitrary<ControlOp> = fc.oneof(

@@ -9,7 +9,7 @@ import {
   type Settings,
   type SettingsChanges,
   settingNames,
-  settingNumber,
+  settingOnWire,
   settingRules,
   settingValue,
   validateSettings,
@@ -68,7 +68,7 @@ export function serveAdmin(node: AdminNode, method: string, request: unknown): o
 
 function settingsMessage(settings: Settings) {
   const numbers: SettingNumbers = Object.fromEntries(
-    settingNames.map((name) => [name, settingNumber(name, settings[name])]),
+    settingNames.map((name) => [name, settingOnWire(name, settings[name])]),
   );
   const { valueBytesMax, sessionsMax, sessionWindow, sessionBytesMax, sessionIdleMs, ...cache } =
     numbers;

@@ -14,6 +14,7 @@ import type {
   MergeGroupRequest,
   MergeGroupResponse,
   MoveReplicaRequest,
+  PlanSplitResponse,
   SplitGroupRequest,
   StatusResponse,
   WatchTopologyResponse,
@@ -47,6 +48,7 @@ export interface ClusterApi {
   moveReplica(request: MoveReplicaRequest): Promise<void>;
   /** Resolves to the numbers of the new groups. */
   splitGroup(request: SplitGroupRequest): Promise<readonly number[]>;
+  planSplit(request: SplitGroupRequest): Promise<PlanSplitResponse>;
   mergeGroup(request: MergeGroupRequest): Promise<MergeGroupResponse>;
   getAccess(): Promise<{ readonly revision: number; readonly policy: AccessPolicy }>;
   /** Resolves to the new revision. A token without a hash keeps its current hash. */
@@ -106,6 +108,7 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
     cordonMember: (nodeId) => change((admin) => admin.cordonMember({ nodeId }, once)),
     uncordonMember: (nodeId) => change((admin) => admin.uncordonMember({ nodeId }, once)),
     moveReplica: (request) => change((admin) => admin.moveReplica(request, once)),
+    planSplit: (request) => call((admin) => admin.planSplit(request, once)),
     splitGroup: async (request) => (await call((admin) => admin.splitGroup(request, once))).groups,
     mergeGroup: (request) => call((admin) => admin.mergeGroup(request, once)),
     transferLeadership: async (nodeId, group) =>

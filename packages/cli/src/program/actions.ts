@@ -59,7 +59,7 @@ export interface Actions
   ): Promise<number>;
   move(group: number, from: string, to: string, options: CallOptions): Promise<number>;
   /** If `into` is 0, the server chooses the number of shards. */
-  split(group: number, into: number, options: CallOptions): Promise<number>;
+  split(group: number, into: number, options: CallOptions & SplitOptions): Promise<number>;
   /** 0 leaves a shard to the cluster. With `shards`, merges until that many are left. */
   merge(
     request: { group: number; into: number; shards: number },
@@ -67,4 +67,10 @@ export interface Actions
   ): Promise<number>;
   /** Checks a data directory that no node is using. */
   verify(directory: string): Promise<number>;
+}
+
+export interface SplitOptions {
+  readonly dryRun?: boolean | undefined;
+  readonly json?: boolean | undefined;
+  readonly ignoreLearned?: boolean | undefined;
 }

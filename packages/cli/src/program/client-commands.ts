@@ -21,7 +21,7 @@ import {
   integerWord,
   withCallOptions,
 } from '../connection/call-options.js';
-import type { Actions } from './actions.js';
+import type { Actions, SplitOptions } from './actions.js';
 
 type Finish = (run: Promise<number>) => Promise<void>;
 
@@ -115,7 +115,9 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
 function addSplit(program: Command, actions: Actions, finish: Finish): void {
   withCallOptions(program.command('split'), callTimeoutMs)
     .description('split a shard into several')
-    .argument('<group>', 'group number', (word) => integerWord(word, 0, groupMax))
+    .argument('<group>', 'group number; 0 for the only shard', (word) =>
+      integerWord(word, 0, groupMax),
+    )
     .addOption(
       new Option(
         '--into <NUMBER>',
@@ -124,9 +126,14 @@ function addSplit(program: Command, actions: Actions, finish: Finish): void {
         .argParser((word) => integerWord(word, 2, groupMax))
         .default(0),
     )
-    .action((group: number, options: CallOptions & { into: number }) =>
-      finish(actions.split(group, options.into, callOptions(options))),
-    );
+    .option('--dry-run', 'only show the plan: key groups, sizes and commands that would fail')
+    .option('--json', 'print the plan as JSON')
+    .option('--ignore-learned', 'keep only the key groups of cluster.key_groups together')
+    .action((group: number, options: CallOptions & SplitOptions & { into: number }) => {
+      const { dryRun, ignoreLearned, into, json } = options;
+      const given = { ...callOptions(options), dryRun, ignoreLearned, json };
+      return finish(actions.split(group, into, given));
+    });
 }
 
 function addMerge(program: Command, actions: Actions, finish: Finish): void {

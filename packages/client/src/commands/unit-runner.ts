@@ -11,7 +11,6 @@ import {
   type Reply,
   RoutingKeys,
   SLOT_COUNT,
-  slotOfBinary,
   textOfBinary,
   transferMs,
   unitOf,
@@ -149,7 +148,7 @@ export class UnitRunner {
     const shards: Shards = {
       isSharded: this.isSharded,
       traitsOf: infoOf,
-      slotOf: slotOfBinary,
+      slotOf: (key) => core.keyGroups.current.slotOf(key, database),
       shardOf: (slot) => this.#shardOf(slot),
       run: (part, slot) => {
         const routingKey = this.#routingKeys.ofSlot(slot);

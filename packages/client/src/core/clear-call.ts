@@ -12,7 +12,6 @@ import {
   provided,
   type ReadResult,
   type ScanPage,
-  slotOfKey,
   unpackSlots,
 } from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
@@ -89,7 +88,9 @@ class ClearCall implements Caller {
     for (const group of groups) this.#submit(opFor.clear(this.#call.op.key, value), group);
   }
 
-  onRead(group: number, { revision, value }: ReadResult): void {
+  onRead(group: number, { value, ...result }: ReadResult): void {
+    // With key groups, `revision` is meant for older SDKs.
+    const revision = result.version || result.revision;
     // Copy the value, because the received buffer is only valid during this call.
     this.#pages.set(group, { revision, ...decodeScanPage(new Uint8Array(value)) });
     this.#settleOne(() => this.#checkPages());
@@ -114,9 +115,12 @@ class ClearCall implements Caller {
     this.#next = start && encodeClearRange({ start, before, slots, limit: this.#range.limit });
     const had = slots.length === 0 ? routes.initialOwners : unpackSlots(slots);
     this.#awaited += 1;
-    for (const { key: bytes, revision: ifRevision } of pages.flatMap(({ keys }) => keys)) {
+    const hasMoved = slots.join() !== owners.join();
+    const listed = pages.flatMap(({ group, keys }) => keys.map((key) => ({ group, ...key })));
+    for (const { group, key: bytes, revision: ifRevision } of listed) {
       const key = textOf(bytes);
-      if (ifRevision >= (before[had[slotOfKey(key)]!] ?? 0)) continue;
+      const owner = hasMoved ? had[this.#groups.keyGroups.latest.slotOfText(key)]! : group;
+      if (ifRevision >= (before[owner] ?? 0)) continue;
       this.#hasRemovals = true;
       this.#submit(provided(ofClear(opFor.delete(key)), { ifRevision }), 0);
     }

@@ -19,6 +19,7 @@ import { queryGroups } from './clear-call.js';
 import { Coalescer } from './coalescing.js';
 import type { Failure } from './error.js';
 import type { GroupLane } from './group-lane.js';
+import { KnownKeyGroups } from './known-key-groups.js';
 import type { LaneContext } from './lane-context.js';
 import { Lanes } from './lanes.js';
 import { type PollResponse, pollOwner } from './long-poll.js';
@@ -40,6 +41,7 @@ import { Sweeper } from './sweeper.js';
  */
 export interface Core {
   readonly pauses: AnnouncedPauses;
+  readonly keyGroups: KnownKeyGroups;
   /**
    * Submits one op. The caller is notified exactly once, with `index`. This happens synchronously
    * only if the op is rejected.
@@ -99,6 +101,7 @@ export function createCore(ports: Ports, options: CoreOptions): Core {
 
 class ClientCore implements Core {
   readonly pauses = new AnnouncedPauses();
+  readonly keyGroups: KnownKeyGroups;
   readonly #ports: Ports;
   readonly #options: CoreOptions;
   readonly #reentrancyGuard = new ReentrancyGuard();
@@ -138,6 +141,7 @@ class ClientCore implements Core {
     this.#roomWaiters = new CapacityWaiters(ports.scheduler);
     this.#circuits = new CircuitBreakers(options.breakAfterMs);
     this.#ledger = new CallLedger(() => this.#releaseRoom());
+    this.keyGroups = new KnownKeyGroups(this.#ledger);
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);
     this.#coalescer = new Coalescer(ports, options.gatherMs, () => this.#scheduleFlush());
@@ -308,7 +312,7 @@ class ClientCore implements Core {
   #accept(caller: Caller, op: Op, index: number): OpCall {
     const { place } = caller;
     const position = place === undefined ? ++this.#lastPosition : Math.floor(place.position);
-    const call = new OpCall(caller, op, index, position);
+    const call = new OpCall(caller, op, index, position, this.keyGroups.current);
     this.#ledger.accept(call);
     this.#coalescer.called(caller.deadlineMs);
     return call;
@@ -318,6 +322,7 @@ class ClientCore implements Core {
     this.#lanes.spread.add(call);
     queryGroups(call, this.#ledger, {
       routes: () => this.#lanes.routes,
+      keyGroups: this.keyGroups,
       send: (caller, op, group) => this.#lanes.push(this.#accept(caller, op, group)),
       checkOwners: (ownedSlots, then) => {
         const owners = this.#lanes.routes?.ownersIn(ownedSlots);
@@ -477,7 +482,8 @@ class ClientCore implements Core {
     this.#emit({ kind: 'leader', group, term, nodeId });
   }
 
-  #onTopology({ leaders, members, replicas, slots }: Topology): void {
+  #onTopology({ keyGroups = '', leaders, members, replicas, slots }: Topology): void {
+    this.keyGroups.learn(keyGroups);
     const topology = { members, leaders, replicas, slots: slotRanges(slots) };
     if (JSON.stringify(topology) === JSON.stringify(this.#topology)) return;
     this.#topology = topology;

@@ -77,8 +77,8 @@ export class Lanes {
   }
 
   /** The group that the call belongs to, according to the current slot map. */
-  groupFor({ index, isForAll, op }: OpCall): number {
-    return isForAll ? index : (this.#routes?.groupOf(op.key) ?? 0);
+  groupFor(call: OpCall): number {
+    return call.isForAll ? call.index : (this.#routes?.groupOfCall(call) ?? 0);
   }
 
   push(call: OpCall): void {

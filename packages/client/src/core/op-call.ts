@@ -1,10 +1,11 @@
 import {
   type CommandRequest,
+  type KeyGroups,
+  noKeyGroups,
   type Op,
   type OpPayload,
   opRule,
   type ReadResult,
-  slotOfKey,
 } from '@cashe/codec';
 import type { CircuitBreaker } from './circuit-breaker.js';
 import type { CasheError, CasheOutcome } from './error.js';
@@ -100,10 +101,17 @@ export class OpCall {
   isEarly = false;
   /** True for a call that is never sent, and only holds back later ones. See `Core.keepPlace`. */
   isPlace = false;
+  readonly #keyGroups: KeyGroups;
   #slot = -1;
   #slots: readonly number[] | undefined = undefined;
 
-  constructor(caller: Caller, op: Op, index: number, position: number) {
+  constructor(
+    caller: Caller,
+    op: Op,
+    index: number,
+    position: number,
+    keyGroups: KeyGroups = noKeyGroups,
+  ) {
     this.caller = caller;
     this.op = op;
     this.request = caller.request ?? op.request;
@@ -114,6 +122,8 @@ export class OpCall {
     this.isWrite = does === 'write';
     this.isForAll = isForAll === true || isRange === true;
     this.bytes = bytesMaxOf(op);
+    // The routing key of a command was chosen for its plain hash.
+    this.#keyGroups = this.isEvaluated ? noKeyGroups : keyGroups;
   }
 
   /** Replaces the op of a call that is in a batch with one of the same kind and key. */
@@ -131,7 +141,7 @@ export class OpCall {
 
   /** The hash slot that routes the op. */
   get slot(): number {
-    if (this.#slot < 0) this.#slot = slotOfKey(this.op.key);
+    if (this.#slot < 0) this.#slot = this.#keyGroups.slotOfText(this.op.key);
     return this.#slot;
   }
 

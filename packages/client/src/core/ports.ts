@@ -43,6 +43,8 @@ export interface Topology extends Omit<ClusterTopology, 'slots'> {
   readonly appliedIndex: number;
   /** The slot map as flat pairs of numbers: a slot range's exclusive end, then its group. */
   readonly slots: readonly number[];
+  /** As in `cluster.key_groups`. */
+  readonly keyGroups?: string | undefined;
 }
 
 /** One Session stream to one node. */

@@ -1,12 +1,14 @@
 import type { Op, ReadResult } from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
 import type { CasheError } from './error.js';
+import type { KnownKeyGroups } from './known-key-groups.js';
 import type { Caller, CallTrace, OpCall } from './op-call.js';
 import { mergePages, type Page, slotsOf } from './scan-pages.js';
 import type { SlotRoutes } from './slot-routes.js';
 
 /** Access to all groups, for calls that fan out. */
 export interface Groups {
+  readonly keyGroups: KnownKeyGroups;
   /** The map from slots to groups; undefined until the first handshake. */
   routes(): SlotRoutes | undefined;
   /**

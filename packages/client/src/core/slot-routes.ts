@@ -46,6 +46,11 @@ export class SlotRoutes {
     return this.#map[slot] ?? 0;
   }
 
+  /** Does not hash the call's key while there is only one group. */
+  groupOfCall(call: { readonly slot: number }): number {
+    return this.#map === undefined && this.#groupCount === 1 ? 0 : this.groupOfSlot(call.slot);
+  }
+
   groupOf(key: string): number {
     if (this.#map === undefined) return groupOfKey(key, this.#groupCount);
     return this.#map[slotOfKey(key)] ?? 0;

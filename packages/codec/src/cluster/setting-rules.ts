@@ -13,6 +13,9 @@ import {
   VALUE_BYTES_MAX_LIMIT,
   VALUE_BYTES_MAX_MIN,
 } from '../limits.js';
+import { FeatureFormat } from '../log/feature-formats.js';
+import { KeyGroups } from './key-groups.js';
+import { decodeKeyUse } from './key-use.js';
 import { KEYSPACE_EVENTS_MAX } from './keyspace-events.js';
 
 interface Rule<Key> {
@@ -76,7 +79,16 @@ export interface ChoiceRule<Choice extends string = string, Key = string> extend
   readonly aliases?: Readonly<Record<string, Choice>>;
 }
 
-export type SettingRule = NumberRule | ChoiceRule;
+export interface TextRule<Key = string> extends Rule<Key> {
+  readonly kind: 'text';
+  /** Empty, which is left out of snapshots and digests as 0 is. */
+  readonly initial: string;
+  readonly isOwn?: true;
+  /** Throws a CodecError, whose message continues the setting's name, if the text is invalid. */
+  readonly parse: (text: string) => unknown;
+}
+
+export type SettingRule = NumberRule | ChoiceRule | TextRule;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -408,6 +420,40 @@ export class SettingRules {
         'time limit of one command, transaction or script, from 100 to 60000; its node serves ' +
         'nothing else meanwhile; 0: 3000',
     },
+  };
+  readonly keyGroups: TextRule<'cluster.key_groups'> = {
+    key: 'cluster.key_groups',
+    field: 50,
+    format: FeatureFormat.keyGroups,
+    kind: 'text',
+    initial: '',
+    parse: KeyGroups.parse,
+    about: 'Patterns of keys that stay in one shard, as if they had the same hash tag.',
+    option: {
+      help:
+        'keys that stay in one shard: groups separated by commas, each with patterns (NAME, ' +
+        'PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned groups',
+    },
+  };
+  readonly nextKeyGroups: TextRule<'cluster.next_key_groups'> & { readonly isOwn: true } = {
+    key: 'cluster.next_key_groups',
+    field: 51,
+    format: FeatureFormat.keyGroups,
+    kind: 'text',
+    initial: '',
+    parse: KeyGroups.parse,
+    isOwn: true,
+    about: 'The requested key groups while the shards check them; set by the cluster.',
+  };
+  readonly keyUse: TextRule<'cluster.key_use'> & { readonly isOwn: true } = {
+    key: 'cluster.key_use',
+    field: 52,
+    format: FeatureFormat.keyGroups,
+    kind: 'text',
+    initial: '',
+    parse: decodeKeyUse,
+    isOwn: true,
+    about: 'What the cluster has learned for its split plan, in an internal format.',
   };
 }
 

@@ -5,6 +5,7 @@ import {
   type SettingRule,
   type SettingRules,
   settingRules,
+  type TextRule,
 } from './setting-rules.js';
 
 export type SettingName = keyof SettingRules;
@@ -34,25 +35,26 @@ export const initialSettings: Settings = Object.fromEntries(
   settingNames.map((name) => [name, settingRules[name].initial]),
 ) as Settings;
 
-/** Converts a value to its wire form: a number unchanged, a choice as its 1-based position. */
-export function settingNumber(name: SettingName, value: SettingValue): number {
+/** Converts a value to its wire form: a choice as its 1-based position, others unchanged. */
+export function settingOnWire(name: SettingName, value: SettingValue): number | string {
   const rule: SettingRule = settingRules[name];
-  return rule.kind === 'choice' ? rule.choices.indexOf(String(value)) + 1 : Number(value);
+  return rule.kind === 'choice' ? rule.choices.indexOf(String(value)) + 1 : value;
 }
 
-/** The inverse of `settingNumber`. Returns undefined for a choice unknown to this release. */
-export function settingValue(name: SettingName, number: number): SettingValue | undefined {
+/** The inverse of `settingOnWire`. Returns undefined for a choice unknown to this release. */
+export function settingValue(name: SettingName, number: number | string): SettingValue | undefined {
   const rule: SettingRule = settingRules[name];
-  return rule.kind === 'choice' ? (rule.choices[number - 1] as SettingValue | undefined) : number;
+  return rule.kind === 'choice' ? rule.choices[Number(number) - 1] : number;
 }
 
 /**
  * Converts settings from their wire form, reading 0 as the first choice. Throws a CodecError for an
  * unknown choice.
  */
-export function settingsFrom(numbers: Readonly<Record<SettingName, number>>): Settings {
+export function settingsFrom(numbers: Readonly<Record<SettingName, number | string>>): Settings {
   const values = settingNames.map((name) => {
     const number = numbers[name];
+    if (settingRules[name].kind === 'text') return [name, number || ''];
     const isFirst = number === 0 && settingRules[name].kind === 'choice';
     const value = settingValue(name, isFirst ? 1 : number);
     if (value !== undefined) return [name, value];
@@ -102,7 +104,8 @@ export function changesWithin(format: number, settings: Settings): SettingsChang
 export function settingsInUse(settings: Settings): readonly SettingName[] {
   return settingNames.filter((name) => {
     const { kind, format = 1 } = settingRules[name];
-    return format === 1 || settingNumber(name, settings[name]) !== (kind === 'choice' ? 1 : 0);
+    if (kind === 'text') return settings[name] !== '';
+    return format === 1 || settingOnWire(name, settings[name]) !== (kind === 'choice' ? 1 : 0);
   });
 }
 
@@ -118,7 +121,10 @@ export function validateSettings(settings: Settings): string | undefined {
   for (const name of settingNames) {
     const rule: SettingRule = settingRules[name];
     const value = settings[name];
-    if (rule.kind !== 'choice') {
+    if (rule.kind === 'text') {
+      const error = settingTextError(rule, String(value));
+      if (error !== undefined) return `${rule.key} ${error}`;
+    } else if (rule.kind !== 'choice') {
       const error = rangeError(name, value, rule.min, rule.max);
       if (error !== undefined) return error;
     } else if (!rule.choices.includes(String(value))) {
@@ -133,7 +139,7 @@ export function requestedSettingsError(changes: SettingsChanges): string | undef
   for (const name of changeableSettings) {
     const rule: SettingRule = settingRules[name];
     const value = changes[name];
-    if (rule.kind === 'choice' || value === undefined) continue;
+    if (rule.kind === 'choice' || rule.kind === 'text' || value === undefined) continue;
     if (name === 'splitHolds') {
       return `${rule.key} is set by the cluster: to release a hold, set cluster.auto_split to on`;
     }
@@ -144,6 +150,16 @@ export function requestedSettingsError(changes: SettingsChanges): string | undef
     if (error !== undefined) return error;
   }
   return undefined;
+}
+
+export function settingTextError({ parse }: TextRule, text: string): string | undefined {
+  try {
+    parse(text);
+    return undefined;
+  } catch (error) {
+    if (error instanceof CodecError) return error.message;
+    throw error;
+  }
 }
 
 function rangeError(name: string, value: unknown, min: number, max: number): string | undefined {

@@ -1,6 +1,7 @@
 /**
  * Maps keys to hash slots and groups. This is public protocol and must be identical in every client
- * and node: slot = MurmurHash3 x86_32(UTF-8 of hashTag(key), seed 0) mod 1024.
+ * and node: slot = MurmurHash3 x86_32(UTF-8 of hashTag(key), seed 0) mod 1024, unless the key
+ * is in a key group (key-groups.ts).
  */
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 
@@ -96,19 +97,29 @@ export function slotOfKey(key: string): number {
  */
 export const EXTENDED_KEY_MARK = 0xff;
 
+interface GroupedTags {
+  slotOfTagAt(bytes: Uint8Array, start: number, end: number): number | undefined;
+}
+
 /**
  * Like `slotOfKey`, for a key inside a buffer. If the key is stored with a prefix (0xff and its
  * database), the prefix is not hashed.
  */
-export function slotOfKeyAt(bytes: Uint8Array, start: number, keyEnd: number): number {
+export function slotOfKeyAt(
+  bytes: Uint8Array,
+  start: number,
+  keyEnd: number,
+  groups?: GroupedTags,
+): number {
   const keyStart = bytes[start] === EXTENDED_KEY_MARK ? start + 2 : start;
   let open = keyStart;
   while (open < keyEnd && bytes[open] !== OPEN) open++;
   let close = open + 1;
   while (close < keyEnd && bytes[close] !== CLOSE) close++;
   const hasTag = close < keyEnd && close > open + 1;
-  const hash = hasTag ? murmur3(bytes, 0, open + 1, close) : murmur3(bytes, 0, keyStart, keyEnd);
-  return hash & SLOT_MASK;
+  const first = hasTag ? open + 1 : keyStart;
+  const end = hasTag ? close : keyEnd;
+  return groups?.slotOfTagAt(bytes, first, end) ?? murmur3(bytes, 0, first, end) & SLOT_MASK;
 }
 
 function hashText(text: string): number {

@@ -31,7 +31,7 @@ export function keyOfStored(stored: Bytes): Bytes {
   return stored.charCodeAt(0) === EXTENDED_KEY_MARK ? stored.slice(2) : stored;
 }
 
-/** A key has the same slot in every database. */
+/** The slot of a key outside all key groups, which is the same in every database. */
 export function slotOfBinary(key: Bytes): number {
   const bytes = bytesOfBinary(storedKeyOf(1, key));
   return slotOfKeyAt(bytes, 0, bytes.length);

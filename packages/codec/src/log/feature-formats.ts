@@ -41,6 +41,8 @@ export const FeatureFormat = {
   merges: 18,
   /** Transactions span shards. */
   spans: 18,
+  /** Patterns keep keys in one slot, and the cluster learns them. */
+  keyGroups: 18,
   /** A node needs no second copy of its data, so it allows a higher `cache.max_bytes`. */
   fullMemory: 18,
 } as const;

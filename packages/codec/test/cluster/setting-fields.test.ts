@@ -18,6 +18,7 @@ const rules = settingNames.map((name): [string, SettingRule] => [name, settingRu
 
 function fieldOf([name, rule]: [string, SettingRule]): string {
   if (rule.kind === 'choice') return `${enumOf(name)} ${snake(name)}`;
+  if (rule.kind === 'text') return `string ${snake(name)}`;
   return `${rule.max > UINT32_MAX ? 'uint64' : 'uint32'} ${snake(name)}`;
 }
 

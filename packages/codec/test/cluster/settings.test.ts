@@ -58,7 +58,7 @@ describe('the settings table', () => {
       const rule: SettingRule = settingRules[name];
       const { format = 1 } = rule;
       expect(format).toBeLessThanOrEqual(FORMAT_VERSION);
-      if (format > 1 && rule.kind !== 'choice') expect(rule.min).toBe(0);
+      if (format > 1 && 'min' in rule) expect(rule.min).toBe(0);
     }
   });
 

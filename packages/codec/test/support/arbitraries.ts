@@ -339,6 +339,7 @@ const settingsChanges: fc.Arbitrary<SettingsChanges> = fc.record(
 );
 function settingOf(rule: SettingRule): fc.Arbitrary<number | string> {
   if (rule.kind === 'choice') return fc.constantFrom(...rule.choices);
+  if (rule.kind === 'text') return fc.constantFrom('', 'a* b, db=1', '*');
   return rule.max > 0xffffffff ? uint64 : uint32;
 }
 const movedKeys: fc.Arbitrary<Uint8Array> = fc

@@ -1,5 +1,5 @@
 /** What the evaluator needs from the node and from the caller. */
-import { type Bytes, type KeyView, LARGE_FORMAT } from '@cashe/codec';
+import { type Bytes, type KeyGroups, type KeyView, LARGE_FORMAT, type UsedKey } from '@cashe/codec';
 import type { EventClass } from '../command.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 
@@ -18,6 +18,16 @@ export interface Environment {
    * while the cluster has one shard. If undefined, such use is not detected.
    */
   readonly onSpannedSlots: (() => void) | undefined;
+  /** The default is no key groups. */
+  readonly keySlots?: {
+    readonly groups: KeyGroups;
+    /** Whether the key is unavailable, because it is joining or leaving a group. */
+    isChanging(key: Bytes, database: number): boolean;
+  };
+  /** Set while the cluster has one shard. */
+  readonly keyObserver?: KeyObserver | undefined;
+  /** Called when a command or script fails for lack of a key group. */
+  readonly onCrossSlot?: () => void;
   readonly scripts: ScriptEngine | undefined;
   readonly watches: WatchedKeys;
   readonly backlog: Backlog;
@@ -30,6 +40,16 @@ export interface Environment {
   random(): number;
   /** Counts a cache hit or miss. */
   looked(found: boolean): void;
+}
+
+/** Learns which keys a split must keep together. */
+export interface KeyObserver {
+  /** The configured and the learned groups. */
+  readonly groups: KeyGroups;
+  /** A command has used keys that `groups` do not keep together. */
+  usedTogether(command: string, keys: readonly UsedKey[]): void;
+  /** No group can help a command. `failure` is printable ASCII, in the form `kind: example`. */
+  needsOneShard(failure: string): void;
 }
 
 /** What the leader remembers between rounds about a cache that is nearly full. */

@@ -24,7 +24,6 @@ import {
   type Reply,
   SLOT_COUNT,
   type StoredValue,
-  slotOfBinary,
   storedKeyOf,
 } from '@cashe/codec';
 import {
@@ -36,11 +35,12 @@ import {
   type Keyspace,
   keysOf,
 } from '../command.js';
-import { CommandError, CROSS_SLOT, LimitError } from '../errors.js';
+import { CommandError, LimitError } from '../errors.js';
 import { STEPS_MAX, STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
-import { commandNamed, resolveCommand } from '../table.js';
+import { commandNamed, resolveCommand, watchCommand } from '../table.js';
 import type { Authorizer, Environment } from './environment.js';
+import { KeyScope } from './key-scope.js';
 import { OverlayKeyspace } from './keyspace.js';
 import { MemoryRoom } from './memory-room.js';
 import type { KeyspaceUser, OpenCollection } from './open-collection.js';
@@ -65,12 +65,6 @@ export interface KeyChange {
   readonly key: Bytes;
   readonly value: StoredValue | undefined;
 }
-
-/**
- * Thrown if the first key of a command or transaction is in a slot that another group owns. The
- * caller then sends it to that group.
- */
-export class ForeignSlot {}
 
 /** Ends a unit whose writes are already more than it may have. */
 export class OutputTooLarge {}
@@ -103,12 +97,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** `stepsUsed` when the current unit began, and the value at which it is checked next. */
   #firstStep = 0;
   #checkStep = 0;
-  /** The first key that the current command or transaction used, and its slot (-1 until needed). */
-  #firstKey: Bytes | undefined;
-  #slot = -1;
-  /** A single command such as MGET is running, whose keys may be in different slots. */
-  #fansOut = false;
-  #spansSlots = false;
+  readonly #keys: KeyScope;
   /**
    * The caller runs this command or transaction on every shard, so commands that cover a whole
    * database, such as KEYS, are allowed.
@@ -122,6 +111,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   constructor(environment: Environment, overlay: Overlay) {
     this.environment = environment;
     this.overlay = overlay;
+    this.#keys = new KeyScope(environment);
     this.nowMs = environment.view.nowMs + environment.wallOffsetMs;
     this.valueBytesMax = environment.valueBytesMax;
     this.scripts = environment.scripts;
@@ -139,7 +129,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   /** Whether the last command or transaction was atomic across several slots. */
   get spansSlots(): boolean {
-    return this.#spansSlots;
+    return this.#keys.spansSlots;
   }
 
   get libraries(): LibraryTable {
@@ -179,30 +169,42 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#firstEffect = this.overlay.effects.length;
     this.#firstStep = ++this.stepsUsed;
     this.#checkStep = this.#firstStep + STEPS_PER_CHECK;
-    this.#firstKey = undefined;
-    this.#slot = -1;
-    this.#spansSlots = false;
-    this.#fansOut = false;
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
+    this.#keys.beginUnit(true);
     this.#edited.length = 0;
     if (!isTransaction) {
       const args = commands[0]!;
       const command = resolveCommand(args);
       if (typeof command === 'string') return errorReply(command);
-      this.#fansOut = command.fansOut === true;
-      return this.#run(command, args, this.#caller.isReadOnly);
+      if (command.fansOut) this.#keys.beginUnit(false);
+      return this.#runWhole(command, args, this.#caller.isReadOnly);
     }
     // Do not even check the commands of a transaction that is certain to exceed its budget.
     const stepsMin = commands.length * STEPS_PER_COMMAND;
     if (stepsMin > STEPS_MAX) this.#check(stepsMin);
     const resolved = commands.map((args) => this.#resolveQueued(args));
     if (!watches.every((token) => this.#isUnchanged(token))) return NULL_ARRAY;
-    return resolved.map((command, at) => this.#run(command, commands[at]!, false));
+    return resolved.map((command, at) => this.#runWhole(command, commands[at]!, false));
+  }
+
+  /** Runs a command of the client, as opposed to one of a script. */
+  #runWhole(command: Command, args: CommandArgs, isReadOnly: boolean): Reply {
+    this.#beginCommand(command);
+    const reply = this.#run(command, args, isReadOnly);
+    this.#keys.endCommand();
+    return reply;
+  }
+
+  #beginCommand(command: Command): void {
+    const { fansOut = false, name } = command;
+    const isWholeMsetnx = name === 'msetnx' && this.#unit?.isTransaction === false;
+    this.#keys.beginCommand(name, fansOut || command === watchCommand || isWholeMsetnx);
   }
 
   /** Checks a command of a transaction before any of them runs. */
   #resolveQueued(args: CommandArgs): Command {
     const command = resolveCommand(args);
+    if (typeof command !== 'string') this.#beginCommand(command);
     const error =
       typeof command === 'string'
         ? command
@@ -229,6 +231,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   #isUnchanged(token: Bytes): boolean {
+    this.#beginCommand(watchCommand);
     const delivery = deliveryOfToken(token);
     if (delivery !== undefined) return this.#isCurrent(delivery);
     const space = token.indexOf(' ');
@@ -236,7 +239,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.charge(STEPS_PER_COMMAND);
     // Fail with CROSSSLOT if the watched key is in another shard. Its token could never match here,
     // and the client would retry the aborted transaction forever.
-    this.useKey(keyOfStored(stored));
+    this.useKey(keyOfStored(stored), databaseOfStored(stored));
     if (!this.environment.watches.isUnchanged(stored, token.slice(0, space))) return false;
     if (!this.mayRead(keyOfStored(stored))) return false;
     if (this.overlay.hasChanged(stored)) return false;
@@ -246,7 +249,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return !value?.hasExpiredFields && (value === undefined) === (token[space + 1] === '0');
   }
 
-  call(args: CommandArgs, { protocol, isReadOnly }: CallOptions): Reply {
+  call(args: CommandArgs, { protocol, isReadOnly }: CallOptions, isProtected = false): Reply {
     if (commandNamed(args[0] ?? '') === undefined) {
       return errorReply('ERR Unknown Redis command called from script');
     }
@@ -257,6 +260,11 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (command.isNoScript) return errorReply('ERR This Redis command is not allowed from script');
     if (isReadOnly && isWrite(command, args)) {
       return errorReply('ERR Write commands are not allowed from read-only scripts.');
+    }
+    const isOptional = isProtected && command.name === 'del' && args.length === 2;
+    if (isOptional && !this.#keys.tryKey(args[1]!, this.keyspace.index)) {
+      this.charge(STEPS_PER_COMMAND);
+      return errorReply('ERR Script attempted to access a non local key in a cluster node');
     }
     const outer = this.protocol;
     this.#isPerShard = false;
@@ -315,15 +323,18 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (writes && isReadOnly) return `READONLY '${command.name}' writes, so it cannot be a query`;
     const { authorizer } = this.#caller;
     const { isSharded } = this;
-    if (authorizer === undefined && !isSharded) return undefined;
-    if (isSharded && command.isGlobal && !this.#isPerShard && command.group !== 'scripting') {
-      throw new LimitError(`CROSSSLOT '${command.name}' covers all shards, so it cannot be atomic`);
-    }
+    const isScript = command.group === 'scripting';
+    if (command.isGlobal && !this.#isPerShard && !isScript) this.#coverAllShards(command);
+    // Some commands return before they have used all their keys, as BRPOP may.
+    const mayHaveSeveral =
+      command.keys.find !== undefined || command.keys.first !== command.keys.last;
+    const declares = isSharded || (mayHaveSeveral && command.fansOut !== true);
+    if (authorizer === undefined && !declares) return undefined;
     const keys = keysOf(command, args);
     // Check the declared keys first, so that a misrouted script does not start.
-    if (isSharded) for (const key of keys) this.useKey(key);
+    if (declares) this.#keys.declare(keys, this.keyspace.index, isScript);
     // The commands that a script calls are checked one by one.
-    if (authorizer === undefined || command.group === 'scripting') return undefined;
+    if (authorizer === undefined || isScript) return undefined;
     const needsRead = !writes || command.isBlind?.(args) !== true;
     for (const key of command.isGlobal && writes ? [''] : keys) {
       const missing =
@@ -334,22 +345,19 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return undefined;
   }
 
-  useKey(key: Bytes): void {
-    const { ownsSlot, onSpannedSlots } = this.environment;
-    const first = this.#firstKey;
-    if (first === key) return;
-    if (first === undefined) this.#firstKey = key;
-    if (ownsSlot !== undefined) {
-      const slot = slotOfBinary(key);
-      if (first === undefined && !ownsSlot(slot)) throw new ForeignSlot();
-      if (first === undefined) this.#slot = slot;
-      else if (this.#fansOut ? !ownsSlot(slot) : slot !== this.#slot) {
-        throw new LimitError(CROSS_SLOT);
-      }
-    } else if (first !== undefined && onSpannedSlots && !this.#fansOut && !this.#spansSlots) {
-      if (this.#slot < 0) this.#slot = slotOfBinary(first);
-      this.#spansSlots = slotOfBinary(key) !== this.#slot;
+  #coverAllShards({ name }: Command): void {
+    if (this.isSharded) {
+      throw new LimitError(`CROSSSLOT '${name}' covers all shards, so it cannot be atomic`);
     }
+    this.needsOneShard(`${name} in a script or transaction: it covers all shards`);
+  }
+
+  needsOneShard(failure: string): void {
+    this.environment.keyObserver?.needsOneShard(failure);
+  }
+
+  useKey(key: Bytes, database: number): void {
+    this.#keys.use(key, database);
   }
 
   database(index: number): Keyspace {

@@ -21,13 +21,8 @@ import { LOGGED_READ_BYTES_MAX, STEPS_MAX } from '../limits.js';
 import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
 import { type Environment, hasOldMember, type Publication } from './environment.js';
-import {
-  Evaluation,
-  ForeignSlot,
-  type KeyChange,
-  OutputTooLarge,
-  type RequestContext,
-} from './evaluation.js';
+import { Evaluation, type KeyChange, OutputTooLarge, type RequestContext } from './evaluation.js';
+import { ForeignSlot } from './key-scope.js';
 import { Overlay, type Savepoint } from './overlay.js';
 import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 

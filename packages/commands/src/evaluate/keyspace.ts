@@ -14,10 +14,10 @@ import {
   KEY_BYTES_MAX,
   keyOfStored,
   LARGE_FORMAT,
+  noKeyGroups,
   SHORT_KEY_BYTES_MAX,
   type StoredValue,
   type StringParts,
-  slotOfBinary,
   storedKeyOf,
   type ValueType,
 } from '@cashe/codec';
@@ -203,7 +203,9 @@ export class OverlayKeyspace implements Keyspace {
     const user = this.#user;
     user.charge(STEPS_PER_ACCESS);
     if (key.length > KEY_BYTES_MAX || !user.mayRead(key)) return undefined;
-    if (user.environment.ownsSlot?.(slotOfBinary(key)) === false) return undefined;
+    const { keySlots, ownsSlot } = user.environment;
+    if (ownsSlot?.((keySlots?.groups ?? noKeyGroups).slotOf(key, this.index)) === false)
+      return undefined;
     return this.#overlay.lookup(storedKeyOf(this.index, key), false)?.type;
   }
 
@@ -278,7 +280,7 @@ export class OverlayKeyspace implements Keyspace {
   #stored(key: Bytes, database: number = this.index): Bytes {
     if (key.length > SHORT_KEY_BYTES_MAX) this.#checkLong(key);
     this.#user.charge(STEPS_PER_ACCESS);
-    this.#user.useKey(key);
+    this.#user.useKey(key, database);
     return storedKeyOf(database, key);
   }
 

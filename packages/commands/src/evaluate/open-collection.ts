@@ -36,7 +36,7 @@ export interface KeyspaceUser {
   tryFormat(format: number): boolean;
   requireFormat(format: number, feature: string): void;
   /** Called for every key that is accessed. Throws if its slot is not allowed. */
-  useKey(key: Bytes): void;
+  useKey(key: Bytes, database: number): void;
   /** Reports a cache hit or miss. */
   looked(found: boolean): void;
   mayRead(key: Bytes): boolean;

@@ -3,18 +3,28 @@
  * slots are skipped too, and the client resends them all. See
  * docs/internals/requests.md#order-of-calls.
  */
-import { type Bytes, type CommandRequest, slotOfBinary } from '@cashe/codec';
-import { keysOf } from '../command.js';
-import { commandNamed } from '../table.js';
+import {
+  type Bytes,
+  type CommandRequest,
+  type KeyGroups,
+  noKeyGroups,
+  slotOfBinary,
+} from '@cashe/codec';
 import { waiterIdOf } from '../woken.js';
+import { listedKeys } from './listed-keys.js';
 
 export class SkippedSlots {
   readonly #slots = new Set<number>();
+  readonly #groups: KeyGroups;
+
+  constructor(groups: KeyGroups = noKeyGroups) {
+    this.#groups = groups;
+  }
 
   /** Returns true if the request must be skipped, because an earlier one on its slots was. */
   skips(request: CommandRequest): boolean {
     if (this.#slots.size === 0) return false;
-    const isBehind = slotsOf(request).some((slot) => this.#slots.has(slot));
+    const isBehind = slotsOf(request, this.#groups).some((slot) => this.#slots.has(slot));
     if (isBehind) this.evaluated(request, []);
     return isBehind;
   }
@@ -25,17 +35,14 @@ export class SkippedSlots {
     if (replies.length === units.length && !replies.at(-1)?.startsWith('-CROSSSLOT')) return;
     // The attempt of a blocking command may take effect after later calls.
     if (units.some((unit) => waiterIdOf(unit) !== undefined)) return;
-    for (const slot of slotsOf(request)) this.#slots.add(slot);
+    for (const slot of slotsOf(request, this.#groups)) this.#slots.add(slot);
   }
 }
 
-/** A request without keys is routed to slot 0. */
-function slotsOf({ units }: CommandRequest): number[] {
-  const keys = units.flatMap(({ commands }) =>
-    commands.flatMap((args) => {
-      const command = commandNamed(args[0] ?? '');
-      return command === undefined ? [] : keysOf(command, args);
-    }),
-  );
-  return keys.length === 0 ? [0] : keys.map(slotOfBinary);
+/** A request without keys is routed to slot 0. The client may or may not know the key groups. */
+function slotsOf({ database, units }: CommandRequest, groups: KeyGroups): number[] {
+  const keys = units.flatMap(({ commands }) => commands.flatMap(listedKeys));
+  return keys.length === 0
+    ? [0]
+    : keys.flatMap((key) => [slotOfBinary(key), groups.slotOf(key, database)]);
 }

@@ -9,7 +9,11 @@ export interface ScriptContext {
   charge(steps: number): void;
   beforeStall?(): void;
   mayRead(key: Bytes): boolean;
-  call(args: CommandArgs, options: { protocol: Protocol; isReadOnly: boolean }): Reply;
+  call(
+    args: CommandArgs,
+    options: { protocol: Protocol; isReadOnly: boolean },
+    isProtected?: boolean,
+  ): Reply;
 }
 
 export interface ScriptCall {

@@ -238,14 +238,14 @@ describe('slots', () => {
   const environment = { ownsSlot: (slot) => slot !== slotOfBinary('foreign') };
   const crossSlot = errorWith(/^CROSSSLOT/);
 
-  it('must be equal in an atomic unit of a sharded cluster', () => {
+  it('must be equal in a command that moves data, but not in a whole transaction', () => {
     const server = serverWith({ environment });
-    expect(round(server, 'MSETNX a 1 b 1', transaction('SET a 1', 'SET b 1'))).toEqual([
+    expect(round(server, 'RENAME a b', transaction('SET a 1', 'SET foreign 1'))).toEqual([
       crossSlot,
       crossSlot,
     ]);
     expect(server.keys.size).toBe(0);
-    expect(round(server, 'MSETNX {t}a 1 {t}b 1')).toEqual([1]);
+    expect(round(server, 'MSETNX a 1 b 1', transaction('INCR a', 'INCR b'))).toEqual([1, [2, 2]]);
   });
 
   it('may differ within the shard for a command that fans out', () => {

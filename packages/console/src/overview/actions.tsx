@@ -6,11 +6,12 @@ import type { NodeOverview, ShardOverview } from '../api/overview.js';
 import { Dialog } from '../ui/dialog.js';
 import { saveFile } from '../ui/download.js';
 import { size } from '../ui/format.js';
+import { SplitDialog } from './split-dialog.js';
 
 export type Action =
   | { readonly kind: 'backup' }
   | { readonly kind: 'cordon' | 'drain'; readonly node: NodeOverview }
-  | { readonly kind: 'transfer'; readonly shard: ShardOverview };
+  | { readonly kind: 'transfer' | 'split'; readonly shard: ShardOverview };
 
 interface ActionProps {
   readonly api: Api;
@@ -27,6 +28,8 @@ export function ActionDialog({ action, ...props }: ActionProps & { action: Actio
       return <Cordon {...props} node={action.node} />;
     case 'drain':
       return <Drain {...props} node={action.node} />;
+    case 'split':
+      return <SplitDialog {...props} group={action.shard.group} />;
     case 'transfer':
       return <Transfer {...props} shard={action.shard} />;
   }

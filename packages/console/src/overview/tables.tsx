@@ -122,11 +122,20 @@ export function Shards({ overview, act }: TableProps): VNode {
         shard.leader === '' ? (
           <Badge tone="bad">No leader</Badge>
         ) : (
-          <ActionButton
-            verb="Transfer leadership"
-            target={`of group ${shard.group}`}
-            onClick={() => act({ kind: 'transfer', shard })}
-          />
+          <>
+            {shard.slots > 1 && (
+              <ActionButton
+                verb="Plan split"
+                target={`of group ${shard.group}`}
+                onClick={() => act({ kind: 'split', shard })}
+              />
+            )}
+            <ActionButton
+              verb="Transfer leadership"
+              target={`of group ${shard.group}`}
+              onClick={() => act({ kind: 'transfer', shard })}
+            />
+          </>
         ),
     },
   ];

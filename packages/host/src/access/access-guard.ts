@@ -297,6 +297,7 @@ const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
   'listMembers',
   'getSettings',
   'holdSplits',
+  'reportKeyUse',
 ]);
 
 const VIEWING: readonly AccessPermission[] = ['node', 'read', 'write', 'admin'];
@@ -392,11 +393,11 @@ function adminDenial(principal: string): AccessRejection {
 }
 
 /**
- * Whether a node may make this call without admin permission: read settings, block automatic
+ * Whether a node may make this call without admin permission: read settings, report what affects
  * splits, or add or remove itself.
  */
 function isNodeCall(principal: string, call: AdminCall, tlsOn: boolean): boolean {
-  if (call.kind === 'getSettings' || call.kind === 'holdSplits') return true;
+  if (['getSettings', 'holdSplits', 'reportKeyUse'].includes(call.kind)) return true;
   if (call.kind !== 'addMember' && call.kind !== 'removeMember') return false;
   if (principal === `node/${call.nodeId}`) return true;
   // Without TLS a joining node cannot authenticate, and the peer port accepts any node.

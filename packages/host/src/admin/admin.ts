@@ -21,6 +21,7 @@ import { memberViews } from '../membership/member-views.js';
 import { nextMembershipStep, takeMembershipStep } from '../membership/membership.js';
 import { nodeToDrop } from '../membership/membership-plan.js';
 import type { ReportedGroup } from '../placement/group-heartbeats.js';
+import { KeyUseRecorder } from '../placement/key-learning.js';
 import { Merges } from '../placement/merges.js';
 import { Placement } from '../placement/placement.js';
 import { hostsOf } from '../placement/replica-hosts.js';
@@ -92,6 +93,7 @@ export class Admin {
   readonly #autoRemove: AutoRemove;
   readonly #splits: Splits;
   readonly #merges: Merges;
+  readonly #keyUse: KeyUseRecorder;
   #waits: Wait[] = [];
   readonly #waitQuotas = new Quotas('clusterWaits', () => WAITS_MAX);
   #steppedAtMs = 0;
@@ -112,6 +114,7 @@ export class Admin {
     this.#autoRemove = new AutoRemove(meta, parts);
     this.#splits = new Splits(parts, meta);
     this.#merges = new Merges(parts, meta);
+    this.#keyUse = new KeyUseRecorder(meta, parts.clock);
   }
 
   /** Describes the cluster changes still pending. Meaningful only on the meta group's leader. */
@@ -135,13 +138,15 @@ export class Admin {
 
   /**
    * Executes an admin call. Responds NOT_LEADER unless this node leads the meta group or, for a
-   * leader transfer, the group being transferred.
+   * leader transfer or a split plan, the group concerned.
    */
   execute(call: AdminCall, caller: AdminContext, respond: Done): void {
     const { deadlineMs } = caller;
     const done = untilCancelled(caller.signal, respond);
     if (call.kind === 'transferLeadership') {
       this.#transfer(call.group, call.nodeId, caller, done);
+    } else if (call.kind === 'planSplit') {
+      done(this.#splits.plan(call, this.#parts.replicas()));
     } else if (!this.#meta.leads) {
       done(rejection(Code.NOT_LEADER, 'this node does not lead group 0'));
     } else if (call.kind === 'listMembers') {
@@ -158,8 +163,9 @@ export class Admin {
       this.#splits.start(call, deadlineMs, done);
     } else if (call.kind === 'mergeGroup') {
       this.#merges.start(call, deadlineMs, done);
-    } else if (call.kind === 'holdSplits') {
-      this.#splits.hold(call.holds);
+    } else if (call.kind === 'holdSplits' || call.kind === 'reportKeyUse') {
+      if (call.kind === 'holdSplits') this.#splits.hold(call.holds);
+      else this.#keyUse.add(call.keyUse);
       this.#desiredState.execute({ kind: 'getSettings' }, caller, done);
     } else if (call.kind === 'cordonMember' || call.kind === 'uncordonMember') {
       const cordon = { nodeId: call.nodeId, cordoned: call.kind === 'cordonMember' };
@@ -184,6 +190,7 @@ export class Admin {
     }
     this.#placement.step();
     this.#autoRemove.step();
+    this.#keyUse.step();
     this.#splits.step(this.#placement.waitsFor.length > 0);
     this.#merges.step(this.#placement.waitsFor.length > 0);
     this.#dropNode();

@@ -12,13 +12,14 @@ import {
   changedSettings,
   changesWithin,
   FORMAT_VERSION,
+  NO_KEY_GROUPS,
   permissionsOf,
   type Settings,
   type SettingsChanges,
   validateAccessPolicy,
   validateSettings,
 } from '@cashe/codec';
-import { encodeAccessPolicy } from '@cashe/store';
+import { encodeAccessPolicy, hasOneShard } from '@cashe/store';
 import type { AdminContext } from '../control/admin-context.js';
 import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budget.js';
 import { rejection } from '../control/rejection.js';
@@ -26,6 +27,7 @@ import { runControl } from '../control/run-control.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
+import { Regrouping } from './regrouping.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
@@ -40,7 +42,10 @@ type DesiredStateCall = Extract<
 type SetAccess = Extract<AdminCall, { kind: 'setAccess' }>;
 type Done = (response: AdminResponse) => void;
 
-export type ReportedRevisions = Pick<GroupState, 'accessRevision' | 'settingsRevision'>;
+export type ReportedRevisions = Pick<
+  GroupState,
+  'accessRevision' | 'settingsRevision' | 'changingKeys'
+>;
 
 interface DesiredStateParts {
   readonly clock: Clock;
@@ -77,6 +82,7 @@ export class DesiredState {
   readonly #parts: DesiredStateParts;
   readonly #meta: StateReplica;
   readonly #wait: WaitForGroups;
+  readonly #regrouping: Regrouping;
   /** Shards with an update in flight. */
   readonly #updating: Set<number> = new Set();
   /**
@@ -89,6 +95,7 @@ export class DesiredState {
     this.#parts = parts;
     this.#meta = meta;
     this.#wait = wait;
+    this.#regrouping = new Regrouping(parts, meta);
   }
 
   /**
@@ -110,7 +117,10 @@ export class DesiredState {
    */
   step(replica: StateReplica): void {
     const { group } = replica;
-    if (replica === this.#meta) this.#checkFit();
+    if (replica === this.#meta) {
+      this.#checkFit();
+      this.#regrouping.step();
+    }
     if (replica === this.#meta || !replica.leads || this.#updating.has(group)) return;
     const control = this.#missing(replica);
     if (control === undefined) return;
@@ -243,7 +253,10 @@ export class DesiredState {
     return `${loss}: bind it to a role with admin on "", or use an admin certificate`;
   }
 
-  #changeSettings(changes: SettingsChanges, caller: AdminContext, done: Done): void {
+  #changeSettings(given: SettingsChanges, caller: AdminContext, done: Done): void {
+    // A program may send back the settings that it has read, so the cluster's own are ignored.
+    const { keyUse, nextKeyGroups, ...changes } = given;
+    if (changes.keyGroups === NO_KEY_GROUPS) changes.keyGroups = '';
     const { store } = this.#meta;
     const before = store.settings();
     const settings = changedSettings(before, changes);
@@ -257,10 +270,32 @@ export class DesiredState {
       done(rejection(Code.INVALID_ARGUMENT, error));
       return;
     }
-    this.#control({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
-      const changed = differences(before, settings);
-      this.#parts.log.info('settings changed', { ...changed, by: caller.origin.principal });
-      return this.#settingsResponse();
+    const change = (): void =>
+      this.#control({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
+        const changed = differences(before, settings);
+        this.#parts.log.info('settings changed', { ...changed, by: caller.origin.principal });
+        return this.#settingsResponse();
+      });
+    if (settings.keyGroups === before.keyGroups || hasOneShard(store.groups())) change();
+    else this.#regroup(settings.keyGroups, caller, done, change);
+  }
+
+  /** Calls `next` once the shards have accepted the key groups. */
+  #regroup(keyGroups: string, caller: AdminContext, done: Done, next: () => void): void {
+    const changes = { nextKeyGroups: keyGroups || NO_KEY_GROUPS };
+    const control = { kind: 'changeSettings', changes, revision: 0 } as const;
+    const check = (): AdminResponse | undefined => {
+      const now = this.#meta.store.settings();
+      if (now.nextKeyGroups === changes.nextKeyGroups) return undefined;
+      return now.keyGroups === keyGroups ? this.#settingsResponse() : this.#regrouping.rejection;
+    };
+    runControl(this.#meta, control, caller.deadlineMs, done, () => {
+      this.#wait({
+        caller,
+        check,
+        done: (response) => (response.result === 'rejected' ? done(response) : next()),
+        missing: () => 'the shards are still checking the key groups',
+      });
     });
   }
 

@@ -97,6 +97,8 @@ export class Queries {
     if (request === undefined) {
       return resultOf(Code.INVALID_ARGUMENT, 'malformed command request', noValue, 0);
     }
+    const keyOwner = this.#commands.otherOwnerOf(op, request);
+    if (keyOwner !== undefined) return resultOf(Code.WRONG_GROUP, '', noValue, keyOwner);
     const result = encodeCommandResult(this.evaluate(request));
     return resultOf(Code.UNSPECIFIED, '', bytesOfBinary(result), 0);
   }

@@ -3,10 +3,12 @@
  * spans log entries, such as WATCHed keys and blocked clients.
  */
 import {
+  type Bytes,
   CodecError,
   type CommandRequest,
   type DecodedOp,
   type DerivedLimits,
+  databaseOfStored,
   decodeCommandRequest,
   ENTRY_BYTES_FLOOR,
   FeatureFormat,
@@ -14,10 +16,15 @@ import {
   type Origin,
   SLOT_COUNT,
   SplitHold,
-  slotOfBinary,
   slotOfKeyAt,
 } from '@cashe/codec';
-import { type Environment, Evaluator, type Publication, type WorkLimit } from '@cashe/commands';
+import {
+  type Environment,
+  Evaluator,
+  firstKeyOf,
+  type Publication,
+  type WorkLimit,
+} from '@cashe/commands';
 import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
@@ -44,6 +51,7 @@ const STALE_STEPS_PER_TICK = 100_000;
 interface CommandsOwner extends ReplicaView {
   readonly access: Pick<AccessGuard, 'authorizer'>;
   readonly limits: DerivedLimits;
+  readonly lookups: { crossSlots: number };
   countLookup(found: boolean): void;
 }
 
@@ -72,10 +80,7 @@ export class ReplicaCommands {
     this.waiters = new Waiters({
       nowMs: () => this.nowMs(),
       leads: () => replica.leads,
-      owns: (key) => {
-        const { slots } = replica.store;
-        return !slots.isPartial || slots.state.map[slotOfBinary(key)] === replica.group;
-      },
+      owns: (key, database) => this.ownsKey(key, database),
       mayRead: (origin, key) => replica.access.authorizer(origin)?.allows('read', key) ?? true,
       lookup: (key) => {
         const clusterTimeMs = replica.clusterClock.stamp(this.nowMs());
@@ -129,6 +134,9 @@ export class ReplicaCommands {
       valueBytesMax,
       ownsSlot: isSharded ? (slot) => map[slot] === group : undefined,
       onSpannedSlots: isSharded || isHeld ? undefined : this.#holdSplits,
+      keySlots: store.slots.keys,
+      keyObserver: isSharded ? undefined : this.#context.keyObserver?.(),
+      onCrossSlot: this.#countCrossSlot,
       scripts,
       watches: this.#watches,
       backlog: this.#backlog,
@@ -154,15 +162,30 @@ export class ReplicaCommands {
     this.#context.activity?.servedCommands(request, this.nowMs() - sinceMs);
   }
 
-  ownsSlot(slot: number): boolean {
-    return this.#replica.store.slots.state.map[slot] === this.#replica.group;
+  /** A command without a key belongs to the owner of slot 0. */
+  ownsKey(key: Bytes | undefined, database: number): boolean {
+    const { isPartial, keys, state } = this.#replica.store.slots;
+    if (!isPartial && keys.arePlain) return true;
+    if (key !== undefined && keys.isChanging(key, database)) return false;
+    const slot = key === undefined ? 0 : keys.groups.slotOf(key, database);
+    return state.map[slot] === this.#replica.group;
   }
 
-  /** Returns the group that owns the op's routing key, or undefined if this one does. */
-  otherOwnerOf({ bytes, keyStart, keyEnd }: DecodedOp): number | undefined {
+  /**
+   * Returns the group to which the op must be redirected, if any. Its sender may not know the key
+   * groups, so with those the request's first key decides, once the request has been decoded.
+   */
+  otherOwnerOf(op: DecodedOp, request?: CommandRequest): number | undefined {
     const { group, store } = this.#replica;
-    if (!store.slots.isPartial || store.slots.count === SLOT_COUNT) return undefined;
-    const owner = store.slots.state.map[slotOfKeyAt(bytes, keyStart, keyEnd)];
+    const { count, isPartial, keys, state } = store.slots;
+    if (!isPartial || count === SLOT_COUNT) return undefined;
+    if (keys.arePlain !== (request === undefined)) return undefined;
+    const key = request && firstKeyOf(request);
+    if (request !== undefined && key !== undefined) {
+      const { database } = request;
+      return this.ownsKey(key, database) ? undefined : state.map[keys.groups.slotOf(key, database)];
+    }
+    const owner = state.map[slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd)];
     return owner === group ? undefined : owner;
   }
 
@@ -183,7 +206,7 @@ export class ReplicaCommands {
     const { count } = this.#replica.store.slots;
     // A merge may return the slots, and their keys may have changed in the other shard.
     if (count < this.#slotCount)
-      this.#watches.retain((key) => this.ownsSlot(slotOfBinary(keyOfStored(key))));
+      this.#watches.retain((key) => this.ownsKey(keyOfStored(key), databaseOfStored(key)));
     this.#slotCount = count;
   }
 
@@ -227,6 +250,10 @@ export class ReplicaCommands {
   }
 
   readonly #holdSplits = (): void => this.#context.holdSplits(SplitHold.SPANNED_SLOTS);
+
+  readonly #countCrossSlot = (): void => {
+    this.#replica.lookups.crossSlots += 1;
+  };
 
   readonly #outdatedMember = (format: number): string | undefined =>
     this.#context.members().find((node) => node.formatVersionMax < format)?.nodeId;

@@ -216,7 +216,10 @@ export class Round {
     if (limits.allowsParts) budget.keptReplyBytesMax = keptReplyBytesMax(store);
     const savepoint = this.#evaluator.savepoint();
     // The ops of a proxy session come from unrelated clients.
-    const skipped = origin.address === '' || ops.length === 1 ? undefined : new SkippedSlots();
+    const skipped =
+      origin.address === '' || ops.length === 1
+        ? undefined
+        : new SkippedSlots(store.slots.keys.groups);
     const outcomes = ops.map((op, index) => {
       return op === undefined || this.#isParked
         ? leftUndone
@@ -261,6 +264,11 @@ export class Round {
     }
     const request = requestOf(op);
     if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
+    const keyOwner = this.#leader.commands.otherOwnerOf(op, request);
+    if (keyOwner !== undefined) {
+      skipped?.evaluated(request, []);
+      return rejected(Code.WRONG_GROUP, keyOwner);
+    }
     if (skipped?.skips(request)) return leftUndone;
     const mayRunLong = this.#longRun?.isFree === true;
     const evaluated = this.#evaluator.evaluate(request, caller, budget);

@@ -35,7 +35,7 @@ interface WaiterPorts {
   nowMs(): number;
   leads(): boolean;
   /** Whether this group owns the key's slot. `key` does not include the database number. */
-  owns(key: Bytes): boolean;
+  owns(key: Bytes, database: number): boolean;
   mayRead(origin: Origin, key: Bytes): boolean;
   lookup(storedKey: Bytes): StoredValue | undefined;
   /** Whether every member's release names the waiter in the attempt that follows a wake-up. */
@@ -71,6 +71,7 @@ interface Waiter {
   hasPolled: boolean;
   readonly consumes: boolean;
   readonly firstKey: Bytes;
+  readonly database: number;
   readonly queues: readonly KeyQueue[];
   poll: Poll | undefined;
   /** When the poll ends or, between polls, when the waiter is forgotten. */
@@ -222,7 +223,7 @@ export class Waiters {
     const graceNowMs = this.graceNowMs();
     const late: Waiter[] = [];
     for (const waiter of this.#waiters.values()) {
-      if (!this.#ports.owns(waiter.firstKey)) {
+      if (!this.#ports.owns(waiter.firstKey, waiter.database)) {
         this.#fail(waiter, Code.WRONG_GROUP, MOVED);
       } else if (nowMs >= waiter.untilMs) {
         if (waiter.poll === undefined) this.#remove(waiter);
@@ -257,13 +258,13 @@ export class Waiters {
     for (const waiter of waiters) this.#fail(waiter, Code.NOT_LEADER, NOT_LEADER);
   }
 
-  #rejectionOf(origin: Origin, { keys }: CommandWait): [Code, string] | undefined {
+  #rejectionOf(origin: Origin, { database, keys }: CommandWait): [Code, string] | undefined {
     const ports = this.#ports;
     if (!ports.leads()) return [Code.NOT_LEADER, NOT_LEADER];
     if (!keys.every((key) => ports.mayRead(origin, key))) {
       return [Code.PERMISSION_DENIED, `${origin.principal} needs read on the keys it waits for`];
     }
-    return keys.every((key) => ports.owns(key)) ? undefined : [Code.WRONG_GROUP, MOVED];
+    return keys.every((key) => ports.owns(key, database)) ? undefined : [Code.WRONG_GROUP, MOVED];
   }
 
   #add(name: string, origin: Origin, wait: CommandWait): Waiter | undefined {
@@ -277,6 +278,7 @@ export class Waiters {
       hasPolled: false,
       consumes,
       firstKey: keys[0]!,
+      database,
       queues,
       poll: undefined,
       untilMs: 0,

@@ -1,4 +1,6 @@
 /** The interfaces between a replica and its components, and between a replica and its node. */
+
+import type { KeyObserver } from '@cashe/commands';
 import type {
   Entry,
   InstallSnapshotRequest,
@@ -64,6 +66,7 @@ export interface ReplicaContext {
   readonly random: () => number;
   /** Reports reasons to block automatic splits, as a bit set. */
   holdSplits(holds: number): void;
+  readonly keyObserver?: (() => KeyObserver | undefined) | undefined;
   readonly members: () => readonly NodeRecord[];
   /**
    * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.

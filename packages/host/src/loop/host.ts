@@ -45,6 +45,7 @@ interface HostPorts {
   readonly commands?: CommandPorts;
   readonly random: () => number;
   readonly holdSplits: ReplicaContext['holdSplits'];
+  readonly keyObserver?: ReplicaContext['keyObserver'];
   /** The member records that this node has applied. */
   readonly members: () => readonly NodeRecord[];
   /** The id of this node's meta group replica. */
@@ -160,6 +161,7 @@ export class Host {
       commands: ports.commands ?? {},
       random: ports.random,
       holdSplits: ports.holdSplits,
+      keyObserver: ports.keyObserver,
       members: ports.members,
       delaysNewReplicas: ports.delaysNewReplicas,
       watchedIn: (group) => this.replicas.get(group)?.changes.watched ?? [],

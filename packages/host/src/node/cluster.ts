@@ -12,7 +12,6 @@ import {
   SLOT_COUNT,
   SLOTS_FORMAT,
   type StepProgress,
-  slotOfKey,
 } from '@cashe/codec';
 import type { Configuration, ReplicaId, SoftState } from '@cashe/raft';
 import {
@@ -29,6 +28,7 @@ import { SizeLimits } from '../context/size-limits.js';
 import { Host } from '../loop/host.js';
 import { memberViews, partNow } from '../membership/member-views.js';
 import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
+import { KeyLearner } from '../placement/key-learning.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
 import { MemoryLoans } from '../placement/memory-loans.js';
 import { hostsOf } from '../placement/replica-hosts.js';
@@ -73,6 +73,7 @@ export class Cluster {
   readonly #loans: MemoryLoans = new MemoryLoans((group) => this.#groupHeartbeats.of(group));
   readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
+  readonly #keyLearner: KeyLearner;
   readonly #hellos: HelloCache;
   readonly #rebalancer: LeaderRebalancer;
   /**
@@ -90,6 +91,14 @@ export class Cluster {
     replicas: LocalReplicas,
   ) {
     this.#identity = identity;
+    this.#keyLearner = new KeyLearner(
+      () => this.#meta(),
+      ports.clock,
+      (keyUse) => {
+        const call = { kind: 'reportKeyUse', keyUse } as const;
+        ports.calls.admin(call, byNode(identity.nodeId), HOLD_REPORT_MS, () => undefined);
+      },
+    );
     this.#ports = ports;
     this.host = host;
     this.#replicas = replicas;
@@ -166,6 +175,7 @@ export class Cluster {
       isKnown: (replica) => cluster?.knows(replica) === true,
       delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
       holdSplits: (holds) => ports.calls.holdSplits(holds),
+      keyObserver: () => (cluster === undefined ? undefined : cluster.#keyLearner),
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),
       onOwnPause: (ms) => ports.calls.silence.setOwn(ms),
@@ -207,8 +217,8 @@ export class Cluster {
         mayView: (origin) => this.#meta().access.mayView(origin),
       }),
       hello: () => this.hello(),
-      groupsWith: (key) =>
-        groupsWith(this.#meta().store.groups(), this.#groupHeartbeats.groupCount, key),
+      groupsWith: (slot) =>
+        groupsWith(this.#meta().store.groups(), this.#groupHeartbeats.groupCount, slot),
       holdSplits: (holds) => this.#holds.observe(holds),
       topology: () => this.topology(),
       leaders: () => this.leaders(),
@@ -285,6 +295,7 @@ export class Cluster {
       leaders: this.leaders(),
       replicas: this.#activePlaces(),
       slots: packSlots(meta.store.groups().slots),
+      keyGroups: meta.store.settings().keyGroups || undefined,
     };
   }
 
@@ -455,6 +466,7 @@ export class Cluster {
 
   onTick(): void {
     this.#holds.tick();
+    this.#keyLearner.tick();
     this.#ports.pageMemory?.trim();
     this.#admin.tick();
     this.#leadershipLog.tick();
@@ -556,16 +568,16 @@ function metaOf(host: Host): Replica {
 }
 
 /**
- * The groups that may own `key` (any key, if undefined), also while slots migrate. Includes
+ * The groups that may own `slot` (any slot, if undefined), also while slots migrate. Includes
  * shards that leaders have reported (`reportedCount`) but that are not in the local slot table yet.
  */
 function groupsWith(
   { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,
   reportedCount: number,
-  key: string | undefined,
+  slot: number | undefined,
 ): readonly number[] {
-  const first = key === undefined ? 0 : slotOfKey(key);
-  const end = key === undefined ? SLOT_COUNT : first + 1;
+  const first = slot ?? 0;
+  const end = slot === undefined ? SLOT_COUNT : first + 1;
   const groups = new Set(slots.subarray(first, end));
   for (const part of split?.parts ?? []) {
     if (part.first < end && part.end > first) groups.add(part.group);
@@ -649,6 +661,15 @@ class HelloCache {
     const groups = store.groups();
     const slots = isResharded(groups) ? packSlots(groups.slots) : [];
     const settingsHash = store.settingsHash();
-    return { clusterId, nodeId, nodeUid, groupCount, limits, settingsHash, slots };
+    return {
+      clusterId,
+      nodeId,
+      nodeUid,
+      groupCount,
+      limits,
+      settingsHash,
+      slots,
+      keyGroups: store.slots.keys.groups,
+    };
   }
 }

@@ -1,15 +1,17 @@
 /**
  * Ends the loans of memory that a split leaves behind when one shard's data exceeds the share of
  * its slots. That shard returns to its share once its data fits again, and the lenders follow when
- * no shard has more than its share. See docs/internals/sharding.md#memory-during-a-split.
+ * no shard has more than its share. A key group that grows later gets a loan too. See
+ * docs/internals/sharding.md#memory-during-a-split.
  */
 import { SLOT_COUNT } from '@cashe/codec';
-import type { GroupsState } from '@cashe/store';
+import { type GroupsState, isResharded, shardsOf, slotsPerNode } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
+import { borrowerOf, budgetFor, type ShardMemory } from './group-growth.js';
 import { isMoving, type ReportedGroup } from './group-heartbeats.js';
 import { setBudget } from './split-budget.js';
 
-type Shard = Pick<Replica, 'isSettled' | 'store' | 'proposeControl'>;
+type Shard = Pick<Replica, 'group' | 'isSettled' | 'store' | 'proposeControl'>;
 
 /** A shard returns a loan when its data fills at most this fraction of its own share. */
 const RETURN_BELOW = 3 / 4;
@@ -22,17 +24,44 @@ export class MemoryLoans {
     this.#reported = reported;
   }
 
-  /** Ends one loan of a shard that this node leads, if any is due. */
+  /** Begins or ends one loan of a shard that this node leads, if any is due. */
   step(groups: GroupsState, replicas: Iterable<Shard>): void {
     if (this.#isBusy || groups.split !== undefined) return;
     for (const replica of replicas) {
-      const slots = abandonedBudget(replica, groups);
-      if (slots === undefined && !this.#isDue(replica, groups)) continue;
-      this.#isBusy = replica.proposeControl(setBudget(slots ?? 0), Infinity, () => {
+      const slots = abandonedBudget(replica, groups) ?? this.#nextBudget(replica, groups);
+      if (slots === undefined) continue;
+      this.#isBusy = replica.proposeControl(setBudget(slots), Infinity, () => {
         this.#isBusy = false;
       });
       return;
     }
+  }
+
+  /** 0 ends a loan, and undefined leaves the budget as it is. */
+  #nextBudget(replica: Shard, groups: GroupsState): number | undefined {
+    const { group, store } = replica;
+    const shards = this.#memoryOf(replica, groups);
+    const perNode = slotsPerNode(store.settings(), groups.count - groups.later.length);
+    const borrower = borrowerOf(shards, perNode);
+    if (borrower === undefined) return this.#isDue(replica, groups) ? 0 : undefined;
+    const own = shards.find((one) => one.group === group);
+    const isReported = own?.budget === (store.slots.state.grant?.slots ?? store.slots.count);
+    return isReported ? budgetFor(own, borrower, shards) : undefined;
+  }
+
+  /** Empty unless there are key groups, and every shard has reported its present state. */
+  #memoryOf({ isSettled, store }: Shard, groups: GroupsState): ShardMemory[] {
+    const keyGroups = store.slots.keys.groups.groups;
+    if (!isSettled || keyGroups.length === 0 || !isResharded(groups)) return [];
+    const shards: ShardMemory[] = [];
+    for (const { end, first, group } of shardsOf(groups)) {
+      const report = this.#reported(group);
+      if (report?.slots !== end - first || report.isMovingSlots) return [];
+      const { budgetSlots, slots, usedSlots: used } = report;
+      const hasKeyGroup = keyGroups.some(({ slot }) => slot >= first && slot < end);
+      shards.push({ group, slots, budget: budgetSlots || slots, used, hasKeyGroup });
+    }
+    return shards;
   }
 
   #isDue({ isSettled, store }: Shard, groups: GroupsState): boolean {

@@ -131,7 +131,8 @@ export class SlotMigration {
     }
     if (hasOthers) return this.#sweep(target);
     if (hasStrays) return this.#sweep(source);
-    if (this.#isBehind(target) || this.#awaitsReplicas(job)) return false;
+    // The source decides by its own key groups which keys a slot has.
+    if (this.#isBehind(source) || this.#isBehind(target) || this.#awaitsReplicas(job)) return false;
     const first = map.indexOf(source.group, part.first);
     if (first < 0 || first >= part.end) {
       this.#budget.finish(source, target);
@@ -158,7 +159,7 @@ export class SlotMigration {
   }
 
   /**
-   * Whether the target lacks the latest policy or settings. It must not serve keys under revoked
+   * Whether the shard lacks the latest policy or settings. It must not serve keys under revoked
    * permissions.
    */
   #isBehind({ store }: MovingReplica): boolean {

@@ -5,7 +5,7 @@
  * hold.
  */
 import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
-import { type GroupsState, shardsOf } from '@cashe/store';
+import { hasOneShard, shardsOf } from '@cashe/store';
 import { outdatedMember } from '../context/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -78,7 +78,8 @@ export class HoldRecorder {
     this.#log.warn('automatic splits are held', {
       reason: describeSplitHolds(added).join('; '),
       release:
-        'make sure all clients support shards, then run: cashe config set cluster.auto_split on',
+        'check the plan with cashe split 0 --dry-run, then run cashe split 0 or ' +
+        'cashe config set cluster.auto_split on',
     });
     this.step();
   }
@@ -110,9 +111,4 @@ function unrecorded({ store }: Meta, holds: number): number {
   const { autoSplit, splitHolds } = store.settings();
   if (autoSplit === 'on' || !hasOneShard(store.groups())) return 0;
   return holds & ~splitHolds & settingRules.splitHolds.max;
-}
-
-/** A shard owns one range of slots, so the first and the last slot tell. */
-function hasOneShard({ slots, split }: GroupsState): boolean {
-  return split === undefined && slots[0] === slots.at(-1);
 }

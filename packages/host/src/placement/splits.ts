@@ -15,6 +15,7 @@ import {
   type GroupsState,
   mergeTarget,
   type NodeRecord,
+  namedShard,
   retiredGroups,
   type Split,
   shardsOf,
@@ -22,18 +23,16 @@ import {
 import { outdatedMember } from '../context/version-gate.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
-import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
+import type { AdminResponse, Clock, Logger, MoveProgress, SplitRequest } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { isMoving, type ReportedGroup, settledReport } from './group-heartbeats.js';
 import { JoinWait, waitingJoiners } from './joining-nodes.js';
 import { hostsOf } from './replica-hosts.js';
 import { shardsMin } from './shard-choice.js';
 import { HoldRecorder } from './split-holds.js';
+import { keyGroupsFor, planSplit } from './split-plan.js';
 
-interface SplitCall {
-  readonly group: number;
-  /** The number of shards to split into, or 0 for the default. */
-  readonly into: number;
+interface SplitCall extends SplitRequest {
   readonly isAutomatic?: true;
 }
 
@@ -193,8 +192,8 @@ export class Splits {
 
   /** Responds once the split is recorded. It then proceeds in the background. */
   start(call: SplitCall, deadlineMs: number, done: (response: AdminResponse) => void): void {
-    const { group } = call;
     const { store } = this.#meta;
+    const group = namedShard(store.groups(), call.group);
     if (!this.#meta.isSettled) {
       done(rejection(Code.BUSY, 'the leader of group 0 is still applying its log: retry'));
       return;
@@ -211,13 +210,33 @@ export class Splits {
       done(rejection(Code.BUSY, `${message}: retry later`));
       return;
     }
-    const control = this.#controlFor(call, nodeUids);
+    const keyGroups = keyGroupsFor(store, call).text;
+    if (keyGroups !== store.slots.keys.groups.text) {
+      const regroup = { kind: 'changeSettings', changes: { keyGroups }, revision: 0 } as const;
+      runControl(this.#meta, regroup, deadlineMs, done, () => {
+        this.#parts.log.info('learned key groups were applied', { keyGroups });
+        this.start(call, deadlineMs, done);
+      });
+      return;
+    }
+    const control = this.#controlFor({ ...call, group }, nodeUids);
     runControl(this.#meta, control, deadlineMs, done, () => {
       const { split } = store.groups();
       const begun = (split?.parts ?? []).map((part) => part.group);
       this.#parts.log.info('a group is being split', { group, into: begun });
       done({ kind: 'admin', result: 'splitting', groups: begun });
     });
+  }
+
+  /** Describes a split. It runs on the shard's leader, which has the keys. */
+  plan(request: SplitRequest, replicas: Iterable<Replica>): AdminResponse {
+    const { store } = this.#meta;
+    const group = namedShard(store.groups(), request.group);
+    const error = errorWith(store.groups(), group);
+    if (error !== undefined) return rejection(Code.INVALID_ARGUMENT, error);
+    const shard = [...replicas].find((one) => one.group === group && one.isSettled);
+    if (!shard) return rejection(Code.NOT_LEADER, `this node does not lead group ${group}`);
+    return planSplit(store, shard.store, { ...request, group }, this.#parts.clock.wallMs());
   }
 
   #controlFor({ group, isAutomatic, ...call }: SplitCall, nodeUids: readonly string[]): ControlOp {
@@ -229,7 +248,15 @@ export class Splits {
     // disabled. Omit the flag while any member runs a release that cannot decode it. That is safe,
     // because the settings that disable them cannot be changed until every member is upgraded.
     const marked = { ...plain, ...(isAutomatic && { isAutomatic }) };
-    const choice = { shardsMin: isAutomatic ? shardsMin(store) : shards + into - 1, nodesMax: 0 };
+    // A split that the cluster would have made without its hold is not the operator's choice.
+    const isDue =
+      shards === 1 &&
+      call.into === 0 &&
+      this.#ableNodes().length > store.settings().replicationFactor;
+    const choice = {
+      shardsMin: isAutomatic || isDue ? shardsMin(store) : shards + into - 1,
+      nodesMax: 0,
+    };
     const reused = this.#reusable().slice(0, into - 1);
     const full = { ...marked, choice, ...(reused.length > 0 && { reused }) };
     return [full, marked].find((one) => !outdatedMember(store.nodes(), one)) ?? plain;

@@ -80,7 +80,7 @@ export class Replica implements ReplicaView {
    * replica lags.
    */
   readonly access: AccessGuard;
-  readonly lookups = { hits: 0, misses: 0 };
+  readonly lookups = { hits: 0, misses: 0, crossSlots: 0 };
   /** Serves watch queries. */
   readonly changes: ChangeReads;
   readonly commands: ReplicaCommands;

@@ -9,6 +9,7 @@ import type {
   CommandRequest,
   CommandResult,
   GroupLeader,
+  KeyGroups,
   Limits,
   Op,
   OpenSession,
@@ -56,6 +57,8 @@ export interface GroupView {
   readonly stats: StoreStats;
   readonly hits: number;
   readonly misses: number;
+  /** The commands and scripts that failed for lack of a key group. */
+  readonly crossSlots: number;
   /** Size of the change history kept for watches. */
   readonly watchedBytes: number;
   /** The number of slots that the group owns, as applied by this replica. */
@@ -96,11 +99,14 @@ export interface HelloView {
   readonly groupCount: number;
   readonly limits: Limits;
   readonly settingsHash: number;
+  readonly keyGroups?: KeyGroups;
   /** The packed slot map. Empty if it is unchanged since bootstrap. */
   readonly slots: readonly number[];
 }
 
 export interface TopologyView {
+  /** As in `cluster.key_groups`; undefined if there are none. */
+  readonly keyGroups?: string | undefined;
   readonly clusterId: string;
   readonly appliedIndex: number;
   readonly groupCount: number;
@@ -140,7 +146,7 @@ export type LocalRead = { readonly origin: Origin; readonly deadlineMs: number }
 export interface Calls {
   hello(): HelloView | undefined;
   /** The groups that may currently own `key`, or any key if it is undefined. */
-  groupsWith(key: string | undefined): readonly number[];
+  groupsWith(slot: number | undefined): readonly number[];
   slotHistory(): SlotHistory;
   /** The id of a member whose release is too old for this log format, if there is one. */
   outdatedMember(format: number): string | undefined;

@@ -6,13 +6,12 @@
 import {
   Code,
   DecodedOp,
+  type KeyGroups,
   type Op,
   type Origin,
   opRule,
   type ReadResponse,
   type ReadResult,
-  slotOfBinary,
-  slotOfKey,
   validateKey,
 } from '@cashe/codec';
 import type { LongRead } from '../commands/long-read.js';
@@ -31,14 +30,15 @@ export function submitLocalRead(replicas: ReadonlyMap<number, Replica>, read: Lo
   const meta = replicas.get(0);
   if (meta === undefined) return false;
   const { count, slots } = meta.store.groups();
+  const { groups } = meta.store.slots.keys;
   if (read.kind === 'commands') {
-    const replica = count === 1 ? meta : replicas.get(slots[slotOf(read)]!);
+    const replica = count === 1 ? meta : replicas.get(slots[slotOf(read, groups)]!);
     if (replica === undefined) return false;
     if (!replica.leads && (!replica.reads.servesAsFollower || needsLeader(read.request)))
       return false;
     return replica.reads.submit(new CommandRead(read));
   }
-  const group = groupOfOps(read.ops, slots);
+  const group = groupOfOps(read.ops, slots, groups);
   const replica = group === undefined ? undefined : replicas.get(group);
   if (replica === undefined || read.ops.length > replica.limits.batchOpsMax) return false;
   const { origin, deadlineMs, traceparent } = read;
@@ -50,19 +50,23 @@ export function submitLocalRead(replicas: ReadonlyMap<number, Replica>, read: Lo
   return true;
 }
 
-function slotOf({ key }: LocalCommands): number {
-  return key === undefined ? 0 : slotOfBinary(key);
+function slotOf({ key, request }: LocalCommands, groups: KeyGroups): number {
+  return key === undefined ? 0 : groups.slotOf(key, request.database);
 }
 
 /**
  * The group of all the ops' keys. Undefined unless all ops are valid reads of single keys in it.
  */
-function groupOfOps(ops: readonly Op[], slots: ArrayLike<number>): number | undefined {
+function groupOfOps(
+  ops: readonly Op[],
+  slots: ArrayLike<number>,
+  groups: KeyGroups,
+): number | undefined {
   let group: number | undefined;
   for (const { kind, key } of ops) {
     const { does, isRange } = opRule(kind);
     if (does !== 'read' || isRange || validateKey(key) !== undefined) return undefined;
-    const owner = slots[slotOfKey(key)];
+    const owner = slots[groups.slotOfText(key)];
     if (group !== undefined && owner !== group) return undefined;
     group = owner;
   }
@@ -91,8 +95,8 @@ class CommandRead implements PendingRead {
   }
 
   serve(view: ReadView): Attempt {
-    const { access, commands, store } = view;
-    const isOwned = !store.slots.isPartial || commands.ownsSlot(slotOf(this.#read));
+    const { access, commands } = view;
+    const isOwned = commands.ownsKey(this.#read.key, this.#read.request.database);
     // Decline, so that the read gets its redirect or its permission error as a batch.
     if (!isOwned || !access.mayUseKeys(this.origin)) {
       this.fail();

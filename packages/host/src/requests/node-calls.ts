@@ -20,6 +20,7 @@ import {
   type WriteBatch,
   type WriteResponse,
 } from '@cashe/codec';
+import { namedShard } from '@cashe/store';
 import type { AccessGuard, AccessRejection } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';
 import { originAt } from '../access/quotas.js';
@@ -107,8 +108,8 @@ export class NodeCalls implements Calls {
   hello(): HelloView | undefined {
     return this.#cluster?.hello();
   }
-  groupsWith(key: string | undefined): readonly number[] {
-    return this.#cluster?.groupsWith(key) ?? [];
+  groupsWith(slot: number | undefined): readonly number[] {
+    return this.#cluster?.groupsWith(slot) ?? [];
   }
   slotHistory(): SlotHistory {
     const groups = this.#cluster?.replicas.get(0)?.store.groups() ?? this.#history.groups;
@@ -394,7 +395,12 @@ export class NodeCalls implements Calls {
   }
 
   #adminOnce(call: AdminCall, requester: Requester, done: (response: AdminResponse) => void): void {
-    const target = this.#route(groupOfCall(call), requester.origin, 0, Code.WRONG_GROUP);
+    const target = this.#route(
+      groupOfCall(call, this.#cluster),
+      requester.origin,
+      0,
+      Code.WRONG_GROUP,
+    );
     const older = outdatedLeader(call, this.#cluster?.replicas.get(0));
     if (older !== undefined) {
       done(adminRejection(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
@@ -462,7 +468,7 @@ export class NodeCalls implements Calls {
       return;
     }
     const { guard } = cluster;
-    const replica = cluster.replicas.get(groupOfCall(call));
+    const replica = cluster.replicas.get(groupOfCall(call, this.#cluster));
     const leads = replica?.leads === true;
     if (leads && !replica.isSettled) {
       // The leader may not have applied the latest access policy yet.
@@ -546,7 +552,13 @@ const UNKNOWN = Outcome.UNKNOWN;
 /** Deadline for closing a session. It can be short, because an idle session is evicted anyway. */
 const CLOSE_MS = 1000;
 
-function groupOfCall(call: AdminCall): number {
+function groupOfCall(call: AdminCall, cluster: Pick<ClusterParts, 'replicas'> | undefined): number {
+  const groups = cluster?.replicas.get(0)?.store.groups();
+  if (call.kind === 'planSplit' && groups !== undefined) {
+    // The leader of group 0 explains why any other group cannot be split.
+    const group = namedShard(groups, call.group);
+    return groups.slots.includes(group) ? group : 0;
+  }
   return call.kind === 'transferLeadership' ? call.group : 0;
 }
 
@@ -570,7 +582,7 @@ interface ClusterParts {
   readonly transport: Transport;
   readonly leaderless: Leaderless;
   hello(): HelloView;
-  groupsWith(key: string | undefined): readonly number[];
+  groupsWith(slot: number | undefined): readonly number[];
   /** Blocks automatic splits. `holds` is a bit set of `SplitHold` reasons. */
   holdSplits(holds: number): void;
   topology(): TopologyView;

@@ -16,7 +16,6 @@ import {
   type GapReason,
   type Origin,
   type ReadResult,
-  slotOfKey,
 } from '@cashe/codec';
 import type { SlotState, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
@@ -222,7 +221,9 @@ export class ChangeReads {
     const { map, reshard } = store.slots.state;
     const isEmpty = group > 0 && store.slots.count === 0;
     if (reshard === undefined) return isEmpty ? FIRST_POSITION : this.#head();
-    const isAbsent = isEmpty || (range?.isKey === true && map[slotOfKey(range.prefix)] !== group);
+    const isAbsent =
+      isEmpty ||
+      (range?.isKey === true && map[store.slots.keys.groups.slotOfText(range.prefix)] !== group);
     return isAbsent ? { revision: reshard.revision + 1, ordinal: 0 } : this.#head();
   }
 

@@ -18,12 +18,13 @@ import {
   type GapReason,
   type GroupPosition,
   INTEGER_MAX,
+  type KeyGroups,
+  noKeyGroups,
   OpsEncoder,
   type Origin,
   opFor,
   type ReadBatch,
   type ReadResponse,
-  slotOfKey,
   type WatchQuery,
 } from '@cashe/codec';
 import type { Quotas } from '../access/quotas.js';
@@ -42,8 +43,10 @@ export interface WatchSink {
 interface WatchPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** The groups that may currently own `key`, or any key if it is undefined. */
-  groupsWith(key: string | undefined): readonly number[];
+  /** The groups that may currently own `slot`, or any slot if it is undefined. */
+  groupsWith(slot: number | undefined): readonly number[];
+  /** Without it, there are no key groups. */
+  keyGroups?(): KeyGroups | undefined;
   slotHistory(): SlotHistory;
   /** Calls the listener when the groups may have changed; returns how to unsubscribe. */
   onTopology(listener: () => void): () => void;
@@ -81,6 +84,7 @@ export class Watch {
   /** The id of the latest move that this node knew when the watch started. */
   #startId = 0;
   #watched: SlotHistory | undefined;
+  #watchedSlot = 0;
   /** Whether `#pendingPositions` has the first position of a group. */
   #hasNewGroup = false;
   /** By group: position updates without changes that have not been sent to the watcher yet. */
@@ -112,9 +116,11 @@ export class Watch {
   /** The history of the watched slots. */
   get #history(): SlotHistory {
     const all = this.#ports.slotHistory();
-    if (!this.#query.isKey) return all;
-    if (this.#watched?.groups !== all.groups) {
-      this.#watched = all.ofSlot(slotOfKey(this.#query.prefix));
+    const slot = this.#slot;
+    if (slot === undefined) return all;
+    if (this.#watched?.groups !== all.groups || slot !== this.#watchedSlot) {
+      this.#watched = all.ofSlot(slot);
+      this.#watchedSlot = slot;
     }
     return this.#watched;
   }
@@ -394,8 +400,13 @@ export class Watch {
   }
 
   #groupsNow(): readonly number[] {
+    return this.#ports.groupsWith(this.#slot);
+  }
+
+  /** The slot of a single watched key. */
+  get #slot(): number | undefined {
     const { isKey, prefix } = this.#query;
-    return this.#ports.groupsWith(isKey ? prefix : undefined);
+    return isKey ? (this.#ports.keyGroups?.() ?? noKeyGroups).slotOfText(prefix) : undefined;
   }
 
   #end(code: Code, message: string): void {

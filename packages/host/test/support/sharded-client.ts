@@ -1,13 +1,5 @@
 /** Sends commands to the shard that owns their first key, following splits and leader changes. */
-import {
-  Code,
-  encodeCommandRequest,
-  type Op,
-  opFor,
-  RoutingKeys,
-  slotOfKey,
-  unitOf,
-} from '@cashe/codec';
+import { Code, encodeCommandRequest, type Op, opFor, RoutingKeys, unitOf } from '@cashe/codec';
 import { execute, repliesOf } from './command-client.js';
 import { HostClient } from './host-client.js';
 import type { HostCluster } from './host-cluster.js';
@@ -27,10 +19,9 @@ export class ShardedClient {
   }
 
   async #send(op: Op): Promise<unknown> {
-    const slot = slotOfKey(op.key);
     for (;;) {
-      await this.#sim.time.until(() => this.#ownerOf(slot) !== undefined, 20_000, 'an owner');
-      const { group, node } = this.#ownerOf(slot)!;
+      await this.#sim.time.until(() => this.#ownerOf(op.key) !== undefined, 20_000, 'an owner');
+      const { group, node } = this.#ownerOf(op.key)!;
       const client = await this.#clientOf(group, node);
       let response = await client.write(node, [op]);
       // The outcome may be unknown, so the retry has the same sequence number.
@@ -53,9 +44,10 @@ export class ShardedClient {
     }
   }
 
-  #ownerOf(slot: number): { group: number; node: SimNode } | undefined {
+  #ownerOf(key: string): { group: number; node: SimNode } | undefined {
     for (const node of this.#sim.nodes) {
       for (const { group, isSettled, store } of node.cluster?.host.replicas.values() ?? []) {
+        const slot = store.slots.keys.groups.slotOfText(key);
         if (isSettled && store.slots.state.map[slot] === group) return { group, node };
       }
     }

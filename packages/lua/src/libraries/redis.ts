@@ -133,7 +133,9 @@ function replyOfCall(lua: Lua, L: State, run: ScriptRun, nodeCommands: NodeComma
     } else return errorReply('ERR Lua redis lib command arguments must be strings or integers');
   }
   const local = nodeCommands.get(args[0]!.toLowerCase());
-  return local === undefined ? run.context.call(args, run) : local(args, run.context);
+  return local === undefined
+    ? run.context.call(args, run, lua.protectedCalls > 0)
+    : local(args, run.context);
 }
 
 /** The first word of an error is its code, so a single word gets the generic code. */

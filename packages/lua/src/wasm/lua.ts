@@ -49,6 +49,8 @@ export class Lua {
   readonly api: LuaApi;
   /** The main thread. */
   readonly state: State;
+  /** The number of the script's `pcall`s that are running. */
+  protectedCalls = 0;
   readonly memoryBytesMax: number;
   /** The work budget that is charged. It is undefined while the interpreter is set up or reset. */
   #payer: Payer | undefined;

@@ -1,6 +1,7 @@
 /** Derives the config options of the replicated settings from their declarations. */
 import {
   type ChoiceRule,
+  NO_KEY_GROUPS,
   type NumberRule,
   resolveAlias,
   type SettingName,
@@ -9,6 +10,8 @@ import {
   type Settings,
   settingNames,
   settingRules,
+  settingTextError,
+  type TextRule,
 } from '@cashe/codec';
 import { z } from 'zod';
 import type { OptionSpec } from './option.js';
@@ -41,7 +44,7 @@ export function settingOption<Name extends SettingName>(name: Name): OptionSpec<
   const rule: SettingRule = settingRules[name];
   const { about, initial, option } = rule;
   const spec: OptionSpec<unknown> = {
-    ...(rule.kind === 'choice' ? choiceSyntax(rule) : numberSyntax(rule)),
+    ...syntaxOf(rule),
     help: about.charAt(0).toLowerCase() + about.slice(1).replace(/\.$/, ''),
     ...(option?.defaultText === undefined && { fallback: initial }),
     ...option,
@@ -51,6 +54,21 @@ export function settingOption<Name extends SettingName>(name: Name): OptionSpec<
 }
 
 type Syntax<Value> = Pick<OptionSpec<Value>, 'schema' | 'format'>;
+
+function syntaxOf(rule: SettingRule): Syntax<string> | Syntax<number> {
+  if (rule.kind === 'text') return textSyntax(rule);
+  return rule.kind === 'choice' ? choiceSyntax(rule) : numberSyntax(rule);
+}
+
+function textSyntax(rule: TextRule): Syntax<string> {
+  const schema = z.string({ error: 'must be text' }).transform((given, context) => {
+    const text = given === NO_KEY_GROUPS ? '' : given;
+    const message = settingTextError(rule, text);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+    return text;
+  });
+  return { schema, format: (text) => text || NO_KEY_GROUPS };
+}
 
 function choiceSyntax(rule: ChoiceRule): Syntax<string> {
   const schema = z.preprocess(

@@ -2,8 +2,10 @@
 import {
   Code,
   CodecError,
+  decodeKeyUse,
   encodeForwardRequest,
   encodeForwardResponse,
+  encodeKeyUse,
   type ForwardResponse,
   Outcome,
 } from '@cashe/codec';
@@ -138,6 +140,12 @@ function adminKind(call: AdminCall): AdminKind {
       return { $case: 'moveReplica', value: { group, from, to } };
     }
     case 'splitGroup':
+    case 'planSplit': {
+      const { group, into, ignoreLearned } = call;
+      return { $case: call.kind, value: { group, into, ignoreLearned } };
+    }
+    case 'reportKeyUse':
+      return { $case: call.kind, value: encodeKeyUse(call.keyUse) };
     case 'mergeGroup': {
       const { group, into } = call;
       return { $case: call.kind, value: { group, into } };
@@ -177,6 +185,9 @@ function adminCall(kind: AdminKind): AdminCall {
       return { kind: 'uncordonMember', nodeId: kind.value.nodeId };
     case 'moveReplica':
       return { kind: 'moveReplica', ...kind.value };
+    case 'reportKeyUse':
+      return { kind: kind.$case, keyUse: decodeKeyUse(kind.value) };
+    case 'planSplit':
     case 'splitGroup':
     case 'mergeGroup':
       return { kind: kind.$case, ...kind.value };
@@ -239,6 +250,8 @@ function adminResponseKind(reply: AdminResponse): AdminResponseKind | undefined 
       return { $case: 'moveReplica', value: {} };
     case 'splitting':
       return { $case: 'splitGroup', value: { groups: [...reply.groups] } };
+    case 'splitPlan':
+      return { $case: 'planSplit', value: reply.plan };
     case 'merging':
       return { $case: 'mergeGroup', value: { group: reply.group, into: reply.into } };
     case 'transferred': {
@@ -268,6 +281,8 @@ function adminResponseOf(wire: ForwardedAdminAnswer): AdminResponse {
       return { kind: 'admin', result: 'cordonSet' };
     case 'moveReplica':
       return { kind: 'admin', result: 'replicaMoving' };
+    case 'planSplit':
+      return { kind: 'admin', result: 'splitPlan', plan: kind.value };
     case 'splitGroup':
       return { kind: 'admin', result: 'splitting', groups: kind.value.groups };
     case 'mergeGroup':

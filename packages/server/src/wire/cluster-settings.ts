@@ -7,7 +7,7 @@ import {
   type Settings,
   type SettingsChanges,
   settingNames,
-  settingNumber,
+  settingOnWire,
   settingRules,
   settingsFrom,
   settingValue,
@@ -35,8 +35,8 @@ export function settingsMessage(settings: Settings): ClusterSettings {
 }
 
 function numbersOf(settings: Settings): Numbers {
-  const numbers = settingNames.map((name) => [name, settingNumber(name, settings[name])]);
-  return Object.fromEntries(numbers) as Numbers & Record<SettingName, number>;
+  const numbers = settingNames.map((name) => [name, settingOnWire(name, settings[name])]);
+  return Object.fromEntries(numbers) as Numbers & Record<SettingName, number | string>;
 }
 
 /**
@@ -44,7 +44,7 @@ function numbersOf(settings: Settings): Numbers {
  */
 export function settingsOf(message: ClusterSettings | undefined): Settings {
   if (message?.cache === undefined) throw new CodecError('settings are missing');
-  const provided: Partial<Record<SettingName, number | undefined>> = {
+  const provided: Partial<Record<SettingName, number | string | undefined>> = {
     ...message.cache,
     ...message,
   };
@@ -56,7 +56,7 @@ export function settingsOf(message: ClusterSettings | undefined): Settings {
 export function changesMessage(changes: SettingsChanges): ChangesMessage {
   const numbers = changeableSettings.map((name) => {
     const value = changes[name];
-    if (value !== undefined) return [name, settingNumber(name, value)];
+    if (value !== undefined) return [name, settingOnWire(name, value)];
     // The `eviction` and `reads` enums are not optional in the message, so 0 means "unchanged".
     return [name, name === 'eviction' || name === 'reads' ? 0 : undefined];
   });

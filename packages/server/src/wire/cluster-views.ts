@@ -51,6 +51,7 @@ export function topologyResponse(topology: TopologyView): WatchTopologyResponse 
     leaders: topology.leaders.map(leaderMessage),
     replicas: topology.replicas.map(placeMessage),
     slots: [...topology.slots],
+    keyGroups: topology.keyGroups,
   };
 }
 

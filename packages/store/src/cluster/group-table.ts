@@ -18,7 +18,7 @@ import { GROUPS_MAX } from '../limits.js';
 import type { GroupsState, RangeMove, SlotPart, Split } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica } from '../types.js';
 import { withMoves } from './range-moves.js';
-import { isResharded, retiredGroups, shardsOf } from './shards.js';
+import { isResharded, retiredGroups, shardsOf, splitRanges } from './shards.js';
 
 type SplitGroup = Extract<ControlOp, { kind: 'splitGroup' }>;
 type MergeGroup = Extract<ControlOp, { kind: 'mergeGroup' }>;
@@ -58,11 +58,10 @@ export class GroupTable {
     if (count + into - kept - reused.length > GROUPS_MAX) {
       return rejected(`there would be more than ${GROUPS_MAX} groups`);
     }
-    const edge = (part: number): number => first + Math.floor(((end - first) * part) / into);
-    const parts = Array.from({ length: into - kept }, (_, at): SlotPart => {
-      const part = at + kept;
+    const ranges = splitRanges({ first, end }, into).slice(kept);
+    const parts = ranges.map((range, at): SlotPart => {
       const target = reused[at]?.group ?? count + at - reused.length;
-      return { group: target, first: edge(part), end: edge(part + 1) };
+      return { group: target, ...range };
     });
     const voters = nodeUids.map((_, place) => index + place);
     const created = parts.slice(reused.length);

@@ -1,6 +1,8 @@
 /** Questions about the meta group's table of groups. */
 import type { GroupsState, SlotPart } from '../slots/types.js';
 
+type SlotRange = Pick<SlotPart, 'first' | 'end'>;
+
 /** The groups that own slots, in slot order. Each owns one range. */
 export function shardsOf({ slots }: Pick<GroupsState, 'slots'>): SlotPart[] {
   return Array.from(new Set(slots), (group) => {
@@ -24,4 +26,20 @@ export function mergeTarget({ slots, split }: GroupsState): number | undefined {
 /** Whether a split or merge has ever started. */
 export function isResharded({ later, moves }: GroupsState): boolean {
   return later.length > 0 || moves !== undefined;
+}
+
+/** A shard owns one range of slots, so the first and the last slot tell. */
+export function hasOneShard({ slots, split }: GroupsState): boolean {
+  return split === undefined && slots[0] === slots.at(-1);
+}
+
+/** The ranges of slots that a split of a shard leaves. */
+export function splitRanges({ first, end }: SlotRange, into: number): SlotRange[] {
+  const edge = (part: number): number => first + Math.floor(((end - first) * part) / into);
+  return Array.from({ length: into }, (_, part) => ({ first: edge(part), end: edge(part + 1) }));
+}
+
+/** In a request to split, group 0 stands for the only shard, whatever its number. */
+export function namedShard(groups: GroupsState, group: number): number {
+  return group === 0 && hasOneShard(groups) ? groups.slots[0]! : group;
 }

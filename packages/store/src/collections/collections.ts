@@ -54,6 +54,12 @@ export class Collections {
     return this.size === 0 ? 0 : (this.byRecord.get(record)?.bytes ?? 0);
   }
 
+  forEach(visit: (record: number, bytes: number) => void): void {
+    this.byRecord.forEach(({ bytes }, record) => {
+      visit(record, bytes);
+    });
+  }
+
   /** Sets or removes the record's tree, and releases the one that it replaces. */
   replace(record: number, tree: ElementTree | undefined): void {
     const bytes = tree?.elementBytes ?? 0;

@@ -31,6 +31,7 @@ import {
 } from '../limits.js';
 import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
+import { KeySlots } from '../slots/key-slots.js';
 import { SlotCounts } from '../slots/slot-counts.js';
 import type { KeyWatcher } from '../slots/types.js';
 import { SpanTable } from '../spans/span-table.js';
@@ -83,7 +84,7 @@ export class Engine {
   readonly libraries: Libraries = new Libraries();
   readonly databases: Databases;
   /** Counts all records except the flushed ones. */
-  readonly slotCounts: SlotCounts = new SlotCounts();
+  slotCounts: SlotCounts;
   readonly digests: RecordDigests;
   readonly list: RecencyList;
   readonly restart: TtlRestart;
@@ -124,6 +125,7 @@ export class Engine {
     this.index = new KeyIndex(this.pages);
     this.indexes = [this.index];
     this.capacity = new Capacity(settings);
+    this.slotCounts = new SlotCounts(new KeySlots(settings));
     this.tags = new Tags(this.records, this.capacity, seed);
     this.locks = new Locks(this.capacity);
     this.digests = new RecordDigests(this.records, this.ttlTable, this.tags, this.locks);
@@ -167,6 +169,16 @@ export class Engine {
   sizeOf(database: number): number {
     const { ownsSlot } = this;
     return ownsSlot ? this.slotCounts.count(database, ownsSlot) : this.databases.size(database);
+  }
+
+  /** Counts all keys again, because the key groups have changed. */
+  recountSlots(keySlots: KeySlots): void {
+    const { databases, pages, records } = this;
+    this.slotCounts = new SlotCounts(keySlots);
+    for (let record = 1; record < records.end; record++) {
+      if (!records.isLive(record) || databases.isFlushed(record)) continue;
+      this.slotCounts.change(pages.peek(record), 1);
+    }
   }
 
   /** Returns the cluster time at which a record expires, or 0 if it has no TTL. */

@@ -20,6 +20,10 @@ export class RecordMap<Value> {
     this.size += range.set(record, value).size;
   }
 
+  forEach(visit: (value: Value, record: number) => void): void {
+    for (const range of this.ranges) range.forEach(visit);
+  }
+
   delete(record: number): void {
     if (this.ranges[record >>> RANGE_BITS]?.delete(record)) this.size--;
   }

@@ -15,7 +15,7 @@ import {
   type SettingValue,
   SLOT_COUNT,
   type SlotStep,
-  settingNumber,
+  settingOnWire,
   settingRules,
   settingValue,
   type WireReader,
@@ -137,10 +137,10 @@ function fromMessage({ $case: kind, value }: ControlMessage): ControlOp {
 
 function changesMessage(changes: SettingsChanges): ChangesMessage {
   // These two enum fields are not optional in the message; 0 means unchanged.
-  const numbers: Partial<Record<ChangeableSetting, number>> = { eviction: 0, reads: 0 };
+  const numbers: Partial<Record<ChangeableSetting, number | string>> = { eviction: 0, reads: 0 };
   for (const name of changeableSettings) {
     const value = changes[name];
-    if (value !== undefined) numbers[name] = settingNumber(name, value);
+    if (value !== undefined) numbers[name] = settingOnWire(name, value);
   }
   return numbers as ChangesMessage;
 }

@@ -7,14 +7,7 @@
  * visited again, only its differences from that fork are sent. A fork keeps the leaves that edits
  * replace, so once those take too much memory, changed collections are visited before their turn.
  */
-import {
-  type Bytes,
-  binaryOf,
-  type KeyPlace,
-  MovedKeysWriter,
-  slotOfKeyAt,
-  writeBinary,
-} from '@cashe/codec';
+import { type Bytes, binaryOf, type KeyPlace, MovedKeysWriter, writeBinary } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { TreeDiff } from '../collections/tree-diff.js';
 import type { Engine } from '../engine/engine.js';
@@ -127,7 +120,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   removed(key: KeyPlace): void {
     const { isWanted, keysOnly } = this.#options;
     const { bytes, keyEnd, keyStart } = key;
-    if (keysOnly || !isWanted(slotOfKeyAt(bytes, keyStart, keyEnd))) return;
+    if (keysOnly || !isWanted(this.#engine.slotCounts.keySlots.slotAt(key))) return;
     this.#forget(key);
     if (this.#gone.length >= GONE_KEYS_MAX || this.#goneBytes >= GONE_BYTES_MAX) {
       this.isBroken = true;
@@ -205,7 +198,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   #visit(record: number, writer: MovedKeysWriter, nowMs: number): void {
     const { collections, databases, pages, tags } = this.#engine;
     const item = pages.peek(record);
-    if (!this.#options.isWanted(slotOfKeyAt(item.bytes, item.keyStart, item.keyEnd))) return;
+    if (!this.#options.isWanted(this.#engine.slotCounts.keySlots.slotAt(item))) return;
     if (this.#options.keysOnly) {
       writer.gone(item);
       return;

@@ -9,10 +9,12 @@ import {
   encodeCountPage,
   encodeScanPage,
   HASH_CLOCK,
+  INTEGER_MAX,
   type MovedKey,
   type OpKind,
   packSlots,
   type ReadResult,
+  SLOT_COUNT,
 } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { layoutOf, runOf } from '../collections/layouts.js';
@@ -164,7 +166,7 @@ export function slotsPayload({ state }: Pick<SlotTable, 'state'>): Uint8Array {
 export function withSlots(
   kind: OpKind,
   result: ReadResult,
-  { state }: Pick<SlotTable, 'state'>,
+  { count, keys, state }: SlotTable,
 ): ReadResult {
   if (!result.found) return result;
   const slots = packSlots(state.map);
@@ -172,7 +174,10 @@ export function withSlots(
     kind === 'count'
       ? encodeCountPage({ ...decodeCountPage(result.value), slots })
       : encodeScanPage({ ...decodeScanPage(result.value), slots });
-  return { ...result, value };
+  if (kind !== 'clear' || keys.arePlain || count === SLOT_COUNT) return { ...result, value };
+  // An SDK without key groups would compare a key's revision with that of the wrong shard, and
+  // might spare the key. It gets a limit that spares none, and newer SDKs read `version`.
+  return { ...result, value, revision: INTEGER_MAX, version: result.revision };
 }
 
 const nothing = {

@@ -18,13 +18,14 @@ import {
   initialSlots,
   type KeyPlace,
   packSlots,
+  type Settings,
   SLOT_COUNT,
   type SlotMap,
-  slotOfKeyAt,
 } from '@cashe/codec';
 import { type ControlResponse, controlDone } from '../control-response.js';
 import { Hash64 } from '../digest/hash.js';
 import type { StoreGenesis } from '../types.js';
+import { KeySlots } from './key-slots.js';
 import type { Grant, SlotState, SlotsView, Usage } from './types.js';
 
 type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
@@ -35,12 +36,17 @@ export const noUsage: Usage = Object.freeze({ bytes: 0, entries: 0 });
 export class SlotTable implements SlotsView {
   /** True until the first migration step is applied in this group. */
   isInitial = true;
+  keys: KeySlots;
   readonly #own: number;
   readonly #isNew: boolean;
+  /** Whether the cluster was created with several groups. */
+  readonly #hasPeers: boolean;
   #state: SlotState;
   #count: number;
 
-  constructor({ groupId, groupCount }: Pick<StoreGenesis, 'groupId' | 'groupCount'>) {
+  constructor({ groupId, groupCount, settings }: StoreGenesis) {
+    this.keys = new KeySlots(settings);
+    this.#hasPeers = groupCount > 1;
     this.#own = groupId;
     this.#isNew = groupId >= groupCount;
     const map = initialSlots(groupCount);
@@ -48,6 +54,20 @@ export class SlotTable implements SlotsView {
     const idle = { taking: undefined, giving: undefined, hasStrays: false };
     this.#state = { map, ...idle, room, grant: undefined };
     this.#count = room;
+    this.#expectStrayOps();
+  }
+
+  /** Adopts the key groups of the settings. Returns true if they have changed. */
+  regroup(settings: Settings): boolean {
+    if (this.keys.follows(settings)) return false;
+    this.keys = new KeySlots(settings);
+    this.#expectStrayOps();
+    return true;
+  }
+
+  /** Clients that do not know the key groups need redirects, as they do after a split. */
+  #expectStrayOps(): void {
+    if (this.#hasPeers && !this.keys.arePlain) this.isInitial = false;
   }
 
   get state(): SlotState {
@@ -66,18 +86,23 @@ export class SlotTable implements SlotsView {
     return this.#count;
   }
 
-  groupOf({ bytes, keyStart, keyEnd }: KeyPlace): number {
-    return this.#state.map[slotOfKeyAt(bytes, keyStart, keyEnd)]!;
+  groupOf(key: KeyPlace): number {
+    return this.#state.map[this.keys.slotAt(key)]!;
   }
 
   has(key: KeyPlace): boolean {
     return this.#count === SLOT_COUNT || this.groupOf(key) === this.#own;
   }
 
+  /** Whether an op on the key may run here now. */
+  serves(key: KeyPlace): boolean {
+    return this.has(key) && !this.keys.isChangingAt(key);
+  }
+
   /** Whether the key's slot is being imported by this group. */
-  takes({ bytes, keyStart, keyEnd }: KeyPlace): boolean {
+  takes(key: KeyPlace): boolean {
     const { taking } = this.#state;
-    const slot = slotOfKeyAt(bytes, keyStart, keyEnd);
+    const slot = this.keys.slotAt(key);
     return taking !== undefined && slot >= taking.first && slot < taking.end;
   }
 
@@ -85,9 +110,9 @@ export class SlotTable implements SlotsView {
    * Whether this group has stopped serving the key's slot for an outgoing migration that is
    * unfinished.
    */
-  gives({ bytes, keyStart, keyEnd }: KeyPlace): boolean {
+  gives(key: KeyPlace): boolean {
     const { giving } = this.#state;
-    const slot = slotOfKeyAt(bytes, keyStart, keyEnd);
+    const slot = this.keys.slotAt(key);
     return giving !== undefined && slot >= giving.first && slot < giving.end;
   }
 

@@ -1,5 +1,6 @@
 /** Public types for slot ownership, slot migration, splits and merges. */
-import type { KeyPlace, ShardChoice, SlotMap } from '@cashe/codec';
+import type { Bytes, KeyPlace, ShardChoice, SlotMap } from '@cashe/codec';
+import type { KeySlots } from './key-slots.js';
 
 /** A migration of the slots from `first` up to `end`. `group` is the other group involved. */
 export interface SlotMove {
@@ -65,6 +66,7 @@ export interface Grant {
 /** A read-only view of a group's slots and migration state. */
 export interface SlotsView {
   readonly state: SlotState;
+  readonly keys: KeySlots;
   readonly count: number;
   /**
    * Whether a split created this group or has moved its slots, so ops may arrive for slots it does
@@ -150,3 +152,6 @@ export interface GroupsState {
   /** Absent unless a release with merges has recorded it. */
   readonly choice?: ShardChoice;
 }
+
+/** A key in its stored form, and the keys and bytes that it stands for. */
+export type SampleVisitor = (key: Bytes, keys: number, bytes: number) => void;

@@ -7,7 +7,7 @@ import {
   type SettingName,
   type Settings,
   settingNames,
-  settingNumber,
+  settingOnWire,
   settingRules,
   settingsFrom,
 } from '@cashe/codec';
@@ -92,7 +92,9 @@ export function writeHeader(writer: Writer, header: SnapshotHeader): void {
   });
   writer.begin(SETTINGS_FIELD, 64);
   for (const [field, name] of settingFields) {
-    writer.uint(field, settingNumber(name, header.settings[name]) - firstNumber(name));
+    const value = settingOnWire(name, header.settings[name]);
+    if (typeof value === 'string') writer.string(field, value);
+    else writer.uint(field, value - firstNumber(name));
   }
   writer.end();
   const { flushes } = header;
@@ -102,7 +104,7 @@ export function writeHeader(writer: Writer, header: SnapshotHeader): void {
 
 export function readHeader(body: Uint8Array): SnapshotHeader {
   const values: Record<Scalar, number> = zeros(scalars);
-  const numbers: Record<SettingName, number> = zeros(settingNames);
+  const numbers: Record<SettingName, number | string> = zeros(settingNames);
   const reader = createReader(body);
   const flushed: number[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -119,9 +121,10 @@ export function readHeader(body: Uint8Array): SnapshotHeader {
     }
     const outer = reader.enter();
     for (let inner = reader.next(); inner !== 0; inner = reader.next()) {
-      const name = settingFields.get(inner / 8);
-      if (name === undefined) throw unknownField('header', inner);
-      numbers[name] = reader.uint() + firstNumber(name);
+      const name = settingFields.get(inner >>> 3);
+      const isText = name !== undefined && settingRules[name].kind === 'text';
+      if (name === undefined || inner % 8 !== (isText ? 2 : 0)) throw unknownField('header', inner);
+      numbers[name] = isText ? reader.string() : reader.uint() + firstNumber(name);
     }
     reader.leave(outer);
   }

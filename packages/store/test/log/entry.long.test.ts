@@ -10,7 +10,7 @@ import {
   keySpanOf,
   keyText,
   RECENCY_HINTS_MAX,
-  settingNumber,
+  settingOnWire,
 } from '@cashe/codec';
 import {
   EntryPayload as Generated,
@@ -71,7 +71,7 @@ function controlCase(control: ControlOp): GeneratedHeader['command'] {
       const { changes, revision } = control;
       const specified = changeableSettings.flatMap((name) => {
         const value = changes[name];
-        return value === undefined ? [] : [[name, settingNumber(name, value)]];
+        return value === undefined ? [] : [[name, settingOnWire(name, value)]];
       });
       const message = SettingsChanges.fromPartial(Object.fromEntries(specified));
       return { $case: 'changeSettings', value: { changes: message, revision } };

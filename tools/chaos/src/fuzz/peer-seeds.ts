@@ -213,6 +213,8 @@ function adminCalls(nodeId: string): readonly AdminKind[] {
     moveReplica,
     splitGroup,
     mergeGroup,
+    planSplit: { group: 0, into: 2 },
+    reportKeyUse: '[0,"fuzz:* *part*","eval: example"]',
     transferLeadership,
     getAccess: {},
     setAccess,

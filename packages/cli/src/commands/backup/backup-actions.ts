@@ -77,7 +77,9 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
     restore: (file, options) => {
       const settings = async () =>
         (await withNode(openCluster, options, (api) => api.status())).cache;
-      return restore(openKv, io, file, options, settings);
+      const setKeyGroups = (keyGroups: string) =>
+        withNode(openCluster, options, (api) => api.changeSettings({ keyGroups }));
+      return restore(openKv, io, file, options, settings, setKeyGroups);
     },
   };
 }

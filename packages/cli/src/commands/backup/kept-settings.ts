@@ -1,6 +1,14 @@
 /** Compares the settings that decide which keys a cluster keeps with those of a backup. */
-import { settingRules, settingValue } from '@cashe/codec';
+import {
+  CodecError,
+  decodeKeyUse,
+  joinKeyGroups,
+  KeyGroups,
+  settingRules,
+  settingValue,
+} from '@cashe/codec';
 import type { CacheSettings } from '@cashe/proto';
+import { CommandError } from '../../program/exit-codes.js';
 
 const names = ['eviction', 'bytesMax', 'entriesMax', 'defaultTtlMs', 'ttlAfterRestart'] as const;
 
@@ -21,4 +29,32 @@ export function settingDifferences(saved: CacheSettings, current: CacheSettings)
     const difference = `${key} is ${now} here, but ${before} in the backup`;
     return [`${difference}; to match it, run: cashe config set ${key} ${before}`];
   });
+}
+
+/** Sets `cluster.key_groups`. Rejects with a CommandError. */
+export type SetKeyGroups = (text: string) => Promise<unknown>;
+
+/**
+ * Adds the backup's key groups, which a sharded cluster allows only before it has their keys. The
+ * learned ones count too, since a rare script may not run again before a split. Returns a note.
+ */
+export async function addKeyGroups(
+  saved: CacheSettings,
+  current: CacheSettings,
+  set: SetKeyGroups,
+): Promise<string | undefined> {
+  try {
+    const [before, now] = [keyGroupsOf(saved), keyGroupsOf(current)];
+    if (before.patterns.every((patterns) => now.keepsTogether(patterns))) return undefined;
+    // The present groups come first and unchanged, so that they keep their slots.
+    await set([current.keyGroups, before.text].filter(Boolean).join(', '));
+    return `added the key groups of the backup to cluster.key_groups: ${before.text}`;
+  } catch (error) {
+    if (!(error instanceof CodecError || error instanceof CommandError)) throw error;
+    return `warning: the key groups of the backup were not added: ${error.message}`;
+  }
+}
+
+function keyGroupsOf({ keyGroups = '', keyUse = '' }: CacheSettings): KeyGroups {
+  return joinKeyGroups(KeyGroups.parse(keyGroups), decodeKeyUse(keyUse).groups);
 }

@@ -15,7 +15,7 @@ import { clusterDestination, type Destination } from '../import/destination.js';
 import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { readBackup } from './backup-file.js';
 import { keyCountOf, Progress } from './backup-progress.js';
-import { isAsLarge, settingDifferences } from './kept-settings.js';
+import { addKeyGroups, isAsLarge, type SetKeyGroups, settingDifferences } from './kept-settings.js';
 import { itemsTtlMs, PartWriter, withReserve, writeLibrary } from './part-writer.js';
 
 const batchEntriesMax = 1_000;
@@ -38,10 +38,13 @@ export async function restore(
   file: string,
   options: CallOptions & { readonly keepTtl: boolean },
   readSettings: () => Promise<CacheSettings | undefined>,
+  setKeyGroups: SetKeyGroups,
 ): Promise<number> {
   const { total, settings } = await inspect(file);
   return withKv(open, options, async (kv) => {
     const current = settings && (await readSettings());
+    const note = settings && current && (await addKeyGroups(settings, current, setKeyGroups));
+    if (note !== undefined) io.printError(`cashe: ${note}`);
     const usesReserve =
       settings !== undefined && current !== undefined && isAsLarge(settings, current);
     const run = new Restore(kv, io, total, { keepsTtl: options.keepTtl, usesReserve });

@@ -12,6 +12,7 @@ import { untilLeft } from './leave-progress.js';
 import { merge } from './merge-command.js';
 import { collectSteps } from './node-steps.js';
 import { findOutages, localLayout, metaLayout } from './outages.js';
+import { split } from './split-command.js';
 import { collectStatus, showStatus } from './status-command.js';
 
 export type ClusterActions = Pick<
@@ -77,7 +78,8 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
       await io.write(`group ${group} moves from ${from} to ${to}: see cashe groups for progress\n`);
       return exitCodes.ok;
     },
-    split: (group, into, options) => split(open, io, { group, into }, options),
+    split: (group, into, { ignoreLearned, ...options }) =>
+      split(open, io, { group, into, ...(ignoreLearned && { ignoreLearned }) }, options),
     merge: (request, options) => merge(open, io, request, options),
     transfer: async (id, options) => {
       const leader = await withNode(open, options, (api) =>
@@ -108,16 +110,4 @@ async function showGroups(
 
 function membersJson(members: readonly Member[]): string {
   return `${JSON.stringify(members.map(Member.toJSON), null, 2)}\n`;
-}
-
-async function split(
-  open: OpenCluster,
-  io: Io,
-  request: { readonly group: number; readonly into: number },
-  options: CallOptions,
-): Promise<number> {
-  const groups = await withNode(open, options, (api) => api.splitGroup(request));
-  const to = groups.length === 1 ? `group ${groups[0]}` : `groups ${groups.join(', ')}`;
-  await io.write(`keys of group ${request.group} move to ${to}: see cashe groups for progress\n`);
-  return exitCodes.ok;
 }

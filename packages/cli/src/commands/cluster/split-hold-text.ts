@@ -20,7 +20,7 @@ export function heldSplits({ cache }: StatusResponse, isSharded: boolean): HeldS
   if (cache?.autoSplit === AutoSplit.ON || isSharded || reasons.length === 0) return undefined;
   return {
     reasons,
-    release: `make sure that all clients work with shards, then run ${releaseCommand}`,
+    release: `check cashe split 0 --dry-run, then run cashe split 0 or ${releaseCommand}`,
   };
 }
 

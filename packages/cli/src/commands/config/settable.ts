@@ -46,7 +46,10 @@ export type Settable = ClusterSetting | NodeSetting;
 type Kind = Pick<OptionSpec<unknown>, 'schema' | 'format'>;
 
 export const settables: readonly Settable[] = [
-  ...changeableSettings.map(ofCluster),
+  // `cashe split --dry-run` shows what the cluster has learned.
+  ...changeableSettings
+    .filter((name) => name !== 'keyUse' && name !== 'nextKeyGroups')
+    .map(ofCluster),
   logLevel(),
   ofNode('limits.unary_calls_max', 'unaryCallsMax'),
   ofNode('limits.session_streams_max', 'sessionStreamsMax'),

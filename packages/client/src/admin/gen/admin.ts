@@ -83,6 +83,14 @@ export interface Admin {
     options?: AdminCallOptions,
   ): Promise<messages.SplitGroupResponse>;
   /**
+   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
+   * permission.
+   */
+  planSplit(
+    request?: Input<messages.PlanSplitRequest>,
+    options?: AdminCallOptions,
+  ): Promise<messages.PlanSplitResponse>;
+  /**
    * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
    * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
    * with RESOURCE_EXHAUSTED if the data would not fit. Requires the admin permission.
@@ -175,6 +183,7 @@ export function createAdmin(load: () => Promise<AdminInvoker>): Admin {
     uncordonMember: unary('UncordonMember'),
     moveReplica: unary('MoveReplica'),
     splitGroup: unary('SplitGroup'),
+    planSplit: unary('PlanSplit'),
     mergeGroup: unary('MergeGroup'),
     transferLeadership: unary('TransferLeadership'),
     getAccess: unary('GetAccess'),

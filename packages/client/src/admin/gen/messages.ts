@@ -366,6 +366,12 @@ export interface CacheSettings {
   replyBytesMax?: number | undefined;
   /** Maximum time of one command, transaction or script, in ms. 0 means 3,000. */
   commandMsMax?: number | undefined;
+  /** Patterns of keys that share a slot, such as "bull:*, jobs jobs:*". Commas separate the groups. */
+  keyGroups?: string | undefined;
+  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  nextKeyGroups?: string | undefined;
+  /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
+  keyUse?: string | undefined;
 }
 
 /** StepProgress describes a step of starting a node, or of bringing a replica up to date. */
@@ -711,19 +717,65 @@ export interface MoveReplicaResponse {
 
 /** SplitGroupRequest names the group to split. */
 export interface SplitGroupRequest {
-  /** Group 0 holds keys only until the first split, which migrates all of them to new groups. */
+  /**
+   * Group 0 holds keys only until the first split, which migrates all of them to new groups. After
+   * merges into one shard, 0 stands for that shard.
+   */
   group: number;
   /**
    * Number of groups among which the keys are divided, at least 2. If 0, a shard is split in two,
    * and a group that owns all slots is split into one shard per node.
    */
   into: number;
+  /** Do not add the learned key groups to `cluster.key_groups` before splitting the only shard. */
+  ignoreLearned?: boolean | undefined;
 }
 
 /** SplitGroupResponse describes the split that has started. */
 export interface SplitGroupResponse {
   /** The new groups. */
   groups: number[];
+}
+
+/** PlanSplitRequest has the fields of SplitGroupRequest. */
+export interface PlanSplitRequest {
+  group: number;
+  into: number;
+  ignoreLearned?: boolean | undefined;
+}
+
+/** PlanSplitResponse describes a split. Sizes are estimated from a sample of a large shard's keys. */
+export interface PlanSplitResponse {
+  /** The group that would be split. */
+  group: number;
+  /** The resulting shards, in slot order. */
+  shards: PlannedShard[];
+  keyGroups: PlannedKeyGroup[];
+  /** For how long the cluster has observed its commands. 0 if it has not. */
+  observedMs: number;
+  /** Commands that were seen, and that would fail after the split. */
+  failures: string[];
+  /** Other reasons not to split yet. */
+  warnings: string[];
+}
+
+/** PlannedShard is a shard that a split would leave. */
+export interface PlannedShard {
+  firstSlot: number;
+  lastSlot: number;
+  keys: number;
+  bytes: number;
+}
+
+/** PlannedKeyGroup is a set of keys that a split would keep together. */
+export interface PlannedKeyGroup {
+  /** As in `cluster.key_groups`. */
+  patterns: string;
+  /** False if `cluster.key_groups` already has the group. */
+  learned: boolean;
+  slot: number;
+  keys: number;
+  bytes: number;
 }
 
 /** MergeGroupRequest names the shard to merge and the one that receives its keys. */
@@ -943,6 +995,12 @@ export interface SettingsChanges {
   replyBytesMax?: number | undefined;
   /** The time limit of a command, as in CacheSettings; at most 60,000. */
   commandMsMax?: number | undefined;
+  /** Patterns of keys that share a slot, such as "bull:*, jobs jobs:*". Commas separate the groups. */
+  keyGroups?: string | undefined;
+  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  nextKeyGroups?: string | undefined;
+  /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
+  keyUse?: string | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */
@@ -1126,4 +1184,6 @@ export interface WatchTopologyResponse {
    * ends.
    */
   slots: number[];
+  /** As in CacheSettings. */
+  keyGroups?: string | undefined;
 }

@@ -98,6 +98,9 @@ export const messageSchemas: MessageSchemas = {
     {"number":41,"name":"requestBytesMax","kind":"uint32","isOptional":true},
     {"number":42,"name":"replyBytesMax","kind":"uint32","isOptional":true},
     {"number":43,"name":"commandMsMax","kind":"uint32","isOptional":true},
+    {"number":50,"name":"keyGroups","kind":"string","isOptional":true},
+    {"number":51,"name":"nextKeyGroups","kind":"string","isOptional":true},
+    {"number":52,"name":"keyUse","kind":"string","isOptional":true},
   ],
   StepProgress: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -277,9 +280,36 @@ export const messageSchemas: MessageSchemas = {
   SplitGroupRequest: [
     {"number":1,"name":"group","kind":"uint32"},
     {"number":2,"name":"into","kind":"uint32"},
+    {"number":3,"name":"ignoreLearned","kind":"bool","isOptional":true},
   ],
   SplitGroupResponse: [
     {"number":1,"name":"groups","kind":"uint32","isRepeated":true},
+  ],
+  PlanSplitRequest: [
+    {"number":1,"name":"group","kind":"uint32"},
+    {"number":2,"name":"into","kind":"uint32"},
+    {"number":3,"name":"ignoreLearned","kind":"bool","isOptional":true},
+  ],
+  PlanSplitResponse: [
+    {"number":1,"name":"group","kind":"uint32"},
+    {"number":2,"name":"shards","kind":"message","message":"PlannedShard","isRepeated":true},
+    {"number":3,"name":"keyGroups","kind":"message","message":"PlannedKeyGroup","isRepeated":true},
+    {"number":4,"name":"observedMs","kind":"uint64"},
+    {"number":5,"name":"failures","kind":"string","isRepeated":true},
+    {"number":6,"name":"warnings","kind":"string","isRepeated":true},
+  ],
+  PlannedShard: [
+    {"number":1,"name":"firstSlot","kind":"uint32"},
+    {"number":2,"name":"lastSlot","kind":"uint32"},
+    {"number":3,"name":"keys","kind":"uint64"},
+    {"number":4,"name":"bytes","kind":"uint64"},
+  ],
+  PlannedKeyGroup: [
+    {"number":1,"name":"patterns","kind":"string"},
+    {"number":2,"name":"learned","kind":"bool"},
+    {"number":3,"name":"slot","kind":"uint32"},
+    {"number":4,"name":"keys","kind":"uint64"},
+    {"number":5,"name":"bytes","kind":"uint64"},
   ],
   MergeGroupRequest: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -370,6 +400,9 @@ export const messageSchemas: MessageSchemas = {
     {"number":41,"name":"requestBytesMax","kind":"uint32","isOptional":true},
     {"number":42,"name":"replyBytesMax","kind":"uint32","isOptional":true},
     {"number":43,"name":"commandMsMax","kind":"uint32","isOptional":true},
+    {"number":50,"name":"keyGroups","kind":"string","isOptional":true},
+    {"number":51,"name":"nextKeyGroups","kind":"string","isOptional":true},
+    {"number":52,"name":"keyUse","kind":"string","isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},
@@ -451,6 +484,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":5,"name":"leaders","kind":"message","message":"GroupLeader","isRepeated":true},
     {"number":6,"name":"replicas","kind":"message","message":"ReplicaPlace","isRepeated":true},
     {"number":7,"name":"slots","kind":"uint32","isRepeated":true},
+    {"number":8,"name":"keyGroups","kind":"string","isOptional":true},
   ],
 };
 
@@ -465,6 +499,7 @@ export const methodSchemas: Readonly<Record<string, MethodSchema>> = {
   UncordonMember: {"path":"/cashe.v1.Cluster/UncordonMember","request":"UncordonMemberRequest","response":"UncordonMemberResponse","effect":"write"},
   MoveReplica: {"path":"/cashe.v1.Cluster/MoveReplica","request":"MoveReplicaRequest","response":"MoveReplicaResponse","effect":"write"},
   SplitGroup: {"path":"/cashe.v1.Cluster/SplitGroup","request":"SplitGroupRequest","response":"SplitGroupResponse","effect":"write"},
+  PlanSplit: {"path":"/cashe.v1.Cluster/PlanSplit","request":"PlanSplitRequest","response":"PlanSplitResponse","effect":"write"},
   MergeGroup: {"path":"/cashe.v1.Cluster/MergeGroup","request":"MergeGroupRequest","response":"MergeGroupResponse","effect":"write"},
   TransferLeadership: {"path":"/cashe.v1.Cluster/TransferLeadership","request":"TransferLeadershipRequest","response":"TransferLeadershipResponse","effect":"write"},
   GetAccess: {"path":"/cashe.v1.Cluster/GetAccess","request":"GetAccessRequest","response":"GetAccessResponse","effect":"read"},

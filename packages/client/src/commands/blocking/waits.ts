@@ -123,7 +123,6 @@ class Wait implements BlockingPorts<Result>, Attempt {
   readonly #shared: Shared;
   readonly #options: UnitOptions;
   readonly #command: BlockedCommand<Result>;
-  readonly #routingKey: string;
   readonly #isTooLarge: boolean;
   #wait: CommandWait;
   /** The group of the latest poll. */
@@ -138,10 +137,15 @@ class Wait implements BlockingPorts<Result>, Attempt {
     this.#shared = shared;
     this.#options = { database, timeoutMs: options.timeoutMs };
     this.#command = new BlockedCommand(this, args, plan);
-    this.#routingKey = shared.routingKeys.ofKey(plan.keys[0] ?? '');
     this.#isTooLarge = exceedsWaitLimits(args, plan);
     this.#wait = { ...awaited, id: shared.newId(), database, waitMs: WAIT_MS };
     this.outcomeDeadlineMs = this.nowMs() + (timeoutMs || Infinity) + OUTCOME_MS_MAX;
+  }
+
+  get #routingKey(): string {
+    const { core, routingKeys } = this.#shared;
+    const { database, keys } = this.#wait;
+    return routingKeys.ofSlot(core.keyGroups.current.slotOf(keys[0] ?? '', database));
   }
 
   start(): Promise<Result> {

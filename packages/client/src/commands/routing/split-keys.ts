@@ -80,13 +80,21 @@ export async function runPerShard(
 /**
  * Splits keys into two halves by slot, after a CROSSSLOT reply showed that the slot map was
  * outdated and they belong to different shards. Shards own ranges of slots, so bisection finds the
- * boundaries quickly. Returns undefined if all keys have the same slot.
+ * boundaries quickly. Returns undefined for a single key.
  */
 function halvesOf(items: readonly Item[]): readonly (readonly Item[])[] | undefined {
   const slots = [...new Set(items.map(({ slot }) => slot))].sort((a, b) => a - b);
-  if (slots.length < 2) return undefined;
+  if (slots.length < 2) return halvesByKey(items);
   const middle = slots[slots.length >> 1]!;
   return [items.filter(({ slot }) => slot < middle), items.filter(({ slot }) => slot >= middle)];
+}
+
+/** A key group that the caller does not know can separate keys with the same hash. */
+function halvesByKey(items: readonly Item[]): readonly (readonly Item[])[] | undefined {
+  const keys = [...new Set(items.map(({ args }) => args[0]))];
+  if (keys.length < 2) return undefined;
+  const lower = new Set(keys.slice(0, keys.length >> 1));
+  return [true, false].map((side) => items.filter(({ args }) => lower.has(args[0]) === side));
 }
 
 function merged(parts: readonly Part[], isWrite: boolean): Reply {

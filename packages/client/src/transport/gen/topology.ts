@@ -11,6 +11,7 @@ export function decodeTopology(bytes: Uint8Array): Topology {
   const leaders$: GroupLeader[] = [];
   const replicas$: ReplicaPlace[] = [];
   const slots$: number[] = [];
+  let keyGroups$: string | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -31,6 +32,9 @@ export function decodeTopology(bytes: Uint8Array): Topology {
       case 58:
         reader.packed(slots$);
         break;
+      case 66:
+        keyGroups$ = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
@@ -42,6 +46,7 @@ export function decodeTopology(bytes: Uint8Array): Topology {
     leaders: leaders$,
     replicas: replicas$,
     slots: slots$,
+    keyGroups: keyGroups$,
   };
 }
 
@@ -166,6 +171,7 @@ interface Topology {
   readonly leaders: GroupLeader[];
   readonly replicas: ReplicaPlace[];
   readonly slots: number[];
+  readonly keyGroups: string | undefined;
 }
 
 interface Member {

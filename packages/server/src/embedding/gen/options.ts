@@ -22,6 +22,12 @@ export type EmbeddedSettings = {
    */
   readonly autoSplit?: EmbeddedValue<'cluster.auto_split'>;
   /**
+   * `cluster.key_groups`: keys that stay in one shard: groups separated by commas, each with
+   * patterns (NAME, PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned
+   * groups. Default: none.
+   */
+  readonly keyGroups?: EmbeddedValue<'cluster.key_groups'>;
+  /**
    * `cache.capacity`: maximum number of entries on one node, so nodes beyond the replication
    * factor add capacity; 0 or none: only max_bytes applies. Default: none.
    */

@@ -22,6 +22,8 @@ import {
   type MergeGroupResponse,
   type MoveReplicaRequest,
   type MoveReplicaResponse,
+  type PlanSplitRequest,
+  type PlanSplitResponse,
   type ReadmitMemberRequest,
   type ReadmitMemberResponse,
   type RemoveMemberRequest,
@@ -50,6 +52,7 @@ import {
   cordonCall,
   mergeGroupCall,
   moveReplicaCall,
+  planSplitCall,
   readmitMemberCall,
   removeMemberCall,
   setAccessCall,
@@ -104,6 +107,7 @@ export class ClusterService {
       cordonMember: receiving(clusterDefinition.cordonMember),
       uncordonMember: receiving(clusterDefinition.uncordonMember),
       moveReplica: receiving(clusterDefinition.moveReplica),
+      planSplit: receiving(clusterDefinition.planSplit),
       splitGroup: receiving(clusterDefinition.splitGroup),
       mergeGroup: receiving(clusterDefinition.mergeGroup),
       transferLeadership: receiving(clusterDefinition.transferLeadership),
@@ -129,6 +133,7 @@ export class ClusterService {
       cordonMember: unary.handle('cordonMember', this.#cordonMember),
       uncordonMember: unary.handle('uncordonMember', this.#uncordonMember),
       moveReplica: unary.handle('moveReplica', this.#moveReplica),
+      planSplit: unary.handle('planSplit', this.#planSplit),
       splitGroup: unary.handle('splitGroup', this.#splitGroup),
       mergeGroup: unary.handle('mergeGroup', this.#mergeGroup),
       transferLeadership: unary.handle('transferLeadership', this.#transferLeadership),
@@ -224,6 +229,9 @@ export class ClusterService {
     const { groups } = await call.send(splitGroupCall(request), 'splitting');
     return { groups: [...groups] };
   };
+
+  readonly #planSplit: UnaryHandler<PlanSplitRequest, PlanSplitResponse> = async (request, call) =>
+    (await call.send(planSplitCall(request), 'splitPlan')).plan;
 
   readonly #mergeGroup: UnaryHandler<MergeGroupRequest, MergeGroupResponse> = async (
     request,

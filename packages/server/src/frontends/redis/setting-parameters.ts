@@ -49,7 +49,7 @@ function syntaxOf(rule: SettingRule): Syntax {
       invalid: `argument(s) must be one of the following: ${choices.map(format).join(', ')}`,
     };
   }
-  if (rule.isKeyspaceEvents) {
+  if (rule.kind === 'count' && rule.isKeyspaceEvents) {
     return {
       format: formatKeyspaceEvents,
       parse: parseKeyspaceEvents,

@@ -7,6 +7,7 @@ import {
   expectResponse,
   mergeGroupCall,
   moveReplicaCall,
+  planSplitCall,
   readmitMemberCall,
   removeMemberCall,
   requireAddress,
@@ -40,6 +41,8 @@ export function addClusterRoutes(scope: FastifyInstance, options: RouteParts): v
   scope.post(`${member}/uncordon`, { schema: uncordon, preValidation: bodyOptional }, uncordoned);
   scope.post('/cluster/move', { schema: move }, served.handle('moveReplica', routes.move));
   scope.post('/cluster/split', { schema: split }, served.handle('splitGroup', routes.split));
+  const planned = served.handle('planSplit', routes.planSplit);
+  scope.post('/cluster/split/plan', { schema: clusterSchemas.planSplit }, planned);
   const merged = served.handle('mergeGroup', routes.merge);
   scope.post('/cluster/merge', { schema: merge, preValidation: bodyOptional }, merged);
   const moved = served.handle('transferLeadership', routes.transfer);
@@ -144,6 +147,15 @@ class ClusterRoutes {
     const { groups } = await call.send(splitGroupCall(split), 'splitting');
     reply.header('cashe-outcome', 'committed');
     return { group: split.group, ...jsonOf('SplitGroupResponse', { groups: [...groups] }) };
+  };
+
+  readonly planSplit = async (
+    request: FastifyRequest,
+    _reply: FastifyReply,
+    call: CallContext,
+  ): Promise<unknown> => {
+    const split = messageOf('PlanSplitRequest', request.body);
+    return jsonOf('PlanSplitResponse', (await call.send(planSplitCall(split), 'splitPlan')).plan);
   };
 
   readonly merge = async (

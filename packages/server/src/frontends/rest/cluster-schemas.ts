@@ -47,6 +47,7 @@ interface ClusterSchemas {
   readonly uncordon: Schema;
   readonly move: Schema;
   readonly split: Schema;
+  readonly planSplit: Schema;
   readonly merge: Schema;
   readonly transfer: Schema;
 }
@@ -171,6 +172,17 @@ export const clusterSchemas: ClusterSchemas = {
         responseSchema('SplitGroupResponse', { group: integer }),
         outcomeHeader,
       ),
+      ...otherErrors,
+    },
+  },
+  planSplit: {
+    operationId: 'planSplit',
+    summary: 'Describes a split without starting it',
+    description: 'Lists the key groups, the size of each shard and the commands that would fail.',
+    querystring: timeoutQuery,
+    body: requestSchema('PlanSplitRequest', { group: groupFrom(0), into: groupFrom(2) }),
+    response: {
+      200: jsonResponse('The plan.', responseSchema('PlanSplitResponse')),
       ...otherErrors,
     },
   },

@@ -44,6 +44,7 @@ export function settingSchemas(names: readonly SettingName[]): Record<string, Sc
 
 function schemaOf(rule: SettingRule): Schema {
   const { about: description } = rule;
+  if (rule.kind === 'text') return { type: 'string', description };
   if (rule.kind === 'choice') {
     const names = [...rule.choices, ...Object.keys(rule.aliases ?? {})];
     return { type: 'string', enum: names, description };

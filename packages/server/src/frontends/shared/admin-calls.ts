@@ -61,9 +61,17 @@ export function moveReplicaCall({
   return { kind: 'moveReplica', group, from, to };
 }
 
-export function splitGroupCall({ group, into }: Request<'splitGroup'>): CallOf<'splitGroup'> {
+export function splitGroupCall({
+  group,
+  into,
+  ignoreLearned,
+}: Request<'splitGroup'>): CallOf<'splitGroup'> {
   if (into === 1) throw invalidArgument('into is 1; a split must produce at least 2 groups');
-  return { kind: 'splitGroup', group, into };
+  return { kind: 'splitGroup', group, into, ...(ignoreLearned && { ignoreLearned }) };
+}
+
+export function planSplitCall(request: Request<'splitGroup'>): CallOf<'planSplit'> {
+  return { ...splitGroupCall(request), kind: 'planSplit' };
 }
 
 export function mergeGroupCall({ group, into }: Request<'mergeGroup'>): CallOf<'mergeGroup'> {

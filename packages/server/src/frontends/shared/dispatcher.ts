@@ -56,6 +56,7 @@ const kinds = {
   listMembers: 'query',
   getAccess: 'query',
   getSettings: 'query',
+  planSplit: 'query',
   configureNode: 'query',
   addMember: 'change',
   removeMember: 'change',

@@ -52,6 +52,7 @@ export function watchKeys(
     clock: realClock,
     scheduler: realScheduler,
     groupsWith: calls.groupsWith.bind(calls),
+    keyGroups: () => calls.hello()?.keyGroups,
     slotHistory: calls.slotHistory.bind(calls),
     onTopology: calls.onTopology.bind(calls),
     unsent: output.quotas,

@@ -251,7 +251,7 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
       const connector = connectorFor(principal);
       const clock = { nowMs: () => calls.deadlineClockMs() };
       const ports = { clock, scheduler, random: realRandom, connector };
-      return createCore(ports, {
+      const core = createCore(ports, {
         ...coreDefaults,
         endpoints: ['this node'],
         clientName: 'unary calls',
@@ -263,6 +263,10 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
         silenceMs: limits.batchDeadlineMsMax * 2,
         silenceMaxMs: limits.batchDeadlineMsMax * 2,
       });
+      const follow = (): void => core.keyGroups.learn(calls.hello()?.keyGroups?.text ?? '');
+      core.onClosing(calls.onTopology(follow));
+      follow();
+      return core;
     },
   });
 }

@@ -97,6 +97,11 @@ const counters: readonly GroupSeries[] = [
     read: ({ misses }) => misses,
   },
   {
+    name: 'cashe_cross_slot_errors_total',
+    help: 'Commands and scripts that got CROSSSLOT on this node for lack of a key group',
+    read: ({ crossSlots }) => crossSlots,
+  },
+  {
     name: 'cashe_evictions_total',
     help: 'Keys removed to keep within the capacity; equal on all replicas',
     read: ({ stats }) => stats.evictions,

@@ -80,6 +80,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
       'cashe.v1.Cluster/GetOverview',
       'cashe.v1.Cluster/GetSettings',
       'cashe.v1.Cluster/ListMembers',
+      'cashe.v1.Cluster/PlanSplit',
       'cashe.v1.Cluster/MergeGroup',
       'cashe.v1.Cluster/MoveReplica',
       'cashe.v1.Cluster/ReadmitMember',

@@ -496,13 +496,59 @@ export interface MoveReplicaResponse {
 
 /** SplitGroupRequest names the group to split. */
 export interface SplitGroupRequest {
-  /** Group 0 holds keys only until the first split, which migrates all of them to new groups. */
+  /**
+   * Group 0 holds keys only until the first split, which migrates all of them to new groups. After
+   * merges into one shard, 0 stands for that shard.
+   */
   group: number;
   /**
    * Number of groups among which the keys are divided, at least 2. If 0, a shard is split in two,
    * and a group that owns all slots is split into one shard per node.
    */
   into: number;
+  /** Do not add the learned key groups to `cluster.key_groups` before splitting the only shard. */
+  ignoreLearned?: boolean | undefined;
+}
+
+/** PlanSplitRequest has the fields of SplitGroupRequest. */
+export interface PlanSplitRequest {
+  group: number;
+  into: number;
+  ignoreLearned?: boolean | undefined;
+}
+
+/** PlanSplitResponse describes a split. Sizes are estimated from a sample of a large shard's keys. */
+export interface PlanSplitResponse {
+  /** The group that would be split. */
+  group: number;
+  /** The resulting shards, in slot order. */
+  shards: PlannedShard[];
+  keyGroups: PlannedKeyGroup[];
+  /** For how long the cluster has observed its commands. 0 if it has not. */
+  observedMs: number;
+  /** Commands that were seen, and that would fail after the split. */
+  failures: string[];
+  /** Other reasons not to split yet. */
+  warnings: string[];
+}
+
+/** PlannedShard is a shard that a split would leave. */
+export interface PlannedShard {
+  firstSlot: number;
+  lastSlot: number;
+  keys: number;
+  bytes: number;
+}
+
+/** PlannedKeyGroup is a set of keys that a split would keep together. */
+export interface PlannedKeyGroup {
+  /** As in `cluster.key_groups`. */
+  patterns: string;
+  /** False if `cluster.key_groups` already has the group. */
+  learned: boolean;
+  slot: number;
+  keys: number;
+  bytes: number;
 }
 
 /** SplitGroupResponse describes the split that has started. */
@@ -684,6 +730,8 @@ export interface WatchTopologyResponse {
    * ends.
    */
   slots: number[];
+  /** As in CacheSettings. */
+  keyGroups?: string | undefined;
 }
 
 export interface GetAccessRequest {
@@ -3973,7 +4021,7 @@ export const MoveReplicaResponse: MessageFns<MoveReplicaResponse> = {
 };
 
 function createBaseSplitGroupRequest(): SplitGroupRequest {
-  return { group: 0, into: 0 };
+  return { group: 0, into: 0, ignoreLearned: undefined };
 }
 
 export const SplitGroupRequest: MessageFns<SplitGroupRequest> = {
@@ -3983,6 +4031,9 @@ export const SplitGroupRequest: MessageFns<SplitGroupRequest> = {
     }
     if (message.into !== 0) {
       writer.uint32(16).uint32(message.into);
+    }
+    if (message.ignoreLearned !== undefined) {
+      writer.uint32(24).bool(message.ignoreLearned);
     }
     return writer;
   },
@@ -4016,6 +4067,14 @@ export const SplitGroupRequest: MessageFns<SplitGroupRequest> = {
             message.into = reader.uint32();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ignoreLearned = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4032,6 +4091,11 @@ export const SplitGroupRequest: MessageFns<SplitGroupRequest> = {
     return {
       group: isSet(object.group) ? globalThis.Number(object.group) : 0,
       into: isSet(object.into) ? globalThis.Number(object.into) : 0,
+      ignoreLearned: isSet(object.ignoreLearned)
+        ? globalThis.Boolean(object.ignoreLearned)
+        : isSet(object.ignore_learned)
+        ? globalThis.Boolean(object.ignore_learned)
+        : undefined,
     };
   },
 
@@ -4043,6 +4107,9 @@ export const SplitGroupRequest: MessageFns<SplitGroupRequest> = {
     if (message.into !== 0) {
       obj.into = Math.round(message.into);
     }
+    if (message.ignoreLearned !== undefined) {
+      obj.ignoreLearned = message.ignoreLearned;
+    }
     return obj;
   },
 
@@ -4053,6 +4120,527 @@ export const SplitGroupRequest: MessageFns<SplitGroupRequest> = {
     const message = createBaseSplitGroupRequest();
     message.group = object.group ?? 0;
     message.into = object.into ?? 0;
+    message.ignoreLearned = object.ignoreLearned ?? undefined;
+    return message;
+  },
+};
+
+function createBasePlanSplitRequest(): PlanSplitRequest {
+  return { group: 0, into: 0, ignoreLearned: undefined };
+}
+
+export const PlanSplitRequest: MessageFns<PlanSplitRequest> = {
+  encode(message: PlanSplitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    if (message.into !== 0) {
+      writer.uint32(16).uint32(message.into);
+    }
+    if (message.ignoreLearned !== undefined) {
+      writer.uint32(24).bool(message.ignoreLearned);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlanSplitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlanSplitRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.into = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ignoreLearned = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PlanSplitRequest {
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      into: isSet(object.into) ? globalThis.Number(object.into) : 0,
+      ignoreLearned: isSet(object.ignoreLearned)
+        ? globalThis.Boolean(object.ignoreLearned)
+        : isSet(object.ignore_learned)
+        ? globalThis.Boolean(object.ignore_learned)
+        : undefined,
+    };
+  },
+
+  toJSON(message: PlanSplitRequest): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    if (message.into !== 0) {
+      obj.into = Math.round(message.into);
+    }
+    if (message.ignoreLearned !== undefined) {
+      obj.ignoreLearned = message.ignoreLearned;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PlanSplitRequest>): PlanSplitRequest {
+    return PlanSplitRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PlanSplitRequest>): PlanSplitRequest {
+    const message = createBasePlanSplitRequest();
+    message.group = object.group ?? 0;
+    message.into = object.into ?? 0;
+    message.ignoreLearned = object.ignoreLearned ?? undefined;
+    return message;
+  },
+};
+
+function createBasePlanSplitResponse(): PlanSplitResponse {
+  return { group: 0, shards: [], keyGroups: [], observedMs: 0, failures: [], warnings: [] };
+}
+
+export const PlanSplitResponse: MessageFns<PlanSplitResponse> = {
+  encode(message: PlanSplitResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== 0) {
+      writer.uint32(8).uint32(message.group);
+    }
+    for (const v of message.shards) {
+      PlannedShard.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.keyGroups) {
+      PlannedKeyGroup.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.observedMs !== 0) {
+      writer.uint32(32).uint64(message.observedMs);
+    }
+    for (const v of message.failures) {
+      writer.uint32(42).string(v!);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(50).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlanSplitResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlanSplitResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.group = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.shards.push(PlannedShard.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keyGroups.push(PlannedKeyGroup.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.observedMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.failures.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PlanSplitResponse {
+    return {
+      group: isSet(object.group) ? globalThis.Number(object.group) : 0,
+      shards: globalThis.Array.isArray(object?.shards) ? object.shards.map((e: any) => PlannedShard.fromJSON(e)) : [],
+      keyGroups: globalThis.Array.isArray(object?.keyGroups)
+        ? object.keyGroups.map((e: any) => PlannedKeyGroup.fromJSON(e))
+        : globalThis.Array.isArray(object?.key_groups)
+        ? object.key_groups.map((e: any) => PlannedKeyGroup.fromJSON(e))
+        : [],
+      observedMs: isSet(object.observedMs)
+        ? globalThis.Number(object.observedMs)
+        : isSet(object.observed_ms)
+        ? globalThis.Number(object.observed_ms)
+        : 0,
+      failures: globalThis.Array.isArray(object?.failures) ? object.failures.map((e: any) => globalThis.String(e)) : [],
+      warnings: globalThis.Array.isArray(object?.warnings) ? object.warnings.map((e: any) => globalThis.String(e)) : [],
+    };
+  },
+
+  toJSON(message: PlanSplitResponse): unknown {
+    const obj: any = {};
+    if (message.group !== 0) {
+      obj.group = Math.round(message.group);
+    }
+    if (message.shards?.length) {
+      obj.shards = message.shards.map((e) => PlannedShard.toJSON(e));
+    }
+    if (message.keyGroups?.length) {
+      obj.keyGroups = message.keyGroups.map((e) => PlannedKeyGroup.toJSON(e));
+    }
+    if (message.observedMs !== 0) {
+      obj.observedMs = Math.round(message.observedMs);
+    }
+    if (message.failures?.length) {
+      obj.failures = message.failures;
+    }
+    if (message.warnings?.length) {
+      obj.warnings = message.warnings;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PlanSplitResponse>): PlanSplitResponse {
+    return PlanSplitResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PlanSplitResponse>): PlanSplitResponse {
+    const message = createBasePlanSplitResponse();
+    message.group = object.group ?? 0;
+    message.shards = object.shards?.map((e) => PlannedShard.fromPartial(e)) || [];
+    message.keyGroups = object.keyGroups?.map((e) => PlannedKeyGroup.fromPartial(e)) || [];
+    message.observedMs = object.observedMs ?? 0;
+    message.failures = object.failures?.map((e) => e) || [];
+    message.warnings = object.warnings?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBasePlannedShard(): PlannedShard {
+  return { firstSlot: 0, lastSlot: 0, keys: 0, bytes: 0 };
+}
+
+export const PlannedShard: MessageFns<PlannedShard> = {
+  encode(message: PlannedShard, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.firstSlot !== 0) {
+      writer.uint32(8).uint32(message.firstSlot);
+    }
+    if (message.lastSlot !== 0) {
+      writer.uint32(16).uint32(message.lastSlot);
+    }
+    if (message.keys !== 0) {
+      writer.uint32(24).uint64(message.keys);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(32).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlannedShard {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlannedShard();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.firstSlot = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.lastSlot = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keys = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PlannedShard {
+    return {
+      firstSlot: isSet(object.firstSlot)
+        ? globalThis.Number(object.firstSlot)
+        : isSet(object.first_slot)
+        ? globalThis.Number(object.first_slot)
+        : 0,
+      lastSlot: isSet(object.lastSlot)
+        ? globalThis.Number(object.lastSlot)
+        : isSet(object.last_slot)
+        ? globalThis.Number(object.last_slot)
+        : 0,
+      keys: isSet(object.keys) ? globalThis.Number(object.keys) : 0,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+    };
+  },
+
+  toJSON(message: PlannedShard): unknown {
+    const obj: any = {};
+    if (message.firstSlot !== 0) {
+      obj.firstSlot = Math.round(message.firstSlot);
+    }
+    if (message.lastSlot !== 0) {
+      obj.lastSlot = Math.round(message.lastSlot);
+    }
+    if (message.keys !== 0) {
+      obj.keys = Math.round(message.keys);
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PlannedShard>): PlannedShard {
+    return PlannedShard.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PlannedShard>): PlannedShard {
+    const message = createBasePlannedShard();
+    message.firstSlot = object.firstSlot ?? 0;
+    message.lastSlot = object.lastSlot ?? 0;
+    message.keys = object.keys ?? 0;
+    message.bytes = object.bytes ?? 0;
+    return message;
+  },
+};
+
+function createBasePlannedKeyGroup(): PlannedKeyGroup {
+  return { patterns: "", learned: false, slot: 0, keys: 0, bytes: 0 };
+}
+
+export const PlannedKeyGroup: MessageFns<PlannedKeyGroup> = {
+  encode(message: PlannedKeyGroup, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.patterns !== "") {
+      writer.uint32(10).string(message.patterns);
+    }
+    if (message.learned !== false) {
+      writer.uint32(16).bool(message.learned);
+    }
+    if (message.slot !== 0) {
+      writer.uint32(24).uint32(message.slot);
+    }
+    if (message.keys !== 0) {
+      writer.uint32(32).uint64(message.keys);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(40).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlannedKeyGroup {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlannedKeyGroup();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.patterns = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.learned = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.slot = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.keys = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): PlannedKeyGroup {
+    return {
+      patterns: isSet(object.patterns) ? globalThis.String(object.patterns) : "",
+      learned: isSet(object.learned) ? globalThis.Boolean(object.learned) : false,
+      slot: isSet(object.slot) ? globalThis.Number(object.slot) : 0,
+      keys: isSet(object.keys) ? globalThis.Number(object.keys) : 0,
+      bytes: isSet(object.bytes) ? globalThis.Number(object.bytes) : 0,
+    };
+  },
+
+  toJSON(message: PlannedKeyGroup): unknown {
+    const obj: any = {};
+    if (message.patterns !== "") {
+      obj.patterns = message.patterns;
+    }
+    if (message.learned !== false) {
+      obj.learned = message.learned;
+    }
+    if (message.slot !== 0) {
+      obj.slot = Math.round(message.slot);
+    }
+    if (message.keys !== 0) {
+      obj.keys = Math.round(message.keys);
+    }
+    if (message.bytes !== 0) {
+      obj.bytes = Math.round(message.bytes);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<PlannedKeyGroup>): PlannedKeyGroup {
+    return PlannedKeyGroup.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PlannedKeyGroup>): PlannedKeyGroup {
+    const message = createBasePlannedKeyGroup();
+    message.patterns = object.patterns ?? "";
+    message.learned = object.learned ?? false;
+    message.slot = object.slot ?? 0;
+    message.keys = object.keys ?? 0;
+    message.bytes = object.bytes ?? 0;
     return message;
   },
 };
@@ -5538,7 +6126,16 @@ export const WatchTopologyRequest: MessageFns<WatchTopologyRequest> = {
 };
 
 function createBaseWatchTopologyResponse(): WatchTopologyResponse {
-  return { clusterId: "", appliedIndex: 0, groupCount: 0, members: [], leaders: [], replicas: [], slots: [] };
+  return {
+    clusterId: "",
+    appliedIndex: 0,
+    groupCount: 0,
+    members: [],
+    leaders: [],
+    replicas: [],
+    slots: [],
+    keyGroups: undefined,
+  };
 }
 
 export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
@@ -5567,6 +6164,9 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.keyGroups !== undefined) {
+      writer.uint32(66).string(message.keyGroups);
     }
     return writer;
   },
@@ -5650,6 +6250,14 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
 
             break;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.keyGroups = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5685,6 +6293,11 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
         ? object.replicas.map((e: any) => ReplicaPlace.fromJSON(e))
         : [],
       slots: globalThis.Array.isArray(object?.slots) ? object.slots.map((e: any) => globalThis.Number(e)) : [],
+      keyGroups: isSet(object.keyGroups)
+        ? globalThis.String(object.keyGroups)
+        : isSet(object.key_groups)
+        ? globalThis.String(object.key_groups)
+        : undefined,
     };
   },
 
@@ -5711,6 +6324,9 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     if (message.slots?.length) {
       obj.slots = message.slots.map((e) => Math.round(e));
     }
+    if (message.keyGroups !== undefined) {
+      obj.keyGroups = message.keyGroups;
+    }
     return obj;
   },
 
@@ -5726,6 +6342,7 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     message.leaders = object.leaders?.map((e) => GroupLeader.fromPartial(e)) || [];
     message.replicas = object.replicas?.map((e) => ReplicaPlace.fromPartial(e)) || [];
     message.slots = object.slots?.map((e) => e) || [];
+    message.keyGroups = object.keyGroups ?? undefined;
     return message;
   },
 };

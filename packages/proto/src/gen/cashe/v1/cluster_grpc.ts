@@ -39,6 +39,8 @@ import {
   MergeGroupResponse,
   MoveReplicaRequest,
   MoveReplicaResponse,
+  PlanSplitRequest,
+  PlanSplitResponse,
   ReadmitMemberRequest,
   ReadmitMemberResponse,
   RemoveMemberRequest,
@@ -195,6 +197,19 @@ export const ClusterService = {
     requestDeserialize: (value: Buffer): SplitGroupRequest => SplitGroupRequest.decode(value),
     responseSerialize: (value: SplitGroupResponse): Buffer => Buffer.from(SplitGroupResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SplitGroupResponse => SplitGroupResponse.decode(value),
+  },
+  /**
+   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
+   * permission.
+   */
+  planSplit: {
+    path: "/cashe.v1.Cluster/PlanSplit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: PlanSplitRequest): Buffer => Buffer.from(PlanSplitRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): PlanSplitRequest => PlanSplitRequest.decode(value),
+    responseSerialize: (value: PlanSplitResponse): Buffer => Buffer.from(PlanSplitResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): PlanSplitResponse => PlanSplitResponse.decode(value),
   },
   /**
    * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
@@ -368,6 +383,11 @@ export interface ClusterServer extends UntypedServiceImplementation {
    * runs at a time. Requires the admin permission.
    */
   splitGroup: handleUnaryCall<SplitGroupRequest, SplitGroupResponse>;
+  /**
+   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
+   * permission.
+   */
+  planSplit: handleUnaryCall<PlanSplitRequest, PlanSplitResponse>;
   /**
    * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster
    * keeps serving. It returns once the merge is recorded; ListMembers reports the progress. It fails
@@ -601,6 +621,25 @@ export interface ClusterClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SplitGroupResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * PlanSplit describes what SplitGroup would do, and changes nothing. Requires the admin
+   * permission.
+   */
+  planSplit(
+    request: PlanSplitRequest,
+    callback: (error: ServiceError | null, response: PlanSplitResponse) => void,
+  ): ClientUnaryCall;
+  planSplit(
+    request: PlanSplitRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: PlanSplitResponse) => void,
+  ): ClientUnaryCall;
+  planSplit(
+    request: PlanSplitRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: PlanSplitResponse) => void,
   ): ClientUnaryCall;
   /**
    * MergeGroup migrates all keys of a shard to the shard of an adjacent slot range while the cluster

@@ -341,7 +341,19 @@ export interface CacheSettings {
     | number
     | undefined;
   /** Maximum time of one command, transaction or script, in ms. 0 means 3,000. */
-  commandMsMax?: number | undefined;
+  commandMsMax?:
+    | number
+    | undefined;
+  /** Patterns of keys that share a slot, such as "bull:*, jobs jobs:*". Commas separate the groups. */
+  keyGroups?:
+    | string
+    | undefined;
+  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  nextKeyGroups?:
+    | string
+    | undefined;
+  /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
+  keyUse?: string | undefined;
 }
 
 /** AccessGrant is a permission on all keys with a given prefix. */
@@ -497,7 +509,19 @@ export interface SettingsChanges {
     | number
     | undefined;
   /** The time limit of a command, as in CacheSettings; at most 60,000. */
-  commandMsMax?: number | undefined;
+  commandMsMax?:
+    | number
+    | undefined;
+  /** Patterns of keys that share a slot, such as "bull:*, jobs jobs:*". Commas separate the groups. */
+  keyGroups?:
+    | string
+    | undefined;
+  /** The requested key groups while the shards check them. Only the cluster sets it. */
+  nextKeyGroups?:
+    | string
+    | undefined;
+  /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
+  keyUse?: string | undefined;
 }
 
 function createBaseCacheSettings(): CacheSettings {
@@ -519,6 +543,9 @@ function createBaseCacheSettings(): CacheSettings {
     requestBytesMax: undefined,
     replyBytesMax: undefined,
     commandMsMax: undefined,
+    keyGroups: undefined,
+    nextKeyGroups: undefined,
+    keyUse: undefined,
   };
 }
 
@@ -574,6 +601,15 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.commandMsMax !== undefined) {
       writer.uint32(344).uint32(message.commandMsMax);
+    }
+    if (message.keyGroups !== undefined) {
+      writer.uint32(402).string(message.keyGroups);
+    }
+    if (message.nextKeyGroups !== undefined) {
+      writer.uint32(410).string(message.nextKeyGroups);
+    }
+    if (message.keyUse !== undefined) {
+      writer.uint32(418).string(message.keyUse);
     }
     return writer;
   },
@@ -727,6 +763,30 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.commandMsMax = reader.uint32();
             continue;
           }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.keyGroups = reader.string();
+            continue;
+          }
+          case 51: {
+            if (tag !== 410) {
+              break;
+            }
+
+            message.nextKeyGroups = reader.string();
+            continue;
+          }
+          case 52: {
+            if (tag !== 418) {
+              break;
+            }
+
+            message.keyUse = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -818,6 +878,21 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.command_ms_max)
         ? globalThis.Number(object.command_ms_max)
         : undefined,
+      keyGroups: isSet(object.keyGroups)
+        ? globalThis.String(object.keyGroups)
+        : isSet(object.key_groups)
+        ? globalThis.String(object.key_groups)
+        : undefined,
+      nextKeyGroups: isSet(object.nextKeyGroups)
+        ? globalThis.String(object.nextKeyGroups)
+        : isSet(object.next_key_groups)
+        ? globalThis.String(object.next_key_groups)
+        : undefined,
+      keyUse: isSet(object.keyUse)
+        ? globalThis.String(object.keyUse)
+        : isSet(object.key_use)
+        ? globalThis.String(object.key_use)
+        : undefined,
     };
   },
 
@@ -874,6 +949,15 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.commandMsMax !== undefined) {
       obj.commandMsMax = Math.round(message.commandMsMax);
     }
+    if (message.keyGroups !== undefined) {
+      obj.keyGroups = message.keyGroups;
+    }
+    if (message.nextKeyGroups !== undefined) {
+      obj.nextKeyGroups = message.nextKeyGroups;
+    }
+    if (message.keyUse !== undefined) {
+      obj.keyUse = message.keyUse;
+    }
     return obj;
   },
 
@@ -899,6 +983,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.requestBytesMax = object.requestBytesMax ?? undefined;
     message.replyBytesMax = object.replyBytesMax ?? undefined;
     message.commandMsMax = object.commandMsMax ?? undefined;
+    message.keyGroups = object.keyGroups ?? undefined;
+    message.nextKeyGroups = object.nextKeyGroups ?? undefined;
+    message.keyUse = object.keyUse ?? undefined;
     return message;
   },
 };
@@ -1370,6 +1457,9 @@ function createBaseSettingsChanges(): SettingsChanges {
     requestBytesMax: undefined,
     replyBytesMax: undefined,
     commandMsMax: undefined,
+    keyGroups: undefined,
+    nextKeyGroups: undefined,
+    keyUse: undefined,
   };
 }
 
@@ -1440,6 +1530,15 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.commandMsMax !== undefined) {
       writer.uint32(344).uint32(message.commandMsMax);
+    }
+    if (message.keyGroups !== undefined) {
+      writer.uint32(402).string(message.keyGroups);
+    }
+    if (message.nextKeyGroups !== undefined) {
+      writer.uint32(410).string(message.nextKeyGroups);
+    }
+    if (message.keyUse !== undefined) {
+      writer.uint32(418).string(message.keyUse);
     }
     return writer;
   },
@@ -1633,6 +1732,30 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.commandMsMax = reader.uint32();
             continue;
           }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.keyGroups = reader.string();
+            continue;
+          }
+          case 51: {
+            if (tag !== 410) {
+              break;
+            }
+
+            message.nextKeyGroups = reader.string();
+            continue;
+          }
+          case 52: {
+            if (tag !== 418) {
+              break;
+            }
+
+            message.keyUse = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1749,6 +1872,21 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.command_ms_max)
         ? globalThis.Number(object.command_ms_max)
         : undefined,
+      keyGroups: isSet(object.keyGroups)
+        ? globalThis.String(object.keyGroups)
+        : isSet(object.key_groups)
+        ? globalThis.String(object.key_groups)
+        : undefined,
+      nextKeyGroups: isSet(object.nextKeyGroups)
+        ? globalThis.String(object.nextKeyGroups)
+        : isSet(object.next_key_groups)
+        ? globalThis.String(object.next_key_groups)
+        : undefined,
+      keyUse: isSet(object.keyUse)
+        ? globalThis.String(object.keyUse)
+        : isSet(object.key_use)
+        ? globalThis.String(object.key_use)
+        : undefined,
     };
   },
 
@@ -1820,6 +1958,15 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.commandMsMax !== undefined) {
       obj.commandMsMax = Math.round(message.commandMsMax);
     }
+    if (message.keyGroups !== undefined) {
+      obj.keyGroups = message.keyGroups;
+    }
+    if (message.nextKeyGroups !== undefined) {
+      obj.nextKeyGroups = message.nextKeyGroups;
+    }
+    if (message.keyUse !== undefined) {
+      obj.keyUse = message.keyUse;
+    }
     return obj;
   },
 
@@ -1850,6 +1997,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.requestBytesMax = object.requestBytesMax ?? undefined;
     message.replyBytesMax = object.replyBytesMax ?? undefined;
     message.commandMsMax = object.commandMsMax ?? undefined;
+    message.keyGroups = object.keyGroups ?? undefined;
+    message.nextKeyGroups = object.nextKeyGroups ?? undefined;
+    message.keyUse = object.keyUse ?? undefined;
     return message;
   },
 };

@@ -42,6 +42,10 @@ export interface Messages {
   MoveReplicaResponse: proto.MoveReplicaResponse;
   SplitGroupRequest: proto.SplitGroupRequest;
   SplitGroupResponse: proto.SplitGroupResponse;
+  PlanSplitRequest: proto.PlanSplitRequest;
+  PlanSplitResponse: proto.PlanSplitResponse;
+  PlannedShard: proto.PlannedShard;
+  PlannedKeyGroup: proto.PlannedKeyGroup;
   MergeGroupRequest: proto.MergeGroupRequest;
   MergeGroupResponse: proto.MergeGroupResponse;
   TransferLeadershipRequest: proto.TransferLeadershipRequest;
@@ -186,6 +190,9 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"requestBytesMax","jsonName":"request_bytes_max","kind":"uint32","isOptional":true,"description":"Maximum bytes of the arguments of one command or transaction. 0 means 128 MiB, or less on a node with little memory. The limit is never below the maximum value size."},
     {"name":"replyBytesMax","jsonName":"reply_bytes_max","kind":"uint32","isOptional":true,"description":"Maximum bytes of the reply and the changes of one command or transaction; otherwise as above."},
     {"name":"commandMsMax","jsonName":"command_ms_max","kind":"uint32","isOptional":true,"description":"Maximum time of one command, transaction or script, in ms. 0 means 3,000."},
+    {"name":"keyGroups","jsonName":"key_groups","kind":"string","isOptional":true,"description":"Patterns of keys that share a slot, such as \"bull:*, jobs jobs:*\". Commas separate the groups."},
+    {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
+    {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
   ],
   StepProgress: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The group that the step is for; 0 also for a step of the whole node."},
@@ -363,11 +370,38 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
   MoveReplicaResponse: [
   ],
   SplitGroupRequest: [
-    {"name":"group","jsonName":"group","kind":"uint32","description":"Group 0 holds keys only until the first split, which migrates all of them to new groups."},
+    {"name":"group","jsonName":"group","kind":"uint32","description":"Group 0 holds keys only until the first split, which migrates all of them to new groups. After merges into one shard, 0 stands for that shard."},
     {"name":"into","jsonName":"into","kind":"uint32","description":"Number of groups among which the keys are divided, at least 2. If 0, a shard is split in two, and a group that owns all slots is split into one shard per node."},
+    {"name":"ignoreLearned","jsonName":"ignore_learned","kind":"bool","isOptional":true,"description":"Do not add the learned key groups to `cluster.key_groups` before splitting the only shard."},
   ],
   SplitGroupResponse: [
     {"name":"groups","jsonName":"groups","kind":"uint32","isRepeated":true,"description":"The new groups."},
+  ],
+  PlanSplitRequest: [
+    {"name":"group","jsonName":"group","kind":"uint32"},
+    {"name":"into","jsonName":"into","kind":"uint32"},
+    {"name":"ignoreLearned","jsonName":"ignore_learned","kind":"bool","isOptional":true},
+  ],
+  PlanSplitResponse: [
+    {"name":"group","jsonName":"group","kind":"uint32","description":"The group that would be split."},
+    {"name":"shards","jsonName":"shards","kind":"message","type":"PlannedShard","isRepeated":true,"description":"The resulting shards, in slot order."},
+    {"name":"keyGroups","jsonName":"key_groups","kind":"message","type":"PlannedKeyGroup","isRepeated":true},
+    {"name":"observedMs","jsonName":"observed_ms","kind":"uint64","description":"For how long the cluster has observed its commands. 0 if it has not."},
+    {"name":"failures","jsonName":"failures","kind":"string","isRepeated":true,"description":"Commands that were seen, and that would fail after the split."},
+    {"name":"warnings","jsonName":"warnings","kind":"string","isRepeated":true,"description":"Other reasons not to split yet."},
+  ],
+  PlannedShard: [
+    {"name":"firstSlot","jsonName":"first_slot","kind":"uint32"},
+    {"name":"lastSlot","jsonName":"last_slot","kind":"uint32"},
+    {"name":"keys","jsonName":"keys","kind":"uint64"},
+    {"name":"bytes","jsonName":"bytes","kind":"uint64"},
+  ],
+  PlannedKeyGroup: [
+    {"name":"patterns","jsonName":"patterns","kind":"string","description":"As in `cluster.key_groups`."},
+    {"name":"learned","jsonName":"learned","kind":"bool","description":"False if `cluster.key_groups` already has the group."},
+    {"name":"slot","jsonName":"slot","kind":"uint32"},
+    {"name":"keys","jsonName":"keys","kind":"uint64"},
+    {"name":"bytes","jsonName":"bytes","kind":"uint64"},
   ],
   MergeGroupRequest: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gives up its slots. If 0, the cluster picks one."},
@@ -458,6 +492,9 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"requestBytesMax","jsonName":"request_bytes_max","kind":"uint32","isOptional":true,"description":"The limit on a command's arguments, as in CacheSettings; at most 268,435,456."},
     {"name":"replyBytesMax","jsonName":"reply_bytes_max","kind":"uint32","isOptional":true,"description":"The limit on a command's reply and changes, as in CacheSettings; at most 268,435,456."},
     {"name":"commandMsMax","jsonName":"command_ms_max","kind":"uint32","isOptional":true,"description":"The time limit of a command, as in CacheSettings; at most 60,000."},
+    {"name":"keyGroups","jsonName":"key_groups","kind":"string","isOptional":true,"description":"Patterns of keys that share a slot, such as \"bull:*, jobs jobs:*\". Commas separate the groups."},
+    {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
+    {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
   ],
   ChangeSettingsResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64"},

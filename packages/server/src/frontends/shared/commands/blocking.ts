@@ -25,6 +25,7 @@ import {
   errorReply,
   isEncodedNull,
   NULL_ARRAY,
+  noKeyGroups,
   type Origin,
   type Protocol,
   type ReadBatch,
@@ -59,7 +60,7 @@ interface BlockingRequest {
 export type BlockedCall = Pick<BlockedCommand<Bytes>, 'cancel' | 'unblock'>;
 
 interface BlockingOptions {
-  readonly calls: Pick<Calls, 'read' | 'groupsWith' | 'onLeader'>;
+  readonly calls: Pick<Calls, 'hello' | 'read' | 'groupsWith' | 'onLeader'>;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly scheduler: Pick<Scheduler, 'after'>;
   /** Distinguishes this process's waiters from those of all others. */
@@ -212,7 +213,7 @@ class Call implements BlockingPorts<Bytes> {
     const { calls } = this.#shared;
     // During a split, either of two groups may own the key.
     if (this.#group === undefined || failures > 0) {
-      const groups = calls.groupsWith(this.#routingKey());
+      const groups = calls.groupsWith(this.#slot());
       this.#group = groups[failures % groups.length] ?? 0;
     }
     calls.read(this.#batchOf(this.#plan!.keys, this.#group), this.#request.origin, (response) => {
@@ -237,7 +238,7 @@ class Call implements BlockingPorts<Bytes> {
     const { calls, quotas, waiting } = this.#shared;
     const { origin } = this.#request;
     if (waiting.delete(this)) quotas.give(origin, this.#weight);
-    const group = this.#group ?? calls.groupsWith(this.#routingKey())[0] ?? 0;
+    const group = this.#group ?? calls.groupsWith(this.#slot())[0] ?? 0;
     calls.read(this.#batchOf([], group), origin, () => undefined);
   }
 
@@ -252,11 +253,12 @@ class Call implements BlockingPorts<Bytes> {
   #batchOf(keys: readonly Bytes[], group: number): ReadBatch {
     const { database } = this.#request;
     const wait: CommandWait = { ...this.#plan!, id: this.#id, database, keys, waitMs: WAIT_MS };
-    return waitBatch(wait, this.#routingKey(), group, 0);
+    return waitBatch(wait, this.#shared.routingKeys.ofSlot(this.#slot()), group, 0);
   }
 
-  #routingKey(): string {
-    return this.#shared.routingKeys.ofKey(this.#plan!.keys[0]!);
+  #slot(): number {
+    const groups = this.#shared.calls.hello()?.keyGroups ?? noKeyGroups;
+    return groups.slotOf(this.#plan!.keys[0]!, this.#request.database);
   }
 
   #error(text: string): Bytes {

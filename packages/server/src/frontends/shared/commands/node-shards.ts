@@ -5,12 +5,13 @@ import {
   type CommandArgs,
   type CommandUnit,
   initialSlots,
+  type KeyGroups,
+  noKeyGroups,
   type Op,
   type Protocol,
   type Reply,
   RoutingKeys,
   type SlotMap,
-  slotOfBinary,
   unpackSlots,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, isWrite, keysOf } from '@cashe/commands';
@@ -42,13 +43,18 @@ export class NodeShards {
   }
 
   /** A unit without a key runs on the owner of slot 0. */
-  slotOf(key: Bytes | undefined, _database: number): number {
-    return key === undefined ? 0 : slotOfBinary(key);
+  slotOf(key: Bytes | undefined, database: number): number {
+    return key === undefined ? 0 : this.#keyGroups.slotOf(key, database);
   }
 
   /** The key of an op that must reach the owner of a command's key. */
-  routingKeyOf(key: Bytes | undefined, _database: number): string {
-    return key === undefined ? this.#routingKeys.ofSlot(0) : this.#routingKeys.ofKey(key);
+  routingKeyOf(key: Bytes | undefined, database: number): string {
+    if (key !== undefined && this.#keyGroups.isEmpty) return this.#routingKeys.ofKey(key);
+    return this.#routingKeys.ofSlot(this.slotOf(key, database));
+  }
+
+  get #keyGroups(): KeyGroups {
+    return this.#calls.hello()?.keyGroups ?? noKeyGroups;
   }
 
   readonly shardOf = (slot: number): number => {

@@ -23,6 +23,8 @@ import {
   MergeGroupResponse,
   MoveReplicaRequest,
   MoveReplicaResponse,
+  PlanSplitRequest,
+  PlanSplitResponse,
   ReadmitMemberRequest,
   ReadmitMemberResponse,
   RemoveMemberRequest,
@@ -401,6 +403,8 @@ export interface GroupState {
   revision: number;
   /** The latest split or merge that the shard took part in, as in MoveSlotsCommand.reshard. */
   reshard: number;
+  /** The stored keys to which CacheSettings.next_key_groups would give another slot. */
+  changingKeys?: number | undefined;
 }
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
@@ -617,6 +621,12 @@ export interface ForwardedAdmin {
     | //
     /** Format 18. */
     { $case: "mergeGroup"; value: MergeGroupRequest }
+    | //
+    /** Format 18. */
+    { $case: "planSplit"; value: PlanSplitRequest }
+    | //
+    /** What a node has learned about its commands, as in CacheSettings.key_use. Format 18. */
+    { $case: "reportKeyUse"; value: string }
     | undefined;
   /**
    * Cancels the request numbered `transmission`, because its client has gone. No other field is
@@ -663,6 +673,7 @@ export interface ForwardedAdminAnswer {
     | { $case: "moveReplica"; value: MoveReplicaResponse }
     | { $case: "splitGroup"; value: SplitGroupResponse }
     | { $case: "mergeGroup"; value: MergeGroupResponse }
+    | { $case: "planSplit"; value: PlanSplitResponse }
     | undefined;
 }
 
@@ -3522,6 +3533,7 @@ function createBaseGroupState(): GroupState {
     usedSlots: 0,
     revision: 0,
     reshard: 0,
+    changingKeys: undefined,
   };
 }
 
@@ -3569,6 +3581,9 @@ export const GroupState: MessageFns<GroupState> = {
     }
     if (message.reshard !== 0) {
       writer.uint32(200).uint64(message.reshard);
+    }
+    if (message.changingKeys !== undefined) {
+      writer.uint32(240).uint64(message.changingKeys);
     }
     return writer;
   },
@@ -3700,6 +3715,14 @@ export const GroupState: MessageFns<GroupState> = {
             message.reshard = longToNumber(reader.uint64());
             continue;
           }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.changingKeys = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3755,6 +3778,11 @@ export const GroupState: MessageFns<GroupState> = {
         : 0,
       revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
       reshard: isSet(object.reshard) ? globalThis.Number(object.reshard) : 0,
+      changingKeys: isSet(object.changingKeys)
+        ? globalThis.Number(object.changingKeys)
+        : isSet(object.changing_keys)
+        ? globalThis.Number(object.changing_keys)
+        : undefined,
     };
   },
 
@@ -3799,6 +3827,9 @@ export const GroupState: MessageFns<GroupState> = {
     if (message.reshard !== 0) {
       obj.reshard = Math.round(message.reshard);
     }
+    if (message.changingKeys !== undefined) {
+      obj.changingKeys = Math.round(message.changingKeys);
+    }
     return obj;
   },
 
@@ -3822,6 +3853,7 @@ export const GroupState: MessageFns<GroupState> = {
     message.usedSlots = object.usedSlots ?? 0;
     message.revision = object.revision ?? 0;
     message.reshard = object.reshard ?? 0;
+    message.changingKeys = object.changingKeys ?? undefined;
     return message;
   },
 };
@@ -5617,6 +5649,12 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "mergeGroup":
         MergeGroupRequest.encode(message.kind.value, writer.uint32(338).fork()).join();
         break;
+      case "planSplit":
+        PlanSplitRequest.encode(message.kind.value, writer.uint32(402).fork()).join();
+        break;
+      case "reportKeyUse":
+        writer.uint32(410).string(message.kind.value);
+        break;
     }
     if (message.callerLeft !== false) {
       writer.uint32(112).bool(message.callerLeft);
@@ -5787,6 +5825,22 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
             message.kind = { $case: "mergeGroup", value: MergeGroupRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.kind = { $case: "planSplit", value: PlanSplitRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 51: {
+            if (tag !== 410) {
+              break;
+            }
+
+            message.kind = { $case: "reportKeyUse", value: reader.string() };
+            continue;
+          }
           case 14: {
             if (tag !== 112) {
               break;
@@ -5884,6 +5938,14 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
         ? { $case: "mergeGroup", value: MergeGroupRequest.fromJSON(object.mergeGroup) }
         : isSet(object.merge_group)
         ? { $case: "mergeGroup", value: MergeGroupRequest.fromJSON(object.merge_group) }
+        : isSet(object.planSplit)
+        ? { $case: "planSplit", value: PlanSplitRequest.fromJSON(object.planSplit) }
+        : isSet(object.plan_split)
+        ? { $case: "planSplit", value: PlanSplitRequest.fromJSON(object.plan_split) }
+        : isSet(object.reportKeyUse)
+        ? { $case: "reportKeyUse", value: globalThis.String(object.reportKeyUse) }
+        : isSet(object.report_key_use)
+        ? { $case: "reportKeyUse", value: globalThis.String(object.report_key_use) }
         : undefined,
       callerLeft: isSet(object.callerLeft)
         ? globalThis.Boolean(object.callerLeft)
@@ -5935,6 +5997,10 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       obj.holdSplits = Math.round(message.kind.value);
     } else if (message.kind?.$case === "mergeGroup") {
       obj.mergeGroup = MergeGroupRequest.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "planSplit") {
+      obj.planSplit = PlanSplitRequest.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "reportKeyUse") {
+      obj.reportKeyUse = message.kind.value;
     }
     if (message.callerLeft !== false) {
       obj.callerLeft = message.callerLeft;
@@ -6044,6 +6110,18 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "mergeGroup": {
         if (object.kind?.value !== undefined && object.kind?.value !== null) {
           message.kind = { $case: "mergeGroup", value: MergeGroupRequest.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "planSplit": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "planSplit", value: PlanSplitRequest.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "reportKeyUse": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "reportKeyUse", value: object.kind.value };
         }
         break;
       }
@@ -6273,6 +6351,9 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
       case "mergeGroup":
         MergeGroupResponse.encode(message.kind.value, writer.uint32(338).fork()).join();
         break;
+      case "planSplit":
+        PlanSplitResponse.encode(message.kind.value, writer.uint32(402).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6421,6 +6502,14 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
             message.kind = { $case: "mergeGroup", value: MergeGroupResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.kind = { $case: "planSplit", value: PlanSplitResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6487,6 +6576,10 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
         ? { $case: "mergeGroup", value: MergeGroupResponse.fromJSON(object.mergeGroup) }
         : isSet(object.merge_group)
         ? { $case: "mergeGroup", value: MergeGroupResponse.fromJSON(object.merge_group) }
+        : isSet(object.planSplit)
+        ? { $case: "planSplit", value: PlanSplitResponse.fromJSON(object.planSplit) }
+        : isSet(object.plan_split)
+        ? { $case: "planSplit", value: PlanSplitResponse.fromJSON(object.plan_split) }
         : undefined,
     };
   },
@@ -6529,6 +6622,8 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
       obj.splitGroup = SplitGroupResponse.toJSON(message.kind.value);
     } else if (message.kind?.$case === "mergeGroup") {
       obj.mergeGroup = MergeGroupResponse.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "planSplit") {
+      obj.planSplit = PlanSplitResponse.toJSON(message.kind.value);
     }
     return obj;
   },
@@ -6615,6 +6710,12 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
       case "mergeGroup": {
         if (object.kind?.value !== undefined && object.kind?.value !== null) {
           message.kind = { $case: "mergeGroup", value: MergeGroupResponse.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "planSplit": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "planSplit", value: PlanSplitResponse.fromPartial(object.kind.value) };
         }
         break;
       }

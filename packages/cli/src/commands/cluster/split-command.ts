@@ -1,0 +1,65 @@
+/** `cashe split`: starts a split, or shows its plan. */
+import { PlanSplitResponse, type SplitGroupRequest } from '@cashe/proto';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { OpenCluster } from '../../connection/cluster-client.js';
+import { withNode } from '../../connection/with-node.js';
+import type { Io } from '../../io/io.js';
+import { sizeText } from '../../io/size-text.js';
+import { table } from '../../io/table.js';
+import type { SplitOptions } from '../../program/actions.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+
+export async function split(
+  open: OpenCluster,
+  io: Io,
+  request: SplitGroupRequest,
+  options: CallOptions & SplitOptions,
+): Promise<number> {
+  if (options.dryRun) {
+    const plan = await withNode(open, options, (api) => api.planSplit(request));
+    const json = (): string => `${JSON.stringify(PlanSplitResponse.toJSON(plan), null, 2)}\n`;
+    await io.write(options.json ? json() : planText(plan));
+    return exitCodes.ok;
+  }
+  if (options.json) throw new CommandError(exitCodes.usage, 'split: --json needs --dry-run');
+  const groups = await withNode(open, options, (api) => api.splitGroup(request));
+  const to = groups.length === 1 ? `group ${groups[0]}` : `groups ${groups.join(', ')}`;
+  await io.write(`keys of group ${request.group} move to ${to}: see cashe groups for progress\n`);
+  return exitCodes.ok;
+}
+
+function planText(plan: PlanSplitResponse): string {
+  const { failures, group, keyGroups, observedMs, shards, warnings } = plan;
+  const shardRows = shards.map(({ bytes, firstSlot, keys, lastSlot }) => {
+    return [`${firstSlot}-${lastSlot}`, `${keys}`, sizeText(bytes)];
+  });
+  const groupRows = keyGroups.map(({ bytes, keys, learned, patterns, slot }) => {
+    return [`${slot}`, `${keys}`, sizeText(bytes), learned ? 'learned' : 'configured', patterns];
+  });
+  const verdict = failures.length === 0 ? 'none would fail' : 'these would fail:';
+  const findings = [
+    observedMs === 0
+      ? 'no commands have been observed'
+      : `commands have been observed for ${durationText(observedMs)}; ${verdict}`,
+    ...failures.map((failure) => `  ${failure}`),
+    ...warnings.map((warning) => `warning: ${warning}`),
+  ];
+  const sections = [
+    `group ${group} would be split into ${shards.length} shards`,
+    table(['SLOTS', 'KEYS', 'SIZE'], shardRows),
+    groupRows.length === 0
+      ? 'no key groups'
+      : table(['SLOT', 'KEYS', 'SIZE', 'SOURCE', 'KEY GROUP'], groupRows),
+    findings.join('\n'),
+  ];
+  return `${sections.map((section) => section.trimEnd()).join('\n\n')}\n`;
+}
+
+function durationText(ms: number): string {
+  const minutes = Math.floor(ms / 60_000);
+  if (minutes < 2) return `${Math.floor(ms / 1000)} s`;
+  if (minutes < 120) return `${minutes} minutes`;
+  return minutes < 2880
+    ? `${Math.floor(minutes / 60)} hours`
+    : `${Math.floor(minutes / 1440)} days`;
+}

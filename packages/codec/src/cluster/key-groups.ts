@@ -1,0 +1,154 @@
+/**
+ * Key groups: patterns whose keys share one slot, as if they had the same hash tag. A pattern is
+ * matched against the hashed part of a key, so keys with equal hash tags never separate. See
+ * docs/internals/sharding.md#key-groups.
+ */
+import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
+import { slotOfBinary } from '../commands/stored-key.js';
+import { CodecError } from '../errors.js';
+import {
+  covers,
+  groupText,
+  type KeyPattern,
+  matchesTag,
+  NO_KEY_GROUPS,
+  parsePattern,
+} from './key-patterns.js';
+import { EXTENDED_KEY_MARK, hashTag, murmur3, SLOT_COUNT, slotOfKey, slotOfKeyAt } from './slot.js';
+
+interface KeyGroup {
+  readonly patterns: readonly KeyPattern[];
+  /** The hash of the first pattern's text, so that a group keeps its slot when it gains others. */
+  readonly slot: number;
+}
+
+interface Rule extends KeyPattern {
+  readonly group: KeyGroup;
+}
+
+const TEXT_LENGTH_MAX = 16_384;
+const PATTERNS_MAX = 512;
+const noRules: readonly Rule[] = [];
+
+export class KeyGroups {
+  readonly groups: readonly KeyGroup[];
+  readonly isEmpty: boolean;
+  readonly text: string;
+  readonly #byDatabase: (Rule | undefined)[] = [];
+  /** Names and prefixes, by their first byte. */
+  readonly #byFirstByte = new Array<readonly Rule[]>(256).fill(noRules);
+  readonly #parts: Rule[] = [];
+
+  /** Groups are united if a pattern of one covers a pattern of the other. */
+  constructor(listed: readonly (readonly KeyPattern[])[]) {
+    this.groups = united(listed).map((patterns) => {
+      return { patterns, slot: murmur3(bytesOfBinary(patterns[0]!.text), 0) % SLOT_COUNT };
+    });
+    this.isEmpty = this.groups.length === 0;
+    this.text = this.patterns.map(groupText).join(', ');
+    for (const group of this.groups) {
+      for (const { kind, text } of group.patterns) {
+        const rule = { kind, text, group };
+        const first = text.charCodeAt(0);
+        if (kind === 'database') this.#byDatabase[Number(text)] = rule;
+        else if (kind === 'part') this.#parts.push(rule);
+        else this.#byFirstByte[first] = [...this.#byFirstByte[first]!, rule];
+      }
+    }
+  }
+
+  /** Commas separate groups, and spaces the patterns of a group. Throws a CodecError. */
+  static parse(text: string): KeyGroups {
+    if (text === '' || text === NO_KEY_GROUPS) return noKeyGroups;
+    if (text.length > TEXT_LENGTH_MAX) {
+      throw new CodecError(`has more than ${TEXT_LENGTH_MAX} characters`);
+    }
+    if (/[^ -~]/.test(text)) {
+      throw new CodecError('must be printable ASCII: write other bytes of a key as %XX');
+    }
+    const words = text.split(',').map((group) => group.split(' ').filter(Boolean));
+    if (words.flat().length > PATTERNS_MAX) {
+      throw new CodecError(`has more than ${PATTERNS_MAX} patterns`);
+    }
+    return new KeyGroups(words.map((group) => group.map(parsePattern)));
+  }
+
+  get patterns(): readonly (readonly KeyPattern[])[] {
+    return this.groups.map(({ patterns }) => patterns);
+  }
+
+  /** Whether one group has all keys of these patterns. */
+  keepsTogether(patterns: readonly KeyPattern[]): boolean {
+    return this.patterns.some((group) =>
+      patterns.every((narrow) => group.some((wide) => covers(wide, narrow))),
+    );
+  }
+
+  /** The pattern for a key's hashed part: its database, else a name or prefix, else a part. */
+  ruleOf(tag: Bytes, database: number): Rule | undefined {
+    const whole = this.#byDatabase[database];
+    if (whole !== undefined || tag === '') return whole;
+    for (const rule of this.#byFirstByte[tag.charCodeAt(0)] ?? noRules) {
+      if (matchesTag(rule, tag)) return rule;
+    }
+    for (const rule of this.#parts) if (tag.includes(rule.text)) return rule;
+    return undefined;
+  }
+
+  /** The slot of a command's key. */
+  slotOf(key: Bytes, database: number): number {
+    if (this.isEmpty) return slotOfBinary(key);
+    return this.ruleOf(hashTag(key), database)?.group.slot ?? slotOfBinary(key);
+  }
+
+  /** The slot of an op's key. */
+  slotOfText(key: string): number {
+    if (this.isEmpty) return slotOfKey(key);
+    return this.ruleOf(binaryOfText(hashTag(key)), 0)?.group.slot ?? slotOfKey(key);
+  }
+
+  /** The slot of a key in its stored form. */
+  slotAt(bytes: Uint8Array, start: number, end: number): number {
+    if (this.isEmpty) return slotOfKeyAt(bytes, start, end);
+    const database = bytes[start] === EXTENDED_KEY_MARK ? bytes[start + 1]! : 0;
+    return this.#byDatabase[database]?.group.slot ?? slotOfKeyAt(bytes, start, end, this);
+  }
+
+  /** The slot of the group of a key's hashed part, if it has one. */
+  slotOfTagAt(bytes: Uint8Array, start: number, end: number): number | undefined {
+    if (start === end) return undefined;
+    for (const { kind, text, group } of this.#byFirstByte[bytes[start]!]!) {
+      const fits = kind === 'name' ? text.length === end - start : text.length <= end - start;
+      if (fits && hasAt(bytes, start, text)) return group.slot;
+    }
+    for (const { text, group } of this.#parts) {
+      for (let at = start; at + text.length <= end; at++) {
+        if (hasAt(bytes, at, text)) return group.slot;
+      }
+    }
+    return undefined;
+  }
+}
+
+export const noKeyGroups: KeyGroups = new KeyGroups([]);
+
+function hasAt(bytes: Uint8Array, start: number, text: Bytes): boolean {
+  for (let at = 0; at < text.length; at++) {
+    if (bytes[start + at] !== text.charCodeAt(at)) return false;
+  }
+  return true;
+}
+
+function united(listed: readonly (readonly KeyPattern[])[]): (readonly KeyPattern[])[] {
+  let groups: (readonly KeyPattern[])[] = [];
+  for (const added of listed) {
+    if (added.length === 0) continue;
+    const met = groups.filter((group) =>
+      group.some((one) => added.some((other) => covers(one, other) || covers(other, one))),
+    );
+    const place = met[0] === undefined ? groups.length : groups.indexOf(met[0]);
+    groups = groups.filter((group) => !met.includes(group));
+    groups.splice(place, 0, [...met.flat(), ...added]);
+  }
+  return groups;
+}

@@ -1,0 +1,93 @@
+/**
+ * What a cluster with one shard has learned about its commands, as `cluster.key_use` stores it.
+ * Observations only add to it, so they may arrive repeatedly and in any order.
+ */
+import { CodecError } from '../errors.js';
+import { commonPrefixes } from './key-families.js';
+import { KeyGroups, noKeyGroups } from './key-groups.js';
+import { withoutCovered } from './key-patterns.js';
+
+export interface KeyUse {
+  /** The Unix time at which the observation began, or 0. */
+  readonly sinceMs: number;
+  readonly groups: KeyGroups;
+  /** Commands that the groups do not serve, each as `kind: example`, with one per kind. */
+  readonly failures: readonly string[];
+}
+
+export const noKeyUse: KeyUse = { sinceMs: 0, groups: noKeyGroups, failures: [] };
+
+/** Half of what `cluster.key_groups` may hold, which leaves the rest to the operator. */
+const PATTERNS_MAX = 256;
+const GROUPS_LENGTH_MAX = 8192;
+const FAILURES_MAX = 16;
+const FAILURE_LENGTH_MAX = 240;
+const OVERFLOW = 'more keys are used together than can be learned: set cluster.key_groups by hand';
+
+export function encodeKeyUse({ sinceMs, groups, failures }: KeyUse): string {
+  const isEmpty = sinceMs === 0 && groups.isEmpty && failures.length === 0;
+  return isEmpty ? '' : JSON.stringify([sinceMs, groups.text, ...failures]);
+}
+
+/** Throws a CodecError. */
+export function decodeKeyUse(text: string): KeyUse {
+  if (text === '') return noKeyUse;
+  const [sinceMs, groups, ...failures] = itemsOf(text);
+  const isFailure = (item: unknown): item is string =>
+    typeof item === 'string' && item.length <= FAILURE_LENGTH_MAX && !/[^ -~]/.test(item);
+  if (
+    !Number.isSafeInteger(sinceMs) ||
+    typeof groups !== 'string' ||
+    failures.length > FAILURES_MAX ||
+    !failures.every(isFailure)
+  ) {
+    throw new CodecError('is malformed');
+  }
+  return { sinceMs: Number(sinceMs), groups: KeyGroups.parse(groups), failures };
+}
+
+function itemsOf(text: string): unknown[] {
+  try {
+    const items: unknown = JSON.parse(text);
+    return Array.isArray(items) ? items : [];
+  } catch {
+    return [];
+  }
+}
+
+/** Whether no further group is learned. */
+export function isOverflowing({ failures }: KeyUse): boolean {
+  return failures[0] === OVERFLOW;
+}
+
+/** Returns `use` itself if `added` has nothing new. */
+export function joinKeyUse(use: KeyUse, added: KeyUse): KeyUse {
+  let { groups, failures } = use;
+  if (!added.groups.isEmpty && !isOverflowing(use)) {
+    const both = joinKeyGroups(groups, added.groups);
+    const families = commonPrefixes(both.patterns.flat()).map((prefix) => [prefix]);
+    const all = joinKeyGroups(both, new KeyGroups(families));
+    const fits = all.text.length <= GROUPS_LENGTH_MAX && all.patterns.flat().length <= PATTERNS_MAX;
+    if (!fits) failures = withFailure(failures, OVERFLOW);
+    else if (all.text !== groups.text) groups = all;
+  }
+  for (const failure of added.failures) failures = withFailure(failures, failure);
+  const sinceMs = use.sinceMs || added.sinceMs;
+  const isSame = sinceMs === use.sinceMs && groups === use.groups && failures === use.failures;
+  return isSame ? use : { sinceMs, groups, failures };
+}
+
+function withFailure(failures: readonly string[], failure: string): readonly string[] {
+  const kind = failure.slice(0, failure.indexOf(':') + 1);
+  if (failures.some((known) => known.startsWith(kind))) return failures;
+  if (failure === OVERFLOW) return [failure, ...failures].slice(0, FAILURES_MAX);
+  if (failures.length === FAILURES_MAX) return failures;
+  return [...failures, failure.slice(0, FAILURE_LENGTH_MAX)];
+}
+
+/** The groups that keep together whatever either of these does. */
+export function joinKeyGroups(one: KeyGroups, other: KeyGroups): KeyGroups {
+  if (other.isEmpty) return one;
+  const { patterns } = new KeyGroups([...one.patterns, ...other.patterns]);
+  return new KeyGroups(patterns.map(withoutCovered));
+}

@@ -1,0 +1,77 @@
+/**
+ * Decides a change of the key groups in a cluster with several shards. While
+ * `cluster.next_key_groups` is set, no shard serves a key whose slot would change, and each reports
+ * how many it stores. The change takes effect only if there are none. See
+ * docs/internals/sharding.md#key-groups.
+ */
+import { Code, NO_KEY_GROUPS } from '@cashe/codec';
+import { shardsOf } from '@cashe/store';
+import { rejection } from '../control/rejection.js';
+import type { AdminResponse, Clock, GroupState } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+
+type Meta = Pick<Replica, 'leads' | 'store' | 'proposeControl'>;
+
+interface RegroupingParts {
+  readonly clock: Clock;
+  readonly reported: (
+    group: number,
+  ) => Pick<GroupState, 'settingsRevision' | 'changingKeys'> | undefined;
+}
+
+/** How long the affected keys may be unavailable because a shard does not report. */
+const CHECK_MS_MAX = 30_000;
+
+export class Regrouping {
+  /** Why this node last dropped a change. */
+  rejection: AdminResponse = rejection(Code.ABORTED, 'the change was interrupted: retry');
+  readonly #parts: RegroupingParts;
+  readonly #meta: Meta;
+  #isDeciding = false;
+  #sinceMs: number | undefined;
+
+  constructor(parts: RegroupingParts, meta: Meta) {
+    this.#parts = parts;
+    this.#meta = meta;
+  }
+
+  step(): void {
+    const { leads, store } = this.#meta;
+    const { nextKeyGroups } = store.settings();
+    if (nextKeyGroups === '' || !leads || this.#isDeciding) {
+      this.#sinceMs = undefined;
+      return;
+    }
+    const nowMs = this.#parts.clock.nowMs();
+    this.#sinceMs ??= nowMs;
+    const silent: number[] = [];
+    let stored = 0;
+    for (const { group } of shardsOf(store.groups())) {
+      const report = this.#parts.reported(group);
+      if (report?.settingsRevision === store.settingsRevision()) stored += report.changingKeys ?? 0;
+      else silent.push(group);
+    }
+    if (stored > 0) {
+      const cause = `the change would move stored keys (at least ${stored}) to another slot`;
+      const remedy =
+        'delete them first, or run cashe merge --shards 1, repeat this and split again';
+      this.rejection = rejection(Code.INVALID_ARGUMENT, `${cause}: ${remedy}`);
+      this.#decide(undefined);
+    } else if (silent.length === 0) {
+      this.#decide(nextKeyGroups === NO_KEY_GROUPS ? '' : nextKeyGroups);
+    } else if (nowMs - this.#sinceMs > CHECK_MS_MAX) {
+      const message = `groups ${silent.join(', ')} did not check the key groups: see cashe groups`;
+      this.rejection = rejection(Code.ABORTED, message);
+      this.#decide(undefined);
+    }
+  }
+
+  #decide(keyGroups: string | undefined): void {
+    const changes = { keyGroups, nextKeyGroups: '' };
+    const control = { kind: 'changeSettings', changes, revision: 0 } as const;
+    this.#isDeciding = this.#meta.proposeControl(control, Infinity, () => {
+      this.#isDeciding = false;
+      this.#sinceMs = undefined;
+    });
+  }
+}

@@ -1,0 +1,99 @@
+/** Describes what a split would do: which keys stay together, and how large each shard becomes. */
+import {
+  Code,
+  databaseOfStored,
+  decodeKeyUse,
+  describeSplitHolds,
+  FeatureFormat,
+  groupText,
+  hashTag,
+  joinKeyGroups,
+  type KeyGroups,
+  keyOfStored,
+  SplitHold,
+} from '@cashe/codec';
+import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/store';
+import { rejection } from '../control/rejection.js';
+import type { AdminResponse, SplitPlan, SplitRequest } from '../ports.js';
+
+type Meta = Pick<StateMachine, 'groups' | 'nodes' | 'settings' | 'slots'>;
+
+/** The key groups that the cluster would have after the split. */
+export function keyGroupsFor(meta: Meta, { ignoreLearned }: SplitRequest): KeyGroups {
+  const { groups } = meta.slots.keys;
+  if (ignoreLearned === true || !hasOneShard(meta.groups())) return groups;
+  return joinKeyGroups(groups, decodeKeyUse(meta.settings().keyUse).groups);
+}
+
+/** `shard` is the state of the request's group. */
+export function planSplit(
+  meta: Meta,
+  shard: Pick<StateMachine, 'sampleKeys'>,
+  request: SplitRequest,
+  wallMs: number,
+): AdminResponse {
+  const { group } = request;
+  const range = shardsOf(meta.groups()).find((one) => one.group === group)!;
+  const nodes = meta.nodes().filter(({ leaving }) => !leaving).length;
+  const into = request.into || (hasOneShard(meta.groups()) ? Math.max(2, nodes) : 2);
+  const slots = range.end - range.first;
+  if (slots < into) {
+    const message = `group ${group} has ${slots} slots, not enough for ${into} groups`;
+    return rejection(Code.INVALID_ARGUMENT, message);
+  }
+  const shards = splitRanges(range, into).map(({ end, first }) => {
+    return { firstSlot: first, lastSlot: end - 1, keys: 0, bytes: 0 };
+  });
+  const rules = keyGroupsFor(meta, request);
+  const configured = new Set(meta.slots.keys.groups.patterns.map(groupText));
+  const inRange = rules.groups.filter(({ slot }) => slot >= range.first && slot < range.end);
+  const byGroup = new Map(
+    inRange.map((one) => {
+      const patterns = groupText(one.patterns);
+      const learned = !configured.has(patterns);
+      return [one, { patterns, learned, slot: one.slot, keys: 0, bytes: 0 }];
+    }),
+  );
+  shard.sampleKeys((stored, keys, bytes) => {
+    const [key, database] = [keyOfStored(stored), databaseOfStored(stored)];
+    const slot = rules.slotOf(key, database);
+    const rule = rules.ruleOf(hashTag(key), database);
+    const owner = shards.find(({ lastSlot }) => slot <= lastSlot);
+    for (const size of [owner, rule && byGroup.get(rule.group)]) {
+      if (size === undefined) continue;
+      size.keys += keys;
+      size.bytes += bytes;
+    }
+  });
+  const sizes = { shards, keyGroups: [...byGroup.values()] };
+  const use = decodeKeyUse(meta.settings().keyUse);
+  const ignored = use.groups.patterns.filter((patterns) => !rules.keepsTogether(patterns));
+  const plan = {
+    group,
+    ...sizes,
+    observedMs: use.sinceMs === 0 ? 0 : Math.max(1, Math.floor(wallMs - use.sinceMs)),
+    failures: [...use.failures, ...ignored.map((one) => `commands on the keys ${groupText(one)}`)],
+    warnings: [...skewWarnings(sizes), ...holdWarnings(meta)],
+  };
+  return { kind: 'admin', result: 'splitPlan', plan };
+}
+
+function skewWarnings({ keyGroups, shards }: Pick<SplitPlan, 'keyGroups' | 'shards'>): string[] {
+  const total = shards.reduce((sum, { bytes }) => sum + bytes, 0);
+  const group = keyGroups.find(({ bytes }) => bytes > total / 2);
+  const largest = group ?? shards.find(({ bytes }) => bytes > (total * 3) / 4);
+  if (largest === undefined) return [];
+  const holder = group ? `the key group ${group.patterns} holds` : 'one shard would hold';
+  const percent = Math.round((100 * largest.bytes) / total);
+  return [`splitting will gain little: ${holder} ${percent}% of the data`];
+}
+
+function holdWarnings(meta: Meta): string[] {
+  if (!hasOneShard(meta.groups())) return [];
+  const served = SplitHold.REDIS_PORT | SplitHold.SPANNED_SLOTS;
+  const older = meta.nodes().filter((node) => node.formatVersionMax < FeatureFormat.keyGroups);
+  return [
+    ...describeSplitHolds(meta.settings().splitHolds & ~served),
+    ...older.map(({ nodeId }) => `no key groups are learned until node ${nodeId} is upgraded`),
+  ];
+}

@@ -1,0 +1,183 @@
+import { Code, opFor, slotOfKey } from '@cashe/codec';
+import { checkInvariants } from '@cashe/store';
+import { describe, expect, it } from '@jest/globals';
+import { leaderOf, replicaOf } from '../support/groups.js';
+import { HostClient } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import { ShardedClient } from '../support/sharded-client.js';
+import { admin, groupsOf, merge, split, untilShards } from '../support/splits.js';
+
+async function start(options = {}) {
+  const sim = await HostCluster.start({ config: { splitAfterMs: 500 }, ...options });
+  await sim.waitForLeader();
+  const call = async (request) => admin(sim, await sim.waitForLeader(), request);
+  const client = new ShardedClient(sim);
+  return {
+    sim,
+    client,
+    plan: async (more = {}) => (await call({ kind: 'planSplit', group: 0, into: 2, ...more })).plan,
+    regroup: (keyGroups) => call({ kind: 'changeSettings', changes: { keyGroups } }),
+    settings: () => sim.leader().replica.store.settings(),
+    halve: async (more = {}) => {
+      await sim.time.run(1_000);
+      expect((await call({ kind: 'splitGroup', group: 0, into: 2, ...more })).result).toBe(
+        'splitting',
+      );
+      await untilShards(sim, 2);
+    },
+    fill: async (prefix, count) => {
+      for (let at = 0; at < count; at++) {
+        expect(await client.run(`INCR ${prefix}${at}`)).toBe(1);
+        await sim.time.run(100);
+      }
+    },
+  };
+}
+
+async function keyCounts(sim) {
+  const counts = [];
+  for (const group of new Set(groupsOf(sim).slots)) {
+    const { store } = replicaOf(await leaderOf(sim, group), group);
+    checkInvariants(store);
+    counts.push(store.keyCount());
+  }
+  return counts;
+}
+
+describe('learned key groups', () => {
+  it('survive a restart of all nodes, and the split follows their plan', async () => {
+    const { sim, client, plan, halve, fill, settings } = await start();
+    await fill('job:', 30);
+    await fill('page:', 20);
+    await client.run('RENAME job:0 job:100');
+    await client.run('SUNION 1 2');
+    await sim.time.run(2_000);
+    for (const node of sim.nodes) node.crash();
+    await Promise.all(sim.nodes.map((node) => node.start()));
+    const planned = await plan();
+    expect(planned).toMatchObject({
+      keyGroups: [{ patterns: 'job:*', learned: true, keys: 30, slot: slotOfKey('job:') }],
+      failures: [expect.stringMatching(/^sunion on keys without a pattern: \* \*; .*db=0/)],
+      warnings: [expect.stringMatching(/gain little: the key group job:\* holds \d\d%/)],
+    });
+    expect(planned.observedMs).toBeGreaterThan(1_000);
+    expect(settings().keyGroups).toBe('');
+    await halve();
+    expect(settings()).toMatchObject({ keyGroups: 'job:*', keyUse: '' });
+    expect(await keyCounts(sim)).toEqual(planned.shards.map(({ keys }) => keys));
+    for (let at = 1; at < 30; at++)
+      expect(await client.run(`RENAMENX job:${at} job:n${at}`)).toBe(1);
+  });
+
+  it('can be ignored, and are learned again after a merge', async () => {
+    const { sim, client, plan, halve, fill, settings } = await start({ nodes: 1 });
+    await fill('job:', 20);
+    await client.run('COPY job:0 job:1');
+    await sim.time.run(1_000);
+    expect((await plan({ ignoreLearned: true })).failures).toEqual(['commands on the keys job:*']);
+    await halve({ ignoreLearned: true });
+    expect(settings().keyGroups).toBe('');
+    await sim.time.run(1_000);
+    await merge(sim, sim.nodes[0]);
+    await untilShards(sim, 1);
+    await client.run('COPY job:0 job:1');
+    await halve();
+    expect((await keyCounts(sim)).sort()).toEqual([0, 20]);
+  });
+
+  it('are applied by an automatic split', async () => {
+    const { sim, client, settings } = await start({ joiners: 1, settings: { autoSplit: 'on' } });
+    await client.run('RPOPLPUSH todo doing');
+    await sim.join(sim.nodes[3]);
+    await untilShards(sim, 4);
+    expect(settings().keyGroups).toBe('todo doing');
+  });
+
+  it('leave the number of shards to the cluster if the split only ends a hold', async () => {
+    const { sim, client } = await start({ joiners: 1 });
+    await client.run('RPOPLPUSH todo doing');
+    await sim.join(sim.nodes[3]);
+    await sim.time.run(3_000);
+    expect((await split(sim, sim.nodes[0], 0)).groups).toHaveLength(4);
+    expect(groupsOf(sim).choice.shardsMin).toBe(1);
+  });
+});
+
+describe('a change of the key groups with several shards', () => {
+  it('is accepted only if it moves no stored key', async () => {
+    const { sim, client, regroup, halve, fill, settings } = await start();
+    await fill('old:', 5);
+    await halve();
+    expect((await regroup('old:*')).message).toMatch(/would move stored keys/);
+    expect(await client.run('INCR old:1')).toBe(2);
+    expect((await regroup('new:*')).result).toBe('settings');
+    await fill('new:', 5);
+    expect((await regroup('new:*, other new:*')).result).toBe('settings');
+    expect(await client.run('RENAMENX new:1 other')).toBe(1);
+    expect((await regroup('none')).code).toBe(Code.INVALID_ARGUMENT);
+    await client.flush(0);
+    expect((await regroup('none')).result).toBe('settings');
+    expect(settings()).toMatchObject({ keyGroups: '', nextKeyGroups: '' });
+    expect(await keyCounts(sim)).toEqual([0, 0]);
+  });
+
+  it('is rejected during a split', async () => {
+    const { sim, regroup } = await start({ nodes: 1 });
+    await split(sim, sim.nodes[0], 0, 2);
+    expect((await regroup('a*')).message).toMatch(/during a split or merge/);
+  });
+
+  it('lets no write create a key in its old shard, and outlives the leader', async () => {
+    const { sim, client, halve, settings } = await start();
+    await halve();
+    const key = ['k1', 'k2', 'k3', 'k4', 'k5'].find(
+      (one) => slotOfKey(one) >> 9 !== slotOfKey('k') >> 9,
+    );
+    const group = groupsOf(sim).slots[slotOfKey(key)];
+    const owner = await leaderOf(sim, group);
+    const writer = new HostClient(sim, undefined, group);
+    await writer.open(owner);
+    const leader = sim.leader();
+    const control = { kind: 'changeSettings', changes: { nextKeyGroups: 'k*' }, revision: 0 };
+    leader.replica.proposeControl(control, Infinity, () => undefined);
+    const isChecking = () => replicaOf(owner, group).store.settings().nextKeyGroups !== '';
+    await sim.time.until(isChecking, 1_000, 'the check');
+    const { exceptions } = await writer.write(owner, [opFor.set(key, Uint8Array.of(55))]);
+    expect(exceptions).toMatchObject([{ code: Code.WRONG_GROUP, revision: group }]);
+    leader.crash();
+    await sim.waitForLeader(leader);
+    expect(await client.run(`INCR ${key}`)).toBe(1);
+    expect(settings()).toMatchObject({ keyGroups: 'k*', nextKeyGroups: '' });
+  });
+});
+
+describe('the memory of a key group', () => {
+  const settings = { entriesMax: 400, eviction: 'noeviction', keyGroups: 'job:*' };
+
+  it('stays with it in a split', async () => {
+    const { sim, halve, fill } = await start({ nodes: 1, settings });
+    await fill('job:', 330);
+    await halve();
+    await fill('job:more', 10);
+    expect((await keyCounts(sim)).sort()).toEqual([0, 340]);
+  });
+
+  it('grows after a split, and returns when the group shrinks', async () => {
+    const { sim, client, halve, fill } = await start({ nodes: 1, settings });
+    await halve();
+    await fill('job:', 330);
+    await client.flush(0);
+    await sim.time.run(5_000);
+    await fill('page:', 330);
+  });
+
+  it('grows to most of a node in a cluster of six', async () => {
+    const { sim, fill } = await start({ joiners: 3, settings });
+    for (const joiner of sim.nodes.slice(3)) await sim.join(joiner);
+    await untilShards(sim, 6);
+    await sim.time.run(30_000);
+    await fill('page:', 60);
+    await fill('job:', 280);
+    await fill('page:more', 30);
+  });
+});

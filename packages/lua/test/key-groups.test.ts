@@ -1,0 +1,89 @@
+// The keys that commands and scripts use together, with one shard and with several.
+import { KeyGroups } from '@cashe/codec';
+import { errorWith, transaction } from '../../commands/test/support/expectations.js';
+import { ModelServer } from '../../commands/test/support/model-server.js';
+import { newEngine } from './support/script-server.js';
+
+const scripts = newEngine();
+const setBoth = "redis.call('set', KEYS[1], 1) return redis.call('incr', ARGV[1])";
+const tryDelete = "local ok = pcall(redis.call, 'del', 'item')";
+const leavesRest = `${tryDelete} redis.call('sadd', '{' .. KEYS[1] .. '}rest', 1) return ok`;
+
+function observed(groups = '') {
+  const server = new ModelServer();
+  const seen: string[] = [];
+  const keyObserver = {
+    groups: KeyGroups.parse(groups),
+    usedTogether: (_, keys) => seen.push([...new Set(keys.map(({ tag }) => tag))].join(' ')),
+    needsOneShard: (failure) => seen.push(failure),
+  };
+  server.environment = { scripts, keyObserver };
+  return { server, seen };
+}
+
+function sharded(groups = '') {
+  const server = new ModelServer();
+  const keySlots = { groups: KeyGroups.parse(groups), isChanging: (key) => key === 'changing' };
+  server.environment = { scripts, keySlots, ownsSlot: () => true };
+  return server;
+}
+
+describe('with one shard', () => {
+  it('declared and undeclared keys are reported, unless they are together already', () => {
+    const { server, seen } = observed('q:*');
+    server.run('eval', setBoth, 3, 'a', 'unused', '', 'b');
+    server.run('eval', setBoth, 1, 'q:1', 'q:2');
+    server.run('eval', setBoth, 1, 'a', '{a}b');
+    server.run('rpush', 'high', 1);
+    server.run('brpop', 'high', 'low', 0);
+    expect(seen).toEqual(['a unused b', 'high low']);
+  });
+
+  it('independent commands are not reported', () => {
+    const { server, seen } = observed();
+    server.run('msetnx', 'x', 1, 'y', 1);
+    server.send([transaction('SET a 1', 'MSET b 1 c 1', 'DEL a b', 'RENAME c d')]);
+    server.run('eval', leavesRest, 1, 'tag');
+    expect(seen).toEqual(['c d']);
+    server.run('eval', tryDelete, 1, 'tag');
+    expect(seen).toEqual(['c d', 'tag item']);
+  });
+
+  it('commands that no group can help are reported', () => {
+    const { server, seen } = observed();
+    server.run('keys', '*');
+    server.run('eval', "return redis.call('keys', '*')", 0);
+    server.run('eval', "return redis.call('get', 'a\\27')", 0);
+    server.run('swapdb', 1, 2);
+    expect(seen).toEqual([
+      'keys in a script or transaction: it covers all shards',
+      'eval lists no key in KEYS: it used a%1B',
+      'swapdb: it is not allowed with several shards',
+    ]);
+  });
+});
+
+describe('with several shards', () => {
+  it('CROSSSLOT names the group that makes the script work', () => {
+    const call = ['eval', setBoth, 1, 'cart:1', 'stock:2'];
+    const server = sharded();
+    expect(server.run(...call)).toEqual(errorWith(/^CROSSSLOT .* key group 'cart:\* stock:\*' to/));
+    expect(server.keys.size).toBe(0);
+    expect(sharded('cart:* stock:*').run(...call)).toBe(1);
+    expect(sharded().run('rename', '1', '2')).toEqual(errorWith(/key group 'db=0'/));
+  });
+
+  it('only a script that is written for a cluster can catch a delete in another slot', () => {
+    expect(sharded().run('eval', leavesRest, 1, 'tag')).toBeNull();
+    expect(sharded('tag item').run('eval', leavesRest, 1, 'tag')).toBe(1);
+    expect(sharded().run('eval', tryDelete, 1, 'tag')).toEqual(errorWith(/^CROSSSLOT/));
+  });
+
+  it('no key is written to the shard of another database, or while its group changes', () => {
+    const server = sharded('db=1');
+    server.run('set', 'a', 1);
+    expect(server.run('move', 'a', 1)).toEqual(errorWith(/^CROSSSLOT/));
+    expect(server.run('move', 'a', 2)).toBe(1);
+    expect(server.run('mset', 'a', 1, 'changing', 1)).toEqual(errorWith(/^TRYAGAIN/));
+  });
+});
