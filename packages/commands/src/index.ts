@@ -52,7 +52,9 @@ export {
 export { STEPS_MAX, STEPS_PER_MS } from './limits.js';
 export { Crc64 } from './rdb/crc64.js';
 export { PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
+export { openPayload } from './rdb/payload.js';
 export { type RdbRecord, readRdbFile } from './rdb/read-file.js';
+export { readValue } from './rdb/read-value.js';
 export { damaged, RdbError, RdbReader } from './rdb/reader.js';
 export {
   isRdbType,

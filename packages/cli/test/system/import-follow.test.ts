@@ -10,7 +10,7 @@ import { unitOf } from '@cashe/codec';
 import { RestNodes } from '../../../server/test/frontends/rest/support/rest-nodes.js';
 import { RedisSource } from '../../src/commands/import/redis-source.js';
 import { parseRedisUrl } from '../../src/commands/import/redis-url.js';
-import { startRedis } from '../support/redis-server.js';
+import { redis8, startRedis } from '../support/redis-server.js';
 
 const nodes = new RestNodes();
 const directory = mkdtempSync(join(tmpdir(), 'cashe-follow-'));
@@ -20,14 +20,14 @@ let [cashe, endpoint] = [];
 const inCashe = (args, database = 0) => cashe.commands.runUnit(unitOf(args), { database });
 const until = (what, check) => waitUntil(what, 60_000, async () => (await check()) || undefined);
 
-async function source(options = {}) {
+async function source(options = {}, command = undefined) {
   const [port, busPort] = await freePorts(2);
   const own = { port, 'repl-diskless-sync-delay': 0, dbfilename: `${port}.rdb` };
   const bus = options['cluster-enabled'] && {
     'cluster-port': busPort,
     'cluster-config-file': `${port}.conf`,
   };
-  cleanups.push(await startRedis(directory, { ...own, ...bus, ...options }));
+  cleanups.push(await startRedis(directory, { ...own, ...bus, ...options }, command));
   const url = `redis://127.0.0.1:${port}`;
   const redis = await RedisSource.open(parseRedisUrl(url), 60_000);
   cleanups.push(() => redis.close());
@@ -144,21 +144,100 @@ it('follows every primary of a cluster, and reports the keys that it cannot hold
   }
   const following = follow(first.url);
   await following.printed(/following: lag/);
-  await Promise.all([first.redis.call('SET', 'b', '1'), second.redis.call('SET', 'a', '2')]);
+  await Promise.all([first.redis.call('SET', '{b}old', '1'), second.redis.call('SET', 'a', '2')]);
+  await until('both are copied', async () => (await inCashe(['DBSIZE'])) === 2);
+  await first.redis.call('FLUSHALL');
+  await first.redis.call('SET', 'b', '1');
   await first.redis.call('SET', '{b}'.padEnd(20_000), 'v');
   const text = expect.stringContaining('1 skipped: the key has over');
   expect(await following.stop('SIGTERM')).toEqual({ code: 1, text });
-  expect(await inCashe(['MGET', 'a', 'b'])).toEqual(['2', '1']);
+  expect(await inCashe(['MGET', 'a', 'b', '{b}old'])).toEqual(['2', '1', null]);
 });
 
-it('fails if the source is flushed, has lost writes or forbids replication', async () => {
+it('follows flushes and swaps, and keeps the keys that it has not imported', async () => {
+  const { redis, url } = await source();
+  await inCashe(['SET', 'own', '1']);
+  await redis.call('EVAL', "for n = 1, 1200 do redis.call('SET', n, n) end", '0');
+  const following = follow(url);
+  await following.printed(/following: lag/);
+  const hasSizes = (...sizes) =>
+    until(
+      `the sizes are ${sizes}`,
+      async () => `${[await inCashe(['DBSIZE']), await inCashe(['DBSIZE'], 1)]}` === `${sizes}`,
+    );
+  await redis.call('SWAPDB', '0', '1');
+  await redis.call('SET', 'a', '1');
+  await hasSizes(2, 1200);
+  await redis.call('FLUSHDB');
+  await hasSizes(1, 1200);
+  await redis.call('FLUSHALL');
+  await redis.call('SET', 'b', '2');
+  expect(await following.stop('SIGINT')).toMatchObject({ code: 0 });
+  await hasSizes(2, 0);
+  expect(await inCashe(['MGET', 'own', 'a', 'b'])).toEqual(['1', null, '2']);
+});
+
+it.each([
+  ['the default server', () => undefined],
+  ['Redis 8', redis8],
+])('copies only the changes of large keys from %s', async (_, command) => {
+  const { redis, url } = await source({}, command());
+  const run = (body) => redis.call('EVAL', `local r = redis.call ${body}`, '0');
+  await run(`for n = 1, 3000 do
+    local name = n .. string.rep('.', 30)
+    r('RPUSH', 'waiting', name) r('RPUSH', 'done', name) r('SADD', 'set', name)
+    r('ZADD', 'zset', n, name) r('HSET', 'hash', n, name) r('APPEND', 'text', name)
+    r('XADD', 'events', '*', 'n', name)
+  end r('XGROUP', 'CREATE', 'events', 'workers', 0)`);
+  const step = `local n = r('INCR', 'counter')
+    r('LPUSH', 'waiting', n, -n) r('RPOPLPUSH', 'waiting', 'active')
+    r('LMOVE', 'active', 'done', 'LEFT', n % 3 == 0 and 'left' or 'right') r('RPUSH', 'done', n)
+    r('RPOPLPUSH', 'done', 'done') r('LREM', 'waiting', 1, 3 - n) r('PEXPIRE', 'done', 5000000)
+    r('SADD', 'set', n, -n) r('SPOP', 'set') r('SMOVE', 'set', 'other', n)
+    r('ZINCRBY', 'zset', 4000.5, n) r('ZPOPMIN', 'zset') r('ZRANGESTORE', 'top', 'zset', 0, 2)
+    r('HINCRBY', 'hash', 'count', 2) r('HDEL', 'hash', n % 99) r('HSET', 'hash', (n + 50) % 99, n)
+    redis.pcall('HEXPIRE', 'hash', 5000, 'FIELDS', 1, 'count') r('APPEND', 'text', n)
+    r('XADD', 'events', 'MAXLEN', '~', 2900, 'LIMIT', 500, '*', 'n', n)
+    local read = r('XREADGROUP', 'GROUP', 'workers', n % 3, 'COUNT', 2, 'STREAMS', 'events', '>')
+    r('XACK', 'events', 'workers', read[1][2][1][1]) return n`;
+  const rounds = async (count) => {
+    for (let left = count; left > 0; left--) {
+      const least = await run(step);
+      await until(
+        'a round ends',
+        async () => (await run(step)) && Number(await inCashe(['GET', 'counter'])) > least,
+      );
+    }
+  };
+  const following = follow(url);
+  await following.printed(/following: lag/);
+  await rounds(3);
+  await redis.call('CONFIG', 'RESETSTAT');
+  await rounds(4);
+  expect(await redis.call('INFO', 'commandstats')).not.toMatch(/dump|hscan|xrange/);
+  // As if they had expired here just before their renewal.
+  await inCashe(['DEL', 'hash', 'text']);
+  await rounds(2);
+  expect(await following.stop('SIGINT')).toMatchObject({ code: 0 });
+  for (const command of [
+    ...['LRANGE waiting 0 -1', 'LRANGE done 0 -1', 'SORT set ALPHA', 'GET text', 'HLEN hash'],
+    ...['ZRANGE zset 0 -1 WITHSCORES', 'XRANGE events - +', 'XPENDING events workers'],
+    `HMGET hash count ${[...Array(99).keys()].join(' ')}`,
+  ]) {
+    const args = command.split(' ');
+    const flat = (reply) => [reply].flat(3).map((item) => item?.text ?? item);
+    const normalized = (reply) => (args[0] === 'SORT' ? flat(reply).sort() : flat(reply));
+    expect(normalized(await inCashe(args))).toEqual(normalized(await redis.call(...args)));
+  }
+  expect(Math.ceil((await inCashe(['TTL', 'done'])) / 1000)).toBe(5);
+  const fieldTtl = ['HTTL', 'hash', 'FIELDS', '1', 'count'];
+  const [expected] = (await redis.callIfKnown(...fieldTtl)) ?? [-1];
+  expect((await inCashe(fieldTtl))[0]).toBeCloseTo(expected, -3);
+});
+
+it('fails if the source has lost writes or forbids replication', async () => {
   const { redis, url } = await source({ 'repl-backlog-size': '16kb' });
   const failure = (code, part) => ({ code, text: expect.stringContaining(part) });
-  const flushed = follow(url);
-  await flushed.printed(/following: lag/);
-  await redis.call('FLUSHALL');
-  expect(await flushed.ended).toEqual(failure(5, 'the source ran FLUSHALL'));
-
   const overtaken = follow(url);
   await overtaken.printed(/following: lag/);
   const overflow = Array.from({ length: 50 }, () => ['SET', 'k', 'x'.repeat(10_000)]);

@@ -36,7 +36,7 @@ export function sealPayload(context: CommandContext, body: Bytes, version: numbe
 
 /** Returns undefined if the checksum is wrong. */
 export function openPayload(
-  context: CommandContext,
+  context: Pick<CommandContext, 'charge' | 'valueBytesMax'>,
   payload: Bytes,
 ): { readonly reader: RdbReader; readonly version: number } | undefined {
   context.charge(payload.length / CODED_BYTES_PER_STEP);

@@ -2,6 +2,7 @@
 import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX, unitOf } from '@cashe/codec';
 import type { Destination } from './destination.js';
 import type { ImportReport } from './import-report.js';
+import type { ImportedKeys } from './imported-keys.js';
 import { KeyWriter, rejectionOf } from './key-writer.js';
 import { type Page, Skip, type SourceKey } from './page.js';
 import { RedisError } from './redis-source.js';
@@ -27,12 +28,14 @@ interface Witness {
 
 export class Copier {
   readonly report: ImportReport;
-  readonly #destination: Destination;
+  readonly destination: Destination;
+  /** Set by an import that follows its source. */
+  imported: ImportedKeys | undefined;
   #lasting: Witness[] = [];
   #expiring: Witness[] = [];
 
   constructor(destination: Destination, report: ImportReport) {
-    this.#destination = destination;
+    this.destination = destination;
     this.report = report;
   }
 
@@ -43,7 +46,7 @@ export class Copier {
     pages: (onLoss: (reason: string) => void) => AsyncIterable<Page> | Iterable<Page>,
   ): Promise<void> {
     const { report } = this;
-    const writer = new KeyWriter(this.#destination, database, source);
+    const writer = new KeyWriter(this.destination, database, source);
     const losses = new Set<string>();
     try {
       if (database >= DATABASE_COUNT) throw new Skip(NO_SUCH_DATABASE);
@@ -59,7 +62,10 @@ export class Copier {
       else report.skipped(database, source.key, reason);
       return;
     } finally {
-      if (writer.hasWritten) this.#destination.finish(database, source.key);
+      if (writer.hasWritten) {
+        this.destination.finish(database, source.key);
+        this.imported?.add(database, source.key);
+      }
     }
     if (!writer.hasWritten) {
       report.vanished += 1;
@@ -81,16 +87,17 @@ export class Copier {
     const deletions = keys.map(async (key) => {
       this.report.retract(database, key);
       if (key.length > KEY_BYTES_MAX) return this.report.skipped(database, key, LONG_KEY);
-      const reply = await this.#destination.write(unitOf(['DEL', key]), database, key);
+      const reply = await this.destination.write(unitOf(['DEL', key]), database, key);
       const rejection = rejectionOf(reply ?? null);
-      if (rejection !== undefined) this.report.skipped(database, key, rejection);
+      if (rejection === undefined) this.imported?.delete(database, key);
+      else this.report.skipped(database, key, rejection);
     });
     await Promise.all(deletions);
   }
 
   /** Replaces a library of the same name. */
   async copyLibrary(code: Bytes): Promise<void> {
-    const rejection = rejectionOf((await this.#destination.loadLibrary(code)) ?? null);
+    const rejection = rejectionOf((await this.destination.loadLibrary(code)) ?? null);
     if (rejection === undefined) this.report.libraries += 1;
     else this.report.leftOut(`the function library ${libraryNameOf(code)}: ${rejection}`);
   }
@@ -98,7 +105,7 @@ export class Copier {
   /** A full cluster evicts the keys that were imported first, so a check of those reveals it. */
   async checkEvictions(): Promise<void> {
     const checks = [...this.#lasting, ...this.#expiring].map(async ({ database, source }) => {
-      const isMissing = await this.#destination.isMissing(database, source.key);
+      const isMissing = await this.destination.isMissing(database, source.key);
       if (isMissing && outlasts(source)) this.report.evicted(database, source.key);
     });
     await Promise.all(checks);

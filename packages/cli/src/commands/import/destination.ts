@@ -7,7 +7,7 @@ import type { KvApi } from '../keys/kv-commands.js';
 const ATTEMPTS_MAX = 8;
 
 export interface Destination {
-  /** Runs a transaction on one key. Resolves to undefined if the request is too large. */
+  /** Runs a unit, usually on one key. Resolves to undefined if the request is too large. */
   write(unit: CommandUnit, database: number, key: Bytes): Promise<Reply | undefined>;
   /** Called after the last write of a key. */
   finish(database: number, key: Bytes): void;

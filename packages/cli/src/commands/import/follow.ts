@@ -3,19 +3,23 @@
  * those keys again. A copy starts after the write that caused it, so a round without new writes
  * leaves both sides equal. Replaying the commands instead would lose keys that expire here before
  * their renewal arrives, and would fail for commands that Cashe lacks or that span shards.
+ * Only for large keys is a replay worth the checks that it needs; see large-keys.ts.
  */
 import { setTimeout } from 'node:timers/promises';
-import { type Bytes, DATABASE_COUNT } from '@cashe/codec';
+import { type Bytes, DATABASE_COUNT, type Reply, unitOf } from '@cashe/codec';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { ChangedKeys, type Changes } from './changed-keys.js';
 import { type Copier, type ImportSource, NO_SUCH_DATABASE } from './copier.js';
-import { copyKeys } from './key-copies.js';
+import { ImportedKeys } from './imported-keys.js';
+import { copyDatabase, copyKeys, scannedKeys } from './key-copies.js';
 import { unlessRejected } from './key-reader.js';
+import { rejectionOf } from './key-writer.js';
+import { LargeKeys } from './large-keys.js';
 import type { RedisImport } from './redis-import.js';
-import { listOf, nameOf, RedisSource, recordOf, textOf } from './redis-source.js';
+import { listOf, nameOf, RedisError, RedisSource, recordOf, textOf } from './redis-source.js';
 import type { RedisUrl } from './redis-url.js';
-import { ReplicaLink } from './replica-link.js';
+import { offsetIn, ReplicaLink } from './replica-link.js';
 
 const POLL_MS = 20;
 /** A round takes at least this long, so that a hot key does not keep the source busy. */
@@ -48,6 +52,7 @@ export class FollowImport implements ImportSource {
     const before = await this.#scan.primaries();
     this.#followers = before.map(({ url }) => new Follower(url, this.#options));
     report.holdKeys();
+    copier.imported = new ImportedKeys();
     await Promise.all(this.#followers.map((follower) => follower.start()));
     await this.#scan.copyTo(copier);
     report.endFirstCopy();
@@ -111,6 +116,7 @@ class Follower {
   readonly #options: FollowOptions;
   readonly #changed: ChangedKeys;
   readonly #link: ReplicaLink;
+  readonly #large: LargeKeys;
   #redis: Promise<RedisSource> | undefined;
   #isClosed = false;
 
@@ -123,7 +129,12 @@ class Follower {
       );
       return keys === undefined ? args.slice(1, 2) : listOf(keys).map(textOf);
     });
-    this.#link = new ReplicaLink({ url, ...options, onCommand: (args) => this.#changed.add(args) });
+    this.#link = new ReplicaLink({
+      url,
+      ...options,
+      onCommand: (args, offset) => this.#changed.add(args, offset),
+    });
+    this.#large = new LargeKeys(this.#changed.edits, (offset) => this.#reach(offset));
   }
 
   start(): Promise<void> {
@@ -133,17 +144,16 @@ class Follower {
   /** Copies everything that the source had changed when the round began. */
   async round(copier: Copier): Promise<Changes> {
     const info = textOf(await this.#retrying((redis) => redis.call('INFO', 'replication')));
-    const offset = Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1]);
-    if (Number.isNaN(offset)) {
+    const offset = offsetIn(info);
+    if (offset === undefined) {
       throw new CommandError(
         exitCodes.refused,
         `${nameOf(this.#url)} reports no replication offset`,
       );
     }
-    while (this.#link.failure === undefined && !this.#link.hasReached(offset))
-      await setTimeout(POLL_MS);
-    if (this.#link.failure !== undefined) throw this.#link.failure;
+    await this.#reach(offset);
     const changes = this.#changed.take();
+    for (const database of changes.replaced) await this.#replace(copier, database);
     for (const [database, marked] of changes.keys) {
       const keys = [...marked];
       for (let at = 0; at < keys.length; at += BATCH_KEYS) {
@@ -160,6 +170,37 @@ class Follower {
     this.#disconnect();
   }
 
+  async #reach(offset: number): Promise<void> {
+    while (this.#link.failure === undefined && !this.#link.hasReached(offset))
+      await setTimeout(POLL_MS);
+    if (this.#link.failure !== undefined) throw this.#link.failure;
+  }
+
+  /** Deletes what this primary has had in the database, and copies what it has now. */
+  #replace(copier: Copier, database: number): Promise<void> {
+    const call = async (...args: Bytes[]): Promise<Reply> => {
+      const reply = (await copier.destination.write(unitOf(args), database, '')) ?? null;
+      const rejection = rejectionOf(reply);
+      if (rejection !== undefined) throw new CommandError(exitCodes.refused, rejection);
+      return reply;
+    };
+    return this.#retrying(async (redis) => {
+      if (await failsWith(/out of range|cluster mode/, redis.call('SELECT', String(database))))
+        return;
+      for await (const page of database < DATABASE_COUNT ? scannedKeys({ call }) : []) {
+        const keys = page.filter((key) => copier.imported?.has(database, key));
+        const isForeign = await Promise.all(
+          keys.map((key) => failsWith(/^MOVED/, redis.call('TYPE', key))),
+        );
+        await copier.remove(
+          database,
+          keys.filter((_, at) => !isForeign[at]),
+        );
+      }
+      await copyDatabase(redis, copier, database);
+    });
+  }
+
   async #copy(copier: Copier, database: number, keys: readonly Bytes[]): Promise<void> {
     if (database >= DATABASE_COUNT) {
       for (const key of keys) copier.report.skipped(database, key, NO_SUCH_DATABASE);
@@ -168,8 +209,22 @@ class Follower {
     await this.#retrying(async (redis) => {
       // A cluster, which has only database 0, also accepts this.
       await redis.call('SELECT', String(database));
-      await copier.remove(database, keys);
-      await copyKeys(redis, copier, database, keys);
+      const [large, { edits }] = [this.#large, this.#changed];
+      try {
+        const updates = keys.map((key) => large.update(redis, copier.destination, database, key));
+        await Promise.allSettled(updates);
+        const isUpdated = await Promise.all(updates);
+        const others = keys.filter((_, at) => !isUpdated[at]);
+        for (const key of others) edits.stop(database, key);
+        await copier.remove(database, others);
+        await copyKeys(redis, copier, database, others, (_, source, onLoss) =>
+          large.pagesOf(redis, database, source, onLoss),
+        );
+      } catch (error) {
+        // It is unknown which writes have been applied.
+        for (const key of keys) edits.stop(database, key);
+        throw error;
+      }
     });
   }
 
@@ -194,7 +249,8 @@ class Follower {
       } catch (error) {
         deadlineMs ??= performance.now() + timeoutMs;
         const isPassing = error instanceof CommandError && error.exitCode === exitCodes.unavailable;
-        if (!isPassing || performance.now() > deadlineMs) throw error;
+        if (!isPassing || error === this.#link.failure || performance.now() > deadlineMs)
+          throw error;
         if (used === this.#redis) this.#disconnect();
       }
     }
@@ -206,5 +262,15 @@ class Follower {
       () => undefined,
     );
     this.#redis = undefined;
+  }
+}
+
+async function failsWith(expected: RegExp, call: Promise<Reply>): Promise<boolean> {
+  try {
+    await call;
+    return false;
+  } catch (error) {
+    if (error instanceof RedisError && expected.test(error.message)) return true;
+    throw error;
   }
 }

@@ -11,12 +11,16 @@ export async function copyDatabase(
   copier: Copier,
   database: number,
 ): Promise<void> {
+  for await (const keys of scannedKeys(redis)) await copyKeys(redis, copier, database, keys);
+}
+
+export async function* scannedKeys(server: Pick<Readable, 'call'>): AsyncGenerator<Bytes[]> {
   let cursor = '0';
   do {
-    const reply = await redis.call('SCAN', cursor, 'COUNT', String(SCAN_COUNT));
+    const reply = await server.call('SCAN', cursor, 'COUNT', String(SCAN_COUNT));
     const [next = '0', keys = []] = listOf(reply);
     cursor = textOf(next);
-    await copyKeys(redis, copier, database, [...new Set(listOf(keys).map(textOf))]);
+    yield [...new Set(listOf(keys).map(textOf))];
   } while (cursor !== '0');
 }
 
@@ -25,6 +29,7 @@ export async function copyKeys(
   copier: Copier,
   database: number,
   keys: readonly Bytes[],
+  read: typeof pagesOf = pagesOf,
 ): Promise<void> {
   const { report } = copier;
   const describe = async (key: Bytes): Promise<RedisKey[]> => {
@@ -38,7 +43,7 @@ export async function copyKeys(
     return [];
   };
   const copy = (source: RedisKey): Promise<void> =>
-    copier.copy(database, source, (onLoss) => pagesOf(redis, source, onLoss));
+    copier.copy(database, source, (onLoss) => read(redis, source, onLoss));
   for (const batch of batchesOf((await Promise.all(keys.map(describe))).flat())) {
     const copies = batch.map(copy);
     // After a failure, no copy may still be writing when the keys are copied again.

@@ -15,7 +15,7 @@ export type KeyRecord = Extract<RdbRecord, { kind: 'key' }>;
 
 /** Ends with the part `unsupported` as soon as the reader has skipped a string of this key. */
 export function* checkedParts(
-  { parts }: KeyRecord,
+  { parts }: Pick<KeyRecord, 'parts'>,
   reader: RdbReader,
   isNameOversized: boolean,
 ): Generator<RdbPart, void> {

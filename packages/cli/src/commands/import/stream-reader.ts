@@ -28,6 +28,12 @@ export async function* streamPages(
   if (Number(info.get('iids-tracked')) > 0) onLoss(PRODUCERS_LOST);
 }
 
+/** Converts a group of XINFO GROUPS into the arguments of CASHE.XRESTORE. */
+export function groupItemOf(group: ReadonlyMap<Bytes, Bytes>): Bytes[] {
+  const position = [group.get('last-delivered-id') ?? '', group.get('entries-read') || '-1'];
+  return ['GROUP', group.get('name') ?? '', ...position];
+}
+
 async function* groupPages(redis: Readable, key: Bytes, lastId: Bytes): AsyncGenerator<Page> {
   const page = (items: Bytes[][]): Page => ({
     name: 'CASHE.XRESTORE',
@@ -37,10 +43,9 @@ async function* groupPages(redis: Readable, key: Bytes, lastId: Bytes): AsyncGen
   const ago = (idleMs: Bytes = '0'): Bytes => String(Date.now() - Number(idleMs));
   for (const group of listOf(await redis.call('XINFO', 'GROUPS', key)).map(recordOf)) {
     const name = group.get('name') ?? '';
-    const position = [group.get('last-delivered-id') ?? '', group.get('entries-read') || '-1'];
     const consumers = listOf(await redis.call('XINFO', 'CONSUMERS', key, name)).map(recordOf);
     yield page([
-      ['GROUP', name, ...position],
+      groupItemOf(group),
       ...consumers.map((one) => {
         const [idleMs, inactiveMs = idleMs] = [one.get('idle'), one.get('inactive')];
         const item = ['CONSUMER', name, one.get('name') ?? '', ago(idleMs)];
