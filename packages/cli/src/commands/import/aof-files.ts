@@ -49,6 +49,7 @@ function listedIn(manifest: string): string[] {
     const [, type] = / type ([bih])(?: |$)/.exec(line) ?? [];
     const name = word?.startsWith('"') ? unquoted(word) : word;
     if (name === undefined || type === undefined || basename(name) !== name) throw invalid();
+    if (/^\.{0,2}$/.test(name)) throw invalid();
     if (type === 'b') files.unshift(join(dirname(manifest), name));
     if (type === 'i') files.push(join(dirname(manifest), name));
   }
@@ -78,6 +79,8 @@ export function readCommand(reader: RdbReader): Bytes[] | undefined {
     args.push(reader.bytes(length));
     if (reader.bytes(2) !== '\r\n') throw damaged('an argument has a wrong length');
   }
+  if (/^select$/i.test(args[0]!) && !/^\d+$/.test(args[1] ?? ''))
+    throw damaged('a SELECT is invalid');
   return args;
 }
 
