@@ -51,10 +51,12 @@ describe('with one shard', () => {
 
   it('commands that no group can help are reported', () => {
     const { server, seen } = observed();
+    server.run('mset', 'x', 1, 'y', 1);
     server.run('keys', '*');
-    server.run('eval', "return redis.call('keys', '*')", 0);
+    server.run('eval', "return redis.call('del', unpack(redis.call('keys', 'x')))", 1, 'k');
     server.run('eval', "return redis.call('get', 'a\\27')", 0);
-    server.run('swapdb', 1, 2);
+    server.run('set', 'z', 1);
+    server.run('swapdb', 0, 2);
     expect(seen).toEqual([
       'keys in a script or transaction: it covers all shards',
       'eval lists no key in KEYS: it used a%1B',

@@ -353,7 +353,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   needsOneShard(failure: string): void {
-    this.environment.keyObserver?.needsOneShard(failure);
+    this.#keys.needsOneShard(failure);
   }
 
   useKey(key: Bytes, database: number): void {

@@ -78,7 +78,9 @@ export class KeyScope {
   /** Uses the keys that a command lists, before it runs. Throws if they are in several slots. */
   declare(keys: readonly Bytes[], database: number, isScript: boolean): void {
     // Scripts get an empty string in place of a key that they will not need.
-    for (const key of keys) if (key !== '' || !isScript) this.#add(key, database);
+    for (const key of keys) {
+      if (key !== '' || !isScript || this.#key === undefined) this.#add(key, database);
+    }
     if (isScript) this.#isUnrouted = keys.length === 0;
     this.#check();
   }
@@ -102,6 +104,12 @@ export class KeyScope {
     if (this.#environment.ownsSlot === undefined) return true;
     this.#lastKey = undefined;
     return this.#groups.slotOf(key, database) === this.#slot;
+  }
+
+  /** Notes that no group can help the command, so that its further keys do not create one. */
+  needsOneShard(failure: string): void {
+    this.#environment.keyObserver?.needsOneShard(failure);
+    this.#fansOut = true;
   }
 
   endCommand(): void {
