@@ -66,7 +66,15 @@ it('a later command gets the group that fixes it, and is counted', async () => {
   expect(await run(['config', 'set', 'cluster.key_groups', 'job:*, a*b'])).toContain(
     'invalid pattern a*b',
   );
-  await run(['config', 'set', 'cluster.key_groups', 'job:*, todo doing, db=2']);
+  const watches = names('new', 6).map((key) => cashe.watch({ key }));
+  await Promise.all(watches.map(({ ready }) => ready));
+  await run(['config', 'set', 'cluster.key_groups', 'job:*, todo doing, db=2, new*']);
+  for (const [at, watch] of watches.entries()) {
+    await cashe.set(`new${at}`, 'v');
+    await cashe.delete(`new${at}`);
+    // A watch that follows its key to another shard may begin with a gap.
+    for await (const change of watch) if (change.key === `new${at}`) break;
+  }
   expect(await move()).toBeNull();
   expect(await cashe.commands.with({ database: 2 }).sunion('1', '2', '3')).toHaveLength(0);
 }, 200_000);

@@ -276,6 +276,20 @@ it('downloads a backup, cordons a node and transfers leadership', async () => {
   await sees('n1 leads');
 });
 
+it('shows the plan of a split, with learned patterns as text', async () => {
+  const { button, dialog, expectAccessible, open, rest, sees } = tab;
+  await execute('RPOPLPUSH', '<b>todo', 'doing');
+  await eventually(async () => {
+    expect(await (await rest('POST', 'cluster/split/plan', { group: 0 })).text()).toContain('todo');
+  });
+  await open('overview');
+  await button('Plan split of group 0').click();
+  await sees('<b>todo', dialog());
+  await sees(/have been observed for .* None would fail/, dialog());
+  await expectAccessible();
+  await button('Cancel').click();
+});
+
 it('keeps watching when the leader stops, drains it, and explains a lost majority', async () => {
   const { button, confirm, dialog, expectAccessible, open, region, rest, sees } = tab;
   await open('live');

@@ -145,7 +145,7 @@ export type LocalRead = { readonly origin: Origin; readonly deadlineMs: number }
 
 export interface Calls {
   hello(): HelloView | undefined;
-  /** The groups that may currently own `key`, or any key if it is undefined. */
+  /** The groups that may currently own `slot`, or any slot if it is undefined. */
   groupsWith(slot: number | undefined): readonly number[];
   slotHistory(): SlotHistory;
   /** The id of a member whose release is too old for this log format, if there is one. */

@@ -77,7 +77,7 @@ export class Watcher {
             throw new Error('a watch needs no ticks');
           },
         },
-        groupsWith: (key) => node.calls?.groupsWith(key) ?? [],
+        groupsWith: (slot) => node.calls?.groupsWith(slot) ?? [],
         slotHistory: () => node.calls?.slotHistory() ?? SlotHistory.unsplit(),
         onTopology: (listener) => node.calls?.onTopology(listener) ?? (() => undefined),
         unsent: this.unsent,

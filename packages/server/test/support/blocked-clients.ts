@@ -6,6 +6,7 @@ import {
   decodeReply,
   type Origin,
   type Reply,
+  slotOfKey,
 } from '@cashe/codec';
 import { commandNamed, isReadOnlyUnit, keysOf } from '@cashe/commands';
 import { execute, query } from '../../../host/test/support/command-client.js';
@@ -74,7 +75,7 @@ export class BlockedClients {
   execute(node: SimNode, unit: CommandUnit, origin: Origin, done: (reply: string) => void): void {
     const args = unit.commands[0]!;
     const [key] = keysOf(commandNamed(args[0]!)!, args);
-    const group = node.calls!.groupsWith(key)[0];
+    const group = node.calls!.groupsWith(slotOfKey(key))[0];
     const client = new HostClient(this.#sim, origin, group);
     const finish = (result: Uint8Array | undefined): void =>
       done((result?.length && decodeCommandResult(result).replies[0]) || TRY_AGAIN);

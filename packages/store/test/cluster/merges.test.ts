@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { GroupTable } from '../../src/cluster/group-table.js';
 import { rangeMoves, retiredGroups, shardsOf } from '../../src/index.js';
 import { SlotTable } from '../../src/slots/slot-table.js';
-import { Driver, restore, snapshotOf } from '../support/driver.js';
+import { Driver, defaultSettings, restore, snapshotOf } from '../support/driver.js';
 
 const nodes = [{ nodeUid: 'a', leaving: false }];
 const choice = { shardsMin: 1, nodesMax: 0 };
@@ -97,7 +97,7 @@ describe('the table of groups', () => {
 
 describe('a shard', () => {
   it('rejects the steps of an earlier split or merge', () => {
-    const slots = new SlotTable({ groupId: 1, groupCount: 3 });
+    const slots = new SlotTable({ groupId: 1, groupCount: 3, settings: defaultSettings });
     const step = (name, reshard, first = 0) => {
       const move = { group: 2, first, end: first + 64, attempt: 5, portions: 0, revision: 0 };
       return slots.apply({ kind: 'moveSlots', step: name, ...move, reshard }, 5, 9).code;

@@ -107,6 +107,7 @@ const clusterSeeds: readonly HttpSeed[] = [
     target: '/v1/cluster/split',
     body: JSON.stringify({ group: 99, into: 1 }),
   },
+  { method: 'POST', target: '/v1/cluster/split/plan', body: JSON.stringify({ group: 0 }) },
   { method: 'POST', target: '/v1/cluster/merge', body: JSON.stringify({ group: 99, into: 98 }) },
   {
     method: 'POST',

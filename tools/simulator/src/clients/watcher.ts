@@ -141,7 +141,7 @@ export class Watcher {
       {
         clock: { nowMs: () => time.nowMs, wallMs: () => time.nowMs },
         scheduler: { after, defer: (run) => void after(0, run), every: unused },
-        groupsWith: (key) => calls.groupsWith(key),
+        groupsWith: (slot) => calls.groupsWith(slot),
         slotHistory: () => calls.slotHistory(),
         onTopology: (listener) => calls.onTopology(listener),
         unsent: node.load,

@@ -7,6 +7,7 @@ import { fieldTtlMutants } from './field-ttl-mutants.js';
 import { groupMutants } from './group-mutants.js';
 import { hostMutants } from './host-mutants.js';
 import { installMutants } from './install-mutants.js';
+import { keyGroupMutants } from './key-group-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { logMutants } from './log-mutants.js';
 import { mergeMutants } from './merge-mutants.js';
@@ -31,6 +32,7 @@ export const mutants: readonly Mutant[] = [
   ...installMutants,
   ...groupMutants,
   ...mergeMutants,
+  ...keyGroupMutants,
   ...storeMutants,
   ...transactionMutants,
   ...commandMutants,

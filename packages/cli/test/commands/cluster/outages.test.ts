@@ -106,8 +106,8 @@ describe('status', () => {
     expect(code).toBe(0);
     expect(out).toContain(
       'splitting is held: an SDK that is too old to follow a split has connected\n' +
-        'to release it, make sure that all clients work with shards, ' +
-        'then run cashe config set cluster.auto_split on\n',
+        'to release it, check cashe split 0 --dry-run, ' +
+        'then run cashe split 0 or cashe config set cluster.auto_split on\n',
     );
     expect(JSON.parse((await run('status', true)).out)[0].splittingHeld.reasons).toHaveLength(1);
   });

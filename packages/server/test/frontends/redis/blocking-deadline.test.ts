@@ -13,6 +13,7 @@ it('gives only the pop of a woken client the longest deadline', async () => {
   const blocking = new BlockingCommands({
     calls: {
       read: (_batch, _origin, done) => polls.push(done),
+      hello: () => undefined,
       groupsWith: () => [0],
       onLeader: () => undefined,
     },

@@ -94,6 +94,7 @@ describe('the OpenAPI document', () => {
       'post /v1/cluster/merge',
       'post /v1/cluster/move',
       'post /v1/cluster/split',
+      'post /v1/cluster/split/plan',
       'post /v1/cluster/transfer',
       'post /v1/execute',
       'post /v1/keys/{key}/get-and-touch',
@@ -233,6 +234,12 @@ const readmitted: Prepare = (fixture) => {
 const replicaMoving: Prepare = (fixture) => {
   fixture.calls.adminResponse = { kind: 'admin', result: 'replicaMoving' };
 };
+const planned: Prepare = (fixture) => {
+  const shards = [{ firstSlot: 0, lastSlot: 511, keys: 1, bytes: 80 }];
+  const keyGroups = [{ patterns: 'a*', learned: true, slot: 7, keys: 1, bytes: 80 }];
+  const plan = { group: 0, shards, keyGroups, observedMs: 5, failures: ['f'], warnings: [] };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'splitPlan', plan };
+};
 const merging: Prepare = (fixture) => {
   fixture.calls.adminResponse = { kind: 'admin', result: 'merging', group: 2, into: 1 };
 };
@@ -310,6 +317,7 @@ const requests: readonly Request[] = [
   ['post /v1/cluster/move', '/v1/cluster/move', json(someMove()), noMember],
   ['post /v1/cluster/move', '/v1/cluster/move', json(someMove()), replicaMoving],
   ['post /v1/cluster/split', '/v1/cluster/split', json({ group: 0, into: 2 }), splitting],
+  ['post /v1/cluster/split/plan', '/v1/cluster/split/plan', json({ group: 0 }), planned],
   ['post /v1/cluster/merge', '/v1/cluster/merge', json({ group: 2 }), merging],
   ['get /v1/cluster/settings', '/v1/cluster/settings', {}, settingsAre],
   ['patch /v1/cluster/settings', '/v1/cluster/settings', json({ eviction: 'lru' })],
