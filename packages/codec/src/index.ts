@@ -113,7 +113,12 @@ export {
   writeHead,
 } from './commands/binary-fields.js';
 export { COMPACT_MARK, hasCompactMark } from './commands/compact-mark.js';
-export { type Delivery, deliveryOfToken, deliveryToken } from './commands/delivery-token.js';
+export {
+  type Delivery,
+  deliveryOfToken,
+  deliveryToken,
+  watchedKeyOf,
+} from './commands/delivery-token.js';
 export {
   addEffect,
   COMMANDS_FORMAT,
@@ -278,11 +283,13 @@ export {
 export {
   COORDINATOR_KEY,
   compareSpans,
+  isCoordinated,
   type ReadStamp,
   type SpanDecision,
   type SpanId,
   type SpanPrepare,
   type SpanStep,
+  STAMP_COMMAND,
 } from './log/span.js';
 export type {
   ClearPage,

@@ -147,6 +147,8 @@ export interface CommandContext {
   select(index: number): void;
   /** Returns the number of this shard, then the start and end of each range of slots it owns. */
   shard(): number[];
+  /** Returns the number of this shard, and the `ReadStamp` of the transaction's keys. */
+  stamp(): Reply;
   /**
    * Returns the key's type, revision, size, TTL in ms or -1, and tags; null if it does not exist.
    * The revision is 0 if the key has a change that is not applied yet.

@@ -1,5 +1,5 @@
 /** The table of all commands that the leader evaluates. */
-import type { Bytes, CommandArgs } from '@cashe/codec';
+import { type Bytes, type CommandArgs, STAMP_COMMAND } from '@cashe/codec';
 import { collectionCommands } from './collections/index.js';
 import { restoreGroupCommand } from './collections/stream/group-admin.js';
 import { ALL_KEYS, type Command, NO_KEYS, ONE_KEY } from './command.js';
@@ -27,6 +27,7 @@ export const watchCommand: Command = {
   keys: ALL_KEYS,
   reply: 'strings',
   isNoScript: true,
+  fansOut: true,
   run: (context, args) => args.slice(1).map((key) => context.watch(key)),
 };
 
@@ -42,6 +43,15 @@ const shardCommand: Command = {
   reply: 'integers',
   isNoScript: true,
   run: (context) => context.shard(),
+};
+
+/** Internal, and not listed: a read of several shards checks with it that its parts fit together. */
+const stampCommand: Command = {
+  ...shardCommand,
+  name: STAMP_COMMAND,
+  summary: "Returns when a transaction across shards last changed this transaction's keys.",
+  reply: 'any',
+  run: (context) => context.stamp(),
 };
 
 /** Internal, and not listed: it serves the REST route `/v1/describe`. */
@@ -86,6 +96,7 @@ const byName: ReadonlyMap<string, Command> = new Map(
   [
     ...commands,
     shardCommand,
+    stampCommand,
     describeCommand,
     describeManyCommand,
     restoreGroupCommand,

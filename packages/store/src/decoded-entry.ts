@@ -1,5 +1,5 @@
 /** Decodes a log entry into the form that `apply` executes. */
-import { CodecError, decodeOpsForApply, type EntryPayload } from '@cashe/codec';
+import { CodecError, decodeEffects, decodeOpsForApply, type EntryPayload } from '@cashe/codec';
 import { StateMachineError } from './error.js';
 import { decodeEntry } from './log/entry.js';
 import { decodeOutcomes } from './log/round.js';
@@ -43,8 +43,10 @@ export function decodeCommitted(data: Uint8Array): DecodedEntry {
   }
 }
 
-export function effectCountOf({ outcomes = [] }: DecodedEntry): number {
+export function effectCountOf({ outcomes = [], payload }: DecodedEntry): number {
+  const { span } = payload.header;
   let count = 0;
+  if (span?.kind === 'prepare') for (const one of span.changes) count += decodeEffects(one).length;
   for (const batch of outcomes) {
     for (const { changes } of batch) for (const effects of changes) count += effects.length;
   }

@@ -61,7 +61,7 @@ export interface ClusterApi {
    */
   watchTopology(changed: (topology: WatchTopologyResponse) => void, ended: () => void): () => void;
   /** Streams a group's encoded BackupResponses. Fails if none arrives within `silenceMs`. */
-  backup(group: number, silenceMs: number): AsyncIterable<Uint8Array>;
+  backup(group: number, silenceMs: number, cut?: string): AsyncIterable<Uint8Array>;
   /** Changes the settings of the connected node. An empty request only reads them. */
   configureNode(request: ConfigureNodeRequest): Promise<ConfigureNodeResponse>;
   close(): void;
@@ -139,10 +139,10 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
       }).then(ended, ended);
       return () => stop.abort();
     },
-    async *backup(group, silenceMs) {
+    async *backup(group, silenceMs, cut) {
       try {
         const limits = { ...once, timeoutMs: silenceMs };
-        yield* (await connecting).backupEncoded({ group, acceptsParts: true }, limits);
+        yield* (await connecting).backupEncoded({ group, acceptsParts: true, cut }, limits);
       } catch (error) {
         fail(error);
       }

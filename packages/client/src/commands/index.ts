@@ -23,6 +23,8 @@ export {
 export { createCommands } from './commands.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
+export { awaitApplied } from './routing/across-shards.js';
 export { mayRunAcross, runAcrossShards, runUnit, spansShards } from './routing/driver.js';
 export { sendUnit } from './routing/send-unit.js';
 export type { CommandTraits, Routing, Shards } from './routing/shards.js';
+export { UnitRunner } from './unit-runner.js';

@@ -1,8 +1,10 @@
 /** Connects the driver to the SDK's core, and keeps a unit's ops in the order of the calls. */
+
 import { setMaxListeners } from 'node:events';
 import {
   asWoken,
   type Bytes,
+  COORDINATOR_KEY,
   type CommandUnit,
   decodeCommandResult,
   errorTextOf,
@@ -28,9 +30,10 @@ import { warnerOf } from '../platform/warnings.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
-import { runUnit } from './routing/driver.js';
+import { lacksCoordinator } from './routing/across-shards.js';
+import { mayRunAcross, runUnit } from './routing/driver.js';
 import { hasReply, type ResendAfter, sendUnit } from './routing/send-unit.js';
-import type { Shards } from './routing/shards.js';
+import { keysIn, type Shards } from './routing/shards.js';
 
 export interface CommandPorts {
   readonly core: Core;
@@ -93,6 +96,7 @@ export class UnitRunner {
   readonly #routingKeys = new RoutingKeys();
   /** The scripts that the current leaders have run for this client, as `SHARD DIGEST`. */
   readonly #loaded = new Set<string>();
+  readonly #revisions = new Map<number, number>();
   #ranges: readonly SlotRange[];
   #closing: AbortSignal | undefined;
 
@@ -142,19 +146,37 @@ export class UnitRunner {
     const pauses = options.timeoutMs === undefined ? this.#ports.pauses : undefined;
     const deadline = { deadlineMs, pauses, pop: isWrite ? attempt : undefined };
     const trace = startSpan?.('execute', unit.commands.length);
-    const mayContinue = isWrite && !unit.isTransaction && (isGlobal || infos[0]!.fansOut);
-    const continues = !mayContinue ? 'never' : isGlobal ? 'always' : 'ifCrossSlot';
+    const mayContinue = isWrite && (isGlobal || mayRunAcross(unit, { traitsOf: infoOf }));
+    const continues = !mayContinue
+      ? 'never'
+      : isGlobal && !unit.isTransaction
+        ? 'always'
+        : 'ifCrossSlot';
     const run: Run = { deadline, trace, options, continues, places: [] };
     const shards: Shards = {
       isSharded: this.isSharded,
       traitsOf: infoOf,
       slotOf: (key) => core.keyGroups.current.slotOf(key, database),
       shardOf: (slot) => this.#shardOf(slot),
+      revisions: this.#revisions,
+      coordinate: (whole) => {
+        const slots = [...new Set(keysIn(whole, shards).map(shards.slotOf))];
+        const order = {
+          isUnordered: !isWrite,
+          keys: usesOthers ? undefined : keys.map(nameOf),
+          slots,
+        };
+        const request = { unit: whole, routingKey: COORDINATOR_KEY, isReadOnly: false, database };
+        return sendUnit({ ...request, protocol: 3 }, (op, resendAfter) =>
+          this.#submit(op, { ...order, place: run.places[0], resendAfter }, run),
+        );
+      },
       run: (part, slot) => {
         const routingKey = this.#routingKeys.ofSlot(slot);
         const used = part === unit ? keys : keysOf(part);
         const onlyKeys = usesOthers || used.length === 0 ? undefined : used.map(nameOf);
-        const usedSlots = used.length > 1 ? used.map(shards.slotOf) : [];
+        const all = part.watches.length > 0 ? keysIn(part, shards) : used;
+        const usedSlots = all.length > 1 ? all.map(shards.slotOf) : [];
         const slots = isGlobal && isWrite ? allSlots : severalOf(usedSlots);
         const place = run.places.find((kept) => kept.slots.includes(slot));
         const submit = (op: Op, resend: ResendAfter) => {
@@ -220,7 +242,10 @@ export class UnitRunner {
         // The received bytes are valid only during the callback.
         resolve(new Uint8Array(bytes));
       };
-      const failed = ({ code, message, outcome }: CasheError): void => {
+      const failed = (error: CasheError): void => {
+        const { code, message, outcome } = error;
+        const fallsBack = op.key === COORDINATOR_KEY && lacksCoordinator(error);
+        if (fallsBack && order.place === undefined) places.push(core.keepPlace(call));
         // Drop the original error's `key`, which is a made-up key that only routes the op.
         reject(new CasheError(code, message, { outcome }));
       };

@@ -37,6 +37,7 @@ export type {
 } from './ports.js';
 export { isFakeTimer, realTimers } from './real-timers.js';
 export { describeResponse, errorCodeOf } from './retry.js';
+export { slotRanges } from './slot-routes.js';
 export { soonOf } from './soon.js';
 export type {
   ClientStatus,

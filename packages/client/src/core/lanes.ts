@@ -78,6 +78,7 @@ export class Lanes {
 
   /** The group that the call belongs to, according to the current slot map. */
   groupFor(call: OpCall): number {
+    if (call.isCoordinated) return 0;
     return call.isForAll ? call.index : (this.#routes?.groupOfCall(call) ?? 0);
   }
 

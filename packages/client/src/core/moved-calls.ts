@@ -114,6 +114,8 @@ export class MovedCalls {
     let oldestWrite = awaited.reduce((min, { position }) => Math.min(min, position), Infinity);
     /** The slots of the released writes that later calls may follow at once. */
     const released = new Set<number>();
+    /** The slots that only released coordinated writes block. More of those share their session. */
+    const coordinated = new Set<number>();
     const overtaken: OpCall[] = [];
     let pauseEndMs = Infinity;
     for (const call of this.#held.takeAll()) {
@@ -131,19 +133,24 @@ export class MovedCalls {
       const isInDoubt = this.#isRouteInDoubt(call);
       const untilMs = this.#pausedUntilMs.get(call) ?? 0;
       if (nowMs < untilMs) pauseEndMs = Math.min(pauseEndMs, untilMs);
+      const isFree = (slot: number): boolean => call.isCoordinated && coordinated.has(slot);
       const waits =
         call.isPlace ||
         nowMs < untilMs ||
-        slots.some((slot) => blocked.has(slot) || (isInDoubt && released.has(slot)));
+        slots.some(
+          (slot) => (blocked.has(slot) && !isFree(slot)) || (isInDoubt && released.has(slot)),
+        );
       if (waits) this.#held.push(call);
       else calls.push(call);
+      for (const slot of slots) coordinated[call.isCoordinated && !waits ? 'add' : 'delete'](slot);
       if (!waits && !(isWrite && isInDoubt)) {
         if (isWrite) for (const slot of slots) released.add(slot);
         continue;
       }
       if (isWrite || isInDoubt) for (const slot of slots) blocked.add(slot);
       if (isWrite) oldestWrite = Math.min(oldestWrite, call.position);
-      if (!waits) this.#sent.set(call, this.#ports.groupOfSlot(call.slot));
+      const probed = call.isCoordinated ? undefined : this.#ports.groupOfSlot(call.slot);
+      if (!waits) this.#sent.set(call, probed);
     }
     this.#awaitReleased(calls, blocked);
     this.#newlyBlocked = new Set([...blocked].filter((slot) => !this.#blocked.has(slot)));
@@ -177,7 +184,8 @@ export class MovedCalls {
    * than earlier writes to its slots did. A write on all slots is always in doubt, because a shard
    * runs it even if it does not own them all.
    */
-  #isRouteInDoubt({ isWrite, slots, slot: first }: OpCall): boolean {
+  #isRouteInDoubt({ isCoordinated, isWrite, slots, slot: first }: OpCall): boolean {
+    if (isCoordinated) return slots.length > 0;
     if (isWrite && slots.some((slot) => this.#unconfirmed.has(slot))) return true;
     if (slots.length === 1) return false;
     if (isWrite && slots.length === SLOT_COUNT) return true;

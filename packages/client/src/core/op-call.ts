@@ -1,5 +1,6 @@
 import {
   type CommandRequest,
+  isCoordinated,
   type KeyGroups,
   noKeyGroups,
   type Op,
@@ -88,6 +89,8 @@ export class OpCall {
   readonly isForAll: boolean;
   /** Whether the op carries Redis commands, which the leader evaluates. */
   readonly isEvaluated: boolean;
+  /** Whether the op goes to the meta group, which runs it on the shards of its slots. */
+  readonly isCoordinated: boolean;
   isSettled = false;
   /** True until the op is put into a batch. Until then it certainly has no effect. */
   isWaiting = true;
@@ -119,6 +122,7 @@ export class OpCall {
     this.position = position;
     const { does, isForAll, isRange, isEvaluated } = opRule(op.kind);
     this.isEvaluated = isEvaluated === true;
+    this.isCoordinated = isCoordinated(op);
     this.isWrite = does === 'write';
     this.isForAll = isForAll === true || isRange === true;
     this.bytes = bytesMaxOf(op);
@@ -147,7 +151,9 @@ export class OpCall {
 
   /** The hash slots on which the op must keep its order. An op for every group has none. */
   get slots(): readonly number[] {
-    this.#slots ??= this.isForAll ? [] : (this.caller.slots ?? [this.slot]);
+    this.#slots ??= this.isForAll
+      ? []
+      : (this.caller.slots ?? (this.isCoordinated ? [] : [this.slot]));
     return this.#slots;
   }
 }

@@ -57,7 +57,7 @@ export function settleWritten(
       revision += 1;
     } else if (exception.code === Code.NOT_FOUND) {
       ledger.written(call, 0, false);
-    } else if (exception.code === Code.WRONG_GROUP) {
+    } else if (exception.code === Code.WRONG_GROUP && !call.isCoordinated) {
       redirects.push({ call, to: exception.revision });
     } else if (exception.code === Code.CONDITION_FAILED && call.op.kind !== 'transaction') {
       const found = exception.revision > 0;

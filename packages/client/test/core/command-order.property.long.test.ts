@@ -3,6 +3,7 @@
 // arrive in any order.
 import {
   bytesOfBinary,
+  COORDINATOR_KEY,
   Code,
   type CommandRequest,
   decodeCommandRequest,
@@ -48,9 +49,13 @@ class Run {
   readonly #requests: Request<'read' | 'write'>[][] = GROUPS.map(() => []);
   readonly #responses: SessionResponse[] = [];
   readonly #commands;
+  /** Otherwise the meta group has an older release, and MSET runs once per shard. */
+  readonly #coordinates: boolean;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
+    this.#coordinates = seed % 2 === 0;
+    if (seed % 4 === 1) for (const map of this.#maps) map[slotOfKey(COORDINATOR_KEY)] = 1;
     this.#node.onRequest = (request, link) => {
       if (request.kind === 'read' || request.kind === 'write') {
         this.#requests[request.group]!.push(request);
@@ -149,7 +154,8 @@ class Run {
         return exception;
       }
       const isSkipped = skipped.skips(request) || this.#random.below(4) === 0;
-      const replies = isSkipped ? [] : [encodeReply(this.#evaluate(group, request), 3)];
+      const ownsAll = this.#coordinates && key === COORDINATOR_KEY;
+      const replies = isSkipped ? [] : [encodeReply(this.#evaluate(group, request, ownsAll), 3)];
       skipped.evaluated(request, replies);
       const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts: [] }));
       return { ...exception, result };
@@ -158,9 +164,9 @@ class Run {
     this.#responses.push({ kind: 'write', transmission, ...done, exceptions });
   }
 
-  #evaluate(group: number, { units }: CommandRequest): Reply {
+  #evaluate(group: number, { units }: CommandRequest, ownsAll: boolean): Reply {
     const map = this.#maps[group]!;
-    const owns = (key: string) => map[slotOfKey(key)] === group;
+    const owns = (key: string) => ownsAll || map[slotOfKey(key)] === group;
     const args = units[0]!.commands.at(-1)!;
     const isFlush = args[0] === 'flushdb';
     const keys = isFlush ? KEYS.filter(owns) : args.filter((_, at) => at % 2 === 1);

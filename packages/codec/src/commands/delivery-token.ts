@@ -2,7 +2,9 @@
  * A token for `CommandUnit.watches` that holds while a stream entry is pending in one particular
  * delivery. It has the shape of a WATCH token, so a leader of an older release reports a change.
  */
+
 import type { Bytes } from './binary.js';
+import { databaseOfStored, keyOfStored } from './stored-key.js';
 
 export interface Delivery {
   readonly key: Bytes;
@@ -29,4 +31,11 @@ export function deliveryOfToken(token: Bytes): Delivery | undefined {
     .split(':', 4)
     .map((part) => part.replace(/%(\d\d)/g, (_, code) => String.fromCharCode(Number(code))));
   return { key: token.slice(space + 2), group, consumer, id, deliveries };
+}
+
+/** The key of a WATCH or delivery token, in a request for `database`. */
+export function watchedKeyOf(token: Bytes, database: number): { key: Bytes; database: number } {
+  const key = token.slice(token.indexOf(' ') + 2);
+  if (token.startsWith(PREFIX)) return { key, database };
+  return { key: keyOfStored(key), database: databaseOfStored(key) };
 }

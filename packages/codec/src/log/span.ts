@@ -1,10 +1,14 @@
 /**
  * A span is one run of two-phase commit, for all waiting transactions across shards. See
- * docs/internals.md#transactions-across-shards.
+ * docs/internals/transactions.md.
  */
 
 /** An `execute` op with this routing key goes to the meta group, which coordinates it. */
 export const COORDINATOR_KEY = '\0coordinator';
+
+export function isCoordinated(op: { readonly kind: string; readonly key: string }): boolean {
+  return op.kind === 'execute' && op.key === COORDINATOR_KEY;
+}
 
 /** The term of the meta group's leader that began the span, and its count within that term. */
 export interface SpanId {
@@ -47,3 +51,6 @@ export interface ReadStamp {
   /** Names the latest span that the shard has applied. Empty if that is not known. */
   readonly span: string;
 }
+
+/** At the start of a transaction, returns its shard and the `ReadStamp` of its keys. */
+export const STAMP_COMMAND = 'cashe.stamp';

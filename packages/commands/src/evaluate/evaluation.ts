@@ -23,6 +23,7 @@ import {
   type Protocol,
   type Reply,
   SLOT_COUNT,
+  STAMP_COMMAND,
   type StoredValue,
   storedKeyOf,
 } from '@cashe/codec';
@@ -170,7 +171,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#firstStep = ++this.stepsUsed;
     this.#checkStep = this.#firstStep + STEPS_PER_CHECK;
     this.#isPerShard = !isTransaction || commands[0]?.[0] === 'cashe.shard';
-    this.#keys.beginUnit(true);
+    this.#keys.beginUnit(commands[0]?.[0] !== STAMP_COMMAND);
     this.#edited.length = 0;
     if (!isTransaction) {
       const args = commands[0]!;
@@ -198,7 +199,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   #beginCommand(command: Command): void {
     const { fansOut = false, name } = command;
     const isWholeMsetnx = name === 'msetnx' && this.#unit?.isTransaction === false;
-    this.#keys.beginCommand(name, fansOut || command === watchCommand || isWholeMsetnx);
+    this.#keys.beginCommand(name, fansOut || isWholeMsetnx);
   }
 
   /** Checks a command of a transaction before any of them runs. */
@@ -392,6 +393,15 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       wasOwned = isOwned;
     }
     return shard;
+  }
+
+  stamp(): Reply {
+    const { group = 0, view } = this.environment;
+    const { commands } = this.#unit as CommandUnit;
+    const keys = commands.flatMap((args) => keysOf(resolveCommand(args) as Command, args));
+    this.charge(commands.length + keys.length);
+    const { revision = 0, changedAt = 0, span = '' } = view.stampOf?.(keys) ?? {};
+    return [group, revision, changedAt, span];
   }
 
   random(): number {

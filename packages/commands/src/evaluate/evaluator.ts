@@ -181,9 +181,9 @@ export class Evaluator {
       replies.push(reply);
       const change = overlay.finishChange(savepoint);
       if (change !== '') changes.push(change);
-      // A command such as MSET had keys in other shards. The caller splits it by shard and sends it
-      // again, and the commands after it must not run before that.
-      if (reply.startsWith('-CROSSSLOT') && fansOut(unit)) break;
+      // A transaction, or a command such as MSET, had keys in other shards. The caller sends it
+      // another way, and the commands after it must not run before that.
+      if (reply.startsWith('-CROSSSLOT') && mayRunAcross(unit)) break;
     }
     return {
       replies,
@@ -300,8 +300,9 @@ function isWatch({ commands, isTransaction }: CommandUnit): boolean {
   return !isTransaction && commandNamed(commands[0]![0]!) === watchCommand;
 }
 
-function fansOut({ commands, isTransaction }: CommandUnit): boolean {
-  return !isTransaction && commandNamed(commands[0]![0]!)?.fansOut === true;
+function mayRunAcross({ commands, isTransaction }: CommandUnit): boolean {
+  const command = commandNamed(commands[0]?.[0] ?? '');
+  return isTransaction || command?.fansOut === true || command?.name === 'msetnx';
 }
 
 function tooLarge(bytesMax: number, environment: Environment): Bytes {

@@ -46,6 +46,11 @@ export class LongWrites {
     this.#writes = writes;
   }
 
+  /** Whether a long write is about to run, so that nothing else may take the log. */
+  get hasTurn(): boolean {
+    return this.isHolding || this.#run?.isFree === true;
+  }
+
   /** The long run for the round that is about to be evaluated, if there is one. */
   takeRun(): LongRun | undefined {
     const run = this.#run;
@@ -127,6 +132,7 @@ export class LongWrites {
       this.isHolding = true;
     }
     const { raft, store } = this.#replica;
+    if (store.spans.prepared !== undefined) return 'waiting';
     return raft.status().lastIndex > store.appliedIndex ? 'waiting' : 'ready';
   }
 

@@ -12,6 +12,7 @@ import {
   decodeCommandRequest,
   ENTRY_BYTES_FLOOR,
   FeatureFormat,
+  isCoordinated,
   keyOfStored,
   type Origin,
   SLOT_COUNT,
@@ -119,12 +120,14 @@ export class ReplicaCommands {
   }
 
   /** Returns an evaluator of the applied state at `clusterTimeMs`. */
-  evaluator(clusterTimeMs: number, hints: RecencyHints | undefined): Evaluator {
+  evaluator(clusterTimeMs: number, hints: RecencyHints | undefined, isSpan = false): Evaluator {
     const { group, store } = this.#replica;
     const { pubsub, scripts } = this.#context.commands;
     const { defaultTtlMs, valueBytesMax, splitHolds, autoSplit } = store.settings();
     const { map } = store.slots.state;
-    const isSharded = group === 0 ? store.groups().count > 1 : !ownsEverything(store.slots);
+    // A span relies on the slots of its parts to tell which depend on each other.
+    const isSharded =
+      group === 0 ? store.groups().count > 1 : isSpan || !ownsEverything(store.slots);
     const isHeld = autoSplit === 'on' || (splitHolds & SplitHold.SPANNED_SLOTS) !== 0;
     const environment: Environment = {
       view: store.keyView(clusterTimeMs, hints),
@@ -179,6 +182,7 @@ export class ReplicaCommands {
     const { group, store } = this.#replica;
     const { count, isPartial, keys, state } = store.slots;
     if (!isPartial || count === SLOT_COUNT) return undefined;
+    if (group === 0 && isCoordinated(op)) return undefined;
     if (keys.arePlain !== (request === undefined)) return undefined;
     const key = request && firstKeyOf(request);
     if (request !== undefined && key !== undefined) {

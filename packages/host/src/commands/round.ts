@@ -11,6 +11,8 @@ import {
   type DerivedLimits,
   type EncodedChange,
   type EntryPayload,
+  FeatureFormat,
+  isCoordinated,
   type Origin,
   STALLING_BYTES_MIN,
 } from '@cashe/codec';
@@ -39,6 +41,7 @@ import type { BuiltEntry, EntryStamp, QueuedWrite } from '../writes/writes.js';
 import type { LongWrites } from './long-writes.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { Reservations } from './reservations.js';
+import type { DecidingSpan, RoundSpans } from './round-spans.js';
 import { BatchBudget } from './work-budget.js';
 
 type Outcome = OpOutcome<Bytes, EncodedChange>;
@@ -48,6 +51,7 @@ interface Leader {
   readonly access: AccessGuard;
   readonly commands: ReplicaCommands;
   readonly longWrites: LongWrites;
+  readonly spans: RoundSpans;
   readonly limits: DerivedLimits;
   readonly config: HostConfig;
 }
@@ -87,6 +91,8 @@ export class Round {
   /** The revisions that the commands evaluated so far will create. */
   #revisions = 0;
   readonly #longRun: LongRun | undefined;
+  /** The transactions across shards that this round decides. */
+  readonly #span: DecidingSpan | undefined;
   /** The batch being evaluated must wait for a long run, and the round ends before it. */
   #isParked = false;
 
@@ -102,6 +108,7 @@ export class Round {
     this.#admission = leader.store.admitRound();
     this.#reservations = new Reservations(leader.commands.waiters);
     this.#longRun = leader.longWrites.takeRun();
+    this.#span = leader.spans.takeSpan();
     leader.commands.keyFeed.beginRound();
   }
 
@@ -111,6 +118,7 @@ export class Round {
    */
   add(write: QueuedWrite): boolean {
     if (this.#writes.length > 0 && !this.#hasRoomFor(write)) return false;
+    if (this.#leader.spans.needsSpan(write) && !this.#span?.includes(write)) return false;
     const { batch, crc, origin, ops } = write;
     const envelope = {
       session: batch.session,
@@ -161,15 +169,17 @@ export class Round {
     if (this.#unencoded !== undefined) this.#encode(this.#unencoded);
     const { commands, limits, store } = this.#leader;
     const { recencyHints, digest } = stamp(limits.entryBytesMax - this.#bytes);
+    const span = this.#span?.decision(this.#writes);
     const payload: EntryPayload = {
       header: {
-        formatVersion: this.#evaluator.format,
+        formatVersion: Math.max(this.#evaluator.format, span ? FeatureFormat.spans : 0),
         clusterTimeMs: this.#clusterTimeMs,
         restartLeases: false,
         envelopes: this.#envelopes,
         recencyHints,
         digest,
         control: undefined,
+        span,
         evaluatedAfter: store.appliedIndex,
       },
       batches: this.#batches,
@@ -250,7 +260,8 @@ export class Round {
     skipped: SkippedSlots | undefined,
   ): Outcome {
     const owner = this.#leader.commands.otherOwnerOf(op);
-    const isLarge = op.valueEnd - op.valueStart >= STALLING_BYTES_MIN;
+    const span = this.#span !== undefined && isCoordinated(op) ? this.#span : undefined;
+    const isLarge = span === undefined && op.valueEnd - op.valueStart >= STALLING_BYTES_MIN;
     if (owner !== undefined) {
       const request = skipped === undefined || isLarge ? undefined : requestOf(op);
       if (request !== undefined) skipped?.evaluated(request, []);
@@ -271,7 +282,9 @@ export class Round {
     }
     if (skipped?.skips(request)) return leftUndone;
     const mayRunLong = this.#longRun?.isFree === true;
-    const evaluated = this.#evaluator.evaluate(request, caller, budget);
+    const evaluated =
+      span?.evaluate(op, this.#evaluator, caller, budget) ??
+      this.#evaluator.evaluate(request, caller, budget);
     if (evaluated.needsLongRun)
       this.#deferLongCommand(write, request, evaluated.replies.length, budget);
     else if (mayRunLong && this.#longRun?.unit !== undefined) budget.renew();

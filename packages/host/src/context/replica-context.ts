@@ -1,5 +1,6 @@
 /** The interfaces between a replica and its components, and between a replica and its node. */
 
+import type { Reply } from '@cashe/codec';
 import type { KeyObserver } from '@cashe/commands';
 import type {
   Entry,
@@ -66,6 +67,13 @@ export interface ReplicaContext {
   readonly random: () => number;
   /** Reports reasons to block automatic splits, as a bit set. */
   holdSplits(holds: number): void;
+  /** Sends a call of two-phase commit. `done` gets undefined if it fails, possibly at once. */
+  callLeader(
+    group: number,
+    call: Reply,
+    timeoutMs: number,
+    done: (response: Reply | undefined) => void,
+  ): void;
   readonly keyObserver?: (() => KeyObserver | undefined) | undefined;
   readonly members: () => readonly NodeRecord[];
   /**

@@ -45,6 +45,7 @@ interface HostPorts {
   readonly commands?: CommandPorts;
   readonly random: () => number;
   readonly holdSplits: ReplicaContext['holdSplits'];
+  readonly callLeader: ReplicaContext['callLeader'];
   readonly keyObserver?: ReplicaContext['keyObserver'];
   /** The member records that this node has applied. */
   readonly members: () => readonly NodeRecord[];
@@ -161,6 +162,7 @@ export class Host {
       commands: ports.commands ?? {},
       random: ports.random,
       holdSplits: ports.holdSplits,
+      callLeader: ports.callLeader,
       keyObserver: ports.keyObserver,
       members: ports.members,
       delaysNewReplicas: ports.delaysNewReplicas,

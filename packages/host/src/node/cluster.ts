@@ -2,6 +2,7 @@
  * A cluster member: ties together the node's replicas, peers and admin logic. It depends only on
  * stable storage and ports, so the simulator runs exactly this code.
  */
+
 import {
   commandLimitMs,
   type DerivedLimits,
@@ -39,6 +40,7 @@ import type { GroupNotice, PeerIntroduction, ReplicaAddress, ReplicaPlace } from
 import { HistoryMonitor } from '../replica/history-monitor.js';
 import type { Replica } from '../replica/replica.js';
 import { byNode, type GroupView, type HelloView, type TopologyView } from '../requests/calls.js';
+import { callLeader } from '../requests/leader-calls.js';
 import { Leaderless } from '../requests/leaderless.js';
 import { LeadershipLog } from '../telemetry/leadership-log.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
@@ -175,6 +177,7 @@ export class Cluster {
       isKnown: (replica) => cluster?.knows(replica) === true,
       delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
       holdSplits: (holds) => ports.calls.holdSplits(holds),
+      callLeader: (...call) => callLeader(ports.calls, ...call),
       keyObserver: () => (cluster === undefined ? undefined : cluster.#keyLearner),
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),

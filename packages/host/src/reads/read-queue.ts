@@ -4,7 +4,8 @@
  * 1. for a ReadIndex request that started after it arrived,
  * 2. for the state machine to apply the read index,
  * 3. for conditions of its own, such as its session's earlier writes,
- * 4. for the log to record the expiry of any of its keys whose TTL has passed.
+ * 4. for the log to record the expiry of any of its keys whose TTL has passed, and the decision
+ *    on a prepared transaction that changes one.
  *
  * Every wait ends at the read's deadline. See docs/internals/reads.md#linearizable-reads.
  */
@@ -57,6 +58,8 @@ interface ConfirmedRead {
   timeMs: number;
   /** Whether the log must reach `timeMs` first. */
   awaitsLog: boolean;
+  /** The shard was held at the last attempt, so the decision alone may be enough. */
+  wasHeld?: boolean;
 }
 
 /** What the queue needs from its replica. */
@@ -233,12 +236,15 @@ export class ReadQueue {
   #attempt(confirmed: ConfirmedRead, nowMs: number): boolean {
     const { read, index, timeMs } = confirmed;
     if (this.budget.opsLeft <= 0 || index > this.#source.store.appliedIndex) return false;
-    if (confirmed.awaitsLog && !this.#isLogged(timeMs)) return false;
+    const isHeld = this.#source.store.spans.prepared !== undefined;
+    if (confirmed.awaitsLog && !this.#isLogged(timeMs) && (isHeld || !confirmed.wasHeld))
+      return false;
     const view = this.#source.view(timeMs, nowMs);
     const attempt = read.serve(view);
     if (attempt === 'unloggedExpiry') {
       confirmed.timeMs = view.clusterTimeMs;
       confirmed.awaitsLog = true;
+      confirmed.wasHeld = isHeld;
     }
     return attempt === 'served';
   }

@@ -3,6 +3,7 @@
  * them. It has no timers of its own. The host calls its steps in order in each iteration of the
  * main loop.
  */
+
 import {
   COMMANDS_FORMAT,
   Code,
@@ -38,6 +39,10 @@ import { type SnapshotPorts, Snapshots } from '../snapshot/snapshots.js';
 import type { SnapshotMarker } from '../storage-ports.js';
 import { observed } from '../telemetry/activity.js';
 import { ProgressMeter } from '../telemetry/progress.js';
+import { BackupCuts } from '../transactions/backup-cuts.js';
+import { Coordinator } from '../transactions/coordinator.js';
+import { Participant } from '../transactions/participant.js';
+import type { SpanLog, SpanRole } from '../transactions/span-role.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import { ChangeReads } from '../watch/change-reads.js';
 import { CommittedEntries } from '../writes/committed-entries.js';
@@ -86,6 +91,8 @@ export class Replica implements ReplicaView {
   readonly commands: ReplicaCommands;
   readonly reads: ReplicaReads;
   readonly longWrites: LongWrites;
+  readonly spans: SpanRole;
+  readonly cuts: BackupCuts;
   readonly progress: ProgressMeter;
   readonly #lag = new FollowerLag();
   readonly #context: ReplicaContext;
@@ -170,6 +177,19 @@ export class Replica implements ReplicaView {
       logTime: () => this.#maybeClock(true),
     });
     this.longWrites = new LongWrites(this, options.context, this.#writes);
+    this.cuts = new BackupCuts(this, context, this.snapshots);
+    const log: SpanLog = {
+      writes: this.#writes,
+      hints: this.#leaderStamp.hints,
+      hasUnappended: () => this.#held.length > 0 || this.#largeRound !== undefined,
+      isBraked: () => this.#repairs.holdsWrites(),
+      stamp: (roomBytes) => this.#leaderStamp.next(roomBytes),
+      append: (entry) => void this.#append([entry]),
+    };
+    this.spans =
+      this.group === 0
+        ? new Coordinator(this, context, log)
+        : new Participant(this, context, log, this.cuts);
   }
 
   get store(): StateMachine {
@@ -392,6 +412,8 @@ export class Replica implements ReplicaView {
     this.#store.tick();
     this.changes.tick();
     this.commands.tick(nowMs);
+    this.spans.observe();
+    this.cuts.tick(nowMs);
     const lag = this.#lag.tick(this.#store.appliedIndex, this.#freshness.leaderCommit, nowMs);
     this.progress.report(this.group, this.snapshots.work ?? lag);
   }
@@ -416,6 +438,7 @@ export class Replica implements ReplicaView {
       return;
     }
     this.#rejectRemovedTokens();
+    if (this.isSettled && !stalled && this.#held.length === 0) this.spans.step();
     if (stalled) {
       this.#rejectWrites(Code.BUSY, "the leader's disk is stalled or full");
     } else if (this.#held.length > 0) {
@@ -433,7 +456,7 @@ export class Replica implements ReplicaView {
 
   get #mayPropose(): boolean {
     if (!this.isSettled || !this.#writes.hasQueued || this.#largeRound !== undefined) return false;
-    return !this.#repairs.holdsWrites();
+    return !this.spans.holdsLog && !this.#repairs.holdsWrites();
   }
 
   #rejectRemovedTokens(): void {
@@ -483,6 +506,7 @@ export class Replica implements ReplicaView {
       if (isSettledNow || this.#writes.hasQueued) this.#context.wake();
       this.changes.applied();
       this.commands.applied();
+      this.spans.observe();
     }
     this.#freshness.applied(this.#store.appliedIndex);
     const more = this.reads.serve();
@@ -570,7 +594,7 @@ export class Replica implements ReplicaView {
   /** Proposes an entry that only advances cluster time, if one is due. */
   #maybeClock(readWaits: boolean): void {
     if (!this.leads || this.#held.length > 0 || !this.#leaderStamp.clockDue(readWaits)) return;
-    if (this.#largeRound !== undefined) return;
+    if (this.#largeRound !== undefined || this.spans.holdsLog) return;
     // Redis commands are waiting, and their entry will carry the time. They are evaluated only once
     // the whole log is applied, so a stream of time-only entries would starve them.
     if (this.#awaitsRound && !this.clusterClock.isProvisional) return;
@@ -601,6 +625,8 @@ export class Replica implements ReplicaView {
     this.#rejectWrites(Code.NOT_LEADER, 'this node no longer leads');
     this.#writes.abandon();
     this.longWrites.abandon();
+    this.spans.abandon();
+    this.cuts.abandon();
     this.reads.abandon();
     this.commands.waiters.abandon();
   }

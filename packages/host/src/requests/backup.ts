@@ -2,6 +2,7 @@
  * Point-in-time backup of a group's keys. It is read from a snapshot file on this node, so a slow
  * reader does not affect the state machine.
  */
+import type { SpanId } from '@cashe/codec';
 import { Code } from '@cashe/codec';
 import { SavedEntries, type SavedEntry, type SavedPart, type SavedState } from '@cashe/store';
 import type { Clock } from '../ports.js';
@@ -16,6 +17,9 @@ type Saved = readonly (SavedEntry | SavedPart)[];
  */
 const STEP_BYTES: number = 32 * 1024;
 
+const CUT_PASSED =
+  'the shard has no snapshot from before later transactions: start the backup again';
+
 /**
  * An open backup. Read it in chunks, one read at a time. `close` may be called at any time,
  * including after the end.
@@ -25,6 +29,8 @@ export interface Backup {
   readonly state: SavedState;
   /** The time of the request, as Unix time in ms. */
   readonly timeMs: number;
+  /** The backup has exactly the transactions across shards that come before this. */
+  readonly cut: SpanId | undefined;
   /** Signals the end with no entries and no error. */
   read(done: (error: Error | undefined, entries: Saved | undefined) => void): void;
   close(): void;
@@ -43,6 +49,7 @@ export function openBackup(
   clock: Clock,
   deadlineMs: number,
   done: (response: BackupResult) => void,
+  cut?: SpanId,
 ): () => void {
   const { group, snapshots } = replica;
   let giveUp = (): void => undefined;
@@ -56,11 +63,16 @@ export function openBackup(
     }
     const timeMs = Math.floor(clock.wallMs());
     const saved = new SavedEntries(replica.clusterClock.hiddenUntil(clock.nowMs()));
-    giveUp = snapshots.whenCovers(replica.store.appliedIndex, (error, reader) => {
-      if (reader === undefined) reject(Code.UNAVAILABLE, `no snapshot: ${error?.message}`);
+    const opened = (error: Error | undefined, reader: SnapshotReader | undefined): void => {
+      if ((reader ?? error) === undefined) reject(Code.ABORTED, CUT_PASSED);
+      else if (reader === undefined) reject(Code.UNAVAILABLE, `no snapshot: ${error?.message}`);
       else if (isLeft) close(reader);
-      else begin(reader, saved, { group, timeMs }, done);
-    });
+      else begin(reader, saved, { group, timeMs, cut }, done);
+    };
+    giveUp =
+      cut === undefined
+        ? snapshots.whenCovers(replica.store.appliedIndex, opened)
+        : replica.cuts.open(cut, opened);
   });
   if (!isQueued) reject(Code.BUSY, replica.readQuotaMessage);
   return () => {
@@ -73,7 +85,7 @@ export function openBackup(
 function begin(
   reader: SnapshotReader,
   saved: SavedEntries,
-  { group, timeMs }: Pick<Backup, 'group' | 'timeMs'>,
+  about: Pick<Backup, 'cut' | 'group' | 'timeMs'>,
   done: (response: BackupResult) => void,
 ): void {
   let first: Saved | undefined;
@@ -120,7 +132,7 @@ function begin(
       if (held === undefined) next(taken);
       else taken(undefined, held);
     };
-    done({ kind: 'backup', backup: { group, state, timeMs, read, close: () => close(reader) } });
+    done({ kind: 'backup', backup: { ...about, state, read, close: () => close(reader) } });
   });
 }
 

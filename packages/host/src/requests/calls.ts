@@ -19,6 +19,7 @@ import type {
   ReadResult,
   SessionCallResponse,
   Settings,
+  SpanId,
   StepProgress,
   WriteBatch,
   WriteResponse,
@@ -184,12 +185,14 @@ export interface Calls {
   ): void;
   /**
    * Opens a backup of a group that this node leads. Returns a function that cancels the request.
+   * The first shard of a backup begins a new `cut`, which is passed on to the others.
    */
   backup(
     group: number,
     origin: Origin,
     remainingMs: number,
     done: (response: BackupResult) => void,
+    cut?: SpanId | 'new',
   ): () => void;
   /**
    * The access policy that this node has applied. Undefined until the node belongs to a cluster.

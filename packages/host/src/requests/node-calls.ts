@@ -8,6 +8,7 @@ import {
   type CloseSession,
   Code,
   Consistency,
+  FeatureFormat,
   type GroupLeader,
   isOpenPolicy,
   type OpenSession,
@@ -16,6 +17,7 @@ import {
   type ReadBatch,
   type ReadResponse,
   type SessionCallResponse,
+  type SpanId,
   SplitHold,
   type WriteBatch,
   type WriteResponse,
@@ -52,6 +54,7 @@ import { ExpectedSilence } from './expected-silence.js';
 import { notServed } from './forward-rejections.js';
 import { GroupQuotas } from './group-quotas.js';
 import { pausingIfLarge } from './large-responses.js';
+import { requestCut } from './leader-calls.js';
 import type { Leaderless } from './leaderless.js';
 import { submitLocalRead } from './local-reads.js';
 import {
@@ -372,6 +375,7 @@ export class NodeCalls implements Calls {
     origin: Origin,
     remainingMs: number,
     done: (response: BackupResult) => void,
+    cut?: SpanId | 'new',
   ): () => void {
     const target = this.#route(group, origin, 0);
     const denied = this.#cluster?.guard.checkNodeAdmin(origin, 'backup');
@@ -379,10 +383,28 @@ export class NodeCalls implements Calls {
     if (rejected !== undefined) done({ ...rejected, kind: 'rejected' });
     else if (target.kind === 'local') {
       const { clock } = this.#ports;
-      return openBackup(target.replica, clock, clock.nowMs() + remainingMs, done);
+      const open = (at: SpanId | undefined): (() => void) =>
+        openBackup(target.replica, clock, clock.nowMs() + remainingMs, done, at);
+      if (cut !== 'new') return open(group === 0 ? undefined : cut);
+      const hasSpans = group > 0 && this.outdatedMember(FeatureFormat.spans) === undefined;
+      return hasSpans ? this.#atNewCut(open, done) : open(undefined);
     } else
       done({ kind: 'rejected', code: Code.NOT_LEADER, message: this.#notLeaderMessage(group) });
     return () => undefined;
+  }
+
+  #atNewCut(open: (cut: SpanId) => () => void, done: (response: BackupResult) => void): () => void {
+    let giveUp: (() => void) | undefined;
+    let isLeft = false;
+    requestCut(this, (cut) => {
+      const message = "the meta group's leader does not respond";
+      if (cut === undefined) done({ kind: 'rejected', code: Code.UNAVAILABLE, message });
+      else if (!isLeft) giveUp = open(cut);
+    });
+    return () => {
+      isLeft = true;
+      giveUp?.();
+    };
   }
 
   #notLeaderMessage(group: number): string {

@@ -12,6 +12,7 @@ import {
   decodeOps,
   groupOfSlot,
   isCommandWait,
+  isCoordinated,
   type OpsKind,
   type Origin,
   opRule,
@@ -34,6 +35,7 @@ import {
 } from '../writes/writes.js';
 import { mayFollowerServe } from './follower-reads.js';
 import type { GroupQuotas } from './group-quotas.js';
+import { isLeaderCall, serveLeaderCall } from './leader-calls.js';
 
 export interface SubmitContext {
   /** The number of groups at bootstrap. */
@@ -169,6 +171,10 @@ export function submitRead(
   origin: Origin,
   respond: (response: ReadResponse) => void,
 ): void {
+  if (isLeaderCall(origin)) {
+    serveLeaderCall(replica, batch, context.nowMs, respond);
+    return;
+  }
   const done = unlessTokenRemoved(replica, batch, origin, respond);
   const decoded = decodeInGroup('read', replica, batch, context);
   if (decoded.kind === 'rejected') {
@@ -208,7 +214,7 @@ export function submitFollowerRead(
   done: (response: ReadResponse) => void,
 ): boolean {
   // The leader applies the session's earlier writes sooner.
-  if (batch.afterSequence > 0) return false;
+  if (batch.afterSequence > 0 || isLeaderCall(origin)) return false;
   const decoded = decodeInGroup('read', replica, batch, context);
   if (decoded.kind === 'rejected' || !mayFollowerServe(replica, decoded.ops)) return false;
   const { ops, rejections } = decoded;
@@ -335,7 +341,7 @@ function decodeInGroup(
     if (op === undefined) return false;
     const { isForAll, isRange } = opRule(op.kind);
     if (isForAll || isRange) return false;
-    return groupOf(op) !== group;
+    return groupOf(op) !== group && !(group === 0 && isCoordinated(op));
   });
   if (wrong === undefined) return decoded;
   const owner = groupOf(wrong);

@@ -56,6 +56,8 @@ const FAILURE_LOG_MS = 60_000;
  */
 const ENDED_MS = 200;
 
+const superseded: Error = new Error('a backup needs a newer snapshot');
+
 export class Snapshots implements ReplicaSnapshots {
   readonly install: SnapshotInstall;
   readonly #replica: ReplicaView;
@@ -70,6 +72,10 @@ export class Snapshots implements ReplicaSnapshots {
   #coveredIndex: LogIndex = 0;
   #releasedIndex: LogIndex = 0;
   #taking = false;
+  /** The index of the snapshot that is being taken, and whether it has the node's lock. */
+  #takingIndex: LogIndex = 0;
+  #hasSlot = false;
+  #isVerifying = false;
   #write: SnapshotWrite | undefined;
   /** Lets the replica apply entries again (see `admits`). */
   onResume: () => void = () => undefined;
@@ -136,6 +142,19 @@ export class Snapshots implements ReplicaSnapshots {
     const wanted = { index, done };
     this.#wanted.add(wanted);
     return () => this.#wanted.delete(wanted);
+  }
+
+  /**
+   * Starts a snapshot at once, even beside another shard's, unless one covers `index` or is going
+   * to. An older one in progress is given up. Returns false if the caller must try again.
+   */
+  takeNow(index: LogIndex): boolean {
+    const covers = (): boolean => (this.#taking ? this.#takingIndex : this.#index) >= index;
+    if (covers()) return true;
+    this.#write?.cancel(superseded);
+    const isDeleting = this.#retaining && !this.#isVerifying;
+    if (!this.#taking && !isDeleting && !this.install.isActive) this.#take();
+    return covers();
   }
 
   /** Fails all pending snapshot requests, because the replica is stopping. */
@@ -235,12 +254,15 @@ export class Snapshots implements ReplicaSnapshots {
     if (index > raft.status().persistedIndex) return;
     const meta = raft.snapshotMeta(index);
     this.#taking = true;
+    this.#takingIndex = index;
+    this.#hasSlot = !this.#ports.slot.busy;
     this.#ports.slot.busy = true;
     const startedMs = this.#context.clock.nowMs();
     const done = (error: Error | undefined, file: string, bytes: number): void => {
       this.#write = undefined;
       if (error !== undefined) {
         this.#endTaking();
+        if (error === superseded) return;
         this.#retryAtMs = this.#context.clock.nowMs() + RETRY_MS;
         this.#logFailure('error', 'snapshot failed', { index, error: error.message });
         this.#observe('taken', startedMs, false);
@@ -287,7 +309,7 @@ export class Snapshots implements ReplicaSnapshots {
 
   #endTaking(): void {
     this.#taking = false;
-    this.#ports.slot.busy = false;
+    if (this.#hasSlot) this.#ports.slot.busy = false;
     this.#context.wake();
   }
 
@@ -329,7 +351,9 @@ export class Snapshots implements ReplicaSnapshots {
 
   #verify(index: LogIndex): void {
     const files = this.#throttled(() => this.#mayThrottle);
+    this.#isVerifying = true;
     verifySnapshot(files, this.#file, (error) => {
+      this.#isVerifying = false;
       if (error === undefined) this.#verified(index);
       else this.#context.fail(this.#replica.group, error);
     });
@@ -338,7 +362,13 @@ export class Snapshots implements ReplicaSnapshots {
   #verified(index: LogIndex): void {
     this.#coveredIndex = index;
     this.#releaseLog();
-    this.#retain();
+    // `takeNow` may have begun a file since. Nothing is deleted until that is verified too.
+    if (this.#taking || this.#index > index) {
+      this.#retaining = false;
+      this.#hasUnusedFiles = true;
+    } else {
+      this.#retain();
+    }
   }
 
   #retain(): void {

@@ -70,6 +70,11 @@ export class SnapshotWrite {
     return this.#heldTicks === undefined;
   }
 
+  /** Makes the snapshot fail with `error`, unless it has written all keys already. */
+  cancel(error: Error): void {
+    if (this.#isScanning) this.#fail(error);
+  }
+
   tick(): void {
     if (this.#heldTicks === undefined || ++this.#heldTicks < HELD_TICKS_MAX) return;
     this.#fail(new Error('the disk of the snapshots does not respond, and writes wait for it'));

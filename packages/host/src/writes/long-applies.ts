@@ -52,6 +52,16 @@ export class LongApplies {
     }
     // A few bytes in the log can patch or copy large strings.
     const rewritten = known === undefined ? 0 : store.rewrittenBytes(known);
+    const { prepared, preparedEffects } = store.spans;
+    if (prepared !== undefined) {
+      // This entry is the decision, which applies what was prepared.
+      const bytes = prepared.changes.reduce((sum, { length }) => sum + length, rewritten);
+      return this.#admitsWork(
+        index,
+        preparedEffects.reduce((sum, { length }) => sum + length, 0),
+        bytes,
+      );
+    }
     const isSmall = data.length < INSPECTED_BYTES_MIN && rewritten < STALLING_BYTES_MIN;
     if (isSmall && !store.isStaging) return true;
     const decoded = known ?? decodeCommitted(data);
@@ -60,7 +70,10 @@ export class LongApplies {
     const bytes = part?.totalBytes ?? data.length + rewritten;
     if (bytes > ENTRY_BYTES_FLOOR) pauses.holdDeadlines(PART_MS_MAX);
     if (part !== undefined && part.offset + part.bytes.length < part.totalBytes) return true;
-    const effects = part?.effectCount ?? effectCountOf(decoded);
+    return this.#admitsWork(index, part?.effectCount ?? effectCountOf(decoded), bytes);
+  }
+
+  #admitsWork(index: LogIndex, effects: number, bytes: number): boolean {
     if (effects <= EFFECTS_MAX && bytes < STALLING_BYTES_MIN) return true;
     return this.#pause(index, effects * MS_PER_EFFECT_MAX + transferMs(bytes));
   }

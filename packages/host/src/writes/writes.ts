@@ -135,6 +135,10 @@ export class Writes {
     return this.#queue.length > this.#head || this.#controls.length > 0;
   }
 
+  get queued(): readonly QueuedWrite[] {
+    return this.#queue.slice(this.#head);
+  }
+
   get queuedBytes(): number {
     return this.#queueBytes;
   }

@@ -1,7 +1,7 @@
 /**
  * A group's replicated state of two-phase commit. A shard keeps its latest step. The meta group
  * keeps each shard's latest decision, which is enough because a shard prepares no span before it
- * has logged the decision on the previous one. See docs/internals.md#transactions-across-shards.
+ * has logged the decision on the previous one. See docs/internals/transactions.md.
  */
 import {
   type Bytes,

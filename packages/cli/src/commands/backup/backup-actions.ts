@@ -92,7 +92,7 @@ interface SavedGroup {
 
 /**
  * Returns false if a shard was split or merged during the backup, because the keys that moved may
- * then be missing or duplicated.
+ * then be missing or duplicated, or if a shard could only be saved with half of a transaction.
  */
 async function saveAll(
   open: OpenCluster,
@@ -102,8 +102,13 @@ async function saveAll(
 ): Promise<boolean> {
   const before = await membersBetweenSplits(open, options, io);
   const groups = groupsOf(before);
+  let cut: string | undefined = 'new';
   for (const { group } of groups) {
-    if (!(await saveGroup(open, options, group, saving))) return false;
+    const saved: SavedAt | false = await saveGroup(open, options, { group, cut }, saving).catch(
+      unlessCutIsLost,
+    );
+    if (saved === false) return false;
+    cut = saved.cut;
   }
   const after = await withNode(open, options, (api) => api.listMembers());
   // Older releases report no revision, but they only add groups.
@@ -125,7 +130,7 @@ function groupsOf({ members, replicas }: ListMembersResponse): readonly SavedGro
 }
 
 function splitAgain(): CommandError {
-  const message = `splits or merges interrupted ${attemptsMax} backup attempts; try again later`;
+  const message = `splits, merges or failovers interrupted ${attemptsMax} backups; try again later`;
   return new CommandError(exitCodes.unavailable, message);
 }
 
@@ -142,19 +147,30 @@ interface Saving {
   readonly silenceMs: number;
 }
 
+/** See `BackupRequest.cut`. */
+interface SavedAt {
+  readonly cut: string | undefined;
+}
+
+function unlessCutIsLost(error: unknown): false {
+  if (error instanceof CommandError && error.code === 'ABORTED') return false;
+  throw error;
+}
+
 /** Saves one shard, retrying on failover. Returns false if slots are migrating. */
 async function saveGroup(
   open: OpenCluster,
   options: CallOptions,
-  group: number,
+  { group, cut }: SavedAt & { readonly group: number },
   { writer, progress, cache, clusterId, silenceMs }: Saving,
-): Promise<boolean> {
+): Promise<SavedAt | false> {
+  const savedAt = { cut };
   const [rewind, entries] = [writer.mark(), progress.entries];
   const save = async (api: ClusterApi): Promise<void> => {
     await rewind().catch(cannotWrite);
     progress.entries = entries;
     let isComplete = false;
-    for await (const message of api.backup(group, silenceMs)) {
+    for await (const message of api.backup(group, silenceMs, cut)) {
       const part = summaryOf(message);
       if (part?.$case === 'start' && part.value.clusterId !== clusterId) {
         throw new CommandError(exitCodes.unavailable, 'a node of another cluster responded');
@@ -162,6 +178,7 @@ async function saveGroup(
       let saved = message;
       if (part?.$case === 'start') {
         part.value.cache ??= cache;
+        savedAt.cut = part.value.cut;
         saved = BackupResponse.encode({ part }).finish();
         progress.expected = progress.entries + part.value.held;
       } else if (part?.$case === 'entries') progress.add(part.keyCount);
@@ -176,14 +193,14 @@ async function saveGroup(
     if (members.splitting !== undefined) return false;
     const leader = groupsOf(members).find((one) => one.group === group)?.address ?? '';
     const failure = await withNode(open, options, save).then(() => undefined, unlessUnavailable);
-    if (failure === undefined) return true;
+    if (failure === undefined) return savedAt;
     // Try the leader directly, because followers of older releases do not forward backup requests.
     if (leader !== '' && !options.endpoints.includes(leader)) {
       const api = open(leader, options);
       const direct = await save(api)
         .then(() => undefined, unlessUnavailable)
         .finally(() => api.close());
-      if (direct === undefined) return true;
+      if (direct === undefined) return savedAt;
     }
     if (attempt === attemptsMax) throw failure;
     await setTimeout(attempt * retryStepMs);

@@ -1064,6 +1064,11 @@ export interface BackupRequest {
    * when it reaches a key that needs a part, so that no backup is silently incomplete.
    */
   acceptsParts?: boolean | undefined;
+  /**
+   * Keeps transactions across shards whole. Send "new" for the first shard, and its BackupStart.cut
+   * for the others. ABORTED then means that the backup must start again at the first shard.
+   */
+  cut?: string | undefined;
 }
 
 /** BackupResponse is one message of a backup stream: one start, any number of entries, then one end. */
@@ -1088,6 +1093,8 @@ export interface BackupStart {
   timeMs: number;
   /** The cluster's settings at that time. Absent before release 0.5.0. */
   cache: CacheSettings | undefined;
+  /** See BackupRequest.cut. Absent if no transaction can span shards. */
+  cut?: string | undefined;
 }
 
 export interface BackupEntries {

@@ -429,6 +429,7 @@ export const messageSchemas: MessageSchemas = {
   BackupRequest: [
     {"number":1,"name":"group","kind":"uint32"},
     {"number":2,"name":"acceptsParts","kind":"bool","isOptional":true},
+    {"number":3,"name":"cut","kind":"string","isOptional":true},
   ],
   BackupResponse: [
     {"number":1,"name":"start","kind":"message","message":"BackupStart","isOptional":true,"oneof":"part"},
@@ -442,6 +443,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":4,"name":"held","kind":"uint64"},
     {"number":5,"name":"timeMs","kind":"uint64"},
     {"number":6,"name":"cache","kind":"message","message":"CacheSettings","isOptional":true},
+    {"number":7,"name":"cut","kind":"string","isOptional":true},
   ],
   BackupEntries: [
     {"number":1,"name":"entries","kind":"message","message":"BackupEntry","isRepeated":true},

@@ -115,7 +115,7 @@ export async function deadLetter(owner: JobOwner, entry: Delivered, reason: stri
   } catch (error) {
     if (!(error instanceof CasheError) || error.replyCode === undefined) throw error;
     if (!error.message.includes('CROSSSLOT')) throw error;
-    // The streams are in different shards, so a crash between these steps leaves two copies.
+    // An older release has the streams in different shards. A crash here leaves two copies.
     if (error.replies === undefined && (await group.current(entry)) === undefined) return;
     await commands.xadd(key, '*', fields);
     await group.ack(entry.id);

@@ -3,9 +3,9 @@
  * the Redis port all use it, each with its own `Shards`.
  */
 import { type CommandUnit, errorReply, type Reply } from '@cashe/codec';
+import { isAtomicWrite, runManyKeys, runTransaction } from './across-shards.js';
 import { runOnAllShards } from './all-shards.js';
-import { isCrossSlot, type Routing, type Shards } from './shards.js';
-import { runPerShard } from './split-keys.js';
+import { isCrossSlot, keysIn, type Routing, type Shards } from './shards.js';
 
 const GLOBAL_IN_TRANSACTION =
   'CROSSSLOT A command that covers all shards cannot run in a transaction of a sharded cluster';
@@ -20,34 +20,40 @@ export async function runUnit(unit: CommandUnit, shards: Shards): Promise<Reply>
 }
 
 /** Whether the unit needs `runAcrossShards`, as far as the caller's slot map shows. */
-export function spansShards({ commands, isTransaction }: CommandUnit, routing: Routing): boolean {
-  if (isTransaction) {
-    return routing.isSharded && commands.some((args) => routing.traitsOf(args).isGlobal);
-  }
-  const args = commands[0]!;
-  const { fansOut, isGlobal, keysOf } = routing.traitsOf(args);
-  return isGlobal || (fansOut && routing.isSharded && keysOf(args).length > 1);
+export function spansShards(unit: CommandUnit, routing: Routing): boolean {
+  if (unit.isTransaction && !routing.isSharded) return false;
+  if (isGlobal(unit, routing)) return true;
+  if (!routing.isSharded || !mayRunAcross(unit, routing)) return false;
+  const keys = keysIn(unit, routing);
+  if (keys.length < 2) return false;
+  const first = routing.shardOf(routing.slotOf(keys[0]!));
+  return keys.some((key) => routing.shardOf(routing.slotOf(key)) !== first);
 }
 
 /**
  * Whether `runAcrossShards` can run a unit that got CROSSSLOT. That reply may come from a split
  * that the caller does not know yet.
  */
-export function mayRunAcross({ commands, isTransaction }: CommandUnit, routing: Routing): boolean {
-  return !isTransaction && routing.traitsOf(commands[0]!).fansOut;
+export function mayRunAcross(
+  { commands, isTransaction }: CommandUnit,
+  routing: Pick<Routing, 'traitsOf'>,
+): boolean {
+  return isTransaction || routing.traitsOf(commands[0]!).fansOut || isAtomicWrite(commands[0]!);
 }
 
 export async function runAcrossShards(unit: CommandUnit, shards: Shards): Promise<Reply> {
-  if (unit.isTransaction) return errorReply(GLOBAL_IN_TRANSACTION);
-  const args = unit.commands[0]!;
-  const { isGlobal, isWrite } = shards.traitsOf(args);
-  return (isGlobal ? runOnAllShards : runPerShard)(args, isWrite(args), shards);
+  const { commands, isTransaction } = unit;
+  if (!isGlobal(unit, shards)) return (isTransaction ? runTransaction : runManyKeys)(unit, shards);
+  if (isTransaction) return errorReply(GLOBAL_IN_TRANSACTION);
+  const args = commands[0]!;
+  return runOnAllShards(args, shards.traitsOf(args).isWrite(args), shards);
 }
 
-function firstSlotOf({ commands }: CommandUnit, routing: Routing): number {
-  for (const args of commands) {
-    const key = routing.traitsOf(args).keysOf(args)[0];
-    if (key !== undefined) return routing.slotOf(key);
-  }
-  return 0;
+function isGlobal({ commands }: CommandUnit, routing: Routing): boolean {
+  return commands.some((args) => routing.traitsOf(args).isGlobal);
+}
+
+function firstSlotOf(unit: CommandUnit, routing: Routing): number {
+  const [key] = keysIn(unit, routing);
+  return key === undefined ? 0 : routing.slotOf(key);
 }

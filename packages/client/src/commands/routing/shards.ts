@@ -7,6 +7,7 @@ import {
   errorTextOf,
   isArrayReply,
   type Reply,
+  watchedKeyOf,
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 
@@ -31,6 +32,17 @@ export interface Routing {
 export interface Shards extends Routing {
   /** Runs the command or transaction on the shard that owns the slot. Rejects with a CasheError. */
   run(unit: CommandUnit, slot: number): Promise<Reply>;
+  /** Has the meta group run the unit atomically, on all the shards of its keys. */
+  coordinate(unit: CommandUnit): Promise<Reply>;
+  /** The highest revision of each shard that a read has seen. It is kept between calls. */
+  readonly revisions: Map<number, number>;
+}
+
+/** The keys that the unit watches or names. */
+export function keysIn(unit: CommandUnit, { traitsOf }: Pick<Routing, 'traitsOf'>): Bytes[] {
+  const named = unit.commands.flatMap((args) => traitsOf(args).keysOf(args));
+  if (unit.watches.length === 0) return named;
+  return [...named, ...unit.watches.map((token) => watchedKeyOf(token, 0).key)];
 }
 
 /** The slots from `start` up to but excluding `end`. */
@@ -47,7 +59,7 @@ export interface ShardReply {
   readonly runs: readonly SlotRun[];
 }
 
-const ABORTED = /^EXECABORT Transaction discarded because of: /;
+export const ABORTED: RegExp = /^EXECABORT Transaction discarded because of: /;
 
 /** Runs a command on the owner of a slot, and atomically reads which slots that shard owns. */
 export async function queryShard(

@@ -69,7 +69,15 @@ export function serveBackup(
     return;
   }
   const { group } = request;
-  const giveUp = calls.backup(group, origin, OPEN_MS, (reply) => {
+  const [, term, number] = /^(\d{1,15})\.(\d{1,15})$/.exec(request.cut ?? '') ?? [];
+  const given = term === undefined ? undefined : { term: Number(term), number: Number(number) };
+  const cut = request.cut === 'new' ? 'new' : given;
+  if (request.cut && cut === undefined) {
+    const message = 'cut must be "new", or the cut of an earlier BackupStart';
+    sink.end(toStatus(hostFailure(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, message)));
+    return;
+  }
+  const opened: Parameters<typeof calls.backup>[3] = (reply) => {
     if (reply.kind === 'backup') {
       const { settings } = calls.status();
       const cluster = { clusterId: hello.clusterId, cache: settings && cacheSettings(settings) };
@@ -82,8 +90,8 @@ export function serveBackup(
     } else {
       sink.end(toStatus(hostFailure(reply.code, Outcome.NOT_COMMITTED, reply.message)));
     }
-  });
-  sink.onClosed(giveUp);
+  };
+  sink.onClosed(calls.backup(group, origin, OPEN_MS, opened, cut));
 }
 
 /**
@@ -139,7 +147,8 @@ function send(
   };
   const { group, state, timeMs } = backup;
   const { revision, entries: held } = state;
-  const value = { ...cluster, group, revision, held, timeMs };
+  const cut = backup.cut && `${backup.cut.term}.${backup.cut.number}`;
+  const value = { ...cluster, group, revision, held, timeMs, cut };
   let [sent, sentParts] = [0, 0];
   let isOver = false;
   const end = (): void => {

@@ -21,7 +21,7 @@ export class PendingUnit implements CommandUnit {
   key: Bytes | undefined = undefined;
   isReadOnly = true;
   /** The unit may have to run on several shards. */
-  mayFanOut = false;
+  mayFanOut: boolean;
   /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
   isScripting = false;
@@ -50,12 +50,13 @@ export class PendingUnit implements CommandUnit {
 
   constructor(isTransaction: boolean) {
     this.isTransaction = isTransaction;
+    this.mayFanOut = isTransaction;
   }
 
   /** Adds a command whose arity has been checked. EVAL becomes EVALSHA. */
   add(command: Command, args: CommandArgs, cache: ScriptCache): void {
     if (isWrite(command, args)) this.isReadOnly = false;
-    if (command.fansOut || command.isGlobal) this.mayFanOut = true;
+    if (command.fansOut || command.isGlobal || command.name === 'msetnx') this.mayFanOut = true;
     // This node does not know the code of a function.
     if (command.group === 'pubsub' || command.name === 'fcall') this.mayPublish = true;
     if (this.key === undefined) {

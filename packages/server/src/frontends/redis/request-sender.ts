@@ -2,7 +2,7 @@
  * Sends one request of a connection at a time: reads to the local replica if possible, a unit that
  * spans shards to the driver, and everything else through the principal's proxy session.
  */
-import { runAcrossShards } from '@cashe/client/commands';
+import { awaitApplied, runAcrossShards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
   type CommandRequest,
@@ -14,6 +14,7 @@ import {
   type OpPayload,
   opFor,
   type ReadResult,
+  type Reply,
   STALLING_BYTES_MIN,
   transferMs,
 } from '@cashe/codec';
@@ -119,8 +120,16 @@ export class RequestSender implements Caller {
     const onCancelled = (cancel: () => void): void => void cancels.push(cancel);
     const options = { deadlineMs: this.deadlineMs, isStale: false, onCancelled };
     const run = async (op: Op): Promise<SettledOp> =>
-      (await runOps(dispatcher.core(origin.principal, unit.isReadOnly), [op], options))[0]!;
-    await runAcrossShards(unit, shards.of({ database, protocol, run })).then(
+      (await runOps(dispatcher.core(origin.principal, op.kind === 'query'), [op], options))[0]!;
+    const scripts = unit.scripts.map(({ source }) => source);
+    const target = shards.of({ database, protocol, run, scripts });
+    const drive = async (): Promise<Reply> => {
+      const reply = await runAcrossShards(unit, target);
+      // The client's cache must be invalidated first, and shards report only what they have applied.
+      if (this.#owner.tracking !== undefined && !unit.isReadOnly) await awaitApplied(unit, target);
+      return reply;
+    };
+    await drive().then(
       (reply) => this.#succeed({ replies: [encodeReply(reply, protocol)], missingScripts: [] }),
       (error: unknown) => this.#fail(failureOf(error) ?? unknownOutcome(errorText(error))),
     );

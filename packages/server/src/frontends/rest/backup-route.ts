@@ -1,6 +1,8 @@
 /** `POST /v1/cluster/backup`: streams a file that `cashe restore` reads. */
+
 import { PassThrough } from 'node:stream';
 import type { Origin } from '@cashe/codec';
+import { BackupResponse } from '@cashe/proto';
 import type { FastifyInstance } from 'fastify';
 import { BACKUP_FIRST_LINE_WITH_PARTS, backupFrame } from '../../wire/backup-frames.js';
 import { endsBackup } from '../../wire/backup-messages.js';
@@ -39,7 +41,9 @@ export function addBackupRoute(scope: FastifyInstance, { node, served }: RoutePa
         resolve();
       };
       const copyAll = async (): Promise<void> => {
-        for (const group of groups) await copy(node, group, call.origin, file, write);
+        let cut: string | undefined = 'new';
+        for (const group of groups)
+          cut = await copy(node, { group, cut }, call.origin, file, write);
         // Keys that moved during the backup may be missing or duplicated.
         const after = await shardsOf(call);
         const isSame =
@@ -77,20 +81,22 @@ function splitting(): Error {
   );
 }
 
+/** Resolves to the cut for the next shard. */
 function copy(
   node: RestNode,
-  group: number,
+  { group, cut }: { readonly group: number; readonly cut: string | undefined },
   origin: Origin,
   file: PassThrough,
   write: (frame: Buffer, written: () => void) => void,
-): Promise<void> {
+): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
     const listeners: (() => void)[] = [];
     let isComplete = false;
+    let first: BackupResponse['part'];
     const end = (reason = 'it ended early'): void => {
       file.off('close', end);
       for (const listener of listeners.splice(0)) listener();
-      if (isComplete) resolve();
+      if (isComplete) resolve(first?.$case === 'start' ? first.value.cut : undefined);
       else reject(rejectedCall('UNAVAILABLE', `the backup of group ${group} failed: ${reason}`));
     };
     if (file.destroyed) {
@@ -98,15 +104,21 @@ function copy(
       return;
     }
     file.once('close', end);
-    node.backup(group, origin, {
-      write: (response, written) => {
-        if (response.$case !== 'backup' || file.destroyed) return;
-        isComplete = endsBackup(response.value);
-        write(backupFrame(response.value), written);
+    node.backup(
+      group,
+      origin,
+      {
+        write: (response, written) => {
+          if (response.$case !== 'backup' || file.destroyed) return;
+          first ??= BackupResponse.decode(response.value).part;
+          isComplete = endsBackup(response.value);
+          write(backupFrame(response.value), written);
+        },
+        end: (failure) => end(failure?.details),
+        onClosed: (listener) => (file.destroyed ? listener() : listeners.push(listener)),
       },
-      end: (failure) => end(failure?.details),
-      onClosed: (listener) => (file.destroyed ? listener() : listeners.push(listener)),
-    });
+      cut,
+    );
   });
 }
 

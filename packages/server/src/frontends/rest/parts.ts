@@ -23,7 +23,7 @@ export interface RestNode {
   /** The text of Redis's INFO. */
   info(sections: readonly string[]): string;
   /** Streams the backup of a group from its leader. */
-  backup(group: number, origin: Origin, sink: RelaySink): void;
+  backup(group: number, origin: Origin, sink: RelaySink, cut: string | undefined): void;
   /** Adds the node that was started with `--wait-for-join` at this Raft address. */
   addByAddress(call: AddByAddress, requester: Requester): Promise<AdminResponse>;
 }

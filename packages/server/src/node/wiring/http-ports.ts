@@ -131,8 +131,8 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     info: (sections) =>
       ports.redis()?.server.infoText(sections) ??
       infoWithoutPort(dispatcher.calls, packageVersion(), sections),
-    backup: (group, origin, sink) =>
-      serveBackup(dispatcher, { group, acceptsParts: true }, origin, sink, (...args) =>
+    backup: (group, origin, sink, cut) =>
+      serveBackup(dispatcher, { group, acceptsParts: true, cut }, origin, sink, (...args) =>
         transport.relay(...args),
       ),
     addByAddress: ({ nodeId, raftAddress }, requester) => {

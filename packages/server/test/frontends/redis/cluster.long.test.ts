@@ -309,7 +309,7 @@ describe('several shards', () => {
   });
   afterAll(() => cluster.stop());
 
-  it('serve pipelines and multi-key commands, but no transaction across slots', async () => {
+  it('serve pipelines, multi-key commands and transactions', async () => {
     const client = cluster.connect();
     const keys = Array.from({ length: 20 }, (_, at) => `key${at}`);
     const replies = await client.pipeline(
@@ -321,7 +321,7 @@ describe('several shards', () => {
     );
     expect(replies.slice(20)).toEqual([keys, 20, 19, ['key0']]);
     const across = await client.pipeline('MULTI', 'INCR a', 'INCR b', 'EXEC');
-    expect(across.at(-1)).toMatch(/^-CROSSSLOT/);
+    expect(across.at(-1)).toEqual([1, 1]);
     const tagged = await client.pipeline('MULTI', 'INCR {t}a', 'INCR {t}b', 'EXEC');
     expect(tagged.at(-1)).toEqual([1, 1]);
   });

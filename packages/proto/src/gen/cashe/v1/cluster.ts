@@ -597,7 +597,14 @@ export interface BackupRequest {
    * The client stores BackupEntries.parts. Without this, the call fails with FAILED_PRECONDITION
    * when it reaches a key that needs a part, so that no backup is silently incomplete.
    */
-  acceptsParts?: boolean | undefined;
+  acceptsParts?:
+    | boolean
+    | undefined;
+  /**
+   * Keeps transactions across shards whole. Send "new" for the first shard, and its BackupStart.cut
+   * for the others. ABORTED then means that the backup must start again at the first shard.
+   */
+  cut?: string | undefined;
 }
 
 /** BackupResponse is one message of a backup stream: one start, any number of entries, then one end. */
@@ -627,7 +634,11 @@ export interface BackupStart {
   /** When the backup was taken, in ms since 1970 by the responding node's clock. */
   timeMs: number;
   /** The cluster's settings at that time. Absent before release 0.5.0. */
-  cache: CacheSettings | undefined;
+  cache:
+    | CacheSettings
+    | undefined;
+  /** See BackupRequest.cut. Absent if no transaction can span shards. */
+  cut?: string | undefined;
 }
 
 export interface BackupEntries {
@@ -5057,7 +5068,7 @@ export const TransferLeadershipResponse: MessageFns<TransferLeadershipResponse> 
 };
 
 function createBaseBackupRequest(): BackupRequest {
-  return { group: 0, acceptsParts: undefined };
+  return { group: 0, acceptsParts: undefined, cut: undefined };
 }
 
 export const BackupRequest: MessageFns<BackupRequest> = {
@@ -5067,6 +5078,9 @@ export const BackupRequest: MessageFns<BackupRequest> = {
     }
     if (message.acceptsParts !== undefined) {
       writer.uint32(16).bool(message.acceptsParts);
+    }
+    if (message.cut !== undefined) {
+      writer.uint32(26).string(message.cut);
     }
     return writer;
   },
@@ -5100,6 +5114,14 @@ export const BackupRequest: MessageFns<BackupRequest> = {
             message.acceptsParts = reader.bool();
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.cut = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5120,6 +5142,7 @@ export const BackupRequest: MessageFns<BackupRequest> = {
         : isSet(object.accepts_parts)
         ? globalThis.Boolean(object.accepts_parts)
         : undefined,
+      cut: isSet(object.cut) ? globalThis.String(object.cut) : undefined,
     };
   },
 
@@ -5131,6 +5154,9 @@ export const BackupRequest: MessageFns<BackupRequest> = {
     if (message.acceptsParts !== undefined) {
       obj.acceptsParts = message.acceptsParts;
     }
+    if (message.cut !== undefined) {
+      obj.cut = message.cut;
+    }
     return obj;
   },
 
@@ -5141,6 +5167,7 @@ export const BackupRequest: MessageFns<BackupRequest> = {
     const message = createBaseBackupRequest();
     message.group = object.group ?? 0;
     message.acceptsParts = object.acceptsParts ?? undefined;
+    message.cut = object.cut ?? undefined;
     return message;
   },
 };
@@ -5268,7 +5295,7 @@ export const BackupResponse: MessageFns<BackupResponse> = {
 };
 
 function createBaseBackupStart(): BackupStart {
-  return { clusterId: "", group: 0, revision: 0, held: 0, timeMs: 0, cache: undefined };
+  return { clusterId: "", group: 0, revision: 0, held: 0, timeMs: 0, cache: undefined, cut: undefined };
 }
 
 export const BackupStart: MessageFns<BackupStart> = {
@@ -5290,6 +5317,9 @@ export const BackupStart: MessageFns<BackupStart> = {
     }
     if (message.cache !== undefined) {
       CacheSettings.encode(message.cache, writer.uint32(50).fork()).join();
+    }
+    if (message.cut !== undefined) {
+      writer.uint32(58).string(message.cut);
     }
     return writer;
   },
@@ -5355,6 +5385,14 @@ export const BackupStart: MessageFns<BackupStart> = {
             message.cache = CacheSettings.decode(reader, reader.uint32());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.cut = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5383,6 +5421,7 @@ export const BackupStart: MessageFns<BackupStart> = {
         ? globalThis.Number(object.time_ms)
         : 0,
       cache: isSet(object.cache) ? CacheSettings.fromJSON(object.cache) : undefined,
+      cut: isSet(object.cut) ? globalThis.String(object.cut) : undefined,
     };
   },
 
@@ -5406,6 +5445,9 @@ export const BackupStart: MessageFns<BackupStart> = {
     if (message.cache !== undefined) {
       obj.cache = CacheSettings.toJSON(message.cache);
     }
+    if (message.cut !== undefined) {
+      obj.cut = message.cut;
+    }
     return obj;
   },
 
@@ -5422,6 +5464,7 @@ export const BackupStart: MessageFns<BackupStart> = {
     message.cache = (object.cache !== undefined && object.cache !== null)
       ? CacheSettings.fromPartial(object.cache)
       : undefined;
+    message.cut = object.cut ?? undefined;
     return message;
   },
 };

@@ -2,6 +2,7 @@
 import { type CommandTraits, type Routing, type Shards, sendUnit } from '@cashe/client/commands';
 import {
   type Bytes,
+  COORDINATOR_KEY,
   type CommandArgs,
   type CommandUnit,
   initialSlots,
@@ -22,6 +23,8 @@ import type { SettledOp } from '../ops.js';
 export interface CommandTarget {
   readonly database: number;
   readonly protocol: Protocol;
+  /** The sources of the scripts that the commands run by their digests. */
+  readonly scripts?: readonly Bytes[];
   /** Runs the op in the caller's proxy session, within the caller's deadline. */
   run(op: Op): Promise<SettledOp>;
 }
@@ -29,6 +32,7 @@ export interface CommandTarget {
 export class NodeShards {
   readonly #calls: Pick<Calls, 'hello'>;
   readonly #routingKeys = new RoutingKeys();
+  readonly #revisions = new Map<number, number>();
   #packed: readonly number[] | undefined;
   #slots: SlotMap = initialSlots(1);
 
@@ -75,14 +79,15 @@ export class NodeShards {
   /** Its `run` rejects with a CasheError, or with what `target.run` throws. */
   of(target: CommandTarget): Shards {
     const run: Shards['run'] = (unit, slot) => send(unit, this.#routingKeys.ofSlot(slot), target);
-    return { ...this.routing(target.database), run };
+    const coordinate: Shards['coordinate'] = (unit) => send(unit, COORDINATOR_KEY, target);
+    return { ...this.routing(target.database), run, coordinate, revisions: this.#revisions };
   }
 }
 
 function send(unit: CommandUnit, routingKey: string, target: CommandTarget): Promise<Reply> {
-  const { database, protocol } = target;
-  const isReadOnly = isReadOnlyUnit(unit);
-  return sendUnit({ unit, routingKey, isReadOnly, database, protocol }, async (op) => {
+  const { database, protocol, scripts } = target;
+  const isReadOnly = routingKey !== COORDINATOR_KEY && isReadOnlyUnit(unit);
+  return sendUnit({ unit, routingKey, isReadOnly, database, protocol, scripts }, async (op) => {
     const settled = await target.run(op);
     if (settled.kind === 'failed') throw settled.error;
     return settled.kind === 'read' ? settled.result.value : (settled.result ?? new Uint8Array(0));

@@ -1,0 +1,49 @@
+import { errorReply, unitOf } from '@cashe/codec';
+import { expect, it } from '@jest/globals';
+import { infoOf } from '../../src/commands/command-info.js';
+import { runUnit } from '../../src/commands/routing/driver.js';
+
+/**
+ * Reads `a` from shard 1 and `b` from shard 2. A pass has their stamps: the shard, its revision,
+ * when the key last changed, and the latest span. The values are the number of the pass.
+ */
+function read(passes, known = []) {
+  let count = 0;
+  return runUnit(unitOf(['MGET', 'a', 'b']), {
+    isSharded: true,
+    traitsOf: infoOf,
+    slotOf: (key) => 'ab'.indexOf(key),
+    shardOf: (slot) => slot + 1,
+    revisions: new Map(known),
+    coordinate: async () => 'coordinated',
+    run: async ({ commands, isTransaction }, slot) => {
+      if (!isTransaction) return ['plain'];
+      const pass = count++ >> 1;
+      const stamp = passes[pass]?.split(', ')[slot].split(' ');
+      if (stamp !== undefined) return [stamp, commands[1].slice(1).map(() => pass)];
+      const cause = "ERR unknown command 'cashe.stamp', with args beginning with: ";
+      return errorReply(`EXECABORT Transaction discarded because of: ${cause}`);
+    },
+  });
+}
+
+it('reads once if no transaction is new, or all shards have the same one', async () => {
+  expect(await read(['1 9 0 1.1, 2 9 0 1.2'])).toEqual([0, 0]);
+  expect(await read(['1 9 5 1.1, 2 9 0 1.2'], [[1, 5]])).toEqual([0, 0]);
+  expect(await read(['1 9 9 1.2, 2 9 9 1.2'])).toEqual([0, 0]);
+});
+
+it('reads again if a transaction may have come between its parts', async () => {
+  expect(await read(['1 9 9 1.2, 2 8 0 1.1', '1 9 9 1.2, 2 9 9 1.2'])).toEqual([1, 1]);
+  expect(await read(['1 9 9 , 2 8 0 ', '1 9 9 , 2 8 0 '])).toEqual([1, 1]);
+  expect(await read(['1 8 0 1.1, 1 9 0 1.1', '1 9 0 1.1'])).toEqual([1, 1]);
+});
+
+it('runs as a transaction if its keys keep changing', async () => {
+  const passes = [1, 2, 3, 4, 5, 6].map((at) => `1 ${at} ${at} 1.${at}, 2 1 0 `);
+  expect(await read(passes)).toBe('coordinated');
+});
+
+it('reads without stamps from an older release', async () => {
+  expect(await read([])).toEqual(['plain', 'plain']);
+});

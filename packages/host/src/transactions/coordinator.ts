@@ -1,0 +1,316 @@
+/**
+ * The meta group's side of two-phase commit. Its leader runs one span at a time, so shards never
+ * wait for each other in a cycle. See docs/internals/transactions.md.
+ */
+import {
+  binaryOfText,
+  compareSpans,
+  FeatureFormat,
+  isCoordinated,
+  type SlotMap,
+  type SpanId,
+  STALLING_BYTES_MIN,
+  transferMs,
+  unpackSlots,
+} from '@cashe/codec';
+import { CROSS_SLOT } from '@cashe/commands';
+import { requestOf } from '../commands/replica-commands.js';
+import type { ReplicaContext } from '../context/replica-context.js';
+import type { QueuedWrite } from '../writes/writes.js';
+import { CUT_MS, CUTS_MAX } from './backup-cuts.js';
+import { Division } from './division.js';
+import {
+  decoded,
+  decodeVote,
+  encodeCall,
+  encodeId,
+  POSITIONS_MAX,
+  type SpanCall,
+} from './messages.js';
+import { Span } from './span.js';
+import {
+  isIdle,
+  ownersIn,
+  type Respond,
+  type SpanLog,
+  type SpanReplica,
+  type SpanRole,
+} from './span-role.js';
+
+/** A span takes no further batch once it has this many bytes. */
+const SPAN_BYTES_TARGET: number = 256 * 1024;
+/** How long a shard may take to respond. It doubles after each timeout, for a slow cluster. */
+const TIMEOUT_MS_MIN = 500;
+const TIMEOUT_MS_MAX = 8_000;
+/** Transactions that need an unreachable shard are sent back to their clients after this long. */
+const RETRY_MS = 20;
+/** If other writes waited for a span, they get this multiple of its duration for themselves. */
+const REST_FACTOR = 1.5;
+const REST_MS_MAX = 100;
+
+interface Run {
+  readonly span: Span;
+  readonly startedMs: number;
+  readonly bytes: number;
+  phase: 'dividing' | 'preparing' | 'prepared' | 'deciding' | 'finishing';
+  /** The shards whose responses the phase waits for, and until when. */
+  readonly awaited: Set<number>;
+  untilMs: number;
+  /** The entry with the decision, if there is one, is at or before this index. */
+  index: number | undefined;
+  hasDelayedWrites: boolean;
+}
+
+export class Coordinator implements SpanRole {
+  readonly #replica: SpanReplica;
+  readonly #context: ReplicaContext;
+  readonly #log: SpanLog;
+  #run: Run | undefined;
+  #count = 0;
+  /** A node that stops may still lead, although it no longer follows its last span. */
+  #abandonedTerm = 0;
+  #restUntilMs = 0;
+  #timeoutMs: number = TIMEOUT_MS_MIN;
+  /** The meta group's slot map, and a copy with what shards have reported during a migration. */
+  #routes: { readonly base: SlotMap; readonly map: SlotMap } | undefined;
+  /** The shards that have failed to respond, and when each may be probed again. */
+  readonly #unreachable = new Map<number, number>();
+  #cuts: { readonly id: SpanId; readonly untilMs: number }[] = [];
+  /** The requests for a cut, which wait for the end of the span. */
+  #cutters: { readonly deadlineMs: number; readonly respond: Respond }[] = [];
+
+  constructor(replica: SpanReplica, context: ReplicaContext, log: SpanLog) {
+    this.#replica = replica;
+    this.#context = context;
+    this.#log = log;
+  }
+
+  get holdsLog(): boolean {
+    return this.#run?.phase === 'prepared' && !isIdle(this.#replica, this.#log);
+  }
+
+  needsSpan({ ops }: QueuedWrite): boolean {
+    return this.#replica.store.groups().count > 1 && ops.some((op) => op && isCoordinated(op));
+  }
+
+  takeSpan(): Span | undefined {
+    if (this.#run?.phase !== 'prepared' || this.holdsLog) return undefined;
+    this.#run.phase = 'deciding';
+    return this.#run.span;
+  }
+
+  receive(call: SpanCall, deadlineMs: number, respond: Respond): void {
+    if (call.kind === 'cut' && this.#cutters.length < CUTS_MAX) {
+      this.#cutters.push({ deadlineMs, respond });
+      this.#context.wake();
+    } else if (call.kind === 'inquire' && this.#isDecided(call.id)) {
+      respond(this.#replica.store.spans.committedIn(call.id, call.group));
+    } else {
+      respond(undefined);
+    }
+  }
+
+  /**
+   * A settled leader has applied every entry of an earlier term that will ever commit. So a span
+   * that it finds no decision on is aborted, and no entry is needed to say so.
+   */
+  #isDecided(id: SpanId): boolean {
+    const { term } = this.#replica;
+    if (id.term > term || this.#abandonedTerm === term) return false;
+    const run = this.#run;
+    return run === undefined || run.phase === 'finishing' || compareSpans(id, run.span.id) !== 0;
+  }
+
+  step(): void {
+    this.observe();
+    if (this.#run !== undefined || this.#replica.store.groups().count === 1) return;
+    for (const { respond } of this.#cutters.splice(0)) respond(encodeId(this.#cut()));
+    if (this.#log.writes.hasQueued && this.#nowMs >= this.#restUntilMs) this.#begin();
+  }
+
+  observe(): void {
+    if (this.#cutters[0] && this.#cutters[0].deadlineMs <= this.#context.pauses.deadlineClockMs()) {
+      this.#cutters.shift()?.respond(undefined);
+    }
+    const run = this.#run;
+    if (run === undefined) return;
+    const { awaited, phase, span } = run;
+    const isLate = this.#nowMs >= run.untilMs;
+    if (phase === 'preparing' && (isLate || (awaited.size === 0 && span.size > 0))) {
+      if (awaited.size > 0) this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
+      this.#enter(run, 'prepared');
+    } else if (phase === 'prepared') {
+      const isWanted = this.#log.writes.queued.some((write) => span.includes(write));
+      if (isLate || !isWanted) this.#finish(run);
+    } else if (phase === 'deciding' && !this.#log.hasUnappended()) {
+      run.index ??= this.#replica.raft.status().lastIndex;
+      if (this.#replica.store.appliedIndex >= run.index) this.#finish(run);
+    } else if (phase === 'finishing' && (isLate || awaited.size === 0)) {
+      this.#end(run);
+    }
+  }
+
+  abandon(): void {
+    this.#abandonedTerm = this.#run?.span.id.term ?? this.#abandonedTerm;
+    this.#run = undefined;
+    this.#unreachable.clear();
+    for (const { respond } of this.#cutters.splice(0)) respond(undefined);
+  }
+
+  get #nowMs(): number {
+    return this.#context.pauses.unpausedClockMs();
+  }
+
+  #nextId(): SpanId {
+    return { term: this.#replica.term, number: ++this.#count };
+  }
+
+  #cut(): SpanId {
+    const id = this.#nextId();
+    this.#cuts = [...this.#cuts, { id, untilMs: this.#nowMs + CUT_MS }].slice(-CUTS_MAX);
+    return id;
+  }
+
+  #begin(): void {
+    const { queued } = this.#log.writes;
+    if (!queued.some((write) => this.needsSpan(write))) return;
+    const span = new Span(
+      this.#nextId(),
+      (slot) => this.#replica.store.slots.state.map[slot] === 0,
+    );
+    const admission = this.#replica.store.admitRound();
+    const admitted: QueuedWrite[] = [];
+    let bytes = 0;
+    for (const write of queued) {
+      if (bytes >= SPAN_BYTES_TARGET) break;
+      const batch = { ...write.batch, crc: write.crc, principal: write.origin.principal };
+      span.writes.add(write);
+      // A batch that has been sent twice must not be prepared twice.
+      if (!admission.admits(batch)) continue;
+      admission.executed(batch, 0);
+      if (!this.needsSpan(write)) continue;
+      admitted.push(write);
+      bytes += batch.ops.length;
+    }
+    const waiting = { awaited: new Set<number>(), untilMs: 0, hasDelayedWrites: false };
+    const startedMs = this.#nowMs;
+    const run: Run = { span, startedMs, bytes, phase: 'dividing', index: undefined, ...waiting };
+    this.#run = run;
+    const prepare = (): void => {
+      if (this.#run === run) this.#prepare(run, admitted);
+    };
+    if (bytes < STALLING_BYTES_MIN) prepare();
+    else this.#context.pauses.run({ reason: 'transfer', msMax: 2 * transferMs(bytes) }, prepare);
+  }
+
+  #prepare(run: Run, writes: readonly QueuedWrite[]): void {
+    const { span } = run;
+    const older = this.#context.members().find((one) => one.formatVersionMax < FeatureFormat.spans);
+    if (older !== undefined) {
+      span.rejection = `${CROSS_SLOT}: upgrade node ${binaryOfText(older.nodeId)} first`;
+    }
+    if (older !== undefined || writes.length === 0) {
+      this.#enter(run, 'prepared');
+      return;
+    }
+    for (const write of writes) this.#divide(span, write);
+    this.#enter(run, 'preparing');
+    if (span.size === 0) run.untilMs = this.#nowMs + RETRY_MS;
+    const cuts = this.#cuts.filter(({ untilMs }) => untilMs > run.startedMs).map(({ id }) => id);
+    for (const [group, parts] of span.parts) {
+      this.#call(run, group, { kind: 'prepare', id: span.id, parts, cuts }, (response) => {
+        const vote = decoded(response, decodeVote);
+        if (vote === undefined) return;
+        span.voted(group, vote.results);
+        if (vote.slots.length > 0) this.#learn(group, decoded(vote.slots, unpackSlots));
+      });
+    }
+  }
+
+  /** Leaves out the transactions that need an unreachable shard, so that they hold no other. */
+  #divide(span: Span, write: QueuedWrite): void {
+    const owners = ownersIn(this.#replica, this.#currentRoutes());
+    for (const op of write.ops) {
+      if (op === undefined || !isCoordinated(op) || span.size === POSITIONS_MAX) continue;
+      op.request = requestOf(op);
+      if (op.request === undefined || op.request.units.length === 0) continue;
+      const division = new Division(op.request, owners);
+      const missing = [...division.parts.keys()].filter((group) => this.#unreachable.has(group));
+      if (missing.length === 0) span.add(write, op, op.request, division);
+      for (const group of missing) this.#probe(group);
+    }
+  }
+
+  #currentRoutes(): SlotMap {
+    const { store } = this.#replica;
+    const { slots: base, split } = store.groups();
+    if (this.#routes?.base !== base) this.#routes = { base, map: base.slice() };
+    if (split?.group === 0) this.#learn(0, store.slots.state.map);
+    return this.#routes.map;
+  }
+
+  /** A shard knows its own slots, and where those that it gave up have gone. */
+  #learn(group: number, theirs: SlotMap | undefined): void {
+    if (theirs === undefined || this.#routes === undefined) return;
+    const { base, map } = this.#routes;
+    for (const [slot, owner] of theirs.entries()) {
+      if (owner === group) map[slot] = group;
+      else if (map[slot] === group) map[slot] = base[slot] === group ? owner : base[slot]!;
+    }
+  }
+
+  #probe(group: number): void {
+    if (this.#nowMs < (this.#unreachable.get(group) ?? 0)) return;
+    this.#unreachable.set(group, this.#nowMs + 2 * RETRY_MS);
+    const call = encodeCall({ kind: 'finish', id: { term: 0, number: 0 }, committed: [] });
+    this.#context.callLeader(group, call, TIMEOUT_MS_MIN, (response) => {
+      if (response !== undefined) this.#unreachable.delete(group);
+    });
+  }
+
+  /** Sends the outcome that the log has. A shard that misses it inquires. */
+  #finish(run: Run): void {
+    const { id, parts, voters } = run.span;
+    this.#enter(run, 'finishing');
+    for (const group of parts.keys()) {
+      const committed = this.#replica.store.spans.committedIn(id, group);
+      this.#call(run, group, { kind: 'finish', id, committed }, (response) => {
+        run.hasDelayedWrites ||= response === 1;
+      });
+      if (!voters.includes(group)) run.awaited.delete(group);
+    }
+  }
+
+  #end(run: Run): void {
+    const { span, startedMs, hasDelayedWrites } = run;
+    const nowMs = this.#nowMs;
+    const isQuick = span.voters.length > 0 && nowMs - startedMs < this.#timeoutMs / 4;
+    if (isQuick) this.#timeoutMs = Math.max(this.#timeoutMs / 2, TIMEOUT_MS_MIN);
+    if (hasDelayedWrites) {
+      this.#restUntilMs = nowMs + Math.min(REST_MS_MAX, REST_FACTOR * (nowMs - startedMs));
+    }
+    this.#enter(run, 'finishing');
+    this.#run = undefined;
+  }
+
+  #enter(run: Run, phase: Run['phase']): void {
+    for (const group of run.awaited) this.#unreachable.set(group, 0);
+    run.awaited.clear();
+    run.phase = phase;
+    run.untilMs = this.#nowMs + this.#timeoutMs + transferMs(run.bytes);
+    this.#context.wake();
+  }
+
+  /** Ignores a response that comes after its phase. */
+  #call(run: Run, group: number, call: SpanCall, done: Respond): void {
+    const { phase } = run;
+    run.awaited.add(group);
+    const timeoutMs = TIMEOUT_MS_MAX + transferMs(run.bytes);
+    this.#context.callLeader(group, encodeCall(call), timeoutMs, (response) => {
+      if (run.phase !== phase || !run.awaited.delete(group)) return;
+      if (response === undefined) this.#unreachable.set(group, 0);
+      done(response);
+      this.#context.wake();
+    });
+  }
+}

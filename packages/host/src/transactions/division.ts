@@ -1,0 +1,180 @@
+/** Divides a transaction into one part per shard, and joins the parts' replies. */
+import {
+  type Bytes,
+  type CommandArgs,
+  type CommandRequest,
+  type CommandUnit,
+  DATABASE_COUNT,
+  errorTextOf,
+  isArrayReply,
+  type Reply,
+  SLOT_COUNT,
+  watchedKeyOf,
+} from '@cashe/codec';
+import { type Command, keysOf, resolveCommand } from '@cashe/commands';
+
+/** Stands for the slots of a script that declares no key. */
+export const ANY_SLOT: number = SLOT_COUNT;
+
+export interface SlotOwners {
+  /** The group that runs the commands without keys. */
+  readonly home: number;
+  slotOf(key: Bytes, database: number): number;
+  groupOf(slot: number): number;
+}
+
+/** What one command of a part contributes to the reply of the transaction's command `at`. */
+interface Piece {
+  readonly at: number;
+  /** If the command is divided, the positions of this piece's keys among all its keys. */
+  readonly positions?: readonly number[] | undefined;
+}
+
+export interface Part extends CommandUnit {
+  readonly group: number;
+  readonly commands: CommandArgs[];
+  readonly watches: Bytes[];
+  readonly slots: Set<number>;
+  /** Undefined for a SELECT that the division has added. */
+  readonly pieces: (Piece | undefined)[];
+  database: number;
+}
+
+export class Division {
+  readonly parts: Map<number, Part> = new Map();
+  readonly #request: CommandRequest;
+  readonly #unit: CommandUnit;
+  readonly #owners: SlotOwners;
+  #database: number;
+
+  /** Divides the request's first unit. */
+  constructor(request: CommandRequest, owners: SlotOwners) {
+    this.#request = request;
+    this.#unit = request.units[0]!;
+    this.#owners = owners;
+    this.#database = request.database;
+    for (const token of this.#unit.watches) {
+      const { key, database } = watchedKeyOf(token, request.database);
+      this.#partWith(key, database).watches.push(token);
+    }
+    for (const [at, args] of this.#unit.commands.entries()) this.#add(args, at);
+  }
+
+  requestOf(part: Part): CommandRequest {
+    return { ...this.#request, units: [part] };
+  }
+
+  /** Returns the reply of the whole transaction if the part's reply stops it from taking effect. */
+  failureIn(part: Part, reply: Reply): { readonly reply: Reply } | undefined {
+    if (!part.isTransaction) {
+      const isUnmet = reply === 0 && part.commands[0]![0]!.toLowerCase() === 'msetnx';
+      return isUnmet || errorTextOf(reply) !== undefined ? { reply } : undefined;
+    }
+    if (!isArrayReply(reply)) return { reply };
+    // The other shards cannot undo their pieces of a single command.
+    const error = reply.find((one, at) => {
+      return part.pieces[at]?.positions !== undefined && errorTextOf(one) !== undefined;
+    });
+    return error === undefined ? undefined : { reply: error };
+  }
+
+  /** None of the replies may be a failure. */
+  join(replies: ReadonlyMap<Part, Reply>): Reply {
+    const joined = new Array<Reply>(this.#unit.commands.length).fill(null);
+    for (const [{ isTransaction, pieces }, reply] of replies) {
+      const items = isTransaction ? (reply as readonly Reply[]) : [reply];
+      for (const [index, piece] of pieces.entries()) {
+        if (piece === undefined) continue;
+        joined[piece.at] = this.#merged(joined[piece.at] ?? null, items[index] ?? null, piece);
+      }
+    }
+    return this.#unit.isTransaction ? joined : (joined[0] ?? null);
+  }
+
+  #merged(before: Reply, item: Reply, { at, positions }: Piece): Reply {
+    if (positions === undefined) return item;
+    if (isArrayReply(item)) {
+      const values = (before ?? []) as Reply[];
+      for (const [index, position] of positions.entries()) values[position] = item[index] ?? null;
+      return values;
+    }
+    const isCount = typeof item === 'number' && !/^msetnx$/i.test(this.#unit.commands[at]![0]!);
+    return isCount ? Number(before) + item : item;
+  }
+
+  #add(args: CommandArgs, at: number): void {
+    const command = resolveCommand(args);
+    const { groupOf, home } = this.#owners;
+    if (typeof command === 'string' || command.isGlobal) {
+      this.#append(this.#partOf(home), args, { at });
+      return;
+    }
+    const isScript = command.group === 'scripting';
+    const key = keysOf(command, args).find((one) => one !== '' || !isScript);
+    if (key === undefined) {
+      const part = this.#partOf(isScript ? groupOf(0) : home);
+      if (isScript) part.slots.add(ANY_SLOT);
+      this.#append(part, args, { at });
+      if (command.name === 'select') this.#select(part, args[1]!);
+    } else if (command.fansOut || (command.name === 'msetnx' && !this.#unit.isTransaction)) {
+      this.#addPieces(command, args, at);
+    } else {
+      this.#append(this.#partWith(key, this.#database), args, { at });
+    }
+  }
+
+  #select(part: Part, index: Bytes): void {
+    if (!/^(0|[1-9]\d?)$/.test(index) || Number(index) >= DATABASE_COUNT) return;
+    this.#database = Number(index);
+    part.database = this.#database;
+  }
+
+  #addPieces({ keys: { step } }: Command, args: CommandArgs, at: number): void {
+    const [name = '', first = ''] = args;
+    if ((args.length - 1) % step !== 0) {
+      // A key lacks its value. One shard produces the usual error.
+      this.#append(this.#partWith(first, this.#database), [name, first, '', first], { at });
+      return;
+    }
+    const pieces = new Map<Part, { readonly args: Bytes[]; readonly positions: number[] }>();
+    for (let index = 1; index < args.length; index += step) {
+      const part = this.#partWith(args[index]!, this.#database);
+      const piece = pieces.get(part) ?? { args: [name], positions: [] };
+      pieces.set(part, piece);
+      piece.args.push(...args.slice(index, index + step));
+      piece.positions.push((index - 1) / step);
+    }
+    for (const [part, piece] of pieces) {
+      const positions = pieces.size > 1 ? piece.positions : undefined;
+      this.#append(part, piece.args, { at, positions });
+    }
+  }
+
+  #append(part: Part, args: CommandArgs, piece: Piece): void {
+    if (part.database !== this.#database) {
+      part.database = this.#database;
+      part.commands.push(['select', `${part.database}`]);
+      part.pieces.push(undefined);
+    }
+    part.commands.push(args);
+    part.pieces.push(piece);
+  }
+
+  #partWith(key: Bytes, database: number): Part {
+    const slot = this.#owners.slotOf(key, database);
+    const part = this.#partOf(this.#owners.groupOf(slot));
+    part.slots.add(slot);
+    return part;
+  }
+
+  #partOf(group: number): Part {
+    const known = this.parts.get(group);
+    if (known !== undefined) return known;
+    const { isTransaction } = this.#unit;
+    const { database } = this.#request;
+    const empty = { commands: [], watches: [], pieces: [], slots: new Set<number>() };
+    const part = { group, isTransaction, database, ...empty };
+    this.parts.set(group, part);
+    return part;
+  }
+}

@@ -1,0 +1,168 @@
+/** The calls between the coordinator and the shards' leaders. They are encoded as RESP arrays. */
+import {
+  type Bytes,
+  binaryOf,
+  binaryOfText,
+  bytesOfBinary,
+  CodecError,
+  type CommandRequest,
+  type CommandResult,
+  decodeCommandRequest,
+  encodeCommandRequest,
+  isArrayReply,
+  type Origin,
+  type Reply,
+  type SpanId,
+  textOfBinary,
+} from '@cashe/codec';
+
+export interface PartRequest {
+  /** The position of the part's transaction in the span. */
+  readonly position: number;
+  readonly origin: Origin;
+  readonly request: CommandRequest;
+}
+
+export interface PrepareCall {
+  readonly kind: 'prepare';
+  readonly id: SpanId;
+  readonly parts: readonly PartRequest[];
+  /** The cuts of the backups in progress. */
+  readonly cuts: readonly SpanId[];
+}
+
+/**
+ * `prepare` returns a `Vote`. `finish` returns 1 if other writes have waited for the shard.
+ * `inquire` returns the committed positions, and `cut` the id of a new cut.
+ */
+export type SpanCall =
+  | PrepareCall
+  | { readonly kind: 'finish'; readonly id: SpanId; readonly committed: readonly number[] }
+  | { readonly kind: 'inquire'; readonly id: SpanId; readonly group: number }
+  | { readonly kind: 'cut' };
+
+/** A part without a reply was not evaluated. */
+export interface PartResult extends CommandResult {
+  /** The slots whose keys the part may have used, by the shard's own key groups. */
+  readonly slots: readonly number[];
+  readonly hasWritten: boolean;
+}
+
+/** A shard's response to `prepare`, once its log holds the effects. */
+export interface Vote {
+  readonly results: readonly PartResult[];
+  /** The shard's packed slot map if it does not own the keys of a part, and otherwise empty. */
+  readonly slots: readonly number[];
+}
+
+export function encodeCall(call: SpanCall): Reply {
+  if (call.kind === 'cut') return [call.kind];
+  const head = [call.kind, encodeId(call.id)];
+  if (call.kind === 'finish') return [...head, call.committed];
+  if (call.kind === 'inquire') return [...head, call.group];
+  const parts = call.parts.map(({ position, origin, request }) => {
+    const names = [origin.principal, origin.address].map(binaryOfText);
+    return [position, ...names, binaryOf(encodeCommandRequest(request))];
+  });
+  return [...head, parts, call.cuts.map(encodeId)];
+}
+
+/** Like all decoders here, it throws a CodecError if the message is malformed. */
+export function decodeCall(message: Reply): SpanCall {
+  const [kind, id, body, cuts] = listOf(message);
+  if (kind === 'cut') return { kind };
+  if (kind === 'finish') return { kind, id: decodeId(id), committed: decodePositions(body) };
+  if (kind === 'inquire') return { kind, id: decodeId(id), group: countOf(body) };
+  if (kind !== 'prepare') throw malformed();
+  const parts = listOf(body).map(decodePart);
+  decodePositions(parts.map(({ position }) => position));
+  return { kind, id: decodeId(id), parts, cuts: listOf(cuts).map(decodeId) };
+}
+
+function decodePart(part: Reply): PartRequest {
+  const [position, principal, address, encoded] = listOf(part);
+  const origin = { principal: textOf(principal), address: textOf(address) };
+  const request = decodeCommandRequest(bytesOfBinary(bytesOf(encoded)));
+  if (request.units.length !== 1) throw malformed();
+  return { position: countOf(position), origin, request };
+}
+
+export function encodeVote({ results, slots }: Vote): Reply {
+  const encode = (one: PartResult): Reply => [
+    one.replies,
+    one.missingScripts,
+    one.slots,
+    one.hasWritten ? 1 : 0,
+  ];
+  return [slots, results.map(encode)];
+}
+
+export function decodeVote(message: Reply): Vote {
+  const [slots, results] = listOf(message);
+  return {
+    slots: listOf(slots).map(countOf),
+    results: listOf(results).map((result) => {
+      const [replies, missing, used, hasWritten] = listOf(result);
+      return {
+        replies: listOf(replies).map(bytesOf),
+        missingScripts: listOf(missing).map(bytesOf),
+        slots: listOf(used).map(countOf),
+        hasWritten: hasWritten !== 0,
+      };
+    }),
+  };
+}
+
+export function encodeId({ term, number }: SpanId): Reply {
+  return [term, number];
+}
+
+export function decodeId(message: Reply | undefined): SpanId {
+  const [term, number] = listOf(message);
+  return { term: countOf(term), number: countOf(number) };
+}
+
+/** A span has at most this many transactions. */
+export const POSITIONS_MAX = 4096;
+
+export function decodePositions(message: Reply | undefined): number[] {
+  const positions = listOf(message).map(countOf);
+  if (positions.every((one, at) => one < (positions[at + 1] ?? POSITIONS_MAX))) return positions;
+  throw malformed();
+}
+
+/** Returns undefined if there is no message, or if it is malformed. */
+export function decoded<Message, Value>(
+  message: Message | undefined,
+  decode: (message: Message) => Value,
+): Value | undefined {
+  try {
+    return message === undefined ? undefined : decode(message);
+  } catch (error) {
+    if (error instanceof CodecError) return undefined;
+    throw error;
+  }
+}
+
+function listOf(value: Reply | undefined): readonly Reply[] {
+  if (value === undefined || !isArrayReply(value)) throw malformed();
+  return value;
+}
+
+function countOf(value: Reply | undefined): number {
+  if (typeof value !== 'number' || value < 0) throw malformed();
+  return value;
+}
+
+function bytesOf(value: Reply | undefined): Bytes {
+  if (typeof value !== 'string') throw malformed();
+  return value;
+}
+
+function textOf(value: Reply | undefined): string {
+  return textOfBinary(bytesOf(value)) ?? '';
+}
+
+function malformed(): CodecError {
+  return new CodecError('a message of two-phase commit is malformed');
+}

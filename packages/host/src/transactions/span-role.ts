@@ -1,0 +1,61 @@
+/** The interface between a replica and its role in two-phase commit: coordinator or participant. */
+import type { DerivedLimits, Reply, SlotMap } from '@cashe/codec';
+import type { RecencyHints } from '@cashe/store';
+import type { AccessGuard } from '../access/access-guard.js';
+import type { LongWrites } from '../commands/long-writes.js';
+import type { ReplicaCommands } from '../commands/replica-commands.js';
+import type { RoundSpans } from '../commands/round-spans.js';
+import type { ReplicaView } from '../context/replica-context.js';
+import type { BuiltEntry, EntryStamp, Writes } from '../writes/writes.js';
+import type { SlotOwners } from './division.js';
+import type { SpanCall } from './messages.js';
+
+export interface SpanReplica extends ReplicaView {
+  readonly access: AccessGuard;
+  readonly commands: ReplicaCommands;
+  readonly limits: DerivedLimits;
+  readonly longWrites: LongWrites;
+}
+
+export interface SpanLog {
+  readonly writes: Pick<Writes, 'hasQueued' | 'queued'>;
+  readonly hints: RecencyHints;
+  /** Whether an entry has been built that is not in the log yet. */
+  hasUnappended(): boolean;
+  /** Whether new writes must wait for a follower that is under repair. */
+  isBraked(): boolean;
+  stamp(roomBytes: number): EntryStamp;
+  append(entry: BuiltEntry): void;
+}
+
+/** Undefined reports that the call has failed. */
+export type Respond = (response: Reply | undefined) => void;
+
+export interface SpanRole extends RoundSpans {
+  /** Whether the leader must propose no other entry. */
+  readonly holdsLog: boolean;
+  /** Called only on a settled leader. It must respond by the deadline. */
+  receive(call: SpanCall, deadlineMs: number, respond: Respond): void;
+  /** Called in each turn of a settled leader, before it proposes writes. */
+  step(): void;
+  /** Called after entries are applied, and on each tick. */
+  observe(): void;
+  /** Called when the replica no longer leads. */
+  abandon(): void;
+}
+
+export function isIdle({ raft, store }: ReplicaView, log: SpanLog): boolean {
+  return !log.hasUnappended() && raft.status().lastIndex === store.appliedIndex;
+}
+
+export function ownersIn(
+  { group, store }: ReplicaView,
+  map: SlotMap = store.slots.state.map,
+): SlotOwners {
+  const { groups } = store.slots.keys;
+  return {
+    home: group,
+    slotOf: (key, database) => groups.slotOf(key, database),
+    groupOf: (slot) => map[slot]!,
+  };
+}

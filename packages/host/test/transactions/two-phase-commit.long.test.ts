@@ -1,0 +1,218 @@
+// Transactions across two shards. Three different nodes lead the meta group and the shards.
+import { COORDINATOR_KEY, Code, decodeCommandResult, FeatureFormat, opFor } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { execute, multi, query, repliesOf } from '../support/command-client.js';
+import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
+import { HostClient } from '../support/host-client.js';
+import { admin, split, untilShards } from '../support/splits.js';
+
+const BOTH = multi([`INCR ${IN_1}`, `INCR ${IN_2}`]);
+const ADMIN = { principal: 'admin/test', address: '' };
+const coordinated = (unit) => ({ ...execute(unit), key: COORDINATOR_KEY });
+
+async function start(options = {}) {
+  const { sim, one, two } = await grouped(options);
+  for (const [group, node] of sim.nodes.entries()) {
+    await admin(sim, node, { kind: 'transferLeadership', group, nodeId: node.nodeId });
+    await sim.time.until(() => replicaOf(node, group).isSettled, 5_000, 'the transfer');
+  }
+  const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
+  await client.open(sim.nodes[0]);
+  const until = (done) => sim.time.until(done, 20_000, String(done));
+  const get = async (reader, group, key) =>
+    repliesOf(await reader.read(await leaderOf(sim, group), [query(`GET ${key}`)]))[0];
+  const send = (...units) => {
+    const sent = { response: undefined };
+    client.send(sim.nodes[0], units.map(coordinated), (response) => {
+      sent.response = response;
+    });
+    return sent;
+  };
+  return {
+    ...{ sim, one, two, client, until, send },
+    spansAt: (group) => replicaOf(sim.nodes[group], group).store.spans,
+    values: async () => [await get(one, 1, IN_1), await get(two, 2, IN_2)],
+    run: async (unit) =>
+      repliesOf(await client.write(await leaderOf(sim, 0), [coordinated(unit)]))[0],
+    /** Returns once the transaction is committed, and the second shard cannot learn that. */
+    commitUnheard: async () => {
+      const sent = send(BOTH);
+      const { raft } = replicaOf(sim.nodes[0], 0);
+      const { lastIndex } = raft.status();
+      await until(() => raft.status().lastIndex > lastIndex);
+      sim.cut(sim.nodes[0], sim.nodes[2], true);
+      await until(() => sent.response !== undefined);
+      expect(repliesOf(sent.response)).toEqual([[1, 1]]);
+    },
+  };
+}
+
+describe('a transaction across shards', () => {
+  const faults = {
+    'the coordinator is cut off': (sim) => sim.isolate(sim.nodes[0], true),
+    'a participant is cut off': (sim) => sim.isolate(sim.nodes[2], true),
+    'the coordinator crashes': (sim) => sim.nodes[0].crash(),
+    'a participant crashes': (sim) => sim.nodes[2].crash(),
+    'all nodes crash': (sim) => sim.nodes.map((node) => node.crash()),
+  };
+
+  it.each(Object.keys(faults))('takes effect whole and once if at any step %s', async (fault) => {
+    const outcomes = new Set();
+    for (let delayMs = 1; !outcomes.has('replied'); delayMs += 2) {
+      const { sim, client, run, send, values } = await start();
+      const sent = send(BOTH);
+      await sim.time.run(delayMs);
+      if (sent.response !== undefined) outcomes.add('replied');
+      faults[fault](sim);
+      await sim.time.run(1_200);
+      for (const node of sim.nodes) sim.isolate(node, false);
+      for (const node of sim.nodes) if (node.cluster === undefined) await node.start();
+      await sim.time.run(500);
+      const [first, second] = await values();
+      expect([delayMs, second]).toEqual([delayMs, first]);
+      outcomes.add(first);
+      const retry = await client.write(await leaderOf(sim, 0), [coordinated(BOTH)], {
+        sequence: 1,
+      });
+      let [reply] = repliesOf(retry);
+      while (reply === undefined) reply = await run(BOTH);
+      expect([delayMs, reply, await values()]).toEqual([delayMs, [1, 1], ['1', '1']]);
+    }
+    expect(outcomes).toEqual(new Set([null, '1', 'replied']));
+  });
+
+  it('makes reads of its keys wait for a late decision', async () => {
+    const { sim, two, commitUnheard } = await start();
+    await commitUnheard();
+    const [coordinator, follower, leader] = sim.nodes;
+    expect(repliesOf(await two.read(leader, [query(`GET {${IN_2}}other`)]))).toEqual([null]);
+    sim.time.after(80, () => sim.cut(coordinator, leader, false));
+    const [command, onFollower, op] = await Promise.all([
+      two.read(leader, [query(`GET ${IN_2}`)]),
+      two.read(follower, [query(`GET ${IN_2}`)]),
+      two.read(leader, [opFor.get(IN_2)]),
+    ]);
+    expect([command, onFollower].map(repliesOf)).toEqual([['1'], ['1']]);
+    expect(op.results[0].found).toBe(true);
+  });
+
+  it('is not given up by a shard that inquires while another is slow', async () => {
+    const { sim, send, until, values } = await start();
+    sim.nodes[2].holdApplying(true);
+    const sent = send(BOTH);
+    await sim.time.run(250);
+    sim.nodes[2].holdApplying(false);
+    await until(() => sent.response !== undefined);
+    expect([repliesOf(sent.response), await values()]).toEqual([[[1, 1]], ['1', '1']]);
+  });
+
+  it('is not reported as aborted by the coordinator of an earlier term', async () => {
+    const { sim } = await start();
+    const { spans, term } = replicaOf(sim.nodes[0], 0);
+    const responses = [];
+    for (const id of [term - 1, term + 1].map((other) => ({ term: other, number: 1 }))) {
+      spans.receive({ kind: 'inquire', id, group: 1 }, Infinity, (one) => responses.push(one));
+    }
+    expect(responses).toEqual([[], undefined]);
+  });
+
+  it('runs again if it has seen the writes of one that fails in another shard', async () => {
+    const { send, until, values } = await start();
+    const unwatched = multi([`INCR ${IN_1}`], [`gone 0${IN_2}`]);
+    const sent = send(BOTH, unwatched, BOTH, `MSET {${IN_2}}x 1`);
+    await until(() => sent.response !== undefined);
+    const replies = sent.response.exceptions.map(
+      ({ result }) => decodeCommandResult(result).replies,
+    );
+    expect(replies).toEqual([['*2\r\n:1\r\n:1\r\n'], ['*-1\r\n'], [], []]);
+    expect(await values()).toEqual(['1', '1']);
+  });
+
+  it('changes no shard if one of them is full', async () => {
+    const { run, values } = await start({ settings: { eviction: 'noeviction', entriesMax: 2 } });
+    expect(await run(`MSET ${IN_1} 1 ${IN_2} 1 {${IN_2}}x 1`)).toMatch(/^OOM/);
+    expect(await values()).toEqual([null, null]);
+  });
+
+  it('gets a long run in each shard whose part needs one', async () => {
+    const { run } = await start({ hasLargeBlocks: true });
+    const items = ' x'.repeat(30_000);
+    expect(await run(multi([`RPUSH ${IN_1}${items}`, `RPUSH ${IN_2}${items}`]))).toEqual([
+      30_000, 30_000,
+    ]);
+  });
+
+  it('follows its keys through a split', async () => {
+    const { sim, run } = await start();
+    const unit = multi(Array.from({ length: 30 }, (_, at) => `INCR key${at}`));
+    await split(sim, sim.nodes[0], 1, 2);
+    let count = 0;
+    while (sim.nodes[0].replica.store.groups().split !== undefined) {
+      const reply = await run(unit);
+      if (reply !== undefined) expect(reply).toEqual(new Array(30).fill(++count));
+    }
+    await untilShards(sim, 3);
+    expect(count).toBeGreaterThan(3);
+  });
+
+  it('leaves a single writer half of its rate', async () => {
+    const { sim, client, one } = await start();
+    const repeat = (sender, node, op, counter) =>
+      sender.send(node, [op], () =>
+        repeat(sender, node, op, Object.assign(counter, { count: counter.count + 1 })),
+      );
+    const [writes, spans] = [{ count: 0 }, { count: 0 }];
+    repeat(one, sim.nodes[1], execute(`INCR {${IN_1}}x`), writes);
+    await sim.time.run(500);
+    const alone = writes.count;
+    repeat(client, sim.nodes[0], coordinated(BOTH), spans);
+    await sim.time.run(500);
+    expect(writes.count - alone).toBeGreaterThan(alone / 2);
+    expect(spans.count).toBeGreaterThan(5);
+  });
+
+  it('is rejected while a member has an older release', async () => {
+    const { sim, run } = await start();
+    const [, record] = sim.nodes[0].replica.store.nodes();
+    Object.assign(record, { formatVersionMax: FeatureFormat.spans - 1 });
+    expect(await run(BOTH)).toMatch(/^CROSSSLOT .* upgrade node/);
+  });
+});
+
+describe('a backup of several shards', () => {
+  async function save({ sim, until }, group, cut) {
+    const results = [];
+    (await leaderOf(sim, group)).calls.backup(group, ADMIN, 5_000, (one) => results.push(one), cut);
+    await until(() => results.length > 0);
+    const [{ backup, code }] = results;
+    backup?.read((_, entries) => results.push(Buffer.from(entries[0]?.value ?? []).toString()));
+    backup?.close();
+    return { cut: backup?.cut, value: results[1], code };
+  }
+
+  it('has none of the transactions that commit after its first shard', async () => {
+    const cluster = await start();
+    await cluster.run(BOTH);
+    const first = await save(cluster, 1, 'new');
+    expect(await cluster.run(BOTH)).toEqual([2, 2]);
+    await cluster.sim.time.run(200);
+    expect([first.value, (await save(cluster, 2, first.cut)).value]).toEqual(['1', '1']);
+  });
+
+  it('waits for the decision on a transaction before its cut', async () => {
+    const cluster = await start();
+    const { sim } = cluster;
+    await cluster.commitUnheard();
+    const { term, number } = cluster.spansAt(0).latest;
+    sim.time.after(80, () => sim.cut(sim.nodes[0], sim.nodes[2], false));
+    expect((await save(cluster, 2, { term, number: number + 1 })).value).toBe('1');
+  });
+
+  it('starts over if a new leader has passed its cut', async () => {
+    const cluster = await start();
+    const { cut } = await save(cluster, 1, 'new');
+    await cluster.run(BOTH);
+    cluster.sim.nodes[2].crash();
+    expect((await save(cluster, 2, cut)).code).toBe(Code.ABORTED);
+  });
+});

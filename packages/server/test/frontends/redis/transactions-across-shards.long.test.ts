@@ -1,0 +1,127 @@
+// One node with three shards must reply as one with a single shard does.
+import { connect } from '@cashe/client';
+import { groupOfKey } from '@cashe/codec';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { tokenSha256 } from '../../../src/frontends/shared/tokens.js';
+import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
+
+const KEYS = Array.from({ length: 12 }, (_, at) => `key${at}`);
+const [A, B] = [1, 2].map((group) => KEYS.find((key) => groupOfKey(key, 4) === group));
+const limits = { call_deadline_ms: 60_000 };
+const access = {
+  roles: [
+    { name: 'all', grants: ['read', 'write'].map((verb) => ({ verb, prefix: '' })) },
+    { name: 'reader', grants: [{ verb: 'read', prefix: '' }] },
+    { name: 'half', grants: [{ verb: 'write', prefix: A }] },
+  ],
+  bindings: [
+    { principal: 'anonymous', role: 'all' },
+    ...['reader', 'half'].map((role) => ({ principal: `token/${role}`, role })),
+  ],
+  tokens: ['reader', 'half'].map((name) => ({ name, sha256: tokenSha256(`${name}-secret`) })),
+};
+let sharded: RedisNodes;
+let whole: RedisNodes;
+
+beforeAll(async () => {
+  sharded = await startRedisNodes(1, { access }, { cluster: { groups: 3 }, limits });
+  whole = await startRedisNodes(1, {}, { limits });
+});
+afterAll(() => Promise.all([sharded?.stop(), whole?.stop()]));
+
+const exec = async (client, ...commands) =>
+  (await client.pipeline('MULTI', ...commands, 'EXEC')).at(-1);
+const sdk = () => connect({ endpoints: [sharded.nodes[0].clientAddress], timeoutMs: 60_000 });
+
+it('gives random transactions the replies of a single shard', async () => {
+  const key = fc.constantFrom(...KEYS);
+  const keys = fc.array(key, { minLength: 1, maxLength: 4 });
+  const pairs = keys.map((some) => some.flatMap((one, at) => [one, at]));
+  const command = fc.oneof(
+    fc.tuple(fc.constantFrom('INCR', 'GET', 'LPOP', 'HGETALL'), key),
+    fc.tuple(fc.constantFrom('RPUSH', 'APPEND', 'PUBLISH'), key, fc.nat(9)),
+    fc.tuple(fc.constantFrom('MGET', 'DEL', 'EXISTS', 'MSET'), keys).map((args) => args.flat()),
+    pairs.map((args) => ['MSET', ...args]),
+    key.map((one) => ['EVAL', "return redis.call('DEL', KEYS[1])", 1, one]),
+    fc.constantFrom('PING', 'SELECT 0', 'SELECT 1', 'SELECT 99', 'EVAL return(7) 0'),
+  );
+  const step = fc.oneof(
+    fc.array(command, { maxLength: 6 }).map((commands) => ['MULTI', ...commands, 'EXEC']),
+    command.map((one) => [one]),
+    pairs.map((args) => [['MSETNX', ...args]]),
+    keys.map((some) => [['WATCH', ...some]]),
+  );
+  const property = fc.asyncProperty(
+    fc.constantFrom(2, 3),
+    fc.array(step, { minLength: 5 }),
+    async (protocol, steps) => {
+      const [actual, expected] = await Promise.all(
+        [sharded, whole].map(async (cluster) => {
+          const client = cluster.connect();
+          await client.pipeline(`HELLO ${protocol}`, 'FLUSHALL');
+          return client.pipeline(...steps.flat(), ['MGET', ...KEYS]).finally(() => client.close());
+        }),
+      );
+      expect(actual).toEqual(expected);
+    },
+  );
+  await fc.assert(property, { numRuns: 30, endOnFailure: true });
+});
+
+it('rejects a command that moves data between shards, and changes nothing', async () => {
+  const client = sharded.connect();
+  await client.call('MSET', A, 1, B, 1);
+  expect(await exec(client, `INCR ${B}`, `RENAME ${A} ${B}`)).toMatch(/^-CROSSSLOT/);
+  expect(await client.call('MGET', A, B)).toEqual(['1', '1']);
+});
+
+it('checks permissions in every shard, and serves a client that may only read', async () => {
+  const [half, reader] = [sharded.connect(), sharded.connect()];
+  await half.pipeline(['MSET', A, 1, B, 1], 'AUTH half-secret');
+  expect(await half.call('MSET', A, 2, B, 2)).toMatch(/^-NOPERM/);
+  await reader.call('AUTH', 'reader-secret');
+  expect(await exec(reader, `GET ${A}`, 'PING', `MGET ${B} ${A}`)).toEqual([
+    '1',
+    '+PONG',
+    ['1', '1'],
+  ]);
+});
+
+it('wakes a blocked client in another shard', async () => {
+  const popped = sharded.connect().call('BLPOP', `{${B}}queue`, 0);
+  await exec(sharded.connect(), `SET ${A} 1`, `RPUSH {${B}}queue job`);
+  expect(await popped).toEqual([`{${B}}queue`, 'job']);
+});
+
+it("keeps the order of an SDK client's calls around its transactions", async () => {
+  await using cashe = await sdk();
+  await cashe.commands.execute(['MSET', A, '0', B, '0']);
+  const both = () =>
+    cashe.commands.transaction([
+      ['INCR', A],
+      ['INCR', B],
+    ]);
+  const turn = () =>
+    Promise.all([
+      both(),
+      both(),
+      cashe.commands.incr(A),
+      cashe.increment(B).then(({ count }) => count),
+    ]);
+  const results = await Promise.all(Array.from({ length: 10 }, turn));
+  expect(results.flat(2)).toEqual(Array.from({ length: 60 }, (_, at) => 1 + (at >> 1)));
+});
+
+it('commits the concurrent transactions of an SDK client together', async () => {
+  await using cashe = await sdk();
+  const appliedIndex = async () => (await cashe.admin.status({})).groups[0].appliedIndex;
+  const before = await appliedIndex();
+  await Promise.all(
+    Array.from({ length: 300 }, (_, at) =>
+      cashe.commands.execute(['MSET', A, `${at}`, B, `${at}`]),
+    ),
+  );
+  expect(await cashe.getMany([A, B])).toEqual(['299', '299']);
+  expect((await appliedIndex()) - before).toBeLessThan(30);
+});

@@ -1,0 +1,103 @@
+import { bytesOfBinary, Code, CodecError, FeatureFormat } from '@cashe/codec';
+import { expect, it } from '@jest/globals';
+import { decodeEntry, encodeEntry } from '../../src/log/entry.js';
+import { Driver, headerOf, restore, scanAll } from '../support/driver.js';
+import { effectFor } from '../support/effects.js';
+
+const formatVersion = FeatureFormat.spans;
+const decision = (number, committed, groups = []) => ({
+  kind: 'decision',
+  term: 1,
+  number,
+  committed,
+  groups,
+});
+
+function prepare(driver: Driver, number: number, effects: string[], lag = 0): void {
+  const evaluatedAfter = driver.machine.appliedIndex - lag;
+  const changes = effects.map((one) => bytesOfBinary(one));
+  driver.entry({
+    formatVersion,
+    span: { kind: 'prepare', term: 1, number, evaluatedAfter, changes },
+  });
+}
+
+function held(): Driver {
+  const driver = new Driver();
+  driver.open();
+  driver.set('a', 'old', 100);
+  driver.set('soon', 'x', 100);
+  const kept = effectFor.update('a', 'new') + effectFor.expire('a', 0);
+  prepare(driver, 5, [effectFor.put('b', 'x'.repeat(200_000)), kept]);
+  return driver;
+}
+
+it('changes nothing between a prepare and its decision, and then only what committed', () => {
+  const driver = held();
+  driver.clock(1_000);
+  expect(driver.delete('a').code).toBe(Code.BUSY);
+  expect(driver.control({ kind: 'openSession', owner: 'bob' }).code).toBe(Code.BUSY);
+  driver.entry({ formatVersion, span: decision(4, [0, 1]) });
+  expect(driver.get('a')).toBe('old');
+  driver.entry({ formatVersion, clusterTimeMs: 1_000, span: decision(5, [1]) });
+  expect(['a', 'b', 'soon'].map((key) => driver.get(key))).toEqual(['new', undefined, undefined]);
+});
+
+it('keeps a prepared span, and a restart of TTLs that it has delayed, in a snapshot', () => {
+  const driver = held();
+  driver.entry({ clusterTimeMs: 1_000, restartLeases: true });
+  driver.machine.beginSnapshot();
+  const machine = restore(scanAll(driver.machine), driver.machine.appliedIndex);
+  Object.assign(driver, { machine });
+  driver.entry({ formatVersion, clusterTimeMs: 1_000, span: decision(5, [0, 1]) });
+  expect(['a', 'b', 'soon'].map((key) => driver.get(key)?.length)).toEqual([3, 200_000, 1]);
+});
+
+it('ignores a prepare that is repeated, or was evaluated against another state', () => {
+  const driver = held();
+  driver.entry({ formatVersion, span: decision(5, []) });
+  prepare(driver, 5, []);
+  prepare(driver, 6, [], 1);
+  expect(driver.machine.spans.prepared).toBeUndefined();
+});
+
+it("keeps each shard's latest decision in the meta group", () => {
+  const driver = new Driver();
+  driver.open();
+  for (const span of [decision(1, [3], [1, 2]), decision(2, [0], [2, 3])]) {
+    driver.entry({ formatVersion, evaluatedAfter: driver.machine.appliedIndex, span });
+  }
+  const outcomes = (number) =>
+    [1, 2, 3].map((group) => driver.machine.spans.committedIn({ term: 1, number }, group));
+  expect([outcomes(1), outcomes(2)]).toEqual([
+    [[3], [], []],
+    [[], [0], [0]],
+  ]);
+});
+
+it('stamps only the keys that a span has changed', () => {
+  const driver = held();
+  driver.entry({ formatVersion, span: decision(5, [1]) });
+  const view = driver.machine.keyView(0);
+  expect(view.stampOf(['soon', 'a'])).toEqual({ revision: 3, changedAt: 3, span: '1.5' });
+  expect(view.stampOf(['soon']).changedAt).toBe(0);
+});
+
+it('rejects a damaged step with a CodecError', () => {
+  const changes = [bytesOfBinary(effectFor.put('a', 'b'))];
+  const errors = new Set();
+  for (const span of [
+    decision(1, [1, 2], [1]),
+    { kind: 'prepare', term: 1, number: 1, evaluatedAfter: 1, changes },
+  ]) {
+    const data = encodeEntry({ header: headerOf({ formatVersion, span }), batches: [] });
+    for (let bit = 0; bit < 8 * data.length; bit++) {
+      try {
+        decodeEntry(data.with(bit >> 3, data[bit >> 3] ^ (1 << (bit & 7))));
+      } catch (error) {
+        errors.add(error.constructor);
+      }
+    }
+  }
+  expect([...errors]).toEqual([CodecError]);
+});
