@@ -43,6 +43,7 @@ export function steadyLoad(drawn: Swarm): Swarm {
     unaryCount: 0,
     rogueCount: 0,
     commandClients: 0,
+    spanClients: 0,
     blockingClients: 0,
     longScripts: 0,
     flushes: 0,

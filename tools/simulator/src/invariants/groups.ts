@@ -2,6 +2,7 @@
  * The per-group checkers of a run: Raft safety (`canon`) and the reference model (`ledger`). Group
  * 0, the meta group, holds the members and the desired settings and access policy.
  */
+
 import { groupOfKey } from '@cashe/codec';
 import type { History } from '../checker/history.js';
 import type { SeededRandom } from '../environment/random.js';
@@ -11,6 +12,7 @@ import { type Executed, Ledger } from '../reference/ledger.js';
 import { SlotsBetween } from '../reference/reference-slots.js';
 import type { ReferenceGenesis } from '../reference/reference-store.js';
 import { Removals } from '../reference/removals.js';
+import { SpanHistory } from '../reference/span-history.js';
 import { CanonicalHistory } from './canonical-history.js';
 
 export interface WatchedGroup {
@@ -23,6 +25,7 @@ export class Groups {
   readonly #all: WatchedGroup[] = [];
   readonly meta: WatchedGroup;
   readonly commands: CommandLedger = new CommandLedger();
+  readonly spans: SpanHistory = new SpanHistory();
   /** Number of groups at the start of the run. Splits add more. */
   readonly initialCount: number;
   readonly #genesis: Omit<ReferenceGenesis, 'group'>;
@@ -68,6 +71,7 @@ export class Groups {
         removals: this.#removals,
         sets: this.#sets,
         commands: this.commands,
+        spans: this.spans,
       };
       const ledger = new Ledger(next, shared);
       ledger.ttlCheck.clockErrorMs = () => this.clockErrorMs();

@@ -1,4 +1,5 @@
 /** All mutants. Each must be killed by a simulator seed or by a test. */
+
 import { clientMutants } from './client-mutants.js';
 import { commandMutants } from './command-mutants.js';
 import { coreMutants } from './core-mutants.js';
@@ -18,6 +19,7 @@ import { pauseMutants } from './pause-mutants.js';
 import { readMutants } from './read-mutants.js';
 import { regressionMutants } from './regression-mutants.js';
 import { rollbackMutants } from './rollback-mutants.js';
+import { spanMutants } from './span-mutants.js';
 import { storeMutants } from './store-mutants.js';
 import { transactionMutants } from './transaction-mutants.js';
 import { watchMutants } from './watch-mutants.js';
@@ -35,6 +37,7 @@ export const mutants: readonly Mutant[] = [
   ...keyGroupMutants,
   ...storeMutants,
   ...transactionMutants,
+  ...spanMutants,
   ...commandMutants,
   ...fieldTtlMutants,
   ...partMutants,

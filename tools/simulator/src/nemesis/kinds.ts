@@ -52,6 +52,7 @@ const momentFaultKinds = [
   'cutSnapshot',
   'crashAtHandOff',
   'crashBetweenParts',
+  'faultInSpan',
 ] as const;
 
 export type NetworkFaultKind = (typeof networkFaultKinds)[number];
@@ -72,5 +73,6 @@ export const faultKinds: readonly FaultKind[] = [
   ...diskFaultKinds,
   ...processFaultKinds,
   ...clockFaultKinds,
-  ...momentFaultKinds,
+  // Only runs with transactions across shards get this one.
+  ...momentFaultKinds.filter((kind) => kind !== 'faultInSpan'),
 ];

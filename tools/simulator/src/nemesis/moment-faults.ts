@@ -2,11 +2,13 @@
  * Faults aimed at narrow protocol windows that random faults rarely hit: between a response and its
  * fsync, between two followers receiving an append, or between a ReadIndex round and its responses.
  */
+
 import { decodeEntry } from '@cashe/store';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled, startAgain } from './context.js';
 import { crashAtHandOff } from './hand-off-fault.js';
 import type { MomentFaultKind } from './kinds.js';
+import { faultInSpan } from './span-fault.js';
 import type { TrapEvent } from './traps.js';
 
 const SOON_MS = 60;
@@ -264,6 +266,7 @@ export const momentFaults: Readonly<Record<MomentFaultKind, Fault>> = {
   lateReadAcks,
   crashAtHandOff,
   crashBetweenParts,
+  faultInSpan,
   crashSnapshotSender: (context) => crashSnapshotEnd(context, 'from'),
   crashSnapshotReceiver: (context) =>
     context.random.chance(1 / 3) ? crashSnapshotEnd(context, 'to') : disturbInstall(context),

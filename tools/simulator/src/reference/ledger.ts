@@ -21,6 +21,7 @@ import {
   ReferenceStore,
 } from './reference-store.js';
 import type { Removals } from './removals.js';
+import { SPAN_PREFIX, type SpanHistory } from './span-history.js';
 import { Timeline } from './timeline.js';
 import { TtlCheck } from './ttl-check.js';
 
@@ -41,6 +42,7 @@ interface Shared {
   readonly removals: Removals;
   readonly sets: Map<string, Executed>;
   readonly commands: CommandLedger;
+  readonly spans: SpanHistory;
 }
 
 /**
@@ -79,6 +81,7 @@ export class Ledger {
   readonly #history: History;
   readonly #removals: Removals;
   readonly #commands: CommandLedger;
+  readonly #spans: SpanHistory;
   readonly #reference: ReferenceStore;
   readonly #results: Map<number, ReferenceResult | undefined> = new Map();
   /**
@@ -104,7 +107,8 @@ export class Ledger {
   #principal = '';
   #nowMs = 0;
 
-  constructor(genesis: ReferenceGenesis, { history, removals, sets, commands }: Shared) {
+  constructor(genesis: ReferenceGenesis, { history, removals, sets, commands, spans }: Shared) {
+    this.#spans = spans;
     this.group = genesis.group;
     this.#sets = sets;
     this.#commands = commands;
@@ -120,7 +124,11 @@ export class Ledger {
         this.#tags.set(tag, this.index);
         this.#principal = envelope.principal;
       },
-      onEvaluated: (op) => commands.evaluated(this.group, op),
+      onEvaluated: (op) =>
+        spans.hasResult(op.result) ? op.applyEffects() : commands.evaluated(this.group, op),
+      onHeld: (event) => {
+        spans.counts[event] += 1;
+      },
       onTransaction: (revision, result) => {
         this.#transactions.set(revision, { index: this.index, result });
       },
@@ -249,6 +257,10 @@ export class Ledger {
     const { kind, key, revision, record, before } = effect;
     const isWatched = kind !== 'touch' && kind !== 'restart' && databaseOfStored(key) === 0;
     if (isWatched) this.changes.push(effect);
+    if (key.startsWith(SPAN_PREFIX)) {
+      this.#spans.changed(effect);
+      return;
+    }
     if (isCommandKey(key)) {
       this.#commands.changed(effect);
       return;

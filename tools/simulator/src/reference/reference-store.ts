@@ -12,6 +12,7 @@ import {
   changedSettings,
   countFrom,
   type DecodedOp,
+  decodeEffects,
   decodeMovedKeys,
   decodeOpsForApply,
   decodeStep,
@@ -25,6 +26,7 @@ import {
   type OpException,
   type Previous,
   type Settings,
+  type SpanPrepare,
   type StepResult,
   shardBytesMin,
   type Transaction,
@@ -89,6 +91,8 @@ interface ReferenceListener {
   onTransaction(revision: number, result: Uint8Array): void;
   /** Called for each committed request of Redis commands. It must call `op.applyEffects`. */
   onEvaluated(op: EvaluatedOp): void;
+  /** Called for each entry that meets a prepared span. */
+  onHeld?(event: 'commits' | 'aborts' | 'voided'): void;
 }
 
 /** A group's initial state. */
@@ -116,6 +120,8 @@ export class ReferenceStore {
   /** What the import in progress has added to a group with a budget. It raises the limits. */
   #imported = { bytes: 0, entries: 0 };
   settingsRevision = 1;
+  #prepared: SpanPrepare | undefined;
+  #restartsLeases = false;
 
   constructor(genesis: ReferenceGenesis, listener: ReferenceListener) {
     const { settings, access, group, groupCount } = genesis;
@@ -145,10 +151,25 @@ export class ReferenceStore {
   #applyWhole(firstIndex: number, index: number, payload: EntryPayload): ReferenceResult {
     const { header, batches } = payload;
     const cache = this.#cache;
+    const { span } = header;
+    this.#restartsLeases ||= header.restartLeases;
+    if (this.#prepared !== undefined && !this.#finish(this.#prepared, span)) {
+      const busy = { code: Code.BUSY, firstRevision: 0, exceptions: [] };
+      this.#listener.onHeld?.('voided');
+      return this.#resultOf(
+        header.envelopes.map(() => busy),
+        header.control && Code.BUSY,
+      );
+    }
     cache.nowMs = Math.max(cache.nowMs, header.clusterTimeMs);
+    if (span?.kind === 'prepare' && span.evaluatedAfter === firstIndex - 1) {
+      this.#prepared = span;
+      return this.#resultOf([], undefined);
+    }
     const round =
       header.evaluatedAfter === undefined ? undefined : this.#round(firstIndex, payload);
-    if (header.restartLeases) cache.restartLeases();
+    if (this.#restartsLeases) cache.restartLeases();
+    this.#restartsLeases = false;
     cache.expire();
     cache.shrink();
     this.#sessions.trim(cache.nowMs);
@@ -160,6 +181,19 @@ export class ReferenceStore {
         return this.#response(envelope, batches[at] ?? new Uint8Array(0));
       });
     return this.#resultOf(responses, control);
+  }
+
+  /** Returns false unless the step is the decision on what the shard has prepared. */
+  #finish({ term, number, changes }: SpanPrepare, step: EntryPayload['header']['span']): boolean {
+    if (step?.kind !== 'decision' || step.term !== term || step.number !== number) return false;
+    const cache = this.#cache;
+    const committed = changes.filter(({ length }, at) => length > 0 && step.committed.includes(at));
+    this.#prepared = undefined;
+    this.#listener.onHeld?.(committed.length > 0 ? 'commits' : 'aborts');
+    cache.settle();
+    for (const change of committed) applyEffects(cache, decodeEffects(change), () => undefined);
+    if (committed.length > 0) cache.evictAfterRound();
+    return true;
   }
 
   #resultOf(responses: readonly BatchResponse[], control: Code | undefined): ReferenceResult {

@@ -1,4 +1,5 @@
 /** Creates, starts and stops all clients of a run, and probes every node after the faults. */
+
 import { groupOfKey } from '@cashe/codec';
 import { BlockingClient } from '../clients/blocking-client.js';
 import type { CallRecord, CallSpec } from '../clients/call-record.js';
@@ -10,6 +11,7 @@ import { PipeliningClient } from '../clients/pipelining-client.js';
 import { PIPELINING, RANGES } from '../clients/principals.js';
 import { RangeClient } from '../clients/range-client.js';
 import { RogueClient } from '../clients/rogue-client.js';
+import { SpanClient } from '../clients/span-client.js';
 import { Transactor } from '../clients/transactor.js';
 import { UnaryClient, UnaryFronts } from '../clients/unary-client.js';
 import { Watcher } from '../clients/watcher.js';
@@ -30,7 +32,8 @@ export class RunClients {
   readonly #probes: SimClient[] = [];
   readonly #watchers: readonly Watcher[];
   readonly #transactors: readonly (Transactor | Counter)[];
-  readonly #commandClients: readonly CommandClient[];
+  readonly #commandClients: readonly (CommandClient | SpanClient)[];
+  readonly #spanClients: readonly SpanClient[];
   readonly #readers: readonly DirectReader[];
 
   constructor(world: World) {
@@ -64,6 +67,11 @@ export class RunClients {
     this.#commandClients = Array.from({ length }, (_, index) => {
       return new CommandClient(world, `e${index}`, (sdks[index % sdks.length] as SimClient).core);
     });
+    const spanCount = sdks.length === 0 ? 0 : world.swarm.spanClients;
+    this.#spanClients = Array.from({ length: spanCount }, (_, index) => {
+      return new SpanClient(world, `x${index}`, (sdks[index % sdks.length] as SimClient).core);
+    });
+    this.#commandClients = [...this.#commandClients, ...this.#spanClients];
     this.#readers = length === 0 ? [] : [new DirectReader(world, 'c0')];
     this.blocking = Array.from({ length: world.swarm.blockingClients }, (_, index) => {
       return new BlockingClient(world, `b${index}`);
@@ -77,6 +85,13 @@ export class RunClients {
   get openCalls(): number {
     const clients = [...this.#clients, ...this.#commandClients];
     return clients.reduce((sum, { openCalls }) => sum + openCalls, 0);
+  }
+
+  /** Whether a client has promises that can continue. */
+  takeSettled(): boolean {
+    let hasSettled = false;
+    for (const client of this.#spanClients) hasSettled = client.takeSettled() || hasSettled;
+    return hasSettled;
   }
 
   start(): void {

@@ -133,7 +133,9 @@ export class Simulation implements World {
     this.founders = this.nodes.map(({ nodeId, clientAddress, raftAddress }) => {
       return { id: nodeId, client: clientAddress, raft: raftAddress };
     });
-    this.settings = settingsOf(this.swarm, this.swarm.replicationFactor);
+    const initial = settingsOf(this.swarm, this.swarm.replicationFactor);
+    // A transaction over several slots would hold the automatic splits of a single shard.
+    this.settings = this.swarm.spanClients > 0 ? { ...initial, autoSplit: 'on' } : initial;
     const { settings, access } = this;
     const { keyGroups } = this.swarm;
     const genesis = { groupCount: keyGroups === 1 ? 1 : keyGroups + 1, settings, access };
@@ -257,6 +259,7 @@ export class Simulation implements World {
     this.groups.checkDeleted();
     checkNotCommitted(records, this.groups);
     this.#checkHistory();
+    this.groups.spans.check();
   }
 
   /** Statistics of the run so far. */
@@ -323,9 +326,9 @@ export class Simulation implements World {
           `timed out after ${withinMs} ms waiting for ${missing}`,
         );
       }
-      // Nodes use promises only while starting or leaving. Drain them before the next event, so
-      // that the run stays deterministic.
-      if (this.nodes.some(({ isBooting }) => isBooting)) {
+      // Nodes use promises only while starting or leaving, and so does the SDK's driver. Drain them
+      // before the next event, so that the run stays deterministic.
+      if (this.#clients?.takeSettled() || this.nodes.some(({ isBooting }) => isBooting)) {
         await new Promise<void>((resolve) => setImmediate(resolve));
       }
       if (this.#stepped !== undefined) this.groups.stepped(this.#stepped);
@@ -369,6 +372,7 @@ export class Simulation implements World {
       return members.every((node) => {
         const replica = node.replicaOf(group);
         if (replica === undefined) return group > 0;
+        if (replica.store.spans.prepared !== undefined) return false;
         return replica.store.appliedIndex === last && replica.raft.status().lastIndex === last;
       });
     });

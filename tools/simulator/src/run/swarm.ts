@@ -94,6 +94,9 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly transactorCount: number;
   /** Number of clients that run Redis commands. */
   readonly commandClients: number;
+  /** Number of clients whose transactions span shards, and of the keys that they share. */
+  readonly spanClients: number;
+  readonly spanKeys: number;
   /** Number of clients that wait in blocking commands. */
   readonly blockingClients: number;
   /** Fraction of the scripts that need an announced pause. */
@@ -163,6 +166,8 @@ export function swarmOf(random: SeededRandom): Swarm {
     ttlAfterRestart: 'reset' as const,
     locks: 0,
     commandClients: 0,
+    spanClients: 0,
+    spanKeys: 4,
     blockingClients: 0,
     longScripts: 0,
     flushes: 0,
@@ -174,7 +179,7 @@ export function swarmOf(random: SeededRandom): Swarm {
     ttlAfterRestart: random.pick(['reset', 'continue'] as const),
     locks: random.pick([0, 0.3]),
   });
-  return withMerges(random, withParts(random, withAll));
+  return withSpans(random, withMerges(random, withParts(random, withAll)));
 }
 
 /**
@@ -187,6 +192,14 @@ function withMerges(random: SeededRandom, swarm: Swarm): Swarm {
   const keyGroups = Math.max(swarm.keyGroups, random.pick([1, 2, 3]));
   const mergeGapMs = random.pick([200, 1_000]);
   return { ...swarm, keyGroups, mergeGapMs, keyWatcherCount, watcherCount };
+}
+
+/** Three of four runs with Redis commands and several shards have transactions across them. */
+function withSpans(random: SeededRandom, swarm: Swarm): Swarm {
+  const isSharded = swarm.splitGapMs > 0 || swarm.keyGroups > 1;
+  if (swarm.commandClients === 0 || !isSharded || !random.chance(0.75)) return swarm;
+  const faults: readonly FaultKind[] = [...swarm.faults, 'faultInSpan', 'faultInSpan'];
+  return { ...swarm, faults, spanClients: random.pick([2, 6]), spanKeys: random.pick([4, 12]) };
 }
 
 /** In a third of all runs, ordinary entries count as large, and are logged in parts. */

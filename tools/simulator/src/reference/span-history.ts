@@ -1,0 +1,55 @@
+/** Records the calls and the keys of the clients whose transactions span shards. */
+import { decodeCommandResult } from '@cashe/codec';
+import { checkTransactions, type KeyVersion, type MultiKeyCall } from '../checker/transactions.js';
+import { fail } from '../run/failure.js';
+import type { Effect } from './reference-cache.js';
+
+export const SPAN_PREFIX = 'span-';
+
+export class SpanHistory {
+  readonly calls: MultiKeyCall[] = [];
+  /** The decisions that shards have applied, and the entries that a hold has made void. */
+  readonly counts = { commits: 0, aborts: 0, voided: 0 };
+  readonly #versions = new Map<string, KeyVersion[]>();
+  #clock = 0;
+
+  begin(call: Pick<MultiKeyCall, 'id' | 'isTransaction' | 'writes'>): MultiKeyCall {
+    const times = { calledAt: ++this.#clock, returnedAt: Number.MAX_SAFE_INTEGER };
+    const begun = { ...call, ...times, reads: new Map(), outcome: 'unknown' } as const;
+    this.calls.push(begun);
+    return begun;
+  }
+
+  end(call: MultiKeyCall, outcome: MultiKeyCall['outcome']): void {
+    call.returnedAt = ++this.#clock;
+    call.outcome = outcome;
+    for (const key of call.reads.keys()) this.#versionsOf(key);
+  }
+
+  /** The logged results of all other clients begin with the string that names their request. */
+  hasResult(result: Uint8Array): boolean {
+    const [first = '$'] = this.calls.length > 0 ? decodeCommandResult(result).replies : [];
+    return !first.startsWith('$');
+  }
+
+  /** A value ends with a space and the id of the call that wrote it. */
+  changed({ key, kind, record }: Effect): void {
+    if (kind === 'restart' || kind === 'touch') return;
+    const value = kind === 'set' ? (record?.value ?? '') : null;
+    const writer = value?.split(' ').at(-1);
+    this.#versionsOf(key).push({ value, writer, hasTtl: !!record?.ttlMs, at: ++this.#clock });
+  }
+
+  /** Call this once no shard is held. */
+  check(): void {
+    const violation = checkTransactions(this.calls, this.#versions);
+    if (violation !== undefined) fail(violation);
+  }
+
+  #versionsOf(key: string): KeyVersion[] {
+    const absent = { value: null, writer: undefined, hasTtl: false, at: 0 };
+    const versions = this.#versions.get(key) ?? [absent];
+    this.#versions.set(key, versions);
+    return versions;
+  }
+}
