@@ -78,7 +78,7 @@ function availableRivals({ rivals }: CompareOptions, say: Say): readonly Rival[]
 /** Starts the servers and load generators to compare, runs `work`, and always stops them. */
 async function withSystems(
   subjects: readonly Subject[],
-  { dataDir: parentDir, baseline }: CompareOptions,
+  { dataDir: parentDir, baseline, delays }: CompareOptions,
   work: (systems: readonly System[]) => Promise<void>,
 ): Promise<void> {
   const started: (ClusterProcess | RivalServer)[] = [];
@@ -86,8 +86,8 @@ async function withSystems(
   const start = async (subject: Exclude<Subject, 'grpc'>): Promise<void> => {
     const build = await serverOf(subject === 'baseline' ? baseline : undefined);
     const servers = await (subject === 'sdk' || subject === 'baseline'
-      ? ClusterProcess.start({ ...build, parentDir })
-      : RivalServer.start(subject, parentDir));
+      ? ClusterProcess.start({ ...build, ...delays.ofCluster(), parentDir })
+      : RivalServer.start(subject, parentDir, delays));
     started.push(servers);
     const users: Subject[] = subject === 'sdk' ? ['sdk', 'grpc'] : [subject];
     for (const user of users.filter((one) => subjects.includes(one))) {

@@ -13,9 +13,10 @@ export async function startForeign(
   { command, debianPackage }: ForeignProgram,
   args: readonly string[],
   logFile: string,
+  variables: NodeJS.ProcessEnv = {},
 ): Promise<Subprocess> {
   // Pass a minimal environment, because etcd reads options from environment variables.
-  const env = { PATH: process.env['PATH'] };
+  const env = { PATH: process.env['PATH'], ...variables };
   const subprocess = new Subprocess(command, args, { env, output: { file: logFile } });
   const { pid } = subprocess.child;
   if (pid === undefined) {

@@ -1,21 +1,25 @@
-/** Runs Redis or etcd on loopback for comparison, with data in a temporary directory. */
+/** Runs Redis, etcd or the bare server on loopback, with data in a temporary directory. */
 
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Subprocess } from '@cashe/server/runtime';
+import { fileURLToPath } from 'node:url';
+import { runtimeForNode, type Subprocess } from '@cashe/server/runtime';
 import type { Redis } from 'ioredis';
 import { EtcdClient } from '../clients/etcd-client.js';
 import { hostAndPort, infoField, openRedis } from '../clients/redis-client.js';
 import { freePorts } from '../cluster/free-ports.js';
 import { waitUntil } from '../cluster/wait-until.js';
+import { Delays } from '../delays/delays.js';
 import type { ServerCpu } from '../rounds/trial.js';
 import { type ForeignProgram, startForeign } from './foreign-process.js';
 import type { Rival } from './subjects.js';
 
 const redis: ForeignProgram = { command: 'redis-server', debianPackage: 'redis-server' };
 const etcd: ForeignProgram = { command: 'etcd', debianPackage: 'etcd-server' };
+const node: ForeignProgram = { command: process.execPath, debianPackage: 'nodejs' };
+const bareFile = fileURLToPath(new URL('../../dist/skeleton/bare-server.js', import.meta.url));
 const etcdNodes = 3;
 const redisReplicas = 2;
 const startTimeoutMs = 30_000;
@@ -26,17 +30,23 @@ export class RivalServer {
   /** The address to send the load to. */
   endpoint = '';
   readonly #dir: string;
+  readonly #delays: Delays;
   readonly #processes: Subprocess[] = [];
   /** A connection to each Redis process, the primary first. */
   readonly #monitors: Redis[] = [];
 
-  private constructor(parentDir: string) {
+  private constructor(parentDir: string, delays: Delays) {
+    this.#delays = delays;
     this.#dir = mkdtempSync(join(parentDir, 'cashe-rival-'));
   }
 
   /** Resolves when the server is ready. Cleans up if startup fails. */
-  static async start(rival: Rival, parentDir: string = tmpdir()): Promise<RivalServer> {
-    const server = new RivalServer(parentDir);
+  static async start(
+    rival: Rival | 'bare',
+    parentDir: string = tmpdir(),
+    delays: Delays = new Delays(),
+  ): Promise<RivalServer> {
+    const server = new RivalServer(parentDir, delays);
     try {
       server.endpoint = await server.#start(rival);
       return server;
@@ -62,7 +72,8 @@ export class RivalServer {
     return leader === undefined ? undefined : { leader, followers };
   }
 
-  #start(rival: Rival): Promise<string> {
+  #start(rival: Rival | 'bare'): Promise<string> {
+    if (rival === 'bare') return this.#startBare('leader', ['first', 'second']);
     if (rival === 'etcd') return this.#startEtcd();
     return rival === 'redis' ? this.#startRedis('redis', {}) : this.#startReplicatedRedis();
   }
@@ -87,7 +98,7 @@ export class RivalServer {
   /** Starts a primary and two replicas, and returns the primary's endpoint. */
   async #startReplicatedRedis(): Promise<string> {
     const endpoint = await this.#startRedis('primary', { 'repl-diskless-sync-delay': '0' });
-    const { host, port } = hostAndPort(endpoint);
+    const { host, port } = hostAndPort(await this.#delays.linkTo(endpoint));
     for (let replica = 0; replica < redisReplicas; replica += 1) {
       await this.#startRedis(`replica${replica}`, {});
       await this.#monitors.at(-1)?.replicaof(host, port);
@@ -101,8 +112,22 @@ export class RivalServer {
     return endpoint;
   }
 
+  async #startBare(name: string, followers: readonly string[]): Promise<string> {
+    const links: string[] = [];
+    for (const one of followers)
+      links.push(await this.#delays.linkTo(await this.#startBare(one, [])));
+    const [port] = await freePorts(1);
+    const args = [bareFile, String(port), join(this.#dir, name), ...links];
+    await this.#spawn(node, [...runtimeForNode().execArgv, ...args], name);
+    const endpoint = `127.0.0.1:${port}`;
+    this.#monitors.unshift(await this.#waitUntil('the server responds', () => openRedis(endpoint)));
+    return endpoint;
+  }
+
   /** Starts a three-node etcd cluster and returns the leader's endpoint. */
   async #startEtcd(): Promise<string> {
+    if (this.#delays.roundTripMs + this.#delays.syncMs > 0)
+      throw new Error('etcd cannot be delayed');
     const ports = await freePorts(2 * etcdNodes);
     const nodes = Array.from({ length: etcdNodes }, (_, index) => ({
       name: `e${index}`,
@@ -137,7 +162,7 @@ export class RivalServer {
 
   async #spawn(program: ForeignProgram, args: readonly string[], name: string): Promise<void> {
     const logFile = join(this.#dir, `${name}.log`);
-    this.#processes.push(await startForeign(program, args, logFile));
+    this.#processes.push(await startForeign(program, args, logFile, this.#delays.env()));
   }
 
   #waitUntil<T>(what: string, poll: () => Promise<T | undefined>): Promise<T> {

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
 import { UsageError } from '../common/command-line.js';
 import { addElements, twelveDigits, value64 } from './fill.js';
+import type { PortServer } from './port-servers.js';
 import type { BenchmarkLoad } from './redis-benchmark.js';
 
 type Setup = (redis: Redis) => Promise<unknown>;
@@ -28,6 +29,7 @@ export interface PortCase {
   readonly load:
     | BenchmarkLoadCase
     | { readonly kind: 'ioredis'; readonly op: 'set' | 'mixed' }
+    | { readonly kind: 'sdk'; readonly clients: number }
     | { readonly kind: 'stream'; readonly count?: number }
     | { readonly kind: 'bullmq'; readonly concurrency: number };
 }
@@ -112,6 +114,8 @@ const limiter = benchmark(['EVALSHA', limiterSha, '1', `limit:${random}`, '60000
 /** The large collections come last, so that no other group of cases runs with them in memory. */
 const portCases: readonly PortCase[] = [
   ...stringCases('1', { connections: 1 }),
+  { name: 'sdk-5', group: 'strings', load: { kind: 'sdk', clients: 5 } },
+  { name: 'set-5', group: 'strings', versus: 'sdk-5', load: benchmark(set, { connections: 5 }) },
   ...stringCases('50', {}),
   ...stringCases('500', { connections: 500 }),
   ...stringCases('pipelined', { pipeline: 16 }),
@@ -138,6 +142,12 @@ const portCases: readonly PortCase[] = [
   ...collectionCases('ZADD', [random, random], (digits) => [digits, digits], false),
   ...collectionCases('LPUSH', [value64], () => [value64], true),
 ];
+
+/** The bare server has only SET, and only Cashe serves the SDK. */
+export function runsOn(system: PortServer['system'], { load }: PortCase): boolean {
+  if (system === 'Bare') return load.kind === 'redis-benchmark' && load.command === set;
+  return system !== 'Redis' || load.kind !== 'sdk';
+}
 
 /** Selects cases by name or group, and adds the cases that they are compared with. */
 export function selectCases(words: string | undefined): readonly PortCase[] {

@@ -16,7 +16,7 @@ import {
 import { runRounds, type Series } from '../rounds/rounds.js';
 import type { Trial } from '../rounds/trial.js';
 import { type BullMq, librariesDir, loadBullMq, runJobs } from './bullmq.js';
-import { type BenchmarkLoadCase, type PortCase, selectCases } from './cases.js';
+import { type BenchmarkLoadCase, type PortCase, runsOn, selectCases } from './cases.js';
 import { CountedRuns } from './counted-runs.js';
 import { value64 } from './fill.js';
 import { type PortServer, portSystemsOf, startPortServer } from './port-servers.js';
@@ -26,10 +26,12 @@ import { streamLoad } from './streams.js';
 const usage = `usage: npm run bench -- redis [options]
 
 Measures the Redis port on the leader of three nodes, next to one Redis that syncs every write.
+SET is also measured on three bare Node.js processes that only replicate and sync, as the limit.
 Values have 64 bytes. Needs redis-server and redis-benchmark. The groups and their cases are:
 
   strings   set-N, get-N: redis-benchmark with N connections, for N = 1, 50 and 500
             set-pipelined, get-pipelined: 50 connections with pipelines of 16
+            set-5, sdk-5: 5 connections, and the key-value sets of 5 SDK clients
   followers get-leader, get-follower: 50 connections to the leader, or to one follower
             get-spread: 50 connections to each node, with the same number of requests
   ioredis   ioredis-writes, ioredis-mixed (90% reads): one connection, 100 concurrent requests
@@ -44,7 +46,7 @@ For the memory of an idle connection, see: npm run bench -- memory --cases conne
 
   --cases LIST        cases or groups, to which their reference cases are added; default all
   --nodes N           the size of the cluster, which keeps one shard; default 3
-  --no-redis          leaves Redis out
+  --no-redis          leaves Redis and the bare server out
   --bullmq DIR        a project that has BullMQ installed; default test/system/redis-libraries
 ${roundUsage}`;
 
@@ -85,25 +87,27 @@ class PortBench {
   readonly #options: RoundOptions;
   readonly #bullMq: BullMq | undefined;
   readonly #servers: PortServer[] = [];
-  readonly #clients = new Map<PortServer, LoadProcess>();
+  readonly #clients = new Map<string, LoadProcess>();
 
   constructor(options: RoundOptions, bullMq: BullMq | undefined) {
     this.#options = options;
     this.#bullMq = bullMq;
   }
 
-  async start(hasRedis: boolean, nodes: number): Promise<void> {
-    const { baseline, dataDir } = this.#options;
+  async start(cases: readonly PortCase[], hasRedis: boolean, nodes: number): Promise<void> {
+    const systems = portSystemsOf(this.#options.baseline, hasRedis);
+    if (hasRedis && cases.some((one) => runsOn('Bare', one))) systems.splice(-1, 0, 'Bare');
     // Redis starts first, so that a missing installation is reported at once.
-    for (const system of portSystemsOf(baseline, hasRedis).toReversed()) {
-      this.#servers.unshift(await startPortServer(system, { baseline, dataDir, nodes }));
+    for (const system of systems.toReversed()) {
+      this.#servers.unshift(await startPortServer(system, { ...this.#options, nodes }));
     }
   }
 
   async measure(cases: readonly PortCase[]): Promise<Series[]> {
     const trials: Trial[] = [];
-    for (const { name, load } of cases) {
-      for (const server of this.#servers) {
+    for (const one of cases) {
+      const { name, load } = one;
+      for (const server of this.#servers.filter(({ system }) => runsOn(system, one))) {
         const { system, servers } = server;
         trials.push({ caseName: name, system, servers, ...(await this.#loadOf(server, load)) });
       }
@@ -125,8 +129,13 @@ class PortBench {
   async #loadOf(server: PortServer, load: PortCase['load']): Promise<Load> {
     if (load.kind === 'redis-benchmark') return benchmarkLoad(server, load);
     if (load.kind === 'stream') return streamLoad(() => server.endpoint(), load.count);
+    if (load.kind === 'sdk') {
+      const client = await this.#clientOf(server, 'sdk', load.clients);
+      const request = { op: 'set', callers: load.clients, valueBytes: value64.length } as const;
+      return { client, run: (seconds) => client.run({ ...request, seconds }) };
+    }
     if (load.kind === 'ioredis') {
-      const client = await this.#ioredisOf(server);
+      const client = await this.#clientOf(server, 'redis', 1);
       const request = { op: load.op, callers: ioredisCallers, valueBytes: value64.length };
       return { client, run: (seconds) => client.run({ ...request, seconds }) };
     }
@@ -136,12 +145,20 @@ class PortBench {
     return { run: (seconds) => runs.run(seconds) };
   }
 
-  async #ioredisOf(server: PortServer): Promise<LoadProcess> {
-    const known = this.#clients.get(server);
+  async #clientOf(
+    server: PortServer,
+    kind: 'sdk' | 'redis',
+    clients: number,
+  ): Promise<LoadProcess> {
+    const { system, servers } = server;
+    const name = `${system} ${kind}`;
+    const known = this.#clients.get(name);
     if (known !== undefined) return known;
     const client = new LoadProcess([]);
-    this.#clients.set(server, client);
-    await client.connect([await server.endpoint()], 'redis');
+    this.#clients.set(name, client);
+    const endpoints =
+      kind === 'sdk' && 'endpoints' in servers ? servers.endpoints : [await server.endpoint()];
+    await client.connect(endpoints, kind, { clients });
     await client.fill(value64.length);
     return client;
   }
@@ -152,6 +169,7 @@ function ratioColumnsOf(cases: readonly PortCase[]): RatioColumn[] {
     cases.find(({ name }) => name === caseName)?.versus ?? '';
   return [
     systemRatio('Cashe', 'Baseline'),
+    systemRatio('Cashe', 'Bare'),
     systemRatio('Cashe', 'Redis'),
     { title: 'Reference', cell: (_, name) => versusOf(name) },
     {
@@ -193,7 +211,7 @@ async function run(args: readonly string[]): Promise<number> {
   const bench = new PortBench(options, bullMq);
   const series: Series[] = [];
   try {
-    await bench.start(!values['no-redis'], wholeNumber('nodes', values.nodes, 1, 9));
+    await bench.start(cases, !values['no-redis'], wholeNumber('nodes', values.nodes, 1, 9));
     for (const name of new Set(cases.map(({ group }) => group))) {
       series.push(...(await bench.measure(cases.filter(({ group }) => group === name))));
       process.stderr.write(`measured ${name}\n`);

@@ -3,8 +3,9 @@ import { ClusterProcess } from '../cluster/cluster-process.js';
 import { ExtraPorts } from '../cluster/extra-ports.js';
 import { serverOf } from '../common/checkout.js';
 import { RivalServer } from '../compare/rival-server.js';
+import { Delays } from '../delays/delays.js';
 
-type PortSystem = 'Baseline' | 'Cashe' | 'Redis';
+type PortSystem = 'Baseline' | 'Cashe' | 'Bare' | 'Redis';
 
 export interface PortServer {
   readonly system: PortSystem;
@@ -20,6 +21,7 @@ interface PortServerOptions {
   readonly dataDir: string;
   readonly baseline: string | undefined;
   readonly nodes: number;
+  readonly delays?: Delays;
 }
 
 export function portSystemsOf(baseline: string | undefined, hasRedis: boolean): PortSystem[] {
@@ -29,10 +31,10 @@ export function portSystemsOf(baseline: string | undefined, hasRedis: boolean): 
 
 export async function startPortServer(
   system: PortSystem,
-  { dataDir, baseline, nodes }: PortServerOptions,
+  { dataDir, baseline, nodes, delays = new Delays() }: PortServerOptions,
 ): Promise<PortServer> {
-  if (system === 'Redis') {
-    const redis = await RivalServer.start('redis', dataDir);
+  if (system === 'Redis' || system === 'Bare') {
+    const redis = await RivalServer.start(system === 'Bare' ? 'bare' : 'redis', dataDir, delays);
     return {
       system,
       servers: redis,
@@ -46,7 +48,7 @@ export async function startPortServer(
     ...(await serverOf(system === 'Baseline' ? baseline : undefined)),
     size: nodes,
     parentDir: dataDir,
-    routes: ports,
+    ...delays.ofCluster(ports),
     // A data set that does not fit must fail the benchmark instead of shrinking.
     config: {
       cache: { eviction: 'noeviction', max_bytes: '1GiB' },

@@ -1,7 +1,8 @@
 /** The command-line options that all side-by-side benchmarks share. */
 import { tmpdir } from 'node:os';
 import { checkoutAt } from '../common/checkout.js';
-import { secondsOf, wholeNumber } from '../common/command-line.js';
+import { secondsOf, UsageError, wholeNumber } from '../common/command-line.js';
+import { Delays } from '../delays/delays.js';
 
 export interface RoundOptions {
   readonly seconds: number;
@@ -10,12 +11,15 @@ export interface RoundOptions {
   /** Another built checkout that is measured in the same run. */
   readonly baseline: string | undefined;
   readonly profileDir: string | undefined;
+  readonly delays: Delays;
   readonly dataDir: string;
 }
 
 export const roundUsage = `  --seconds N         duration of each run; default 0.7
   --warm-up N         warm-up seconds per case and system; default 1.5
   --rounds N          default 3
+  --round-trip-ms N   adds this much to each round trip between servers, but not to the clients'
+  --sync-ms N         adds this much to each disk sync; needs Linux and a C compiler
   --baseline DIR      also measures the server and SDK of another built checkout
   --profile DIR       after the rounds, runs each case on Cashe again under the CPU profiler,
                       writes the client's and the leader's profiles, and prints their summaries
@@ -25,13 +29,23 @@ export const roundFlags = {
   seconds: { type: 'string', default: '0.7' },
   'warm-up': { type: 'string', default: '1.5' },
   rounds: { type: 'string', default: '3' },
+  'round-trip-ms': { type: 'string', default: '0' },
+  'sync-ms': { type: 'string', default: '0' },
   baseline: { type: 'string' },
   profile: { type: 'string' },
   'data-dir': { type: 'string' },
 } as const;
 
-type Values = Readonly<Record<'seconds' | 'warm-up' | 'rounds', string>> &
+type Values = Readonly<
+  Record<'seconds' | 'warm-up' | 'rounds' | 'round-trip-ms' | 'sync-ms', string>
+> &
   Readonly<Partial<Record<'baseline' | 'profile' | 'data-dir', string | undefined>>>;
+
+function delayOf(flag: 'round-trip-ms' | 'sync-ms', values: Values): number {
+  const ms = Number(values[flag]);
+  if (ms >= 0 && ms <= 100) return ms;
+  throw new UsageError(`--${flag} takes 0 to 100; not ${values[flag]}`);
+}
 
 export function roundOptionsOf(values: Values): RoundOptions {
   return {
@@ -40,6 +54,7 @@ export function roundOptionsOf(values: Values): RoundOptions {
     rounds: wholeNumber('rounds', values.rounds, 1, 99),
     baseline: checkoutAt(values.baseline),
     profileDir: values.profile,
+    delays: new Delays(delayOf('round-trip-ms', values), delayOf('sync-ms', values)),
     dataDir: values['data-dir'] ?? tmpdir(),
   };
 }
