@@ -27,7 +27,7 @@ describe('comparison options', () => {
 
   it('select only the workload that is named, and need no list of servers', () => {
     expect(parseCompareOptions(['--compare', '--clients=50'])).toMatchObject({
-      rivals: ['redis', 'redis-replicated'],
+      rivals: ['redis', 'redis-pipelined', 'redis-replicated'],
       callers: [],
       clients: [50],
     });
@@ -51,6 +51,7 @@ describe('comparison options', () => {
     expect(() => parseCompareOptions(['--compare=mysql'])).toThrow(
       'redis-replicated, etcd; not mysql',
     );
+    expect(() => parseCompareOptions(['--compare', '--sync-ms=x'])).toThrow('0 to 100; not x');
     expect(() => parseCompareOptions(['--compare=redis', '--seconds=0'])).toThrow('0.05 to 60');
   });
 });

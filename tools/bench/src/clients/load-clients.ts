@@ -38,7 +38,8 @@ export async function openClient(
     case 'rest':
       return new RestClient(endpoint);
     case 'redis':
-      return connectRedis(endpoint);
+    case 'redis-pipelined':
+      return connectRedis(endpoint, kind === 'redis-pipelined');
     case 'redis-replicated':
       return connectReplicatedRedis(endpoint);
     case 'etcd':

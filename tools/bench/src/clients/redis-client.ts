@@ -7,11 +7,11 @@ interface RedisClient {
   close(): Promise<void>;
 }
 
-export async function openRedis(endpoint: string): Promise<Redis> {
+export async function openRedis(endpoint: string, enableAutoPipelining = false): Promise<Redis> {
   const Client = await loadIoredis();
   // Never reconnect: a lost connection must fail the benchmark.
   const once = { lazyConnect: true, retryStrategy: () => null };
-  const redis = new Client({ ...hostAndPort(endpoint), ...once });
+  const redis = new Client({ ...hostAndPort(endpoint), ...once, enableAutoPipelining });
   redis.on('error', () => undefined); // Pending calls reject with the same error.
   await redis.connect();
   return redis;
@@ -43,8 +43,8 @@ export async function infoField(redis: Redis, section: string, name: string): Pr
   return line.slice(name.length + 1);
 }
 
-export async function connectRedis(endpoint: string): Promise<RedisClient> {
-  return clientOf(await openRedis(endpoint));
+export async function connectRedis(endpoint: string, isPipelined: boolean): Promise<RedisClient> {
+  return clientOf(await openRedis(endpoint, isPipelined));
 }
 
 /**

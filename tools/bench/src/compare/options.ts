@@ -22,9 +22,10 @@ export interface CompareOptions extends RoundOptions {
 export const compareUsage: string = `usage: npm run bench -- --compare [LIST] [options]
 
 Compares a three-node Cashe cluster with other servers on this machine, and prints throughput
-ratios, latency and CPU time per op. LIST is none, or any of these; the default is the first two:
+ratios, latency and CPU time per op. LIST is none, or any of these; the default is all but etcd:
 
   redis               one instance, every write synced; ioredis against the SDK
+  redis-pipelined     the same with ioredis's enableAutoPipelining; measured for one client
   redis-replicated    a primary and two replicas, with WAITAOF 1 1 after each write; needs Redis
                       7.2; measured for the sets of many clients
   etcd                three nodes, against Cashe's unary gRPC; measured for one client
@@ -51,7 +52,7 @@ export function parseCompareOptions(args: readonly string[]): CompareOptions | u
     // parseArgs has no optional values, so a --compare without a list is dropped.
     args: args.filter((arg, at) => arg !== '--compare' || /^[^-]/.test(args[at + 1] ?? '')),
     options: {
-      compare: { ...text, default: 'redis,redis-replicated' },
+      compare: { ...text, default: 'redis,redis-pipelined,redis-replicated' },
       ops: { ...text, default: compareOps.join(',') },
       callers: text,
       clients: text,

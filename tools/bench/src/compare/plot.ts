@@ -20,6 +20,7 @@ export const inkColor = '#767f8a';
 export const subjectStyles: Readonly<Record<Subject, Style>> = {
   sdk: { color: '#2f81f7', dash: '' },
   redis: { color: '#e5484d', dash: '' },
+  'redis-pipelined': { color: '#e5484d', dash: '2 3' },
   grpc: { color: '#2f81f7', dash: '7 4' },
   etcd: { color: '#b8730a', dash: '7 4' },
   'redis-replicated': { color: '#e5484d', dash: '7 4' },
@@ -128,7 +129,7 @@ function series(
 }
 
 function legend(subject: Subject, index: number): string {
-  const left = 70 + index * 190;
+  const left = 20 + index * 172;
   const { color, dash } = subjectStyles[subject];
   const line = `<path d="M${left} 22h34" stroke="${color}" stroke-width="2.5"${dashed(dash)}/>`;
   return `${line}\n${text(left + 42, 26, subjectTitles[subject], 'start')}`;

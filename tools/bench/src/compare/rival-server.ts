@@ -75,7 +75,9 @@ export class RivalServer {
   #start(rival: Rival | 'bare'): Promise<string> {
     if (rival === 'bare') return this.#startBare('leader', ['first', 'second']);
     if (rival === 'etcd') return this.#startEtcd();
-    return rival === 'redis' ? this.#startRedis('redis', {}) : this.#startReplicatedRedis();
+    return rival === 'redis-replicated'
+      ? this.#startReplicatedRedis()
+      : this.#startRedis('redis', {});
   }
 
   /** Starts a Redis that syncs its AOF before acknowledging a write. RDB snapshots are off. */

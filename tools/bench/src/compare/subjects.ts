@@ -1,7 +1,7 @@
 /** The clients that a comparison measures, and which Cashe client is paired with which server. */
 import type { ClientKind } from '../load/load-messages.js';
 
-export const rivals = ['redis', 'redis-replicated', 'etcd'] as const;
+export const rivals = ['redis', 'redis-pipelined', 'redis-replicated', 'etcd'] as const;
 export type Rival = (typeof rivals)[number];
 
 /** `sdk` and `grpc` are two clients of one Cashe cluster. `baseline` is another build's SDK. */
@@ -12,6 +12,7 @@ export const subjectTitles: Readonly<Record<Subject, string>> = {
   sdk: 'Cashe, SDK',
   grpc: 'Cashe, unary gRPC',
   redis: 'Redis, ioredis',
+  'redis-pipelined': 'Redis, pipelined',
   'redis-replicated': 'Replicated Redis',
   baseline: 'Baseline, SDK',
   etcd: 'etcd, unary gRPC',

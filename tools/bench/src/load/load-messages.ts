@@ -9,7 +9,14 @@ export const loadOps = ['set', 'get', 'unary', 'rest'] as const;
 export type LoadOp = (typeof loadOps)[number];
 
 /** Cashe's SDK, generated gRPC client or REST API, or another server's client. */
-export type ClientKind = 'sdk' | 'grpc' | 'rest' | 'redis' | 'redis-replicated' | 'etcd';
+export type ClientKind =
+  | 'sdk'
+  | 'grpc'
+  | 'rest'
+  | 'redis'
+  | 'redis-pipelined'
+  | 'redis-replicated'
+  | 'etcd';
 
 export interface ConnectOptions {
   /** The number of separate clients, among which the concurrent requests are divided. Default 1. */
