@@ -112,6 +112,7 @@ export {
   uintField,
   writeHead,
 } from './commands/binary-fields.js';
+export { blankFor, fillBlanks } from './commands/blank-requests.js';
 export { COMPACT_MARK, hasCompactMark } from './commands/compact-mark.js';
 export {
   type Delivery,

@@ -299,8 +299,8 @@ export interface WriteBatch {
   /** Trace context of the client's span, if sampled. It is never written to the Raft log. */
   readonly traceparent?: string;
   /**
-   * Within one process only: the commands from which each op was encoded, if they are at hand. A
-   * leader in that process then need not decode them.
+   * Within one process only: each op's commands, if they are at hand. A leader in that process
+   * uses them in place of the op's value, which may be a blank; see `blankFor`.
    */
   readonly requests?: readonly (CommandRequest | undefined)[];
 }

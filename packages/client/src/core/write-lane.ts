@@ -515,8 +515,8 @@ function withReason(message: string, reason: string): string {
   return reason === '' ? message : `${message} (${reason})`;
 }
 
-/** Attaches the commands that a frontend of the node has submitted together with their encoding. */
+/** Attaches the commands that a frontend of the node has submitted together with their ops. */
 function withRequests(message: WriteBatch, calls: readonly OpCall[]): WriteBatch {
-  if (calls[0]?.request === undefined) return message;
+  if (!calls[0]?.isEvaluated || calls.every(({ request }) => request === undefined)) return message;
   return { ...message, requests: calls.map(({ request }) => request) };
 }

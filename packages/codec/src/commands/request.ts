@@ -62,18 +62,26 @@ export function unitOf(args: CommandArgs): CommandUnit {
   return { commands: [args], isTransaction: false, watches: none };
 }
 
-/** Writes straight into the result, because concatenating the many small fields is slower. */
 export function encodeCommandRequest(request: CommandRequest): Uint8Array {
-  const { database, protocol, scripts, suppliesScripts, units } = request;
-  const head = uintField(1, database) + uintField(2, protocol === 3 ? 1 : 0);
-  const tail =
-    uintField(5, suppliesScripts ? 1 : 0) +
-    uintField(14, request.connection ?? 0) +
-    uintField(15, request.writer ?? 0);
-  let size = head.length + listBytes(scripts) + tail.length;
-  for (const unit of units) size += fieldBytes(unitBytes(unit));
-  const bytes = allocate(size);
-  let pos = writeBinary(head, bytes, 0);
+  const bytes = allocate(commandRequestBytes(request));
+  writeCommandRequest(request, bytes, 0);
+  return bytes;
+}
+
+export function commandRequestBytes(request: CommandRequest): number {
+  let size = headOf(request).length + listBytes(request.scripts) + tailOf(request).length;
+  for (const unit of request.units) size += fieldBytes(unitBytes(unit));
+  return size;
+}
+
+/** Writes straight into `bytes`, because concatenating the many small fields is slower. */
+export function writeCommandRequest(
+  request: CommandRequest,
+  bytes: Uint8Array,
+  start: number,
+): void {
+  const { scripts, units } = request;
+  let pos = writeBinary(headOf(request), bytes, start);
   for (const unit of units) {
     pos = writeHead(3, unitBytes(unit), bytes, pos);
     for (const args of unit.commands) {
@@ -82,10 +90,20 @@ export function encodeCommandRequest(request: CommandRequest): Uint8Array {
     if (unit.isTransaction) pos = writeBinary(TRANSACTION_FIELD, bytes, pos);
     pos = writeList(3, unit.watches, bytes, pos);
   }
-  writeBinary(tail, bytes, writeList(4, scripts, bytes, pos));
-  return bytes;
+  writeBinary(tailOf(request), bytes, writeList(4, scripts, bytes, pos));
 }
 
+function headOf({ database, protocol }: CommandRequest): Bytes {
+  return uintField(1, database) + uintField(2, protocol === 3 ? 1 : 0);
+}
+
+function tailOf({ suppliesScripts, connection = 0, writer = 0 }: CommandRequest): Bytes {
+  return (
+    (suppliesScripts ? SUPPLIES_FIELD : '') + uintField(14, connection) + uintField(15, writer)
+  );
+}
+
+const SUPPLIES_FIELD = uintField(5, 1);
 const TRANSACTION_FIELD = uintField(2, 1);
 
 function unitBytes({ commands, isTransaction, watches }: CommandUnit): number {

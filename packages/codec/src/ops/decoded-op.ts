@@ -25,7 +25,7 @@ export class DecodedOp implements Op {
   clearing = false;
   lock = false;
   tags: readonly string[] = noTags;
-  /** The commands that `value` encodes, if they came with the op and need no decoding. */
+  /** The op's commands, if they came with it. `value` may then be a blank; see `blankFor`. */
   request: CommandRequest | undefined = undefined;
 
   constructor(kind: OpKind, bytes: Uint8Array) {

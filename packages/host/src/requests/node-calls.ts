@@ -9,6 +9,7 @@ import {
   Code,
   Consistency,
   FeatureFormat,
+  fillBlanks,
   type GroupLeader,
   isOpenPolicy,
   type OpenSession,
@@ -223,7 +224,8 @@ export class NodeCalls implements Calls {
     } else {
       const { reads } = this.#cluster?.replicas.get(batch.group) ?? {};
       const recencyHints = batch.ops.length <= HINTED_BYTES_MAX ? reads?.takeHints() : undefined;
-      target.forward({ kind: 'write', batch, origin, recencyHints }, (response) => {
+      const filled = fillBlanks(batch, this.#ports.crc32);
+      target.forward({ kind: 'write', batch: filled, origin, recencyHints }, (response) => {
         if (response?.kind === 'write') done(response);
         else done({ ...rejectedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
       });

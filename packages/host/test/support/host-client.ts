@@ -70,6 +70,7 @@ export class HostClient {
       firstOutstanding: over.firstOutstanding ?? sequence,
       remainingMs: over.remainingMs ?? REMAINING_MS,
       ops: encoder.finish(new Uint8Array(8).fill(sequence)),
+      requests: ops.map(({ request }) => request),
     } as const;
     node.calls?.write(batch, this.#origin, done);
   }

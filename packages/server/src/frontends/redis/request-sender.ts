@@ -5,6 +5,7 @@
 import { awaitApplied, runAcrossShards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
+  blankFor,
   type CommandRequest,
   type CommandResult,
   decodeCommandResult,
@@ -186,14 +187,14 @@ export class RequestSender implements Caller {
 
   #submitTo(core: Core, units: readonly PendingUnit[]): void {
     const request = this.#requestOf(units);
-    const encoded = encodeCommandRequest(request);
+    const value = this.isQuery ? encodeCommandRequest(request) : blankFor(request);
     // The margin covers the routing key and the op's framing.
-    if (!core.hasRoom(encoded.length + 4096)) {
+    if (!core.hasRoom(value.length + 4096)) {
       core.onceRoom(this.deadlineMs, () => this.#report({ replies: [], missingScripts: [] }));
       return;
     }
     const routingKey = this.#port.shards.routingKeyOf(units[0]!.key, request.database);
-    const op = (this.isQuery ? opFor.query : opFor.execute)(routingKey, encoded);
+    const op = (this.isQuery ? opFor.query : opFor.execute)(routingKey, value);
     this.request = request;
     const call = core.submit(this, op, 0);
     this.request = undefined;

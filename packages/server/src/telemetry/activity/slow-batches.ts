@@ -94,7 +94,7 @@ function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
 
 function commandsOf(op: DecodedOp): Pick<CommandRequest, 'database' | 'units'> {
   try {
-    return decodeCommandRequest(op.bytes, op.valueStart, op.valueEnd);
+    return op.request ?? decodeCommandRequest(op.bytes, op.valueStart, op.valueEnd);
   } catch (error) {
     if (error instanceof CodecError) return { database: 0, units: [] };
     throw error;

@@ -4,6 +4,7 @@ import {
   bytesOfBinary,
   decodeCommandRequest,
   deriveLimits,
+  encodeCommandRequest,
   encodeCommandResult,
   openPolicy,
 } from '@cashe/codec';
@@ -31,7 +32,9 @@ export async function scriptedLeader({
     hasRoom: () => true,
     abort: (call) => call.fail('UNKNOWN_OUTCOME', 'unknown'),
     submit: (caller, op) => {
-      const request = decodeCommandRequest(op.value);
+      const request = decodeCommandRequest(
+        caller.request ? encodeCommandRequest(caller.request) : op.value,
+      );
       const call = {
         ...request,
         kind: op.kind,
