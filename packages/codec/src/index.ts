@@ -104,7 +104,6 @@ export {
   textOfBinary,
   writeBinary,
 } from './commands/binary.js';
-export { BinaryBuilder } from './commands/binary-builder.js';
 export {
   bytesField,
   fieldBytes,
@@ -121,13 +120,16 @@ export {
   watchedKeyOf,
 } from './commands/delivery-token.js';
 export {
-  addEffect,
+  type EffectList,
+  effectListBytes,
+  encodeEffectList,
+  NewEffect,
+} from './commands/effect-writer.js';
+export {
   COMMANDS_FORMAT,
   DecodedEffect,
   decodeEffects,
   EffectKind,
-  type EncodedChange,
-  encodeEffect,
   encodeTags,
   librariesOfEffect,
   tagsOfEffect,
@@ -473,7 +475,7 @@ export type {
   WriteBatch,
   WriteResponse,
 } from './types.js';
-export { allocate, ownedBytes } from './wire/memory.js';
+export { allocate, ownedBytes, pushed } from './wire/memory.js';
 export { isUtf8, textAt, utf8Bytes, writeUtf8 } from './wire/utf8.js';
 export { createReader, createWriter } from './wire/wire.js';
 export { seenOnce, UINT32_MAX, type WireReader } from './wire/wire-reader.js';

@@ -40,6 +40,7 @@ export {
 } from './log/entry.js';
 export { partsOf, StagedEntry } from './log/parts.js';
 export {
+  type DecodedOutcome,
   encodeOutcomes,
   type OpOutcome,
   OUTCOME_OVERHEAD_BYTES,

@@ -1,8 +1,7 @@
 /** Keys without a log, a clock or a limit, for finding out what commands would store. */
 import {
-  bytesOfBinary,
-  decodeEffects,
-  type EncodedChange,
+  type EffectList,
+  encodeEffectList,
   INTEGER_MAX,
   initialSettings,
   type KeyView,
@@ -24,11 +23,9 @@ export class ScratchKeys {
     return createKeyView(this.#engine, 0);
   }
 
-  apply(changes: readonly EncodedChange[]): void {
-    applyChanges(
-      this.#engine,
-      changes.map((change) => decodeEffects(bytesOfBinary([change].flat().join('')))),
-    );
+  apply(changes: readonly EffectList[]): void {
+    for (const effects of changes) encodeEffectList(effects);
+    applyChanges(this.#engine, changes);
     this.#engine.maintain();
   }
 }

@@ -82,7 +82,7 @@ export class TestCommands {
     admits: RequestContext['admits'],
   ): Uint8Array {
     // Do not evaluate a duplicate or rejected batch. The store produces its response on apply.
-    if (!this.#store.admitRound().admits(envelope)) return encodeOutcomes([]);
+    if (!this.#store.admitRound().admits(envelope)) return encodeOutcomes([]).bytes;
     const evaluator = this.#evaluator(clusterTimeMs);
     const caller = { authorizer: undefined, isReadOnly: false, admits };
     let bytesLeft = this.#bytesMax;
@@ -101,7 +101,7 @@ export class TestCommands {
     );
     // Subscribers get the messages asynchronously, and so after the entry has been applied.
     this.#channels.publish(evaluator.publications);
-    return outcomes;
+    return outcomes.bytes;
   }
 
   #evaluate(

@@ -2,7 +2,6 @@
 import { CodecError } from '../errors.js';
 import { varintBytes, writeVarint } from '../wire/varint.js';
 import type { Bytes } from './binary.js';
-import type { BinaryBuilder } from './binary-builder.js';
 
 function varint(value: number): Bytes {
   if (value < 0x80) return String.fromCharCode(value);
@@ -36,19 +35,6 @@ export function fieldBytes(length: number): number {
 export function writeHead(field: number, length: number, bytes: Uint8Array, pos: number): number {
   bytes[pos] = field * 8 + 2;
   return writeVarint(length, bytes, pos + 1);
-}
-
-/** Appends a one-byte tag and a varint, which is the field's value or its length. */
-export function addField(builder: BinaryBuilder, tag: number, value: number): void {
-  builder.addByte(tag);
-  let rest = value;
-  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) builder.addByte(0x80 | (rest % 0x80));
-  builder.addByte(rest);
-}
-
-export function addBytesField(builder: BinaryBuilder, tag: number, value: Bytes): void {
-  addField(builder, tag, value.length);
-  builder.add(value);
 }
 
 /** A strict reader: every method throws a CodecError if the message is malformed. */

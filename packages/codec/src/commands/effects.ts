@@ -3,14 +3,14 @@
  * these, so most new commands need no new log format. See `Effect` in log.proto.
  */
 import { CodecError } from '../errors.js';
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
+import { INTEGER_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
 import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
-import { type Cursor, readLength, readVarint, varintBytes } from '../wire/varint.js';
+import { pushed } from '../wire/memory.js';
+import { type Cursor, readLength, readVarint } from '../wire/varint.js';
 import { createReader } from '../wire/wire.js';
 import { type Bytes, binaryOf, binaryOfText } from './binary.js';
-import { BinaryBuilder } from './binary-builder.js';
-import { addBytesField, addField, bytesField } from './binary-fields.js';
+import { bytesField } from './binary-fields.js';
 import { COMPACT_MARK } from './compact-mark.js';
 import { valueTypes } from './key-view.js';
 import { decodeLibraries, type LibraryTable } from './libraries.js';
@@ -60,49 +60,6 @@ export const EffectKind = {
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
 
-/** The encoded effects of one command or transaction. Large ones are kept in pieces. */
-export type EncodedChange = Bytes | readonly Bytes[];
-
-/** Appends an encoded effect. Fields that its kind does not use are '' or 0. */
-export function addEffect(
-  builder: BinaryBuilder,
-  kind: EffectKind,
-  key: Bytes,
-  argument: Bytes,
-  value: Bytes,
-  first: number,
-  second: number,
-): void {
-  let length = 3 + varintBytes(key.length) + key.length + argument.length + value.length;
-  length += optionalBytes(argument.length) + optionalBytes(value.length);
-  addField(builder, 0x0a, length + optionalBytes(first) + optionalBytes(second));
-  addField(builder, 0x08, kind);
-  addBytesField(builder, 0x12, key);
-  if (argument.length > 0) addBytesField(builder, 0x1a, argument);
-  if (value.length > 0) addBytesField(builder, 0x22, value);
-  if (first !== 0) addField(builder, 0x28, first);
-  if (second !== 0) addField(builder, 0x30, second);
-}
-
-/** Returns the bytes that `addEffect` appends. */
-export function encodeEffect(
-  kind: EffectKind,
-  key: Bytes,
-  argument: Bytes,
-  value: Bytes,
-  first: number,
-  second: number,
-): Bytes {
-  const builder = new BinaryBuilder();
-  addEffect(builder, kind, key, argument, value, first, second);
-  return builder.since(0);
-}
-
-/** The size of a tag with its integer or length, which are omitted for 0. */
-function optionalBytes(value: number): number {
-  return value === 0 ? 0 : 1 + varintBytes(value);
-}
-
 /** Encodes the `value` of a TAG effect: each of the distinct tags as the string field 1. */
 export function encodeTags(tags: readonly string[]): Bytes {
   return tags.map((tag) => bytesField(1, binaryOfText(tag))).join('');
@@ -126,7 +83,7 @@ export function librariesOfEffect({ bytes, valueStart, valueEnd }: DecodedEffect
 
 /** A zero-copy view of an effect in a log entry. */
 export class DecodedEffect implements KeySpan {
-  readonly bytes: Uint8Array;
+  bytes: Uint8Array;
   kind: EffectKind = EffectKind.PUT;
   keyStart = 0;
   keyEnd = 0;
@@ -152,14 +109,14 @@ export function decodeEffects(
   end: number = bytes.length,
 ): DecodedEffect[] {
   const cursor = { bytes, pos: start };
-  const effects: DecodedEffect[] = [];
+  let effects: DecodedEffect[] | undefined;
   while (cursor.pos < end) {
     const tag = bytes[cursor.pos++];
     const length = readLength(cursor, end);
     if (tag !== 0x0a || length < 0) throw new CodecError('malformed list of effects');
-    effects.push(readEffect(cursor, cursor.pos + length));
+    effects = pushed(effects, readEffect(cursor, cursor.pos + length));
   }
-  return effects;
+  return effects ?? [];
 }
 
 function readEffect(cursor: Cursor, end: number): DecodedEffect {
@@ -189,20 +146,27 @@ function readEffect(cursor: Cursor, end: number): DecodedEffect {
     else if (tag === 0x30) effect.second = number;
     else throw new CodecError(`Effect: tag ${tag} is unknown`);
   }
+  effect.kind = kind as EffectKind;
+  checkEffect(effect);
+  return effect;
+}
+
+/** Throws a CodecError if the effect is invalid in any state. */
+export function checkEffect(effect: DecodedEffect): void {
+  const { kind } = effect;
   if (kind < EffectKind.PUT || kind > EffectKind.LIBRARIES) {
     throw new CodecError(`Effect: kind ${kind} is unknown`);
   }
-  effect.kind = kind as EffectKind;
   if (!isValid(effect)) {
     throw new CodecError(
       `a key change (kind ${kind}) in a log entry has a field that is out of range`,
     );
   }
-  return effect;
 }
 
 function isValid(effect: DecodedEffect): boolean {
   const { bytes, kind, first, second } = effect;
+  if (!(first >= 0 && first <= INTEGER_MAX && second >= 0 && second <= INTEGER_MAX)) return false;
   if (kind === EffectKind.FLUSH) return first < DATABASE_COUNT;
   if (kind === EffectKind.LIBRARIES) return librariesOfEffect(effect).version > 0;
   if (!isKey(bytes, effect.keyStart, effect.keyEnd)) return false;

@@ -110,7 +110,7 @@ function encodeItems(
   const builder = new BinaryBuilder();
   builder.add(encoded);
   addItems(builder, items, protocol);
-  return builder.since(0);
+  return builder.finish();
 }
 
 function addItems(builder: BinaryBuilder, items: readonly Reply[], protocol: Protocol): void {

@@ -19,3 +19,10 @@ export function ownedBytes(view: Uint8Array): Uint8Array {
   if (byteLength * 2 < buffer.byteLength) return new Uint8Array(view);
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
+
+/** Appends to a list that usually has one item. V8 would grow an empty array to 17 slots. */
+export function pushed<Item>(list: Item[] | undefined, item: Item): Item[] {
+  if (list === undefined || list.length === 0) return [item];
+  list.push(item);
+  return list;
+}

@@ -1,28 +1,25 @@
-import { BinaryBuilder, encodeReply, statusReply } from '@cashe/codec';
+import { encodeReply, statusReply } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
+import { BinaryBuilder } from '../../src/commands/binary-builder.js';
 
 const texts = fc
   .tuple(fc.uint8Array({ maxLength: 7 }), fc.constantFrom(1, 36, 64))
   .map(([bytes, times]) => Buffer.from(bytes).toString('latin1').repeat(times));
 
-it('builds the same string as concatenation and slicing', () => {
-  const steps = fc.record({ text: texts, times: fc.nat(20), cut: fc.nat(600), offset: fc.nat() });
+it('builds the same string as concatenation', () => {
+  const steps = fc.record({ text: texts, times: fc.nat(20) });
   const property = fc.property(fc.array(steps), (list) => {
     const builder = new BinaryBuilder();
     let model = '';
-    for (const { text, times, cut, offset } of list) {
+    for (const { text, times } of list) {
       for (let time = 0; time < times; time++) {
         builder.add(text);
         builder.addByte(time);
         model += text + String.fromCharCode(time);
       }
-      model = model.slice(0, Math.max(0, model.length - cut));
-      builder.truncate(model.length);
-      const start = offset % (model.length + 1);
-      expect([builder.length, builder.since(start)]).toEqual([model.length, model.slice(start)]);
     }
-    expect(builder.since(0)).toBe(model);
+    expect(builder.finish()).toBe(model);
   });
   void fc.assert(property, { seed: 1, numRuns: 200 });
 });
@@ -30,7 +27,7 @@ it('builds the same string as concatenation and slicing', () => {
 it('adds single bytes beyond the size of its buffer', () => {
   const builder = new BinaryBuilder();
   for (let count = 0; count < 5000; count++) builder.addByte(0xff);
-  expect(builder.since(0)).toBe('\xff'.repeat(5000));
+  expect(builder.finish()).toBe('\xff'.repeat(5000));
 });
 
 it.each([2, 3])('encodes a long array like its items in RESP%d', (protocol) => {

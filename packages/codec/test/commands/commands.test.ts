@@ -11,11 +11,12 @@ import {
   EffectKind,
   encodeCommandRequest,
   encodeCommandResult,
-  encodeEffect,
+  encodeEffectList,
   encodeReply,
   errorReply,
   keyOfStored,
   mapReply,
+  NewEffect,
   NULL_ARRAY,
   parseReply,
   REPLY_DEPTH_MAX,
@@ -31,6 +32,7 @@ import {
 import { CommandRequest, CommandResult, EffectList } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
+import { encodeEffect } from './encode-effect.js';
 
 function check(property, numRuns = 100): void {
   void fc.assert(property, { seed: 1, numRuns });
@@ -86,12 +88,12 @@ const { reply: replies } = fc.letrec((tie) => ({
   ),
 }));
 
+function newEffect({ kind, key, argument, value, first, second }) {
+  return new NewEffect(kind, key, argument, value, first, second);
+}
+
 function encodeEffects(list) {
-  return list
-    .map(({ kind, key, argument, value, first, second }) =>
-      encodeEffect(kind, key, argument, value, first, second),
-    )
-    .join('');
+  return binaryOf(encodeEffectList(list.map(newEffect)));
 }
 
 describe('binary strings', () => {
@@ -162,7 +164,8 @@ describe('effects', () => {
         expect(encodeEffects(list)).toBe(
           binaryOf(EffectList.encode({ effects: generated }).finish()),
         );
-        const decoded = decodeEffects(buffer(encodeEffects(list))).map((effect) => ({
+        const written = list.map(newEffect);
+        const decoded = [...decodeEffects(encodeEffectList(written)), ...written].map((effect) => ({
           kind: effect.kind,
           key: binaryOf(effect.bytes, effect.keyStart, effect.keyEnd),
           argument: binaryOf(effect.bytes, effect.argumentStart, effect.argumentEnd),
@@ -170,7 +173,7 @@ describe('effects', () => {
           first: effect.first,
           second: effect.second,
         }));
-        expect(decoded).toEqual(list);
+        expect(decoded).toEqual([...list, ...list]);
       }),
     );
   });
@@ -185,11 +188,13 @@ describe('effects', () => {
     ['a key that is not UTF-8', [EffectKind.PUT, '\xf0', '', '', 0, 0]],
     ['a copy to database 16', [EffectKind.COPY, 'k', '\xff\x10k', '', 0, 0]],
     ['a patch beyond the largest value', [EffectKind.PATCH, 'k', '', 'v', 64 * 1024 * 1024, 0]],
+    ['a TTL beyond the safe integers', [EffectKind.PUT, 'k', '', '', 2 ** 53, 0]],
     ['an empty tag', [EffectKind.TAG, 'k', '', '\n\0', 0, 0]],
     ['a repeated tag', [EffectKind.TAG, 'k', '', '\n\x01a\n\x01a', 0, 0]],
     ['a flush of database 16', [EffectKind.FLUSH, '', '', '', 16, 0]],
   ])('reject %s', (_name, fields) => {
     expect(() => decodeEffects(buffer(encodeEffect(...fields)))).toThrow(CodecError);
+    expect(() => encodeEffectList([new NewEffect(...fields)])).toThrow(CodecError);
   });
 });
 

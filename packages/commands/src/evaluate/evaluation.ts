@@ -89,7 +89,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   hasTaken = false;
   /** Whether it restores a backup, and may use the reserve for that. */
   isRestoring = false;
-  /** The size of the overlay's effects when the current unit began. */
+  /** The number of the overlay's effects when the current unit began. */
   #firstEffect = 0;
   readonly #databases: (Keyspace | undefined)[] = [];
   #caller: RequestContext = { authorizer: undefined, isReadOnly: true };
@@ -289,9 +289,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     try {
       const reply = command.run(this, args);
       if (this.#edited.length > 0) this.#finishCollections();
-      const { effectBytes } = savepoint;
-      if (this.overlay.effects.length > effectBytes) {
-        this.hasTaken ||= takes(command.name, effectBytes === this.#firstEffect);
+      const { effectCount } = savepoint;
+      if (this.overlay.effects.length > effectCount) {
+        this.hasTaken ||= takes(command.name, effectCount === this.#firstEffect);
       } else if (command === reserveCommand) {
         this.isRestoring = true;
       }

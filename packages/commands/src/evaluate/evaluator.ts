@@ -8,7 +8,7 @@ import {
   type CommandRequest,
   type CommandResult,
   type CommandUnit,
-  type EncodedChange,
+  type EffectList,
   encodeReply,
   errorReply,
   isArrayReply,
@@ -47,8 +47,8 @@ export interface RequestBudget {
 }
 
 export interface EvaluatedRequest extends CommandResult {
-  /** The encoded writes of each command or transaction that wrote. Each item gets one revision. */
-  readonly changes: readonly EncodedChange[];
+  /** The writes of each command or transaction that wrote. Each item gets one revision. */
+  readonly changes: readonly EffectList[];
   /** An upper bound on the encoded size of the replies and changes. */
   readonly bytes: number;
   /** Evaluation stopped before a command or transaction that needs a long run. */
@@ -122,7 +122,7 @@ export class Evaluator {
     const overlay = this.#overlay;
     const { protocol, units } = request;
     const replies: Bytes[] = [];
-    const changes: EncodedChange[] = [];
+    const changes: EffectList[] = [];
     let missingScripts = none;
     let bytes = 0;
     let replyBytes = 0;
@@ -180,7 +180,7 @@ export class Evaluator {
       replyBytes += reply.length;
       replies.push(reply);
       const change = overlay.finishChange(savepoint);
-      if (change !== '') changes.push(change);
+      if (change !== undefined) changes.push(change);
       // A transaction, or a command such as MSET, had keys in other shards. The caller sends it
       // another way, and the commands after it must not run before that.
       if (reply.startsWith('-CROSSSLOT') && mayRunAcross(unit)) break;

@@ -113,7 +113,7 @@ export class MemoryRoom {
   reserve(savepoint: Savepoint): Bytes | undefined {
     const overlay = this.#overlay;
     if (this.#bytesLeft === Number.POSITIVE_INFINITY) return undefined;
-    if (overlay.effects.length === savepoint.effectBytes) return undefined;
+    if (overlay.effects.length === savepoint.effectCount) return undefined;
     const { view } = overlay;
     const { hasTaken, isRestoring } = this.#evaluation;
     const growth = new Growth();

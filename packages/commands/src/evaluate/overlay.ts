@@ -4,17 +4,15 @@
  * can be undone back to a savepoint.
  */
 import {
-  addEffect,
-  BinaryBuilder,
   type Bytes,
   DATABASE_COUNT,
   databaseOfStored,
   EffectKind,
-  ENTRY_BYTES_FLOOR,
-  type EncodedChange,
+  type EffectList,
   type KeyPage,
   type KeyView,
   type LibraryTable,
+  NewEffect,
   type StoredValue,
 } from '@cashe/codec';
 import { LimitError } from '../errors.js';
@@ -35,7 +33,7 @@ const REPATCHED_PART: number = 1 / 64;
 
 export interface Savepoint {
   readonly undoCount: number;
-  readonly effectBytes: number;
+  readonly effectCount: number;
   readonly publicationCount: number;
   readonly outputBytes: number;
   readonly heldBytes: number;
@@ -61,7 +59,7 @@ export type Footprint = Pick<StoredValue, 'dataBytes' | 'expireAtMs' | 'type'>;
 
 export class Overlay {
   readonly view: KeyView;
-  readonly effects: BinaryBuilder = new BinaryBuilder();
+  readonly effects: NewEffect[] = [];
   readonly publications: Publication[] = [];
   /** The size of all effects and publications. */
   outputBytes = 0;
@@ -175,12 +173,10 @@ export class Overlay {
     if (!isListed) this.set(key, value);
   }
 
-  /** Returns the effects since the savepoint as one change, or '' if there are none. */
-  finishChange({ effectBytes }: Savepoint): EncodedChange {
+  /** Returns the effects since the savepoint as one change, or undefined if there are none. */
+  finishChange({ effectCount }: Savepoint): EffectList | undefined {
     this.#change++;
-    const bytes = this.effects.length - effectBytes;
-    if (bytes > ENTRY_BYTES_FLOOR) return this.effects.piecesSince(effectBytes);
-    return bytes > 0 ? this.effects.since(effectBytes) : '';
+    return this.effects.length > effectCount ? this.effects.slice(effectCount) : undefined;
   }
 
   record(
@@ -191,9 +187,9 @@ export class Overlay {
     first: number,
     second: number,
   ): void {
-    const start = this.effects.length;
-    addEffect(this.effects, kind, key, argument, value, first, second);
-    this.outputBytes += this.effects.length - start;
+    const effect = new NewEffect(kind, key, argument, value, first, second);
+    this.effects.push(effect);
+    this.outputBytes += effect.encodedBytes;
   }
 
   publish(publication: Publication): void {
@@ -274,7 +270,7 @@ export class Overlay {
     this.#undoStart = this.#undo.length;
     return {
       undoCount: this.#undo.length,
-      effectBytes: this.effects.length,
+      effectCount: this.effects.length,
       publicationCount: this.publications.length,
       outputBytes: this.outputBytes,
       heldBytes: this.#heldBytes,
@@ -286,7 +282,7 @@ export class Overlay {
   rollBack(savepoint: Savepoint): void {
     if (this.#undo.length > savepoint.undoCount) this.#undoWrites(savepoint.undoCount);
     this.#undoStart = savepoint.undoCount;
-    this.effects.truncate(savepoint.effectBytes);
+    this.effects.length = savepoint.effectCount;
     this.publications.length = savepoint.publicationCount;
     this.outputBytes = savepoint.outputBytes;
     this.#heldBytes = savepoint.heldBytes;

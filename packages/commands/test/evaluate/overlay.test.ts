@@ -1,6 +1,7 @@
-import { EffectKind, encodeEffect } from '@cashe/codec';
+import { binaryOf, EffectKind, encodeEffectList } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { encodeEffect } from '../../../codec/test/commands/encode-effect.js';
 import { Overlay } from '../../src/evaluate/overlay.js';
 import { CollectionValue, copyOf, Draft, withExpiry } from '../../src/evaluate/values.js';
 import { ModelMap } from '../support/model-server.js';
@@ -14,10 +15,10 @@ it('returns to any savepoint, although collections are edited in place', () => {
     const overlay = new Overlay({ lookup: () => undefined, size: () => 0 });
     const state = () => ({
       contents: keys.map((key) => overlay.lookup(key, false)?.elements.range(0, Infinity)),
-      effects: overlay.effects.since(0),
+      count: overlay.effects.length,
     });
     const saved = [];
-    let effects = '';
+    const effects = [];
     for (const [action, key, number] of steps) {
       const value = overlay.lookup(key, false);
       const other = key === 'a' ? 'b' : 'a';
@@ -28,7 +29,7 @@ it('returns to any savepoint, although collections are edited in place', () => {
         const [savepoint, expected] = saved.at(-1);
         overlay.rollBack(savepoint);
         expect(state()).toEqual(expected);
-        ({ effects } = expected);
+        effects.length = expected.count;
       } else if (action === 'size') {
         expect(overlay.size(0)).toBe(state().contents.filter(Boolean).length);
       } else if (action === 'flush') overlay.flush(number % 2);
@@ -45,9 +46,9 @@ it('returns to any savepoint, although collections are edited in place', () => {
       }
       const effect = [EffectKind.PUT, key, '', 'value'.repeat(number), number, 0];
       overlay.record(...effect);
-      effects += encodeEffect(...effect);
+      effects.push(encodeEffect(...effect));
     }
-    expect(overlay.effects.since(0)).toBe(effects);
+    expect(binaryOf(encodeEffectList(overlay.effects))).toBe(effects.join(''));
   });
   fc.assert(property, { numRuns: 200 });
 });

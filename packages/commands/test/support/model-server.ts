@@ -7,6 +7,7 @@ import {
   decodeLibraries,
   decodeReply,
   EffectKind,
+  encodeEffectList,
   NO_LIBRARIES,
   unitOf,
   valueTypes,
@@ -88,12 +89,12 @@ export class ModelServer {
       { authorizer, isReadOnly },
       { ...budget, ...this.budget },
     );
-    for (const change of result.changes) {
-      for (const effect of decodeEffects(bytesOfBinary([change].flat().join(''))))
-        this.#apply(effect);
+    const changes = result.changes.map((effects) => binaryOf(encodeEffectList(effects)));
+    for (const change of changes) {
+      for (const effect of decodeEffects(bytesOfBinary(change))) this.#apply(effect);
     }
     this.publications.push(...evaluator.publications);
-    return result;
+    return { ...result, changes };
   }
 
   #live(key) {

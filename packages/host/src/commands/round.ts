@@ -9,7 +9,7 @@ import {
   type CommandRequest,
   type DecodedOp,
   type DerivedLimits,
-  type EncodedChange,
+  type EffectList,
   type EntryPayload,
   FeatureFormat,
   isCoordinated,
@@ -18,7 +18,7 @@ import {
 } from '@cashe/codec';
 import { type Evaluator, type RequestContext, SkippedSlots } from '@cashe/commands';
 import {
-  decodeRound,
+  type DecodedOutcome,
   encodeOutcomes,
   envelopeBytesMax,
   type OpOutcome,
@@ -44,7 +44,7 @@ import { Reservations } from './reservations.js';
 import type { DecidingSpan, RoundSpans } from './round-spans.js';
 import { BatchBudget } from './work-budget.js';
 
-type Outcome = OpOutcome<Bytes, EncodedChange>;
+type Outcome = OpOutcome<Bytes, EffectList>;
 
 interface Leader {
   readonly store: StateMachine;
@@ -70,7 +70,7 @@ const ROUND_BYTES_MAX = 1024 * 1024;
 const HEADER_BYTES = 128;
 const CACHED_OP_BYTES = 64;
 
-const noChanges: readonly Bytes[] = Object.freeze([]);
+const noChanges: readonly EffectList[] = Object.freeze([]);
 const leftUndone: Outcome = { code: Code.OK, group: 0, result: '', changes: noChanges };
 
 export class Round {
@@ -83,6 +83,7 @@ export class Round {
   readonly #writes: QueuedWrite[] = [];
   readonly #envelopes: BatchEnvelope[] = [];
   readonly #batches: Uint8Array[] = [];
+  readonly #outcomes: DecodedOutcome[][] = [];
   /** The outcomes of the last batch, if they are so large that `build` needs a pause of its own. */
   #unencoded: Outcome[] | undefined;
   readonly #unlogged: UnloggedResult[] = [];
@@ -187,7 +188,7 @@ export class Round {
     const { publications } = this.#evaluator;
     return {
       data: undefined,
-      decoded: decodeRound(payload),
+      decoded: { payload, ops: [], outcomes: this.#outcomes },
       writes: this.#writes,
       control: undefined,
       onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
@@ -197,9 +198,10 @@ export class Round {
   }
 
   #encode(outcomes: readonly Outcome[]): void {
-    const encoded = encodeOutcomes(outcomes);
-    this.#batches.push(encoded);
-    this.#bytes += encoded.length;
+    const { bytes, decoded } = encodeOutcomes(outcomes);
+    this.#batches.push(bytes);
+    this.#outcomes.push(decoded);
+    this.#bytes += bytes.length;
   }
 
   #hasRoomFor({ batch, ops }: QueuedWrite): boolean {

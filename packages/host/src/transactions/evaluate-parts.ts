@@ -1,5 +1,5 @@
 /** Evaluates a shard's parts of a span in order, each of which sees the writes of those before. */
-import { allocate, type EncodedChange, packSlots, writeBinary } from '@cashe/codec';
+import { encodeEffectList, packSlots } from '@cashe/codec';
 import type { Evaluator } from '@cashe/commands';
 import { BatchBudget } from '../commands/work-budget.js';
 import type { LongRun } from '../pauses/long-runs.js';
@@ -49,16 +49,8 @@ export function evaluateParts(
     commands.makeRoomFor(evaluated.bytes);
     shared.bytesLeft -= evaluated.bytes;
     results[at] = { ...evaluated, slots: [...own.slots], hasWritten: evaluated.changes.length > 0 };
-    changes[position] = bytesOf(evaluated.changes[0] ?? '');
+    changes[position] = encodeEffectList(evaluated.changes[0] ?? []);
     published.set(position, [firstPublication, evaluator.publications.length]);
   }
   return { changes, published, results, slots };
-}
-
-function bytesOf(change: EncodedChange): Uint8Array {
-  const pieces = typeof change === 'string' ? [change] : change;
-  const bytes = allocate(pieces.reduce((sum, { length }) => sum + length, 0));
-  let end = 0;
-  for (const piece of pieces) end = writeBinary(piece, bytes, end);
-  return bytes;
 }

@@ -12,8 +12,10 @@ import {
   createReader,
   type DecodedEffect,
   decodeEffects,
-  type EncodedChange,
+  type EffectList,
+  effectListBytes,
   fieldBytes,
+  pushed,
   uintField,
   type WireReader,
   writeBinary,
@@ -36,45 +38,53 @@ export type DecodedOutcome = OpOutcome<Uint8Array, readonly DecodedEffect[]>;
 /** An upper bound on the encoded size of an op's outcome, excluding `result` and `changes`. */
 export const OUTCOME_OVERHEAD_BYTES = 12;
 
-/** Encodes one batch's outcomes. The list is empty if the leader did not evaluate the batch. */
-export function encodeOutcomes(outcomes: readonly OpOutcome<Bytes, EncodedChange>[]): Uint8Array {
+/**
+ * Encodes one batch's outcomes, and also returns what `decodeOutcomes` would. The list is empty if
+ * the leader did not evaluate the batch.
+ */
+export function encodeOutcomes(outcomes: readonly OpOutcome<Bytes, EffectList>[]): {
+  readonly bytes: Uint8Array;
+  readonly decoded: DecodedOutcome[];
+} {
   const bytes = allocate(outcomesBytes(outcomes));
+  const { buffer, byteOffset } = bytes;
   let pos = 0;
-  for (const outcome of outcomes) {
-    const { code, result, changes } = outcome;
+  const decoded = outcomes.map((outcome) => {
+    const { code, group, changes } = outcome;
+    let result = noResult;
     pos = writeHead(1, outcomeBytes(outcome), bytes, pos);
-    if (code !== Code.OK) pos = writeBinary(rejectionOf(outcome), bytes, pos);
-    else pos = writeBinary(result, bytes, writeHead(1, result.length, bytes, pos));
-    for (const change of changes) {
-      pos = writeHead(2, changeBytes(change), bytes, pos);
-      if (typeof change === 'string') pos = writeBinary(change, bytes, pos);
-      else for (const piece of change) pos = writeBinary(piece, bytes, pos);
+    if (code === Code.OK) {
+      const start = writeHead(1, outcome.result.length, bytes, pos);
+      pos = writeBinary(outcome.result, bytes, start);
+      result = new Uint8Array(buffer, byteOffset + start, pos - start);
+    } else {
+      pos = writeBinary(rejectionOf(outcome), bytes, pos);
     }
-  }
-  return bytes;
+    for (const effects of changes) {
+      pos = writeHead(2, effectListBytes(effects), bytes, pos);
+      for (const effect of effects) pos = effect.moveTo(bytes, pos);
+    }
+    return { code, group, result, changes };
+  });
+  return { bytes, decoded };
 }
 
-/** The size of what `encodeOutcomes` returns. */
-export function outcomesBytes(outcomes: readonly OpOutcome<Bytes, EncodedChange>[]): number {
+/** The size of the outcomes' encoding. */
+export function outcomesBytes(outcomes: readonly OpOutcome<Bytes, EffectList>[]): number {
   let size = 0;
   for (const outcome of outcomes) size += fieldBytes(outcomeBytes(outcome));
   return size;
 }
 
-function outcomeBytes(outcome: OpOutcome<Bytes, EncodedChange>): number {
+function outcomeBytes(outcome: OpOutcome<Bytes, EffectList>): number {
   const { code, result, changes } = outcome;
   let size = code === Code.OK ? fieldBytes(result.length) : rejectionOf(outcome).length;
-  for (const change of changes) size += fieldBytes(changeBytes(change));
+  for (const change of changes) size += fieldBytes(effectListBytes(change));
   return size;
 }
 
-function rejectionOf({ code, group }: OpOutcome<Bytes, EncodedChange>): Bytes {
+function rejectionOf({ code, group }: OpOutcome<Bytes, EffectList>): Bytes {
   return uintField(3, code) + uintField(4, group);
-}
-
-function changeBytes(change: EncodedChange): number {
-  if (typeof change === 'string') return change.length;
-  return change.reduce((sum, piece) => sum + piece.length, 0);
 }
 
 /** Results and effects are views into `batch`. Throws a CodecError if it is malformed. */
@@ -94,14 +104,15 @@ export function decodeOutcomes(batch: Uint8Array, opCount: number): DecodedOutco
 const noResult: Uint8Array = new Uint8Array(0);
 
 function readOutcome(reader: WireReader, batch: Uint8Array): DecodedOutcome {
-  const changes: DecodedEffect[][] = [];
+  let changes: DecodedEffect[][] = [];
   let result = noResult;
   let code: Code | undefined = Code.OK;
   let group = 0;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) result = reader.view();
-    else if (tag === 0x12) changes.push(decodeEffects(batch, reader.start(), reader.pos));
+    else if (tag === 0x12)
+      changes = pushed(changes, decodeEffects(batch, reader.start(), reader.pos));
     else if (tag === 0x18) code = codeOf(reader.uint32());
     else if (tag === 0x20) group = reader.uint32();
     else throw new CodecError(`OpOutcome: tag ${tag} is unknown`);

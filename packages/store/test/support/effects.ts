@@ -1,15 +1,16 @@
 import {
   type Bytes,
+  bytesField,
+  bytesOfBinary,
   COMMANDS_FORMAT,
   Code,
   DATABASE_COUNT,
   EffectKind,
-  encodeEffect,
   encodeTags,
   valueTypes,
 } from '@cashe/codec';
+import { encodeEffect } from '../../../codec/test/commands/encode-effect.js';
 import type { StateMachine } from '../../src/index.js';
-import { encodeOutcomes } from '../../src/log/round.js';
 import type { Driver } from './driver.js';
 
 export const effectFor = {
@@ -40,8 +41,8 @@ export function commit(driver: Driver, ...changes: readonly (readonly Bytes[])[]
 export function commitIn(formatVersion: number, driver: Driver, changes: Bytes[][]): void {
   if (driver.session === 0) throw new Error('open a session first');
   driver.sequence++;
-  const joined = changes.map((effects) => effects.join(''));
-  const batch = encodeOutcomes([{ code: Code.OK, group: 0, result: '', changes: joined }]);
+  const joined = changes.map((effects) => bytesField(2, effects.join(''))).join('');
+  const batch = bytesOfBinary(bytesField(1, bytesField(1, '') + joined));
   const evaluatedAfter = driver.machine.appliedIndex;
   const envelopes = [driver.envelope({})];
   const { responses } = driver.entry({ formatVersion, evaluatedAfter, envelopes }, [batch]);

@@ -6,7 +6,7 @@ import {
   type Bytes,
   type CommandUnit,
   EffectKind,
-  encodeEffect,
+  NewEffect,
   type Reply,
   storedKeyOf,
   type ValueType,
@@ -95,7 +95,7 @@ export class DryRun implements Destination {
   /** Returns the counted bytes that the effect frees. */
   #drop(kind: EffectKind, stored: Bytes, start: number, end: number): number {
     const before = this.#keys.bytes;
-    this.#keys.apply([encodeEffect(kind, stored, '', '', start, end)]);
+    this.#keys.apply([[new NewEffect(kind, stored, '', '', start, end)]]);
     return before - this.#keys.bytes;
   }
 }
