@@ -4,7 +4,7 @@
  * a binary string at once, rather than each argument. See docs/internals/commands.md.
  */
 import { CodecError } from '../errors.js';
-import { allocate } from '../wire/memory.js';
+import { allocate, pushed } from '../wire/memory.js';
 import { type Bytes, binaryOf, writeBinary } from './binary.js';
 import { bytesField, FieldReader, fieldBytes, uintField, writeHead } from './binary-fields.js';
 import type { Protocol } from './reply.js';
@@ -163,12 +163,12 @@ export function decodeCommandRequest(
 }
 
 function readUnit(reader: FieldReader): CommandUnit {
-  const commands: CommandArgs[] = [];
+  let commands: CommandArgs[] = [];
   let watches = none;
   let isTransaction = false;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x0a) commands.push(readCommand(reader));
+    if (tag === 0x0a) commands = pushed(commands, readCommand(reader));
     else if (tag === 0x10) isTransaction = reader.uint() !== 0;
     else if (tag === 0x1a) watches = appended(watches, reader.bytes());
     else throw unknownField('CommandUnit', tag);
@@ -202,10 +202,10 @@ export function encodeCommandResult({ replies, missingScripts }: CommandResult):
 /** The result shares no memory with `bytes`. Throws a CodecError if they are malformed. */
 export function decodeCommandResult(bytes: Uint8Array): CommandResult {
   const reader = new FieldReader(binaryOf(bytes));
-  const replies: Bytes[] = [];
+  let replies: Bytes[] = [];
   let missingScripts = none;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x0a) replies.push(reader.bytes());
+    if (tag === 0x0a) replies = pushed(replies, reader.bytes());
     else if (tag === 0x12) missingScripts = appended(missingScripts, reader.bytes());
     else throw unknownField('CommandResult', tag);
   }

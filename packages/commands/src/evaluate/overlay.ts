@@ -320,15 +320,15 @@ export class Overlay {
     savepoint: Savepoint,
     visit: (key: Bytes, before: Footprint | undefined, after: Footprint | undefined) => void,
   ): number {
-    const seen = new Set<Bytes>();
+    const seen = this.#undo.length > savepoint.undoCount + 1 ? new Set<Bytes>() : undefined;
     let tagBytes = 0;
     for (let at = savepoint.undoCount; at < this.#undo.length; at++) {
       const undo = this.#undo[at]!;
       if (undo.key === undefined) continue;
       tagBytes += undo.tagBytes;
-      if (seen.has(undo.key)) continue;
+      if (seen?.has(undo.key)) continue;
       const { key, previous } = undo;
-      seen.add(key);
+      seen?.add(key);
       const before =
         previous === undefined
           ? this.view.lookup(key, false)

@@ -148,6 +148,7 @@ const MAPPED = '::ffff:';
 
 /** The address without its port. For IPv6, the /64 prefix, which one site controls. */
 function networkOf(address: string): string {
+  if (address === '') return '';
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
   if (!host.includes(':')) return host;
   if (host.startsWith(MAPPED)) return host.slice(MAPPED.length);

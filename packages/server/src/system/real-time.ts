@@ -1,5 +1,5 @@
 /** The real clock, timers and random source that a node uses in production. */
-import { randomBytes } from 'node:crypto';
+import { randomInt } from 'node:crypto';
 import { type Random, type Scheduler as SessionScheduler, soonOf } from '@cashe/client/core';
 import type { Clock, Scheduler, TimerHandle } from '@cashe/host';
 
@@ -47,6 +47,7 @@ function handleOf(timer: NodeJS.Timeout): TimerHandle {
 }
 
 export const realRandom: Random = {
-  bytes8: () => randomBytes(8),
+  // Unlike randomBytes, randomInt draws from a pool and needs no native call.
+  bytes8: () => new Uint8Array(8).map(() => randomInt(256)),
   fraction: () => Math.random(),
 };

@@ -44,6 +44,8 @@ const LARGE_CHUNK_BYTES = 4096;
 const SKIPPED_BYTES_MAX = 256;
 /** In a command with more arguments, their overhead on the heap counts as input too. */
 const MANY_ARGUMENTS = 1024;
+/** Up to this count the array is allocated whole. V8 would grow an empty one to 17 slots. */
+const FEW_ARGUMENTS = 16;
 
 const INCOMPLETE = Number.POSITIVE_INFINITY;
 const INVALID = Number.NEGATIVE_INFINITY;
@@ -71,6 +73,7 @@ export class RequestParser {
   /** The input bytes that the current command has consumed so far. */
   #takenBytes = 0;
   #args: Bytes[] = [];
+  #argumentsRead = 0;
   #argumentsLeft = 0;
   #commandBytes = 0;
   #heapBytes = 0;
@@ -132,7 +135,9 @@ export class RequestParser {
   skip(): boolean {
     if (this.#argumentsLeft === 0 || this.#isSkipping) return false;
     this.#isSkipping = true;
-    this.skipped = this.#args.slice(0, 2).map((arg) => detached(arg.slice(0, SKIPPED_BYTES_MAX)));
+    this.skipped = this.#args
+      .slice(0, Math.min(2, this.#argumentsRead))
+      .map((arg) => detached(arg.slice(0, SKIPPED_BYTES_MAX)));
     this.#args = [];
     this.#takenBytes = 0;
     return true;
@@ -151,6 +156,8 @@ export class RequestParser {
       return new ProtocolError('unauthenticated multibulk length');
     }
     if (count <= 0) return undefined;
+    this.#args = count <= FEW_ARGUMENTS ? new Array<Bytes>(count) : [];
+    this.#argumentsRead = 0;
     this.#argumentsLeft = count;
     this.#commandBytes = count * ARGUMENT_BYTES;
     const isCountable = count <= MANY_ARGUMENTS || count <= argumentsMaxFor(this.commandBytesMax);
@@ -175,7 +182,7 @@ export class RequestParser {
       if (input.charCodeAt(end - 2) !== CR || input.charCodeAt(end - 1) !== LF) {
         return new ProtocolError('a bulk string is longer than its declared length');
       }
-      if (!this.#isSkipping) this.#args.push(input.slice(this.#pos, end - 2));
+      if (!this.#isSkipping) this.#args[this.#argumentsRead++] = input.slice(this.#pos, end - 2);
       this.#pos = end;
       this.#bulkLeft = 0;
       this.#argumentsLeft -= 1;

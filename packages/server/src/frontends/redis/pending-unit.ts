@@ -2,7 +2,7 @@
  * A unit (one command or one MULTI transaction) on its way to the leader, with what the pipeline
  * needs to send it.
  */
-import type { Bytes, CommandArgs, CommandUnit } from '@cashe/codec';
+import { type Bytes, type CommandArgs, type CommandUnit, pushed } from '@cashe/codec';
 import { type Command, isWrite, keysOf } from '@cashe/commands';
 import { ARGUMENT_BYTES } from './parser.js';
 import type { Script, ScriptCache } from './script-cache.js';
@@ -65,7 +65,7 @@ export class PendingUnit implements CommandUnit {
       else if (first > 0) this.key = args[first];
     }
     const sent = command.group === 'scripting' ? this.#byDigest(command, args, cache) : args;
-    this.commands.push(sent);
+    this.commands = pushed(this.commands, sent);
     this.bytes += COMMAND_BYTES + bytesOf(sent);
   }
 

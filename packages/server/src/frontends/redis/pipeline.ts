@@ -4,7 +4,7 @@
  * A unit stays in the queue until it has a reply. See docs/internals/commands.md.
  */
 import { mayRunAcross } from '@cashe/client/commands';
-import type { Bytes, CommandResult } from '@cashe/codec';
+import { type Bytes, type CommandResult, pushed } from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
 import { nextRequest } from './next-request.js';
@@ -49,7 +49,7 @@ export class Pipeline implements RequestListener {
 
   add(unit: PendingUnit): void {
     this.#owner.tracking?.queued(unit);
-    this.#units.push(unit);
+    this.#units = pushed(this.#units, unit);
     this.publishesViaLeader ||= unit.mayPublish;
     this.heldBytes += unit.heldBytes;
   }
