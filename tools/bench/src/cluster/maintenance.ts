@@ -50,11 +50,21 @@ export async function followerOf(cluster: ClusterProcess): Promise<NodeProcess> 
   return follower;
 }
 
+/** Runs `cashe` against the leader, and returns its output. */
+async function runCli(cluster: ClusterProcess, ...args: string[]): Promise<string> {
+  const { clientAddress } = await cluster.leader(MAINTENANCE_MS_MAX);
+  const words = [ownCommand, ...args, `--endpoint=${clientAddress}`];
+  return (await promisify(execFile)(process.execPath, words)).stdout;
+}
+
 /** Runs `cashe backup`, and deletes the file. */
 export async function takeBackup(cluster: ClusterProcess): Promise<void> {
   const file = join(cluster.dir, 'backup');
-  const { clientAddress } = await cluster.leader(MAINTENANCE_MS_MAX);
-  const args = [ownCommand, 'backup', file, `--endpoint=${clientAddress}`];
-  await promisify(execFile)(process.execPath, args);
+  await runCli(cluster, 'backup', file);
   rmSync(file);
+}
+
+/** Runs `cashe scan` with its default timeout. The first scan builds the ordered index. */
+export async function scanOneKey(cluster: ClusterProcess): Promise<void> {
+  if ((await runCli(cluster, 'scan', '--limit=1')) === '') throw new Error('the scan found no key');
 }

@@ -6,6 +6,7 @@ import type { ExtraPorts } from '../cluster/extra-ports.js';
 import {
   followerOf,
   MAINTENANCE_MS_MAX,
+  scanOneKey,
   takeBackup,
   untilCaughtUp,
   untilReplica,
@@ -59,11 +60,6 @@ async function receive(scene: Scene): Promise<void> {
   await untilCaughtUp(cluster, node);
 }
 
-async function index({ cashe }: Scene): Promise<void> {
-  const first = await cashe.scan({ timeoutMs: MAINTENANCE_MS_MAX })[Symbol.asyncIterator]().next();
-  if (first.done) throw new Error('the scan found no key');
-}
-
 async function split({ cluster }: Scene): Promise<void> {
   const { clientAddress } = await leaderOf(cluster);
   await splitGroup(clientAddress, { group: 0, into: 2 }, CALL_MS_MAX);
@@ -88,7 +84,7 @@ async function together(scene: Scene): Promise<void> {
 /** In order. The split is last, because a command cannot be atomic across shards. */
 export const steps: ReadonlyMap<string, Step> = new Map([
   ['snapshot', snapshot],
-  ['index', index],
+  ['index', ({ cluster }) => scanOneKey(cluster)],
   ['backup', ({ cluster }) => takeBackup(cluster)],
   // The SDK finds the leader itself.
   ...commandSteps.filter(([name]) => name !== 'sdk-mset@follower'),

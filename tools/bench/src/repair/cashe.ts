@@ -6,6 +6,7 @@ import { ClusterProcess } from '../cluster/cluster-process.js';
 import {
   followerOf,
   MAINTENANCE_MS_MAX,
+  scanOneKey,
   takeBackup,
   untilCaughtUp,
   untilReplica,
@@ -53,6 +54,7 @@ export async function measureCashe(
     await removeMember((await cluster.leader()).clientAddress, follower.id, CALL_MS_MAX);
     await withWrites('a new replica', () => addVoter(cluster, data));
     await withWrites('backup', () => takeBackup(cluster));
+    await withWrites('first scan', () => scanOneKey(cluster));
     return waitsMs;
   } finally {
     await sets?.stop();

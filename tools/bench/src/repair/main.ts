@@ -11,8 +11,9 @@ import { type Measure, type Phase, phases } from './subject.js';
 const usage = `usage: npm run bench -- repair [options]
 
 Loads three nodes. While one client writes, it restarts a follower after a crash, replaces it with
-an empty node, and takes a backup. It then does the same with the redis-server on the PATH, which
-restarts from an RDB file and makes its backup with SAVE. The defaults need 14 GiB of memory.
+an empty node, takes a backup and scans. It then measures the redis-server on the PATH, which
+restarts from an RDB file, makes its backup with SAVE and has no ordered scan. The defaults need
+14 GiB of memory.
 
   --keys N            default 20000000
   --value-bytes N     default 100
@@ -56,9 +57,10 @@ async function run(args: readonly string[]): Promise<number> {
   const waitsMs = await measureCashe(data, dataDir, measuring('Cashe', cashe));
   await measureRedis(data, dataDir, measuring('Redis', redis));
   const rows = phases.map((phase) => {
-    const [own = 0, other = 0, waitMs] = [cashe, redis, waitsMs].map((one) => one.get(phase));
+    const [own = 0, other, waitMs] = [cashe, redis, waitsMs].map((one) => one.get(phase));
     const wait = waitMs === undefined ? '' : grouped(waitMs);
-    return [phase, own.toFixed(1), other.toFixed(1), (own / other).toFixed(2), wait];
+    const compared = other === undefined ? ['', ''] : [other.toFixed(1), (own / other).toFixed(2)];
+    return [phase, own.toFixed(1), ...compared, wait];
   });
   say(`\n${markdownTable([header, ...rows])}`);
   return 0;

@@ -7,7 +7,13 @@ export interface DataSet {
   readonly valueBytes: number;
 }
 
-export const phases = ['load', 'restart of one node', 'a new replica', 'backup'] as const;
+export const phases = [
+  'load',
+  'restart of one node',
+  'a new replica',
+  'backup',
+  'first scan',
+] as const;
 export type Phase = (typeof phases)[number];
 
 /** Times `work` as one phase. */
