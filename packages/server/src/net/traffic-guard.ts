@@ -14,6 +14,7 @@ import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
 import { type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
 import { CHUNK_OVERHEAD_BYTES, MessageProgress } from './message-progress.js';
+import { SendProgress } from './send-progress.js';
 import { StreamTurn, type StreamTurns } from './stream-turn.js';
 
 export interface TrafficLimits {
@@ -100,6 +101,7 @@ interface Watched {
    */
   unsentBytes: number;
   stalledSinceMs: number;
+  readonly sending: SendProgress;
 }
 
 export class TrafficGuard {
@@ -166,6 +168,7 @@ export class TrafficGuard {
       sinceMs: nowMs,
       unsentBytes: 0,
       stalledSinceMs: nowMs,
+      sending: new SendProgress(),
     };
     connection.streams.set(stream, watched);
     stream.once('close', () => this.#forget(watched));
@@ -302,7 +305,8 @@ export class TrafficGuard {
     const isRead = stream.readableLength === 0 && watched.turn?.isWaiting !== true;
     if (isIncomplete && isRead && nowMs - watched.sinceMs > messageMsMax) return 'slowSender';
     const unsentBytes = stream.writableLength;
-    if (unsentBytes === 0 || unsentBytes < watched.unsentBytes) watched.stalledSinceMs = nowMs;
+    const hasShrunk = unsentBytes === 0 || unsentBytes < watched.unsentBytes;
+    if (hasShrunk || watched.sending.hasAdvanced(stream)) watched.stalledSinceMs = nowMs;
     watched.unsentBytes = unsentBytes;
     return nowMs - watched.stalledSinceMs > stallMsMax ? 'slowReader' : undefined;
   }

@@ -1,14 +1,17 @@
 // Unread responses are limited in bytes and time on every method: the slow client loses its stream
 // while others are served. The clients advertise a zero HTTP/2 window to a real server with small
 // limits.
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { until } from '../support/api-fixture.js';
 import {
   type Attacker,
   endStream,
   enhanceYourCalm,
+  frame,
+  frameType,
   grpcMessage,
   setting,
+  uint32,
 } from './support/attacker.js';
 import { AttackedPort, methods } from './support/port.js';
 
@@ -21,6 +24,7 @@ let port: AttackedPort | undefined;
 afterEach(() => {
   port?.close();
   port = undefined;
+  jest.useRealTimers();
 });
 
 const rejectedCount = (attacker: Attacker): number =>
@@ -42,6 +46,32 @@ describe('unread responses', () => {
     attacker.data(3, grpcMessage(Buffer.alloc(0)), endStream);
     await until(() => rejectedCount(attacker) === 2);
     expect(await port.serves()).toBe(true);
+  });
+
+  it('do not include a large one for as long as it is being read', async () => {
+    const doNotFake = [
+      'nextTick',
+      'queueMicrotask',
+      'setImmediate',
+      'clearImmediate',
+      'setTimeout',
+      'clearTimeout',
+    ];
+    jest.useFakeTimers({ doNotFake });
+    port = await AttackedPort.start({ stallMsMax: 1000 });
+    await storeValue(900 * kib);
+    const reader = await port.attacker(noWindow);
+    reader.open(1, methods.get);
+    reader.data(1, getRequest, endStream);
+    const allow = (stream) => frame(frameType.windowUpdate, 0, stream, uint32(64 * kib));
+    for (let windows = 1; windows <= 8; windows++) {
+      reader.send(allow(0), allow(1));
+      await until(() => reader.receivedBytes > windows * 64 * kib || rejectedCount(reader) > 0);
+      jest.advanceTimersByTime(500);
+    }
+    expect(rejectedCount(reader)).toBe(0);
+    jest.advanceTimersByTime(1500);
+    await until(() => rejectedCount(reader) === 1);
   });
 
   it('hold no more than connectionBytesMax over all calls of a connection', async () => {

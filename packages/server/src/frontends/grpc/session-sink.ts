@@ -9,6 +9,7 @@ import {
   type SessionResponse,
 } from '@cashe/codec';
 import type { StatusObject } from '@grpc/grpc-js';
+import { SendProgress } from '../../net/send-progress.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { OutputAccount } from '../shared/output-budget.js';
 import type { SessionSink } from '../shared/session-stream.js';
@@ -37,6 +38,7 @@ interface GrpcSinkOptions {
 export class GrpcSessionSink implements SessionSink {
   bufferedBytes = 0;
   readonly #options: GrpcSinkOptions;
+  readonly #sending = new SendProgress();
   #stallTimer: TimerHandle | undefined;
   /** Framed responses that wait for the write in flight. */
   readonly #unsent: Uint8Array[] = [];
@@ -147,8 +149,9 @@ export class GrpcSessionSink implements SessionSink {
 
   #watchForStall(): void {
     this.#stopWatching();
-    const { scheduler, stallMs, onStalled } = this.#options;
+    const { scheduler, stallMs, stream, onStalled } = this.#options;
     this.#stallTimer = scheduler.schedule(stallMs, () => {
+      if (this.#sending.hasAdvanced(stream)) return this.#watchForStall();
       onStalled();
       this.reset();
     });
