@@ -5,7 +5,7 @@ import {
   type StreamMessage,
 } from './raft-codec.js';
 
-/** Sent messages are removed from the front of the queue array once this many have accumulated. */
+/** Cleared slots are removed from the front of the queue array once this many have accumulated. */
 const SENT_MAX = 1024;
 
 type OutboxLimits = Readonly<{
@@ -30,8 +30,8 @@ export class Outbox {
   readonly #write: WriteFrame;
   #urgent: GroupedMessage[] = [];
   #urgentBytes = 0;
-  /** Queued AppendEntries requests, in order. Those before `#bulkHead` have been sent. */
-  #bulk: GroupedMessage[] = [];
+  /** Queued AppendEntries requests, in order. Sent ones are cleared, to free their entries. */
+  #bulk: (GroupedMessage | undefined)[] = [];
   #bulkHead = 0;
   #bulkBytes = 0;
   #aheadBytes = 0;
@@ -110,7 +110,7 @@ export class Outbox {
       messages.push(next);
       bytes += nextBytes;
       this.#bulkBytes -= nextBytes;
-      this.#bulkHead++;
+      this.#bulk[this.#bulkHead++] = undefined;
     }
     this.#compact();
     return messages;
