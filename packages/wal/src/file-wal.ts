@@ -38,8 +38,6 @@ import { SegmentDeleter } from './segment-deleter.js';
 import { SegmentPreparer } from './segment-preparer.js';
 
 const BUFFER_BYTES_MIN = 64 * 1024;
-/** The buffer shrinks after this many consecutive blocks that need at most a quarter of it. */
-const SMALL_BLOCKS_MAX = 256;
 
 export interface WalEnvironment {
   readonly clock: Clock;
@@ -64,7 +62,12 @@ export class FileWal implements Wal {
   readonly #sizes: WalSizes;
   readonly #groups: Groups;
   readonly #segments: Segment[];
-  readonly #buffer: BlockBuffer;
+  readonly #directory: Directory;
+  /**
+   * Blocks are encoded into this. It never shrinks: the sync thread shares it, and rarely collects
+   * garbage, so replaced buffers would pile up.
+   */
+  #buffer: Uint8Array = new Uint8Array(0);
   readonly #preparer: SegmentPreparer;
   readonly #deleter: SegmentDeleter;
   readonly #reader: EntryReader;
@@ -94,7 +97,7 @@ export class FileWal implements Wal {
     this.#prepared = recovered.prepared;
     this.#endOffset = recovered.endOffset;
     this.#lastNumber = recovered.lastNumber;
-    this.#buffer = new BlockBuffer(directory);
+    this.#directory = directory;
     this.#preparer = new SegmentPreparer(directory, environment.scheduler, sizes.segmentBytes);
     this.#deleter = new SegmentDeleter(directory, (error) => this.#fail(error));
     this.#reader = new EntryReader(this.#groups, this.#segments, environment.scheduler);
@@ -234,7 +237,8 @@ export class FileWal implements Wal {
   ): void {
     const total = blockBytes(payloadBytes);
     assert(offset + total <= segment.bytes, 'a block fits its segment');
-    const buffer = this.#buffer.take(total);
+    if (total > this.#buffer.length) this.#buffer = this.#directory.allocate(bufferSizeFor(total));
+    const buffer = this.#buffer;
     const writer = new ByteWriter(buffer, BLOCK_HEADER_BYTES);
     encode(writer);
     assert(
@@ -339,32 +343,6 @@ function closeAll(
       left -= 1;
       if (left === 0) done(failure);
     });
-  }
-}
-
-/**
- * The reusable buffer that WAL blocks are encoded into. It grows to fit large blocks and shrinks
- * again after a run of small blocks.
- */
-class BlockBuffer {
-  readonly #directory: Directory;
-  #bytes: Uint8Array;
-  #smallBlocks = 0;
-
-  constructor(directory: Directory) {
-    this.#directory = directory;
-    this.#bytes = directory.allocate(BUFFER_BYTES_MIN);
-  }
-
-  /** Returns a buffer of at least `bytes` bytes. Its previous contents are not preserved. */
-  take(bytes: number): Uint8Array {
-    const size = bufferSizeFor(bytes);
-    this.#smallBlocks = size * 4 <= this.#bytes.length ? this.#smallBlocks + 1 : 0;
-    if (size > this.#bytes.length || this.#smallBlocks > SMALL_BLOCKS_MAX) {
-      this.#bytes = this.#directory.allocate(size);
-      this.#smallBlocks = 0;
-    }
-    return this.#bytes;
   }
 }
 
