@@ -153,8 +153,11 @@ function recall(store: StateMachine, history: ChangeHistory): void {
   store.watchChanges(history);
 }
 
+/** A running replica keeps as much, and reads older entries from the WAL. */
+const APPLIED_BYTES_MAX: number = 8 * 1024 * 1024;
+
 /**
- * Collects the in-memory log during replay, keeping at most `tailBytesMax` of applied entries.
+ * Collects the in-memory log during replay, keeping at most APPLIED_BYTES_MAX of applied entries.
  * `base` is the index, term and configuration just before the first entry kept.
  */
 class BootTail {
@@ -183,7 +186,8 @@ class BootTail {
     this.#entries.push({ ...entry, data: ownedBytes(entry.data) });
     this.#bytes += entry.data.length;
     if (entry.kind === 'normal') this.lastNormal = entry;
-    while (this.#bytes > this.#parts.tailBytesMax && this.#head < this.#entries.length) {
+    const bytesMax = Math.min(APPLIED_BYTES_MAX, this.#parts.tailBytesMax);
+    while (this.#bytes > bytesMax && this.#head < this.#entries.length) {
       const oldest = this.#entries[this.#head] as Entry;
       if (oldest.index > appliedIndex) break;
       this.#drop(oldest);
