@@ -36,12 +36,19 @@ interface Request {
 interface Slice {
   readonly bytes: Uint8Array;
   readonly from: number;
+  /** Whether it is one block, whose checksum has been verified. */
+  readonly isChecked: boolean;
 }
 
 export class EntryReader {
   readonly #groups: Groups;
   readonly #segments: readonly Segment[];
   readonly #scheduler: Scheduler;
+  /**
+   * The large block in which the last read ended. Entries are views of what was loaded, so loading
+   * it for each of them would multiply both the I/O and the memory.
+   */
+  #unfinished: { readonly segment: Segment; readonly slice: Slice } | undefined;
 
   /** `segments` is the WAL's live segment list, oldest first. */
   constructor(groups: Groups, segments: readonly Segment[], scheduler: Scheduler) {
@@ -63,7 +70,10 @@ export class EntryReader {
     const request = { tracked, replicaId, segment, lastOffset, fromIndex, bytesMax, done };
     const wanted = Math.min(Math.max(bytesMax, SLICE_BYTES_MIN), SLICE_BYTES_MAX);
     segment.readers += 1;
-    this.#load(request, entries.offset(item), wanted);
+    const kept = this.#unfinished;
+    if (kept?.segment === segment && kept.slice.from === entries.offset(item)) {
+      this.#scheduler.defer(() => this.#extract(request, kept.slice));
+    } else this.#load(request, entries.offset(item), wanted);
   }
 
   #segment(sequence: number): Segment {
@@ -81,7 +91,7 @@ export class EntryReader {
       if (read < into.length) {
         return end(request, corrupt(file.path, offset + read, 'unexpected end of file'), []);
       }
-      this.#extract(request, { bytes: into, from: offset });
+      this.#extract(request, { bytes: into, from: offset, isChecked: false });
     });
   }
 
@@ -93,7 +103,11 @@ export class EntryReader {
       return;
     }
     try {
-      end(request, undefined, entriesIn(request, slice));
+      const found = entriesIn(request, slice);
+      const isKept = whole === slice.bytes.length && hasSuccessorInBlock(request, found);
+      const { segment } = request;
+      this.#unfinished = isKept ? { segment, slice: { ...slice, isChecked: true } } : undefined;
+      end(request, undefined, found);
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
       end(request, corrupt(request.segment.file.path, slice.from, error.message), []);
@@ -130,6 +144,13 @@ function entriesIn(request: Request, slice: Slice): Entry[] {
   return found;
 }
 
+function hasSuccessorInBlock({ tracked }: Request, found: readonly Entry[]): boolean {
+  const index = found.at(-1)?.index;
+  if (index === undefined || index >= tracked.lastIndex) return false;
+  const { entries } = tracked;
+  return entries.offset(entries.find(index + 1)) === entries.offset(entries.find(index));
+}
+
 /** The block's payload, or undefined if the slice ends inside it. Throws on a corrupt block. */
 function payloadAt(segment: Segment, slice: Slice, offset: number): Uint8Array | undefined {
   if (offset >= slice.from + slice.bytes.length) return undefined;
@@ -137,7 +158,7 @@ function payloadAt(segment: Segment, slice: Slice, offset: number): Uint8Array |
   if (header === undefined) throw new MalformedBytes('no valid block');
   const bytes = slice.bytes.subarray(offset - slice.from);
   if (bytes.length < blockBytes(header.payloadBytes)) return undefined;
-  if (!checkBlock(bytes, header)) throw new MalformedBytes('CRC mismatch');
+  if (!slice.isChecked && !checkBlock(bytes, header)) throw new MalformedBytes('CRC mismatch');
   return blockPayload(bytes, header);
 }
 

@@ -442,3 +442,18 @@ describe('replicas', () => {
 function withoutFirst(log: { readonly firstIndex: number }): unknown {
   return { ...log, firstIndex: 0 };
 }
+
+describe('a large block', () => {
+  it('is loaded once when its entries are read one by one', async () => {
+    const sizes = { segmentBytes: 2 ** 20, blockBytesMax: 2 ** 18 };
+    const wal = await openTestWal(new SteppedDisk().root, sizes);
+    await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
+    const written = entries(1, 8, 1, 40_000);
+    await append(wal, records(0, { entries: written.slice(0, 4) }));
+    await append(wal, records(0, { entries: written.slice(4) }));
+    const read = [];
+    for (const { index } of written) read.push(...(await readOnce(wal, 0, index, 1)));
+    expect(texts(read)).toEqual(texts(written));
+    expect(new Set(read.map(({ data }) => data.buffer)).size).toBe(2);
+  });
+});
