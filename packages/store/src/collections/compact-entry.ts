@@ -59,11 +59,11 @@ export class Parts {
     this.isFirstText = first === TEXT;
     this.isSecondText = second === TEXT;
     if (first === TEXT) {
-      first = lengthAt(run, at);
+      first = run[at]! < 0x80 ? run[at]! : lengthAt(run, at);
       at = lengthEnd(run, at);
     }
     if (second === TEXT) {
-      second = lengthAt(run, at);
+      second = run[at]! < 0x80 ? run[at]! : lengthAt(run, at);
       at = lengthEnd(run, at);
     }
     this.start = at;

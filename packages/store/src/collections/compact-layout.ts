@@ -166,6 +166,8 @@ export class CompactLayout implements Layout {
   }
 
   unpack(run: Uint8Array, start: number, end: number, items: Bytes[]): void {
+    /** The whole range, from which text values are sliced. */
+    let stored: Bytes | undefined;
     let length = 0;
     let count = 0;
     for (let at = start; at < end; at = parts.end) {
@@ -175,13 +177,20 @@ export class CompactLayout implements Layout {
         length = 0;
         count = 0;
       }
-      if (isLarge) items.push(this.elementAt(run, at), this.valueAt(run, at));
-      else {
-        length = this.unpackElement(run, length);
-        ends[count++] = length;
-        length = this.unpackValue(run, length);
-        ends[count++] = length;
+      if (isLarge) {
+        items.push(this.elementAt(run, at), this.valueAt(run, at));
+        continue;
       }
+      length = this.unpackElement(run, length);
+      ends[count++] = length;
+      if (this.hasTextValue) {
+        stored ??= binaryOf(run, start, end);
+        items.push('', stored.slice(parts.middle - start, parts.end - start));
+      } else {
+        length = this.unpackValue(run, length);
+        items.push('', '');
+      }
+      ends[count++] = length;
     }
     flush(count, items);
   }
@@ -275,10 +284,12 @@ function unpackName(run: Uint8Array, to: number): number {
   return unpackDecimal(run, start, middle, unpacked, to);
 }
 
+/** Fills in those of the last `count` items that have been written to `unpacked`. */
 function flush(count: number, items: Bytes[]): void {
   if (count === 0) return;
   const text = binaryOf(unpacked, 0, ends[count - 1]);
+  const first = items.length - count;
   for (let at = 0, start = 0; at < count; start = ends[at++]!) {
-    items.push(text.slice(start, ends[at]));
+    if (ends[at] !== start) items[first + at] = text.slice(start, ends[at]);
   }
 }

@@ -17,6 +17,11 @@ const LOW_BYTES = 4;
 const LOW_END = 1e9;
 const ZERO = 0x30;
 const POWERS_OF_TEN = Int32Array.from({ length: LOW_DIGITS + 1 }, (_, power) => 10 ** power);
+/** The two digits of each number below 100, the first in the upper byte. */
+const DIGIT_PAIRS = Uint16Array.from(
+  { length: 100 },
+  (_, number) => 256 * (ZERO + Math.floor(number / 10)) + ZERO + (number % 10),
+);
 
 /** Writes the integer in as few bytes as possible, least significant first; none for 0. */
 export const writeInteger = (integer: number, into: Uint8Array, to: number): number => {
@@ -98,10 +103,15 @@ export const writeDecimal = (integer: number, into: Uint8Array, to: number): num
 };
 
 const writeDigits = (integer: number, count: number, into: Uint8Array, to: number): number => {
-  for (let at = to + count - 1, rest = integer | 0; at >= to; at--) {
-    const next = (rest / 10) | 0;
-    into[at] = ZERO + rest - next * 10;
+  let at = (to + count) | 0;
+  let rest = integer | 0;
+  for (; at > to + 1; at -= 2) {
+    const next = (rest / 100) | 0;
+    const pair = DIGIT_PAIRS[rest - next * 100]!;
+    into[at - 2] = pair >> 8;
+    into[at - 1] = pair;
     rest = next;
   }
+  if (at > to) into[to] = ZERO + (rest % 10);
   return to + count;
 };
