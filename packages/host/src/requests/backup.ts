@@ -7,7 +7,7 @@ import { Code } from '@cashe/codec';
 import { SavedEntries, type SavedEntry, type SavedPart, type SavedState } from '@cashe/store';
 import type { Clock } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import type { SnapshotReader } from '../storage-ports.js';
+import { CHUNKS_PER_READ, type SnapshotReader } from '../storage-ports.js';
 
 type Saved = readonly (SavedEntry | SavedPart)[];
 
@@ -16,6 +16,7 @@ type Saved = readonly (SavedEntry | SavedPart)[];
  * chunk can hold tens of thousands of elements, and converting those would stall the event loop.
  */
 const STEP_BYTES: number = 32 * 1024;
+const STEPS_MAX = 8;
 
 const CUT_PASSED =
   'the shard has no snapshot from before later transactions: start the backup again';
@@ -93,8 +94,9 @@ function begin(
   let rest: Uint8Array | undefined;
   const step = (bytes: Uint8Array, taken: Parameters<Backup['read']>[0]): void => {
     const entries: (SavedEntry | SavedPart)[] = [];
-    for (rest = bytes; rest !== undefined; ) {
-      const input = rest.subarray(0, STEP_BYTES);
+    rest = bytes;
+    for (let steps = 0; rest !== undefined && steps < STEPS_MAX; steps++) {
+      const input: Uint8Array = rest.subarray(0, STEP_BYTES);
       const result = caught(() => saved.push(input));
       if (result instanceof Error) {
         taken(result, undefined);
@@ -115,7 +117,7 @@ function begin(
     reader.read((error, bytes) => {
       if (bytes !== undefined) step(bytes, taken);
       else taken(error ?? caught(() => void saved.finish()), undefined);
-    });
+    }, CHUNKS_PER_READ);
   };
   next((error, entries) => {
     const { state } = saved;
