@@ -127,17 +127,18 @@ const opValues = {
 const stored = {
   isStrict: true,
   imports: [
-    "import { CodecError, seenOnce, type WireReader, type WireWriter } from '@cashe/codec';",
+    "import { binaryOf, bytesOfBinary, CodecError, seenOnce, type WireReader, type WireWriter } from '@cashe/codec';",
     "import { knownCode } from '../known-code.js';",
   ],
   exports: [
-    ...each('read write', 'BatchEnvelope StateDigest EntryPart MoveKeysCommand'),
+    ...each('read write', 'BatchEnvelope StateDigest EntryPart MoveKeysCommand RoundPremises'),
     'readOpException',
   ],
   messages: {
     BatchEnvelope: { fields: { verdicts: { name: 'rejections', type: 'LoggedRejection' } } },
     LoggedRejection: { proto: 'Verdict', fields: { code: { decode: 'knownCode' } } },
     OpException: { fields: { code: { decode: 'knownCode' }, result: view } },
+    SeenKey: { fields: { key: { decode: 'binaryOf', encode: 'bytesOfBinary' } } },
     EntryPart: { fields: { data: { name: 'bytes' } } },
     MoveKeysCommand: { fields: { keys: { ...view, ...zeroIfAbsent } } },
   },

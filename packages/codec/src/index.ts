@@ -464,6 +464,8 @@ export type {
   ReadBatch,
   ReadResponse,
   ReadResult,
+  RoundPremises,
+  SeenKey,
   ServerHello,
   SessionCallResponse,
   SessionRequest,

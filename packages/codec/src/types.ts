@@ -199,6 +199,23 @@ export interface EntryHeader {
    * that they ran against. The batches then hold results and writes instead of ops.
    */
   readonly evaluatedAfter?: number;
+  /** Set if they ran before that index was applied. */
+  readonly premises?: RoundPremises | undefined;
+}
+
+/** What must hold for an early round to be applied. */
+export interface RoundPremises {
+  readonly keys: readonly SeenKey[];
+  /** The least `KeyView.bytesLeft` and `entriesLeft`. */
+  readonly roomBytes: number;
+  readonly roomEntries: number;
+}
+
+/** A key in its stored form, as a command found it. Its revision is 0 if it did not exist. */
+export interface SeenKey {
+  readonly key: string;
+  readonly revision: number;
+  readonly expireAtMs: number;
 }
 
 /** A decoded log entry: the header and the unmodified bytes of each batch in `header.envelopes`. */

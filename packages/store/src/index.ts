@@ -37,6 +37,7 @@ export {
   envelopeBytesMax,
   formatOfHints,
   recencyHintBytesMax,
+  seenKeyBytesMax,
 } from './log/entry.js';
 export { partsOf, StagedEntry } from './log/parts.js';
 export {
@@ -46,6 +47,7 @@ export {
   OUTCOME_OVERHEAD_BYTES,
   outcomesBytes,
 } from './log/round.js';
+export { admitBatches } from './premises.js';
 export { RecencyHints } from './recency-hints.js';
 export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { ScratchKeys } from './scratch-keys.js';
@@ -70,6 +72,7 @@ export type {
   KeyRange,
   NodeRecord,
   PlacedReplica,
+  RecordingView,
   Restorer,
   RoundAdmission,
   SessionPosition,

@@ -63,6 +63,7 @@ import { DIGESTS_KEPT_MAX, EVICTIONS_PER_ENTRY_MAX, EXPIRE_PER_ENTRY_MAX } from 
 import { StagedEntry } from './log/parts.js';
 import type { DecodedOutcome } from './log/round.js';
 import { count, scan } from './order/scan.js';
+import { premisesHold, RecordingEngineView } from './premises.js';
 import type { RecencyHints } from './recency-hints.js';
 import { applyRound, rejectRound } from './round.js';
 import { TableAdmission } from './sessions/round-admission.js';
@@ -92,6 +93,7 @@ import type {
   NodeRecord,
   NumberedBatch,
   PlacedReplica,
+  RecordingView,
   RoundAdmission,
   ScanQuery,
   SessionPosition,
@@ -306,6 +308,10 @@ export class Store implements StateMachine {
 
   keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView {
     return createKeyView(this.engine, Math.max(this.engine.nowMs, clusterTimeMs), hints);
+  }
+
+  recordingView(clusterTimeMs: number, hints?: RecencyHints): RecordingView {
+    return new RecordingEngineView(this.engine, Math.max(this.engine.nowMs, clusterTimeMs), hints);
   }
 
   get revision(): number {
@@ -685,6 +691,9 @@ export class Store implements StateMachine {
     outcomes: readonly (readonly DecodedOutcome[])[],
   ): readonly BatchResponse[] {
     if (header.evaluatedAfter !== index - 1) return rejectRound(header.envelopes);
+    if (header.premises !== undefined && !premisesHold(this, header, header.premises, outcomes)) {
+      return rejectRound(header.envelopes);
+    }
     const responses = applyRound(this, header.envelopes, outcomes);
     if (header.span?.kind === 'decision') {
       this.engine.spans.decide(header.span);

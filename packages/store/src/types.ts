@@ -17,6 +17,7 @@ import type {
   ReadResult,
   ScanPage,
   ScanRange,
+  SeenKey,
   Settings,
   StateDigest,
 } from '@cashe/codec';
@@ -154,6 +155,13 @@ export interface RoundAdmission {
   executed(batch: NumberedBatch, responseBytes: number): void;
 }
 
+export interface RecordingView extends KeyView {
+  /** The keys that were looked up, each once. */
+  readonly seen: readonly SeenKey[];
+  /** Whether anything but single keys was read. */
+  readonly sawMore: boolean;
+}
+
 export interface IdleSession {
   readonly id: number;
   readonly owner: string;
@@ -250,6 +258,8 @@ export interface StateMachine {
    * is valid until the next entry is applied.
    */
   keyView(clusterTimeMs: number, hints?: RecencyHints): KeyView;
+  /** Returns a `keyView` for an early round. */
+  recordingView(clusterTimeMs: number, hints?: RecencyHints): RecordingView;
   /** The revision of the latest change. A key listener may read it. */
   readonly revision: number;
   /** Reports all future changes of keys to the listener. Undefined unsubscribes. */

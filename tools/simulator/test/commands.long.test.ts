@@ -66,6 +66,17 @@ describe('simulated command clients', () => {
     expect(unseen).toEqual([]);
   });
 
+  it('have several rounds in flight in a full cache, of which apply rejects some', async () => {
+    const swarm = { splitGapMs: 0, entriesMax: 12, commandTags: 6, thinkMs: 5 };
+    const seen = { earlyRounds: 0, rejectedRounds: 0, evictions: 0 };
+    const names = Object.keys(seen) as (keyof typeof seen)[];
+    for (let seed = 2; seed < 10 && names.some((name) => seen[name] === 0); seed++) {
+      const counts = await countsOf(seed, swarm);
+      for (const name of names) seen[name] += counts[name];
+    }
+    expect(names.filter((name) => seen[name] === 0)).toEqual([]);
+  });
+
   it('get consistent replies while their keys expire and are evicted', async () => {
     const { units, evictions, expiries } = await countsOf(2, { splitGapMs: 0, entriesMax: 12 });
     expect(Math.min(units, evictions, expiries)).toBeGreaterThan(0);

@@ -37,6 +37,8 @@ export const FeatureFormat = {
   stringEdits: 18,
   /** A snapshot may have records before their turn in LRU order. */
   earlyRecords: 18,
+  /** A round may be evaluated while other entries are in flight. */
+  earlyRounds: 18,
   /** Shards merge, and splits reuse the retired ones. */
   merges: 18,
   /** Transactions span shards. */

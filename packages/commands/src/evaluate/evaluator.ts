@@ -105,6 +105,11 @@ export class Evaluator {
     return this.#evaluation.format;
   }
 
+  /** With at least this `bytesLeft` and `entriesLeft`, no result depends on the free memory. */
+  get neededRoom(): { readonly bytes: number; readonly entries: number } {
+    return this.#evaluation.memory.needed;
+  }
+
   /** What to publish once all evaluated requests have committed. */
   get publications(): readonly Publication[] {
     return this.#overlay.publications;

@@ -83,6 +83,10 @@ class Growth {
 }
 
 export class MemoryRoom {
+  /** The least room with which all units so far fit and the cache is never nearly full. */
+  readonly needed = { bytes: 0, entries: 0 };
+  #addedBytes = 0;
+  #addedEntries = 0;
   readonly #evaluation: Evaluation;
   readonly #overlay: Overlay;
   readonly #backlog: Backlog;
@@ -124,6 +128,7 @@ export class MemoryRoom {
     });
     const { entries } = growth;
     const bytes = growth.bytes + tagBytes;
+    this.#need(bytes + growth.evictableBytes, entries + growth.evictableEntries);
     const isWorker = this.#backlog.fillsCache && growth.isBookkeeping;
     const share = hasTaken || isRestoring ? 1 : isWorker ? 1 / 2 : 0;
     const bytesMax = this.#bytesLeft + share * view.reserveBytes;
@@ -142,7 +147,17 @@ export class MemoryRoom {
     }
     this.#bytesLeft -= bytes;
     this.#entriesLeft -= entries;
+    this.#addedBytes += bytes;
+    this.#addedEntries += entries;
     return undefined;
+  }
+
+  #need(bytes: number, entries: number): void {
+    const { needed } = this;
+    const { reserveBytes, reserveEntries } = this.#overlay.view;
+    needed.bytes = Math.max(needed.bytes, this.#addedBytes + Math.max(0, bytes) + reserveBytes);
+    const allEntries = this.#addedEntries + Math.max(0, entries) + reserveEntries;
+    needed.entries = Math.max(needed.entries, allEntries);
   }
 
   /**

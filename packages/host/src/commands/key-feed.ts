@@ -98,6 +98,11 @@ export class KeyFeed {
     this.#hasWaiters = true;
   }
 
+  /** Whether revisions are attributed, which an early round might take instead. */
+  get hasWriters(): boolean {
+    return this.#writers.size > 0;
+  }
+
   /** Forgets the writers of the previous round, which may not have been committed. */
   beginRound(): void {
     if (this.#writers.size > 0) this.#writers.clear();

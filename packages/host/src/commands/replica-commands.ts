@@ -13,6 +13,7 @@ import {
   ENTRY_BYTES_FLOOR,
   FeatureFormat,
   isCoordinated,
+  type KeyView,
   keyOfStored,
   type Origin,
   SLOT_COUNT,
@@ -121,6 +122,10 @@ export class ReplicaCommands {
 
   /** Returns an evaluator of the applied state at `clusterTimeMs`. */
   evaluator(clusterTimeMs: number, hints: RecencyHints | undefined, isSpan = false): Evaluator {
+    return this.evaluatorOf(this.#replica.store.keyView(clusterTimeMs, hints), isSpan);
+  }
+
+  evaluatorOf(view: KeyView, isSpan = false): Evaluator {
     const { group, store } = this.#replica;
     const { pubsub, scripts } = this.#context.commands;
     const { defaultTtlMs, valueBytesMax, splitHolds, autoSplit } = store.settings();
@@ -130,7 +135,7 @@ export class ReplicaCommands {
       group === 0 ? store.groups().count > 1 : isSpan || !ownsEverything(store.slots);
     const isHeld = autoSplit === 'on' || (splitHolds & SplitHold.SPANNED_SLOTS) !== 0;
     const environment: Environment = {
-      view: store.keyView(clusterTimeMs, hints),
+      view,
       group,
       wallOffsetMs: this.wallOffsetMs(),
       defaultTtlMs,

@@ -38,6 +38,7 @@ import {
   type UnloggedResult,
 } from '../writes/unlogged-results.js';
 import type { BuiltEntry, EntryStamp, QueuedWrite } from '../writes/writes.js';
+import { type EarlyRound, PREMISES_BYTES_MAX } from './early-round.js';
 import type { LongWrites } from './long-writes.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import { Reservations } from './reservations.js';
@@ -54,6 +55,7 @@ interface Leader {
   readonly spans: RoundSpans;
   readonly limits: DerivedLimits;
   readonly config: HostConfig;
+  readonly lookups: { hits: number; misses: number };
 }
 
 /**
@@ -94,20 +96,33 @@ export class Round {
   readonly #longRun: LongRun | undefined;
   /** The transactions across shards that this round decides. */
   readonly #span: DecidingSpan | undefined;
-  /** The batch being evaluated must wait for a long run, and the round ends before it. */
+  readonly #early: EarlyRound | undefined;
+  /** The requests of the batch being evaluated, and how many units of each have run. */
+  readonly #uncounted: [CommandRequest, number][] = [];
+  /**
+   * The batch being evaluated must wait, for a long run or for the entries in flight. The round
+   * ends before it.
+   */
   #isParked = false;
 
   /**
-   * The leader must have applied its whole log, so that the commands see every earlier write. It
-   * must propose the entry from `build` before any other.
+   * Unless the round is `early`, the leader must have applied its whole log, so that the commands
+   * see every earlier write. It must propose the entry from `build` before any other.
    */
-  constructor(leader: Leader, clusterTimeMs: number, hints: RecencyHints) {
+  constructor(leader: Leader, clusterTimeMs: number, hints: RecencyHints, early?: EarlyRound) {
     this.#leader = leader;
     this.#clusterTimeMs = clusterTimeMs;
     this.#startedMs = leader.commands.nowMs();
+    this.#reservations = new Reservations(leader.commands.waiters);
+    this.#early = early;
+    if (early !== undefined) {
+      this.#evaluator = leader.commands.evaluatorOf(early.view);
+      this.#admission = early.admission;
+      this.#bytes += PREMISES_BYTES_MAX;
+      return;
+    }
     this.#evaluator = leader.commands.evaluator(clusterTimeMs, hints);
     this.#admission = leader.store.admitRound();
-    this.#reservations = new Reservations(leader.commands.waiters);
     this.#longRun = leader.longWrites.takeRun();
     this.#span = leader.spans.takeSpan();
     leader.commands.keyFeed.beginRound();
@@ -133,7 +148,11 @@ export class Round {
     this.#bytes += envelopeBytesMax(origin.principal, 0);
     // A batch that the session table will not execute, such as a duplicate, is logged without being
     // evaluated. The state machine produces its response when it applies the entry.
-    const outcomes = this.#admission.admits(envelope) ? this.#evaluate(write, envelope) : [];
+    const outcomes = this.#early
+      ? this.#evaluateEarly(this.#early, write, envelope)
+      : this.#admission.admits(envelope)
+        ? this.#evaluate(write, envelope)
+        : [];
     if (this.#isParked) return false;
     this.#writes.push(write);
     this.#envelopes.push(envelope);
@@ -173,7 +192,11 @@ export class Round {
     const span = this.#span?.decision(this.#writes);
     const payload: EntryPayload = {
       header: {
-        formatVersion: Math.max(this.#evaluator.format, span ? FeatureFormat.spans : 0),
+        formatVersion: Math.max(
+          this.#evaluator.format,
+          span ? FeatureFormat.spans : 0,
+          this.#early ? FeatureFormat.earlyRounds : 0,
+        ),
         clusterTimeMs: this.#clusterTimeMs,
         restartLeases: false,
         envelopes: this.#envelopes,
@@ -181,7 +204,8 @@ export class Round {
         digest,
         control: undefined,
         span,
-        evaluatedAfter: store.appliedIndex,
+        evaluatedAfter: this.#early?.afterIndex ?? store.appliedIndex,
+        premises: this.#early?.premises(),
       },
       batches: this.#batches,
     };
@@ -193,6 +217,7 @@ export class Round {
       control: undefined,
       onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
       onAbandoned: publications.length === 0 ? undefined : commands.reportGap,
+      isEarly: this.#early !== undefined,
       unlogged: this.#unlogged.length === 0 ? undefined : this.#unlogged,
     };
   }
@@ -216,10 +241,28 @@ export class Round {
     return commands.nowMs() - this.#startedMs <= ROUND_MS_MAX;
   }
 
+  /** A batch that has to wait is evaluated again, so it leaves no trace in the statistics. */
+  #evaluateEarly(early: EarlyRound, write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
+    const { commands, lookups } = this.#leader;
+    const { hits, misses } = lookups;
+    this.#isParked = write.batch.ops.length > ROUND_BYTES_MAX || !this.#admission.admits(envelope);
+    const outcomes = this.#isParked ? [] : this.#evaluate(write, envelope);
+    if (this.#isParked) {
+      early.hasStopped = true;
+      Object.assign(lookups, { hits, misses });
+    } else {
+      early.keep(this.#evaluator);
+      for (const [request, count] of this.#uncounted.splice(0)) commands.evaluated(request, count);
+    }
+    return outcomes;
+  }
+
   #evaluate(write: QueuedWrite, envelope: BatchEnvelope): Outcome[] {
     const { ops, origin, rejections } = write;
     const { access, commands, limits, store } = this.#leader;
-    const admits = commands.waiters.holdsElements ? this.#admitsOf(origin) : undefined;
+    // An early round uses no key that has waiters.
+    const admits =
+      commands.waiters.holdsElements && !this.#early ? this.#admitsOf(origin) : undefined;
     const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
     const room = limits.roundBytesMax - this.#bytes - ops.length * OUTCOME_OVERHEAD_BYTES;
     const replyBytes = this.#admission.replyBytesLeft(envelope);
@@ -283,11 +326,15 @@ export class Round {
       return rejected(Code.WRONG_GROUP, keyOwner);
     }
     if (skipped?.skips(request)) return leftUndone;
+    const early = this.#early;
+    this.#isParked = early?.mayEvaluate(request) === false;
+    if (this.#isParked) return leftUndone;
     const mayRunLong = this.#longRun?.isFree === true;
     const evaluated =
       span?.evaluate(op, this.#evaluator, caller, budget) ??
       this.#evaluator.evaluate(request, caller, budget);
-    if (evaluated.needsLongRun)
+    if (early) this.#isParked = evaluated.needsLongRun || !early.mayKeep(this.#evaluator);
+    else if (evaluated.needsLongRun)
       this.#deferLongCommand(write, request, evaluated.replies.length, budget);
     else if (mayRunLong && this.#longRun?.unit !== undefined) budget.renew();
     if (this.#isParked) return leftUndone;
@@ -296,7 +343,8 @@ export class Round {
       caller.admits ??= this.#admitsOf(write.origin);
     }
     this.#leader.commands.makeRoomFor(evaluated.bytes);
-    this.#leader.commands.evaluated(request, evaluated.replies.length);
+    if (early) this.#uncounted.push([request, evaluated.replies.length]);
+    else this.#leader.commands.evaluated(request, evaluated.replies.length);
     this.#attribute(request.writer, evaluated.changes.length);
     const result = loggedResult(
       evaluated,

@@ -127,6 +127,10 @@ export class Waiters {
     return Math.min(this.#ports.nowMs(), this.#tickedMs + TICK_GAP_MS_MAX) - this.#stalledMs;
   }
 
+  isAwaited(storedKey: Bytes): boolean {
+    return this.#queues.has(storedKey);
+  }
+
   queuesOf(storedKey: Bytes): Iterable<KeyQueue> {
     return this.#queues.get(storedKey)?.values() ?? [];
   }

@@ -71,6 +71,7 @@ import { QuorumContact } from './quorum-contact.js';
 import { ReplicaDigests } from './replica-digests.js';
 import { ReplicaReads } from './replica-reads.js';
 import { ReplicaReporter } from './replica-reporter.js';
+import { RoundStarts } from './round-starts.js';
 
 /** Queued writes of this size do not wait for earlier ones. */
 const THROTTLED_WRITE_BYTES_MAX = 32 * 1024;
@@ -97,6 +98,7 @@ export class Replica implements ReplicaView {
   readonly #lag = new FollowerLag();
   readonly #context: ReplicaContext;
   readonly #writes: Writes;
+  readonly #rounds: RoundStarts;
   readonly #outbox: Outbox;
   readonly #digests: ReplicaDigests;
   readonly snapshots: Snapshots;
@@ -176,6 +178,7 @@ export class Replica implements ReplicaView {
       hints: this.#leaderStamp.hints,
       logTime: () => this.#maybeClock(true),
     });
+    this.#rounds = new RoundStarts(this, context, this.#writes);
     this.longWrites = new LongWrites(this, options.context, this.#writes);
     this.cuts = new BackupCuts(this, context, this.snapshots);
     const log: SpanLog = {
@@ -403,6 +406,7 @@ export class Replica implements ReplicaView {
     this.#writes.expire(this.#context.pauses.deadlineClockMs(), this.#held);
     this.reads.tick(nowMs);
     this.#writePacing.tick();
+    this.#rounds.pacing.tick();
     this.raft.tick(isBeat);
     if (this.leads) this.#quorumContact.tick(this.raft.status());
     this.#catchUp.tick(isNeeded && this.#onlyRebalances, this.#store.appliedIndex, this.#context);
@@ -534,9 +538,8 @@ export class Replica implements ReplicaView {
   }
 
   /**
-   * Evaluates the queued Redis commands and proposes their results as one entry. They must see
-   * every earlier write, so the leader proposes nothing until it has applied its whole log. It then
-   * evaluates them at the cluster time that their entry will carry.
+   * Evaluates the queued Redis commands and proposes their results as one entry. They run at the
+   * cluster time that their entry will carry.
    */
   #proposeRound(stamp: (room: number) => EntryStamp, takePlain: () => BuiltEntry[]): void {
     if (this.clusterClock.isProvisional) {
@@ -545,11 +548,16 @@ export class Replica implements ReplicaView {
       this.#maybeClock(true);
       return;
     }
-    if (this.raft.status().lastIndex > this.#store.appliedIndex) return;
     if (this.longWrites.isHolding) return;
-    const clusterTimeMs = this.clusterClock.stamp(this.#context.clock.nowMs());
-    const round = new Round(this, clusterTimeMs, this.#leaderStamp.hints);
+    const nowMs = this.#context.clock.nowMs();
+    const clusterTimeMs = this.clusterClock.stamp(nowMs);
+    const early = this.#rounds.next(clusterTimeMs, this.#leaderStamp.hints);
+    if (early === 'wait') return;
+    const round = new Round(this, clusterTimeMs, this.#leaderStamp.hints, early);
+    const inFlight = this.#writes.evaluatedOps;
     this.#append(this.#writes.takeRound(round, stamp, takePlain));
+    this.#rounds.pacing.started(this.#writes.evaluatedOps - inFlight, nowMs);
+    if (early?.hasStopped) this.#rounds.missed();
     this.longWrites.roundEnded();
     if (!round.isLarge) return;
     this.#largeRound = round;
@@ -595,7 +603,7 @@ export class Replica implements ReplicaView {
   #maybeClock(readWaits: boolean): void {
     if (!this.leads || this.#held.length > 0 || !this.#leaderStamp.clockDue(readWaits)) return;
     if (this.#largeRound !== undefined || this.spans.holdsLog) return;
-    // Redis commands are waiting, and their entry will carry the time. They are evaluated only once
+    // Redis commands are waiting, and their entry will carry the time. Some are evaluated only once
     // the whole log is applied, so a stream of time-only entries would starve them.
     if (this.#awaitsRound && !this.clusterClock.isProvisional) return;
     this.#leaderStamp.clockProposed(this.#append([clockEntry(this.#leaderStamp.next(0))]));

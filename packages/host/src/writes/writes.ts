@@ -94,6 +94,8 @@ export interface BuiltEntry {
   readonly onAccepted?: (() => void) | undefined;
   /** Called instead if leadership is lost first. The entry may still commit. */
   readonly onAbandoned?: (() => void) | undefined;
+  /** Whether the entry is an early round, whose batches are queued again if it is rejected. */
+  readonly isEarly?: boolean | undefined;
   /** The results of those commands that the entry does not hold, because they are too large. */
   readonly unlogged?: readonly UnloggedResult[] | undefined;
 }
@@ -112,6 +114,10 @@ interface Waiter extends BuiltEntry {
 export class Writes {
   /** The number of batches that are in the log but not applied yet. */
   proposedCount = 0;
+  /** The number of ops in the rounds among them. */
+  evaluatedOps = 0;
+  /** Called when an early round has been applied or rejected. */
+  onEarlyRound: (isAccepted: boolean) => void = () => undefined;
   readonly #config: HostConfig;
   #queue: QueuedWrite[] = [];
   #head = 0;
@@ -137,6 +143,11 @@ export class Writes {
 
   get queued(): readonly QueuedWrite[] {
     return this.#queue.slice(this.#head);
+  }
+
+  /** The entries that this leader has appended and not yet applied, oldest first. */
+  inFlight(): Iterable<BuiltEntry> {
+    return this.#waiters.values();
   }
 
   get queuedBytes(): number {
@@ -362,10 +373,21 @@ export class Writes {
    */
   appended(built: readonly BuiltEntry[], term: Term, firstIndex: LogIndex): void {
     for (const [i, entry] of built.entries()) {
-      const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged } = entry;
-      const waiter = { data, decoded, writes, control, onAccepted, onAbandoned, unlogged, term };
+      const { data, decoded, writes, control, onAccepted, onAbandoned, unlogged, isEarly } = entry;
+      const waiter = {
+        data,
+        decoded,
+        writes,
+        control,
+        onAccepted,
+        onAbandoned,
+        unlogged,
+        isEarly,
+        term,
+      };
       this.#waiters.set(firstIndex + i, waiter);
       this.proposedCount += writes.length;
+      this.evaluatedOps += evaluatedOpsOf(entry);
     }
   }
 
@@ -419,12 +441,19 @@ export class Writes {
     if (waiter === undefined) return;
     this.#waiters.delete(index);
     this.proposedCount -= waiter.writes.length;
+    this.evaluatedOps -= evaluatedOpsOf(waiter);
     if (waiter.term !== term || result === undefined) {
       this.reject([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
     }
     // The state machine rejects every batch of a round that it ignores.
-    if (result.responses.some(isExecuted)) {
+    const isAccepted = result.responses.some(isExecuted);
+    if (waiter.isEarly) this.onEarlyRound(isAccepted);
+    if (waiter.isEarly && !isAccepted) {
+      this.#requeue(waiter.writes);
+      return;
+    }
+    if (isAccepted) {
       waiter.onAccepted?.();
       if (waiter.unlogged !== undefined) this.#unlogged.keep(waiter.unlogged);
     }
@@ -437,6 +466,21 @@ export class Writes {
     this.#completeControl(waiter.control, controlResult(result, index));
   }
 
+  /** Returns batches to the front of the queue, but behind their sessions' earlier ones. */
+  #requeue(writes: readonly QueuedWrite[]): void {
+    const awaited: QueuedWrite[] = [];
+    for (const write of writes) {
+      if (this.#timedOut.delete(write)) write.released();
+      else awaited.push(write);
+    }
+    const sequences = new Map(awaited.map(({ batch }) => [batch.session, batch.sequence]));
+    const queue = this.#queue.slice(this.#head);
+    const earlier = queue.findLastIndex(
+      ({ batch }) => batch.sequence < (sequences.get(batch.session) ?? 0),
+    );
+    this.#replaceQueue([...queue.slice(0, earlier + 1), ...awaited, ...queue.slice(earlier + 1)]);
+  }
+
   /**
    * Called on losing leadership. Appended entries may or may not commit, so their requests get
    * UNKNOWN_OUTCOME. The client learns the result by resending the same sequence number.
@@ -445,6 +489,7 @@ export class Writes {
     const waiters = [...this.#waiters.values()];
     this.#waiters.clear();
     this.proposedCount = 0;
+    this.evaluatedOps = 0;
     const message = 'leadership was lost after the batch was proposed';
     for (const waiter of waiters) {
       waiter.onAbandoned?.();
@@ -464,6 +509,12 @@ export class Writes {
 
 function inSession(session: number): (write: QueuedWrite) => boolean {
   return ({ batch }) => batch.session === session;
+}
+
+function evaluatedOpsOf({ writes }: BuiltEntry): number {
+  let count = 0;
+  for (const { isEvaluated, ops } of writes) if (isEvaluated) count += ops.length;
+  return count;
 }
 
 function isExecuted({ code }: BatchResponse): boolean {

@@ -13,7 +13,7 @@ import { decodeEntry } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';
-import { byNode } from '../../src/requests/calls.js';
+import { announce } from '../support/announce.js';
 import { execute, query, repliesOf, startCommands } from '../support/command-client.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -21,23 +21,6 @@ import type { SimNode } from '../support/sim-node.js';
 
 const OLDER = 3;
 const later: Op = opFor.set('later', new Uint8Array(1), 0, false, true);
-
-/** Updates a node's record, as the node does at startup. */
-async function announce(
-  client: HostClient,
-  leader: SimNode,
-  { nodeId, nodeUid }: SimNode,
-  formatVersionMax: number,
-  zone: string = '',
-): Promise<void> {
-  const addresses = { clientAddress: `${nodeId}:3000`, raftAddress: `${nodeId}:4000` };
-  const node = { nodeId, nodeUid, ...addresses, formatVersionMax, zone };
-  const call = { kind: 'addMember', ...node, clusterId: '', rejoin: false, roomBytes: 0 } as const;
-  const response = await client.wait<AdminResponse>((done) =>
-    leader.calls?.admin(call, byNode(nodeId), 5_000, done),
-  );
-  expect(response.result).toBe('added');
-}
 
 /** Tracks the highest format version among the entries that the replica receives from now on. */
 function newestReceived({ replica }: SimNode): () => number {

@@ -36,7 +36,8 @@ function reserveOf(limit: number, wanted: number): number {
   return Math.ceil(Math.max(limit / 32, Math.min(limit / 4, wanted)));
 }
 
-class EngineView implements KeyView {
+/** A method that reads more of the state must be overridden in `RecordingEngineView`. */
+export class EngineView implements KeyView {
   readonly nowMs: number;
   metUnloggedExpiry = false;
   private readonly engine: Engine;

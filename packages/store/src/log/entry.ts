@@ -29,6 +29,7 @@ import {
   LARGE_FORMAT,
   ownedBytes,
   RECENCY_HINTS_MAX,
+  type SeenKey,
   type SpanStep,
   seenOnce,
   utf8Bytes,
@@ -40,9 +41,11 @@ import { encodeControl, readControl } from './control-ops.js';
 import {
   readBatchEnvelope,
   readEntryPart,
+  readRoundPremises,
   readStateDigest,
   writeBatchEnvelope,
   writeEntryPart,
+  writeRoundPremises,
   writeStateDigest,
 } from './gen/stored.js';
 import { readSpanStep, spanStepBytesMax, writeSpanStep } from './span-step.js';
@@ -53,6 +56,8 @@ const BASE_BYTES_MAX = 112;
 const ENVELOPE_BASE_BYTES_MAX = 64;
 const SPAN_FIELD = 40;
 const SPAN_TAG: number = 8 * SPAN_FIELD + 2;
+/** Framing and two numbers, of a round's premises or of one key in them. */
+const PREMISE_BYTES_MAX = 26;
 const REJECTION_BYTES_MAX = 10;
 const PART_FRAMING_BYTES_MAX = 32;
 const STRING_FRAMING_BYTES_MAX = 6;
@@ -65,6 +70,11 @@ export function envelopeBytesMax(principal: string, rejectionCount: number): num
 /** Returns an upper bound on the bytes that listing one recently read key adds to an entry. */
 export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
   return STRING_FRAMING_BYTES_MAX + keyEnd - keyStart;
+}
+
+/** Returns an upper bound on the bytes that the key adds to a round's premises. */
+export function seenKeyBytesMax({ key }: SeenKey): number {
+  return PREMISE_BYTES_MAX + key.length;
 }
 
 /** Returns the oldest log format in which an entry can list these recently read keys. */
@@ -90,6 +100,10 @@ function bytesWithoutControl(payload: EntryPayload): number {
     bytes += envelopeBytesMax(principal, rejections.length);
   }
   for (const key of header.recencyHints) bytes += recencyHintBytesMax(key);
+  if (header.premises !== undefined) {
+    bytes += PREMISE_BYTES_MAX;
+    for (const key of header.premises.keys) bytes += seenKeyBytesMax(key);
+  }
   for (const batch of batches) bytes += batch.length;
   if (header.span !== undefined) bytes += spanStepBytesMax(header.span);
   if (payload.part !== undefined) bytes += PART_FRAMING_BYTES_MAX + payload.part.bytes.length;
@@ -152,6 +166,11 @@ function writerWithHeader(header: EntryHeader, bytesHint: number): WireWriter {
   if (control !== undefined) writer.raw(control);
   writer.uint(24, header.evaluatedAfter ?? 0);
   if (header.span !== undefined) writeSpanStep(writer, SPAN_FIELD, header.span);
+  if (header.premises !== undefined) {
+    writer.begin(29);
+    writeRoundPremises(writer, header.premises);
+    writer.end();
+  }
   writer.end();
   return writer;
 }
@@ -184,6 +203,7 @@ function readHeader(reader: WireReader): EntryHeader {
   let control: ControlOp | undefined;
   let evaluatedAfter = 0;
   let span: SpanStep | undefined;
+  let premises: EntryHeader['premises'];
   let seen = 0;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -200,6 +220,7 @@ function readHeader(reader: WireReader): EntryHeader {
     else if (tag === 0xca) recencyHints.push(readStoredHint(reader));
     else if (tag === 0x32) digest = readStateDigest(reader);
     else if (tag === 0xc0) evaluatedAfter = reader.uint();
+    else if (tag === 0xea) premises = readRoundPremises(reader);
     else if (control === undefined) control = readControl(reader, tag);
     else throw new CodecError('entry: more than one control op');
   }
@@ -213,7 +234,8 @@ function readHeader(reader: WireReader): EntryHeader {
     digest,
     control,
   };
-  const whole = evaluatedAfter === 0 ? header : { ...header, evaluatedAfter };
+  const round = evaluatedAfter === 0 ? header : { ...header, evaluatedAfter };
+  const whole = premises === undefined ? round : { ...round, premises };
   return span === undefined ? whole : { ...whole, span };
 }
 
@@ -246,6 +268,10 @@ function checkEntry({ header, batches, part }: EntryPayload): void {
     const isAlone = control === undefined && batches.length === 0 && part === undefined;
     const fits = header.evaluatedAfter === undefined ? isAlone : header.span.kind === 'decision';
     check(fits, 'a step of two-phase commit to stand alone, or to decide in a round');
+  }
+  if (header.premises !== undefined) {
+    check(formatVersion >= FeatureFormat.earlyRounds, 'a format that supports early rounds');
+    check(header.evaluatedAfter !== undefined, 'premises only in a round');
   }
   if (part !== undefined) {
     check(formatVersion >= LARGE_FORMAT, 'a format that supports parts');

@@ -6,8 +6,8 @@ export const commandMutants: readonly Mutant[] = [
     name: 'round-before-applied',
     breaks: 'commands are evaluated before earlier entries are applied',
     test: 'waits until the writes that are already in the log are applied',
-    find: 'if (this.raft.status().lastIndex > this.#store.appliedIndex) return;',
-    put: '',
+    find: 'if (lastIndex === store.appliedIndex) { if (this.#roundsLeft',
+    put: 'if (true) { if (this.#roundsLeft',
   },
   {
     name: 'round-at-any-index',

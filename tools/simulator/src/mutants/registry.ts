@@ -3,6 +3,7 @@
 import { clientMutants } from './client-mutants.js';
 import { commandMutants } from './command-mutants.js';
 import { coreMutants } from './core-mutants.js';
+import { earlyRoundMutants } from './early-round-mutants.js';
 import { edgeMutants } from './edge-mutants.js';
 import { fieldTtlMutants } from './field-ttl-mutants.js';
 import { groupMutants } from './group-mutants.js';
@@ -40,6 +41,7 @@ export const mutants: readonly Mutant[] = [
   ...spanMutants,
   ...commandMutants,
   ...fieldTtlMutants,
+  ...earlyRoundMutants,
   ...partMutants,
   ...pauseMutants,
   ...watchMutants,

@@ -82,6 +82,8 @@ export class CommandLedger {
     woken: 0,
     long: 0,
     overBudget: 0,
+    earlyRounds: 0,
+    rejectedRounds: 0,
   };
   readonly #calls: Map<string, CommandCall> = new Map();
   /** The logged result of each call, or undefined if it was reported as not committed. */

@@ -129,6 +129,9 @@ export class Ledger {
       onHeld: (event) => {
         spans.counts[event] += 1;
       },
+      onEarlyRound: (isAccepted) => {
+        commands.counts[isAccepted ? 'earlyRounds' : 'rejectedRounds'] += 1;
+      },
       onTransaction: (revision, result) => {
         this.#transactions.set(revision, { index: this.index, result });
       },

@@ -319,6 +319,15 @@ export class ReferenceCache {
     return record?.expireAtMs && record.expireAtMs <= this.nowMs ? undefined : record;
   }
 
+  /** Whether so much is free beside the keys that cannot be evicted. */
+  hasRoom(bytes: number, entries: number): boolean {
+    const { bytesMax, entriesMax, eviction } = this.settings;
+    if (eviction === 'lru') return true;
+    const staying = this.#staying([]);
+    if (staying.bytes + bytes > bytesMax) return false;
+    return entriesMax === 0 || staying.entries + entries <= entriesMax;
+  }
+
   /** Runs the effects of one command or transaction under one revision. */
   withoutEviction(change: () => void): void {
     this.revision += 1;

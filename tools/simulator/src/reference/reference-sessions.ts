@@ -78,6 +78,20 @@ export class ReferenceSessions {
     return isGap ? rejection(Code.OUT_OF_ORDER) : undefined;
   }
 
+  /** Whether all the batches would execute, one after the other. It tries them on a copy. */
+  wouldExecute(envelopes: readonly BatchEnvelope[]): boolean {
+    const trial = new ReferenceSessions(this.settings);
+    for (const { session: id } of envelopes) {
+      const session = this.#sessions.get(id);
+      if (session !== undefined) trial.#sessions.set(id, { ...session, responses: new Map() });
+    }
+    return envelopes.every((envelope) => {
+      if (trial.admit(envelope, 0) !== undefined) return false;
+      trial.cacheResponse(envelope, rejection(Code.OK), 0);
+      return true;
+    });
+  }
+
   cacheResponse(envelope: BatchEnvelope, response: BatchResponse, nowMs: number): void {
     const session = this.#sessions.get(envelope.session);
     if (session === undefined) return;

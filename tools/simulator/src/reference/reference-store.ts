@@ -91,6 +91,7 @@ interface ReferenceListener {
   onTransaction(revision: number, result: Uint8Array): void;
   /** Called for each committed request of Redis commands. It must call `op.applyEffects`. */
   onEvaluated(op: EvaluatedOp): void;
+  onEarlyRound?(isAccepted: boolean): void;
   /** Called for each entry that meets a prepared span. */
   onHeld?(event: 'commits' | 'aborts' | 'voided'): void;
 }
@@ -217,7 +218,8 @@ export class ReferenceStore {
   #round(index: number, payload: EntryPayload): BatchResponse[] {
     const { envelopes, evaluatedAfter } = payload.header;
     const busy = { code: Code.BUSY, firstRevision: 0, exceptions: [] };
-    if (evaluatedAfter !== index - 1) return envelopes.map(() => busy);
+    if (evaluatedAfter !== index - 1 || !this.#premisesHold(payload))
+      return envelopes.map(() => busy);
     const cache = this.#cache;
     const { nowMs, revision: before } = cache;
     const { outcomes = [] } = decodeRound(payload);
@@ -255,6 +257,23 @@ export class ReferenceStore {
     return envelopes.map((envelope, at) => {
       return evaluated[at] ?? this.#sessions.admit(envelope, nowMs) ?? busy;
     });
+  }
+
+  /** The command ledger notices if premises that hold have left out something that has changed. */
+  #premisesHold({ header: { clusterTimeMs, envelopes, premises } }: EntryPayload): boolean {
+    if (premises === undefined) return true;
+    const cache = this.#cache;
+    const areUnchanged = premises.keys.every((seen) => {
+      const { revision = 0, expireAtMs = 0 } = cache.liveRecordOf(seen.key) ?? {};
+      return revision === seen.revision && expireAtMs === seen.expireAtMs;
+    });
+    const hold =
+      areUnchanged &&
+      clusterTimeMs === cache.nowMs &&
+      cache.hasRoom(premises.roomBytes, premises.roomEntries) &&
+      this.#sessions.wouldExecute(envelopes);
+    this.#listener.onEarlyRound?.(hold);
+    return hold;
   }
 
   /** A flush aborts an import whose copies it deletes. */

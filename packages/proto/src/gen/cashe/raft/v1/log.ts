@@ -212,7 +212,33 @@ export interface EntryHeader {
   /** Replaces recency_hints if one of the keys is not UTF-8 or not in database 0. Format 16. */
   storedRecencyHints: Uint8Array[];
   /** A step of two-phase commit. Format 18. */
-  span: SpanStep | undefined;
+  span:
+    | SpanStep
+    | undefined;
+  /**
+   * Makes a round early: it was evaluated before the entries up to evaluated_after were applied.
+   * Unless the premises hold, all its batches are rejected. Format 18.
+   */
+  premises: RoundPremises | undefined;
+}
+
+/** RoundPremises is what the commands of an early round rely on. */
+export interface RoundPremises {
+  /** The keys that they looked up. */
+  keys: SeenKey[];
+  /** The bytes and entries that must be free beside the keys that cannot be evicted. */
+  roomBytes: number;
+  roomEntries: number;
+}
+
+/** SeenKey is a key as a command found it. */
+export interface SeenKey {
+  /** In its stored form. */
+  key: Uint8Array;
+  /** 0 if the key did not exist. */
+  revision: number;
+  /** In cluster time, or 0 for never. */
+  expireAtMs: number;
 }
 
 /** SpanStep prepares or decides a span: the transactions across shards that commit together. */
@@ -895,6 +921,7 @@ function createBaseEntryHeader(): EntryHeader {
     evaluatedAfter: 0,
     storedRecencyHints: [],
     span: undefined,
+    premises: undefined,
   };
 }
 
@@ -979,6 +1006,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     if (message.span !== undefined) {
       SpanStep.encode(message.span, writer.uint32(322).fork()).join();
+    }
+    if (message.premises !== undefined) {
+      RoundPremises.encode(message.premises, writer.uint32(234).fork()).join();
     }
     return writer;
   },
@@ -1204,6 +1234,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             message.span = SpanStep.decode(reader, reader.uint32());
             continue;
           }
+          case 29: {
+            if (tag !== 234) {
+              break;
+            }
+
+            message.premises = RoundPremises.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1322,6 +1360,7 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         ? object.stored_recency_hints.map((e: any) => bytesFromBase64(e))
         : [],
       span: isSet(object.span) ? SpanStep.fromJSON(object.span) : undefined,
+      premises: isSet(object.premises) ? RoundPremises.fromJSON(object.premises) : undefined,
     };
   },
 
@@ -1388,6 +1427,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     }
     if (message.span !== undefined) {
       obj.span = SpanStep.toJSON(message.span);
+    }
+    if (message.premises !== undefined) {
+      obj.premises = RoundPremises.toJSON(message.premises);
     }
     return obj;
   },
@@ -1512,6 +1554,223 @@ export const EntryHeader: MessageFns<EntryHeader> = {
     message.evaluatedAfter = object.evaluatedAfter ?? 0;
     message.storedRecencyHints = object.storedRecencyHints?.map((e) => e) || [];
     message.span = (object.span !== undefined && object.span !== null) ? SpanStep.fromPartial(object.span) : undefined;
+    message.premises = (object.premises !== undefined && object.premises !== null)
+      ? RoundPremises.fromPartial(object.premises)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRoundPremises(): RoundPremises {
+  return { keys: [], roomBytes: 0, roomEntries: 0 };
+}
+
+export const RoundPremises: MessageFns<RoundPremises> = {
+  encode(message: RoundPremises, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.keys) {
+      SeenKey.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.roomBytes !== 0) {
+      writer.uint32(16).uint64(message.roomBytes);
+    }
+    if (message.roomEntries !== 0) {
+      writer.uint32(24).uint64(message.roomEntries);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RoundPremises {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRoundPremises();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keys.push(SeenKey.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.roomBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.roomEntries = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): RoundPremises {
+    return {
+      keys: globalThis.Array.isArray(object?.keys) ? object.keys.map((e: any) => SeenKey.fromJSON(e)) : [],
+      roomBytes: isSet(object.roomBytes)
+        ? globalThis.Number(object.roomBytes)
+        : isSet(object.room_bytes)
+        ? globalThis.Number(object.room_bytes)
+        : 0,
+      roomEntries: isSet(object.roomEntries)
+        ? globalThis.Number(object.roomEntries)
+        : isSet(object.room_entries)
+        ? globalThis.Number(object.room_entries)
+        : 0,
+    };
+  },
+
+  toJSON(message: RoundPremises): unknown {
+    const obj: any = {};
+    if (message.keys?.length) {
+      obj.keys = message.keys.map((e) => SeenKey.toJSON(e));
+    }
+    if (message.roomBytes !== 0) {
+      obj.roomBytes = Math.round(message.roomBytes);
+    }
+    if (message.roomEntries !== 0) {
+      obj.roomEntries = Math.round(message.roomEntries);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<RoundPremises>): RoundPremises {
+    return RoundPremises.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RoundPremises>): RoundPremises {
+    const message = createBaseRoundPremises();
+    message.keys = object.keys?.map((e) => SeenKey.fromPartial(e)) || [];
+    message.roomBytes = object.roomBytes ?? 0;
+    message.roomEntries = object.roomEntries ?? 0;
+    return message;
+  },
+};
+
+function createBaseSeenKey(): SeenKey {
+  return { key: new Uint8Array(0), revision: 0, expireAtMs: 0 };
+}
+
+export const SeenKey: MessageFns<SeenKey> = {
+  encode(message: SeenKey, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.revision !== 0) {
+      writer.uint32(16).uint64(message.revision);
+    }
+    if (message.expireAtMs !== 0) {
+      writer.uint32(24).uint64(message.expireAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SeenKey {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSeenKey();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.expireAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SeenKey {
+    return {
+      key: isSet(object.key) ? bytesFromBase64(object.key) : new Uint8Array(0),
+      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
+      expireAtMs: isSet(object.expireAtMs)
+        ? globalThis.Number(object.expireAtMs)
+        : isSet(object.expire_at_ms)
+        ? globalThis.Number(object.expire_at_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: SeenKey): unknown {
+    const obj: any = {};
+    if (message.key.length !== 0) {
+      obj.key = base64FromBytes(message.key);
+    }
+    if (message.revision !== 0) {
+      obj.revision = Math.round(message.revision);
+    }
+    if (message.expireAtMs !== 0) {
+      obj.expireAtMs = Math.round(message.expireAtMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SeenKey>): SeenKey {
+    return SeenKey.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SeenKey>): SeenKey {
+    const message = createBaseSeenKey();
+    message.key = object.key ?? new Uint8Array(0);
+    message.revision = object.revision ?? 0;
+    message.expireAtMs = object.expireAtMs ?? 0;
     return message;
   },
 };

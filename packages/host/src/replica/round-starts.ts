@@ -1,0 +1,107 @@
+/**
+ * Decides when a leader starts its next round: at once if it has applied its whole log, and
+ * otherwise early, if that is safe and likely to pay. See docs/internals/commands.md#early-rounds.
+ */
+import { type Bytes, binaryOf, FeatureFormat, type KeySpan } from '@cashe/codec';
+import { admitBatches, type DecodedEntry, type RecencyHints } from '@cashe/store';
+import { EarlyRound } from '../commands/early-round.js';
+import type { ReplicaCommands } from '../commands/replica-commands.js';
+import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { Writes } from '../writes/writes.js';
+import { Pacing } from './pacing.js';
+
+/** No round starts behind this many entries. */
+const IN_FLIGHT_MAX = 16;
+/** If every early round misses, as on a hot key, one is tried after this many ordinary rounds. */
+const BACKOFF_ROUNDS_MAX = 64;
+
+interface Leader extends ReplicaView {
+  readonly commands: ReplicaCommands;
+}
+
+export class RoundStarts {
+  readonly pacing: Pacing = new Pacing(Number.POSITIVE_INFINITY);
+  readonly #leader: Leader;
+  readonly #context: ReplicaContext;
+  readonly #writes: Writes;
+  readonly #writtenKeys = new WeakMap<DecodedEntry, ReadonlySet<Bytes>>();
+  /** The ordinary rounds before the next early one, and how many the next miss will cost. */
+  #roundsLeft = 0;
+  #backoffRounds = 1;
+
+  constructor(leader: Leader, context: ReplicaContext, writes: Writes) {
+    this.#leader = leader;
+    this.#context = context;
+    this.#writes = writes;
+    writes.onEarlyRound = (isAccepted) => {
+      if (!isAccepted) this.missed();
+      else if (this.#backoffRounds > 1) this.#backoffRounds -= 1;
+    };
+  }
+
+  /** Returns 'wait' if no round may start now, and undefined for an ordinary round. */
+  next(clusterTimeMs: number, hints: RecencyHints): EarlyRound | 'wait' | undefined {
+    const { raft, store } = this.#leader;
+    const isPaced = this.pacing.holds(this.#writes.evaluatedOps, 0, this.#context.clock.nowMs());
+    const { lastIndex } = raft.status();
+    if (lastIndex === store.appliedIndex) {
+      if (this.#roundsLeft > 0) this.#roundsLeft -= 1;
+      return undefined;
+    }
+    if (isPaced || this.#roundsLeft > 0) return 'wait';
+    if (lastIndex - store.appliedIndex >= IN_FLIGHT_MAX || !this.#allowsEarly) return 'wait';
+    const admission = store.admitRound();
+    for (const { decoded } of this.#writes.inFlight()) {
+      if (!changesOnlyKeys(decoded)) return 'wait';
+      admitBatches(admission, decoded.payload.header, decoded.outcomes);
+    }
+    const view = store.recordingView(clusterTimeMs, hints);
+    return new EarlyRound(lastIndex, view, admission, this.#isContended);
+  }
+
+  /**
+   * Called when an early round has left a batch out, or was rejected. The next round is an ordinary
+   * one, so no batch misses twice in a row.
+   */
+  missed(): void {
+    if (this.#roundsLeft > 0) return;
+    this.#roundsLeft = this.#backoffRounds;
+    this.#backoffRounds = Math.min(BACKOFF_ROUNDS_MAX, 2 * this.#backoffRounds);
+  }
+
+  get #allowsEarly(): boolean {
+    const { commands, group, store } = this.#leader;
+    // The meta group of a sharded cluster decides transactions across shards in its rounds.
+    if (group === 0 && store.groups().count > 1) return false;
+    if (commands.keyFeed.hasWriters) return false;
+    const members = this.#context.members();
+    return members.every((node) => node.formatVersionMax >= FeatureFormat.earlyRounds);
+  }
+
+  readonly #isContended = (key: Bytes): boolean => {
+    if (this.#leader.commands.waiters.isAwaited(key)) return true;
+    for (const { decoded } of this.#writes.inFlight()) {
+      if (!this.#writtenKeys.has(decoded)) this.#writtenKeys.set(decoded, writtenKeys(decoded));
+      if (this.#writtenKeys.get(decoded)!.has(key)) return true;
+    }
+    return false;
+  };
+}
+
+/** Premises do not cover settings, permissions, slots or a prepared transaction. */
+function changesOnlyKeys({ payload: { header, part } }: DecodedEntry): boolean {
+  return header.control === undefined && header.span === undefined && part === undefined;
+}
+
+/** Misses evictions, flushes and other indirect changes, which cost a rejected round. */
+function writtenKeys({ ops, outcomes = [] }: DecodedEntry): Set<Bytes> {
+  const keys = new Set<Bytes>();
+  const add = (key: KeySpan | undefined): void => {
+    if (key !== undefined) keys.add(binaryOf(key.bytes, key.keyStart, key.keyEnd));
+  };
+  for (const batch of ops) batch.forEach(add);
+  for (const batch of outcomes) {
+    for (const { changes } of batch) for (const effects of changes) effects.forEach(add);
+  }
+  return keys;
+}
