@@ -4,10 +4,7 @@
  */
 import type {
   AccessPolicy,
-  Bytes,
   CloseSession,
-  CommandRequest,
-  CommandResult,
   GroupLeader,
   KeyGroups,
   Limits,
@@ -39,6 +36,7 @@ import type {
   MemberView,
   ReplicaPlace,
 } from '../ports.js';
+import type { LocalCommands } from '../reads/command-read.js';
 import type { SlotHistory } from '../watch/slot-history.js';
 import type { BackupResult } from './backup.js';
 
@@ -126,23 +124,16 @@ export interface TopologyView {
  * A linearizable read by one of this node's own frontends. `done(undefined)` declines it: the
  * frontend must then send it as a batch, which can be forwarded, redirected and retried.
  */
-export type LocalRead = { readonly origin: Origin; readonly deadlineMs: number } & (
-  | {
-      readonly kind: 'commands';
-      /** The first key of the first command, which selects the shard. */
-      readonly key: Bytes | undefined;
-      readonly request: CommandRequest;
-      /** When the commands arrived, for latency statistics. */
-      readonly startedMs: number;
-      done(result: CommandResult | undefined): void;
-    }
+export type LocalRead =
+  | LocalCommands
   | {
       readonly kind: 'ops';
+      readonly origin: Origin;
+      readonly deadlineMs: number;
       readonly ops: readonly Op[];
       readonly traceparent: string | undefined;
       done(results: readonly ReadResult[] | undefined): void;
-    }
-);
+    };
 
 export interface Calls {
   hello(): HelloView | undefined;

@@ -60,7 +60,6 @@ import type { Leaderless } from './leaderless.js';
 import { submitLocalRead } from './local-reads.js';
 import {
   type SubmitContext,
-  submitFollowerRead,
   submitOpen,
   submitRead,
   submitSessionControl,
@@ -246,7 +245,7 @@ export class NodeCalls implements Calls {
     if (!replica?.reads.servesAsFollower || batch.consistency === Consistency.STALE) return false;
     const { clock } = this.#ports;
     const context = this.#submitContext(replica);
-    return submitFollowerRead(replica, context, batch, origin, (response) => {
+    return submitRead(replica, context, batch, origin, (response) => {
       const remainingMs = Math.floor(context.nowMs + batch.remainingMs - clock.nowMs());
       if (response.code !== Code.NOT_LEADER || remainingMs <= 0) done(response);
       else this.#read({ ...batch, remainingMs }, origin, 0, done);

@@ -33,7 +33,6 @@ import {
   rejectedWrite,
   responseOf,
 } from '../writes/writes.js';
-import { mayFollowerServe } from './follower-reads.js';
 import type { GroupQuotas } from './group-quotas.js';
 import { isLeaderCall, serveLeaderCall } from './leader-calls.js';
 
@@ -164,63 +163,48 @@ function rejectionOf({ batch, rejections }: QueuedWrite): WriteResponse {
   };
 }
 
+/**
+ * Returns false if the replica is a follower and only the leader can serve the read. If a follower
+ * falls behind or loses its leader meanwhile, the response is NOT_LEADER.
+ */
 export function submitRead(
   replica: Replica,
   context: SubmitContext,
   batch: ReadBatch,
   origin: Origin,
   respond: (response: ReadResponse) => void,
-): void {
+): boolean {
+  const isStale = batch.consistency === Consistency.STALE;
+  const asFollower = !replica.leads && !isStale;
+  // The leader applies the session's earlier writes sooner.
+  if (asFollower && (batch.afterSequence > 0 || isLeaderCall(origin))) return false;
   if (isLeaderCall(origin)) {
     serveLeaderCall(replica, batch, context.nowMs, respond);
-    return;
+    return true;
   }
   const done = unlessTokenRemoved(replica, batch, origin, respond);
   const decoded = decodeInGroup('read', replica, batch, context);
   if (decoded.kind === 'rejected') {
+    if (asFollower) return false;
     done(rejectedRead(batch, decoded.code, decoded.message));
-    return;
+    return true;
   }
   const deadlineMs = context.nowMs + batch.remainingMs;
   const { ops, rejections } = decoded;
   const read = { batch, origin, ops, rejections, deadlineMs, done };
-  if (ops.some((op) => op?.kind === 'changes')) {
+  if (!asFollower && ops.some((op) => op?.kind === 'changes')) {
     replica.changes.read(read);
-    return;
+    return true;
   }
-  if (ops.some((op) => op?.kind === 'query' && isCommandWait(op.value))) {
+  if (!asFollower && ops.some((op) => op?.kind === 'query' && isCommandWait(op.value))) {
     replica.commands.waiters.read(read);
-    return;
+    return true;
   }
   // Measure latency only for the remaining reads, since watches and blocked commands wait on
   // purpose.
   read.done = replica.observed(ops, done);
-  if (batch.consistency === Consistency.STALE) {
-    read.done(serveStale(replica, context, read));
-    return;
-  }
-  replica.read(read);
-}
-
-/**
- * Submits a linearizable read to a follower. Returns false if only the leader can serve it. If the
- * follower falls behind or loses its leader meanwhile, the response is NOT_LEADER.
- */
-export function submitFollowerRead(
-  replica: Replica,
-  context: SubmitContext,
-  batch: ReadBatch,
-  origin: Origin,
-  done: (response: ReadResponse) => void,
-): boolean {
-  // The leader applies the session's earlier writes sooner.
-  if (batch.afterSequence > 0 || isLeaderCall(origin)) return false;
-  const decoded = decodeInGroup('read', replica, batch, context);
-  if (decoded.kind === 'rejected' || !mayFollowerServe(replica, decoded.ops)) return false;
-  const { ops, rejections } = decoded;
-  const deadlineMs = context.nowMs + batch.remainingMs;
-  const served = replica.observed(ops, unlessTokenRemoved(replica, batch, origin, done));
-  replica.read({ batch, origin, ops, rejections, deadlineMs, done: served });
+  if (!isStale) return replica.read(read);
+  read.done(serveStale(replica, context, read));
   return true;
 }
 

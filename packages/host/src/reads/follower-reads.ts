@@ -2,7 +2,8 @@
 import { type CommandRequest, type DecodedOp, isCommandWait, opRule } from '@cashe/codec';
 import { type Command, commandNamed } from '@cashe/commands';
 import { requestOf } from '../commands/replica-commands.js';
-import type { Replica } from '../replica/replica.js';
+import { CommandRead } from './command-read.js';
+import type { QueuedRead } from './reads.js';
 
 /** Only the leader has the registry of WATCHed keys, and the scripts that all nodes have loaded. */
 const LEADER_GROUPS: ReadonlySet<Command['group'] | undefined> = new Set([
@@ -11,7 +12,12 @@ const LEADER_GROUPS: ReadonlySet<Command['group'] | undefined> = new Set([
   'pubsub',
 ]);
 
-export function needsLeader({ units }: CommandRequest): boolean {
+export function mayFollowerServe(read: QueuedRead | CommandRead): boolean {
+  if (read instanceof CommandRead) return !needsLeader(read.request);
+  return !read.ops.some((op) => op && isForLeader(op));
+}
+
+function needsLeader({ units }: CommandRequest): boolean {
   for (const { commands, watches } of units) {
     if (watches.length > 0) return true;
     for (const args of commands) {
@@ -19,13 +25,6 @@ export function needsLeader({ units }: CommandRequest): boolean {
     }
   }
   return false;
-}
-
-export function mayFollowerServe(
-  replica: Replica,
-  ops: readonly (DecodedOp | undefined)[],
-): boolean {
-  return replica.reads.servesAsFollower && !ops.some((op) => op && isForLeader(op));
 }
 
 function isForLeader(op: DecodedOp): boolean {
