@@ -45,7 +45,7 @@ describe('comparison options', () => {
       callers: [1, 10, 100, 1_000],
       valueBytes: 64,
       seconds: 0.5,
-      rounds: 3,
+      rounds: 9,
     });
     expect(parseCompareOptions(['--compare=redis', '--help'])).toBeUndefined();
     expect(() => parseCompareOptions(['--compare=mysql'])).toThrow(

@@ -17,7 +17,7 @@ export interface RoundOptions {
 
 export const roundUsage = `  --seconds N         duration of each run; default 0.7
   --warm-up N         warm-up seconds per case and system; default 1.5
-  --rounds N          default 3
+  --rounds N          default 9
   --round-trip-ms N   adds this much to each round trip between servers, but not to the clients'
   --sync-ms N         adds this much to each disk sync; needs Linux and a C compiler
   --baseline DIR      also measures the server and SDK of another built checkout
@@ -28,7 +28,7 @@ export const roundUsage = `  --seconds N         duration of each run; default 0
 export const roundFlags = {
   seconds: { type: 'string', default: '0.7' },
   'warm-up': { type: 'string', default: '1.5' },
-  rounds: { type: 'string', default: '3' },
+  rounds: { type: 'string', default: '9' },
   'round-trip-ms': { type: 'string', default: '0' },
   'sync-ms': { type: 'string', default: '0' },
   baseline: { type: 'string' },
