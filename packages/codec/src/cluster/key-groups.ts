@@ -122,8 +122,9 @@ export class KeyGroups {
       if (fits && hasAt(bytes, start, text)) return group.slot;
     }
     for (const { text, group } of this.#parts) {
-      for (let at = start; at + text.length <= end; at++) {
-        if (hasAt(bytes, at, text)) return group.slot;
+      const first = text.charCodeAt(0);
+      for (let at = start, last = end - text.length; at <= last; at++) {
+        if (bytes[at] === first && hasAt(bytes, at, text)) return group.slot;
       }
     }
     return undefined;

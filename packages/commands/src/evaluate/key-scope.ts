@@ -24,6 +24,7 @@ export class ForeignSlot {}
 
 /** A command's further keys are learned from its next call. */
 const APART_KEYS_MAX = 128;
+const OPEN_BRACE = 0x7b;
 const REGROUPING = 'TRYAGAIN the key is joining or leaving a key group';
 
 export class KeyScope {
@@ -46,6 +47,8 @@ export class KeyScope {
   /** The latest key, which commands often use several times in a row. */
   #lastKey: Bytes | undefined;
   #lastDatabase = 0;
+  /** The prefix of the first key's group, once a second key has needed it. */
+  #prefix: Bytes | undefined;
   #hasHashTag = false;
   /** The keys that are not together with the command's first. */
   #apart: UsedKey[] | undefined;
@@ -70,6 +73,7 @@ export class KeyScope {
     this.#key = undefined;
     this.#lastKey = undefined;
     this.#isUnrouted = false;
+    this.#prefix = undefined;
     this.#hasHashTag = false;
     this.#apart = undefined;
     this.#optional = undefined;
@@ -162,13 +166,15 @@ export class KeyScope {
 
   #observe(key: Bytes, database: number, { groups }: KeyObserver): void {
     if (this.#key === undefined || this.#fansOut) return;
+    const prefix = this.#prefix;
+    if (prefix !== undefined && database === this.#database && isPlainlyUnder(prefix, key)) return;
     const first = hashTag(this.#key);
     const tag = hashTag(key);
     this.#hasHashTag ||= tag === this.#key && key !== tag;
     const group = groups.ruleOf(tag, database)?.group;
-    const isTogether =
-      (group !== undefined || tag === first) &&
-      group === groups.ruleOf(first, this.#database)?.group;
+    const rule = groups.ruleOf(first, this.#database);
+    if (rule?.kind === 'prefix') this.#prefix = rule.text;
+    const isTogether = (group !== undefined || tag === first) && group === rule?.group;
     if (!isTogether) this.#setApart(tag, database);
   }
 
@@ -188,4 +194,15 @@ export class KeyScope {
     const group = family === undefined ? `db=${this.#database}` : groupText(family);
     throw new LimitError(`${CROSS_SLOT}: add the key group '${group}' to cluster.key_groups`);
   }
+}
+
+/** Whether the key has the prefix and no hash tag. */
+function isPlainlyUnder(prefix: Bytes, key: Bytes): boolean {
+  if (key.length < prefix.length) return false;
+  for (let at = 0; at < key.length; at++) {
+    const byte = key.charCodeAt(at);
+    if (byte === OPEN_BRACE) return false;
+    if (at < prefix.length && byte !== prefix.charCodeAt(at)) return false;
+  }
+  return true;
 }

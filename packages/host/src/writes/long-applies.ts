@@ -3,7 +3,7 @@
  * applied in one piece, so that nothing sees half of it. See
  * docs/internals/requests.md#large-payloads.
  */
-import { changedSettings, ENTRY_BYTES_FLOOR, STALLING_BYTES_MIN, transferMs } from '@cashe/codec';
+import { ENTRY_BYTES_FLOOR, STALLING_BYTES_MIN, transferMs } from '@cashe/codec';
 import type { Entry, LogIndex } from '@cashe/raft';
 import { type DecodedEntry, decodeCommitted, effectCountOf } from '@cashe/store';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
@@ -15,8 +15,6 @@ const INSPECTED_BYTES_MIN = 8 * EFFECTS_MAX;
 /** Generous bounds, since a pause ends as soon as its work does. */
 const MS_PER_EFFECT_MAX = 0.05;
 const BASE_MS = 1000;
-const MS_PER_RECOUNTED_KEY_MAX = 0.002;
-const RECOUNTED_KEYS_MAX = 100_000;
 /** Each part of a large entry holds the deadlines of the requests behind it for this long. */
 const PART_MS_MAX = 1000;
 
@@ -47,9 +45,6 @@ export class LongApplies {
     const { index, kind, data } = entry;
     const { store } = this.#replica;
     if (kind !== 'normal' || index === this.#index) return true;
-    if (this.#recountsManyKeys(known)) {
-      return this.#pause(index, store.stats().entries * MS_PER_RECOUNTED_KEY_MAX);
-    }
     // A few bytes in the log can patch or copy large strings.
     const rewritten = known === undefined ? 0 : store.rewrittenBytes(known);
     const { prepared, preparedEffects } = store.spans;
@@ -75,22 +70,8 @@ export class LongApplies {
 
   #admitsWork(index: LogIndex, effects: number, bytes: number): boolean {
     if (effects <= EFFECTS_MAX && bytes < STALLING_BYTES_MIN) return true;
-    return this.#pause(index, effects * MS_PER_EFFECT_MAX + transferMs(bytes));
-  }
-
-  /** After a change of the key groups, the store counts the keys of each slot again. */
-  #recountsManyKeys(known: DecodedEntry | undefined): boolean {
-    const control = known?.payload.header.control;
-    if (control?.kind !== 'changeSettings') return false;
-    const { store } = this.#replica;
-    const isSame = store.slots.keys.follows(changedSettings(store.settings(), control.changes));
-    return !isSame && store.stats().entries > RECOUNTED_KEYS_MAX;
-  }
-
-  #pause(index: LogIndex, workMs: number): false {
-    const { pauses } = this.#context;
-    const msMax = BASE_MS + workMs;
     this.#index = index;
+    const msMax = BASE_MS + effects * MS_PER_EFFECT_MAX + transferMs(bytes);
     pauses.run({ reason: 'apply', group: this.#replica.group, msMax }, this.#onAnnounced);
     return false;
   }
