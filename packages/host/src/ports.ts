@@ -154,7 +154,7 @@ export interface GroupState {
   readonly isMovingSlots: boolean;
   /** The shard's part of the cache limits, counted in slots. 0 if it follows `slots`. */
   readonly budgetSlots: number;
-  /** The stored keys to which `cluster.next_key_groups` would give another slot, if any. */
+  /** See `StateMachine.changingKeys`. Older releases do not report it. */
   readonly changingKeys?: number | undefined;
   /** The memory that the shard's keys occupy, counted in slots and rounded up. */
   readonly usedSlots: number;

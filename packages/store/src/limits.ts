@@ -77,3 +77,5 @@ export const NODES_MAX = 256;
 export const GROUPS_MAX = 129;
 /** Maximum number of banned node ids. At the limit, no further node can be banned. */
 export const BANNED_MAX = 1024;
+/** The records that are counted per tick after a change of the key groups. */
+export const RECOUNTED_PER_TICK_MAX = 8192;

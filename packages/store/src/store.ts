@@ -31,6 +31,7 @@ import {
   type ReadResult,
   type ScanPage,
   type Settings,
+  SLOT_COUNT,
   type SpanPrepare,
   type StateDigest,
   validateSettings,
@@ -59,7 +60,12 @@ import { rewritesString, rewrittenBytes } from './engine/patches.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
-import { DIGESTS_KEPT_MAX, EVICTIONS_PER_ENTRY_MAX, EXPIRE_PER_ENTRY_MAX } from './limits.js';
+import {
+  DIGESTS_KEPT_MAX,
+  EVICTIONS_PER_ENTRY_MAX,
+  EXPIRE_PER_ENTRY_MAX,
+  RECOUNTED_PER_TICK_MAX,
+} from './limits.js';
 import { StagedEntry } from './log/parts.js';
 import type { DecodedOutcome } from './log/round.js';
 import { count, scan } from './order/scan.js';
@@ -430,8 +436,9 @@ export class Store implements StateMachine {
     return keys;
   }
 
-  changingKeys(): number {
-    return this.engine.slotCounts.changing;
+  changingKeys(): number | undefined {
+    const { changing, isCounting } = this.engine.slotCounts;
+    return isCounting && changing === 0 ? undefined : changing;
   }
 
   sampleKeys(visit: SampleVisitor): void {
@@ -485,6 +492,7 @@ export class Store implements StateMachine {
   }
 
   tick(): void {
+    this.engine.slotCounts.step(RECOUNTED_PER_TICK_MAX);
     this.engine.collections.reclaim();
   }
 
@@ -601,7 +609,10 @@ export class Store implements StateMachine {
 
   changeSettings(control: Extract<ControlOp, { kind: 'changeSettings' }>): ControlResponse {
     const response = this.settingsTable.apply(control, this.genesis.groupId);
-    if (this.slots.regroup(this.settings())) this.engine.recountSlots(this.slots.keys);
+    const { engine, slots } = this;
+    // Only a cluster with one shard accepts key groups that give stored keys other slots.
+    const movesKeys = slots.count === SLOT_COUNT;
+    if (slots.regroup(this.settings())) engine.slotCounts.regroup(slots.keys, movesKeys);
     this.share();
     return response;
   }
@@ -620,7 +631,8 @@ export class Store implements StateMachine {
     const { engine, genesis, slots } = this;
     if (!slots.isPartial) return;
     engine.isForeign ??= (key) => !slots.has(key);
-    engine.ownsSlot ??= (slot) => slots.state.map[slot] === genesis.groupId;
+    if (slots.count === SLOT_COUNT) engine.ownsSlot = undefined;
+    else engine.ownsSlot ??= (slot) => slots.state.map[slot] === genesis.groupId;
   }
 
   private shareOf(settings: Settings): Settings {

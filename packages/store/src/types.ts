@@ -324,8 +324,11 @@ export interface StateMachine {
    * It excludes the keys of an import in progress.
    */
   slotsNeeded(): number;
-  /** The number of keys to which `cluster.next_key_groups` would give another slot. */
-  changingKeys(): number;
+  /**
+   * The number of keys to which `cluster.next_key_groups` would give another slot. While `tick` is
+   * still counting keys after a change of the groups, it is a lower bound, or undefined for 0.
+   */
+  changingKeys(): number | undefined;
   sampleKeys(visit: SampleVisitor): void;
   digest(): StateDigest;
   /** Returns the digest right after `index`, if it is among the last DIGESTS_KEPT_MAX indexes. */

@@ -19,8 +19,8 @@ interface RegroupingParts {
   ) => Pick<GroupState, 'settingsRevision' | 'changingKeys'> | undefined;
 }
 
-/** How long the affected keys may be unavailable because a shard does not report. */
-const CHECK_MS_MAX = 30_000;
+/** How long a shard may take to report. It counts several hundred thousand keys per second. */
+const CHECK_MS_MAX = 300_000;
 
 export class Regrouping {
   /** Why this node last dropped a change. */
@@ -48,7 +48,8 @@ export class Regrouping {
     let stored = 0;
     for (const { group } of shardsOf(store.groups())) {
       const report = this.#parts.reported(group);
-      if (report?.settingsRevision === store.settingsRevision()) stored += report.changingKeys ?? 0;
+      const isCurrent = report?.settingsRevision === store.settingsRevision();
+      if (isCurrent && report.changingKeys !== undefined) stored += report.changingKeys;
       else silent.push(group);
     }
     if (stored > 0) {

@@ -165,6 +165,6 @@ function stateOf({ group, replicaId, raft, store }: ReplicaView): GroupState {
     usedSlots: Math.min(Math.ceil(store.slotsNeeded()), USED_SLOTS_MAX),
     revision: store.revision,
     reshard: reshard?.id ?? 0,
-    changingKeys: store.changingKeys() || undefined,
+    changingKeys: store.changingKeys(),
   };
 }

@@ -131,6 +131,8 @@ export class SlotMigration {
     }
     if (hasOthers) return this.#sweep(target);
     if (hasStrays) return this.#sweep(source);
+    // Once a slot has left, DBSIZE would have to finish the count of the keys in one step.
+    if (source.store.changingKeys() === undefined) return false;
     // The source decides by its own key groups which keys a slot has.
     if (this.#isBehind(source) || this.#isBehind(target) || this.#awaitsReplicas(job)) return false;
     const first = map.indexOf(source.group, part.first);

@@ -72,6 +72,7 @@ export class LongApplies {
     if (effects <= EFFECTS_MAX && bytes < STALLING_BYTES_MIN) return true;
     this.#index = index;
     const msMax = BASE_MS + effects * MS_PER_EFFECT_MAX + transferMs(bytes);
+    const { pauses } = this.#context;
     pauses.run({ reason: 'apply', group: this.#replica.group, msMax }, this.#onAnnounced);
     return false;
   }

@@ -84,7 +84,7 @@ export class Engine {
   readonly libraries: Libraries = new Libraries();
   readonly databases: Databases;
   /** Counts all records except the flushed ones. */
-  slotCounts: SlotCounts;
+  readonly slotCounts: SlotCounts;
   readonly digests: RecordDigests;
   readonly list: RecencyList;
   readonly restart: TtlRestart;
@@ -111,7 +111,7 @@ export class Engine {
   walk: KeyWatcher | undefined = undefined;
   /** Lets the store change its own replicated state just before a database is flushed. */
   onFlush: ((database: number) => void) | undefined = undefined;
-  /** Whether this group owns the slot. Undefined until a split affects this group. */
+  /** Whether this group owns the slot. Undefined while it can have no keys of other slots. */
   ownsSlot: ((slot: number) => boolean) | undefined = undefined;
   /** Whether another group owns the key's slot. Undefined until a split affects this group. */
   isForeign: ((key: KeySpan) => boolean) | undefined = undefined;
@@ -125,7 +125,13 @@ export class Engine {
     this.index = new KeyIndex(this.pages);
     this.indexes = [this.index];
     this.capacity = new Capacity(settings);
-    this.slotCounts = new SlotCounts(new KeySlots(settings));
+    this.slotCounts = new SlotCounts(new KeySlots(settings), {
+      end: () => this.records.end,
+      keyOf: (record) => {
+        const counts = this.records.isLive(record) && !this.databases.isFlushed(record);
+        return counts ? this.pages.peek(record) : undefined;
+      },
+    });
     this.tags = new Tags(this.records, this.capacity, seed);
     this.locks = new Locks(this.capacity);
     this.digests = new RecordDigests(this.records, this.ttlTable, this.tags, this.locks);
@@ -169,16 +175,6 @@ export class Engine {
   sizeOf(database: number): number {
     const { ownsSlot } = this;
     return ownsSlot ? this.slotCounts.count(database, ownsSlot) : this.databases.size(database);
-  }
-
-  /** Counts all keys again, because the key groups have changed. */
-  recountSlots(keySlots: KeySlots): void {
-    const { databases, pages, records } = this;
-    this.slotCounts = new SlotCounts(keySlots);
-    for (let record = 1; record < records.end; record++) {
-      if (!records.isLive(record) || databases.isFlushed(record)) continue;
-      this.slotCounts.change(pages.peek(record), 1);
-    }
   }
 
   /** Returns the cluster time at which a record expires, or 0 if it has no TTL. */
@@ -295,7 +291,7 @@ export class Engine {
       if (this.inEffects) this.setDatabase(record, write);
       this.write(record, write, content, this.ttlOf(write), 0);
       if (this.inEffects) this.databases.added(record);
-      this.slotCounts.change(write, 1);
+      this.slotCounts.change(record, write, 1);
       this.order.added(record);
     } else {
       this.overwrite(old, write, content);
@@ -521,7 +517,7 @@ export class Engine {
     this.place(record, restored, content, restored.revision);
     this.databases.added(record);
     this.databases.restored(record);
-    if (!this.databases.isFlushed(record)) this.slotCounts.change(restored, 1);
+    if (!this.databases.isFlushed(record)) this.slotCounts.change(record, restored, 1);
     records.renew(record, restored.revision, this.hash.high, this.hash.low);
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
     this.capacity.add(dataBytes, restored.expireAtMs !== 0, content?.tree?.elementBytes ?? 0);
@@ -714,7 +710,7 @@ export class Engine {
     this.order.forget(record);
     this.digests.subtract(record);
     const key = this.pages.peek(record);
-    if (!this.databases.isFlushed(record)) this.slotCounts.change(key, -1);
+    if (!this.databases.isFlushed(record)) this.slotCounts.change(record, key, -1);
     this.walk?.removed(key);
     this.indexAt(key.bytes, key.keyStart).remove(keyHash, record);
     this.list.detach(record);

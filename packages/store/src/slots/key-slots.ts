@@ -17,6 +17,10 @@ export class KeySlots {
     this.arePlain = this.groups.isEmpty && this.#next === undefined;
   }
 
+  get hasNext(): boolean {
+    return this.#next !== undefined;
+  }
+
   follows({ keyGroups, nextKeyGroups }: Rules): boolean {
     return keyGroups === this.#rules.keyGroups && nextKeyGroups === this.#rules.nextKeyGroups;
   }

@@ -21,10 +21,25 @@ it('a snapshot keeps the groups and a change in progress', () => {
   for (const one of [key, ...names('job:', 10)]) driver.set(one, 'v');
   change(driver, { nextKeyGroups: 'job:*, page:*' });
   const { machine } = driver;
+  expect(machine.changingKeys()).toBeUndefined();
+  machine.tick();
   for (driver.machine of [machine, restore([snapshotOf(machine)], machine.appliedIndex)]) {
     expect([driver.machine.keyCount(), driver.machine.changingKeys()]).toEqual([11, 1]);
     expect([driver.get('job:1'), driver.read(key).code]).toEqual(['v', Code.WRONG_GROUP]);
   }
+});
+
+it('keys that change during a recount are counted once', () => {
+  const driver = new Driver();
+  const { slotCounts } = driver.machine.engine;
+  for (const key of names('job:', 10)) driver.set(key, 'v');
+  change(driver, { keyGroups: 'job:*' });
+  slotCounts.step(5);
+  for (const key of ['job:1', 'job:8']) driver.delete(key);
+  for (const key of names('job:new', 4)) driver.set(key, 'v');
+  expect([driver.machine.keyCount(), slotCounts.isCounting]).toEqual([12, true]);
+  expect(slotCounts.count(0, (slot) => slot === slotOfKey('job:'))).toBe(12);
+  expect(slotCounts.count(0, () => true)).toBe(12);
 });
 
 it('the meta group of several shards accepts only the groups that they are checking', () => {
