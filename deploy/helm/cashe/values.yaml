@@ -4,7 +4,8 @@
 # keeps its members.
 replicas: 3
 # Whether the cluster shards when it has more nodes than the replication factor: on, off or auto
-# (the option cluster.auto_split). They merge again on scale-down. With auto, the Redis port blocks splits.
+# (the option cluster.auto_split). They merge again on scale-down. With auto and the Redis port, the first
+# split waits for `cashe split 0`.
 autoSplit: auto
 # Further node options, in the format of the configuration file, such as
 # { cache: { eviction: noeviction }, cluster: { replication_factor: 5 } }.
