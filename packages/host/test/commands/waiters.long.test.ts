@@ -8,7 +8,7 @@ import { execute, multi, repliesOf, startCommands, unit } from '../support/comma
 import { HostClient } from '../support/host-client.js';
 import type { HostClusterOptions } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
-import { groupsOf, split, untilSplit } from '../support/splits.js';
+import { admin, groupsOf, split, untilSplit } from '../support/splits.js';
 
 async function start(options: HostClusterOptions = {}) {
   const started = await startCommands(options, originOf('admin/a'));
@@ -323,7 +323,7 @@ describe('waiters keep waiting', () => {
     const all: Blocked[] = [];
     for (const key of keys) all.push(await clients.block(followers[0], `blpop ${key} 0`));
     const across = await clients.block(followers[0], `blpop ${keys.join(' ')} 0`);
-    await split(sim, leader, 0, 2);
+    await admin(sim, leader, { kind: 'splitGroup', group: 0, into: 2, ignoreLearned: true });
     await untilSplit(sim, 3);
     await sim.time.run(6000);
     expect(new Set(keys.map((key) => groupsOf(sim).slots[slotOfKey(key)])).size).toBe(2);
