@@ -45,7 +45,7 @@ const shardCommand: Command = {
   run: (context) => context.shard(),
 };
 
-/** Internal, and not listed: a read of several shards checks with it that its parts fit together. */
+/** Internal and unlisted. Lets a read of several shards check that its parts are consistent. */
 const stampCommand: Command = {
   ...shardCommand,
   name: STAMP_COMMAND,

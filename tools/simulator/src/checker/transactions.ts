@@ -3,8 +3,8 @@
  * commit, only what the clients saw and the order of each key's values.
  *
  * - A transaction writes all of its keys once, or none, as its outcome says.
- * - The dependencies between transactions and their order in real time form no cycle, so the history
- *   is strictly serializable.
+ * - The dependencies between transactions and their order in real time form no cycle, so the
+ *   history is strictly serializable.
  * - A read that is no transaction, such as MGET, is linearizable per key, and sees all writes of a
  *   transaction to its keys or none.
  */

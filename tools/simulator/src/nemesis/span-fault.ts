@@ -1,4 +1,4 @@
-/** Hits the coordinator, a participant or all nodes while a step of two-phase commit is in flight. */
+/** Hits the coordinator, a participant or all nodes during a step of two-phase commit. */
 import { decodeEntry } from '@cashe/store';
 import { crash, type FaultContext } from './context.js';
 import type { TrapEvent } from './traps.js';

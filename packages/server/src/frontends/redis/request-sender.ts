@@ -126,7 +126,7 @@ export class RequestSender implements Caller {
     const target = shards.of({ database, protocol, run, scripts });
     const drive = async (): Promise<Reply> => {
       const reply = await runAcrossShards(unit, target);
-      // The client's cache must be invalidated first, and shards report only what they have applied.
+      // Invalidate the client's cache first. Shards report only what they have applied.
       if (this.#owner.tracking !== undefined && !unit.isReadOnly) await awaitApplied(unit, target);
       return reply;
     };
