@@ -65,7 +65,10 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
     'testing',
     /^(?!@cashe\/(?!(codec|commands|lua|store|host\/blocking|client(\/core|\/commands)?)$))/,
   ],
-  ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|wal|server\/simulation|client\/core)$))/],
+  [
+    'simulator',
+    /^(?!@cashe\/(?!(codec|raft|store|host|wal|server\/simulation|client\/(core|commands))$))/,
+  ],
 ]);
 
 export function forbiddenImports(repository: Repository): string[] {
