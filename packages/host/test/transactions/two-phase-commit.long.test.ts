@@ -1,6 +1,6 @@
 // Transactions across two shards. Three different nodes lead the meta group and the shards.
 import { COORDINATOR_KEY, Code, decodeCommandResult, FeatureFormat, opFor } from '@cashe/codec';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { execute, multi, query, repliesOf } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
@@ -79,6 +79,19 @@ describe('a transaction across shards', () => {
       expect([delayMs, reply, await values()]).toEqual([delayMs, [1, 1], ['1', '1']]);
     }
     expect(outcomes).toEqual(new Set([null, '1', 'replied']));
+  });
+
+  it('does not commit if a shard loses the effects with its leader', async () => {
+    const { sim, send, values } = await start();
+    const deafened = sim.nodes
+      .slice(0, 2)
+      .map((node) => jest.spyOn(replicaOf(node, 2), 'receive').mockReturnValue());
+    send(BOTH);
+    await sim.time.run(50);
+    sim.nodes[2].crash();
+    await sim.time.run(10);
+    for (const spy of deafened) spy.mockRestore();
+    expect(await values()).toEqual([null, null]);
   });
 
   it('makes reads of its keys wait for a late decision', async () => {

@@ -5,7 +5,7 @@ export const spanMutants: readonly Mutant[] = [
   {
     name: 'span-votes-early',
     breaks: 'a shard votes before its log holds the effects',
-    test: 'takes effect whole and once if at any step',
+    test: 'does not commit if a shard loses the effects',
     find: 'preparing.vote = encodeVote(evaluated);',
     put: 'this.#vote(encodeVote(evaluated));',
   },
