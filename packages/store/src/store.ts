@@ -613,6 +613,7 @@ export class Store implements StateMachine {
     // Only a cluster with one shard accepts key groups that give stored keys other slots.
     const movesKeys = slots.count === SLOT_COUNT;
     if (slots.regroup(this.settings())) engine.slotCounts.regroup(slots.keys, movesKeys);
+    engine.fieldTtls.resume();
     this.share();
     return response;
   }

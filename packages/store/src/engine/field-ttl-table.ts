@@ -84,7 +84,7 @@ export class FieldTtlTable {
     this.suspended.add(id);
   }
 
-  /** Called when the group may have gained slots. */
+  /** Called when the group may have become the owner of more keys. */
   resume(): void {
     for (const id of this.suspended) this.heap.put(id);
     this.suspended.clear();
