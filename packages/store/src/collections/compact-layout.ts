@@ -143,6 +143,7 @@ export class CompactLayout implements Layout {
   compare(run: Uint8Array, entry: number, element: Bytes): number {
     const { isVerbatim, middle, start } = parts.read(run, entry);
     if (isVerbatim) return compareRange(run, start, middle - start, element);
+    if (element.length === 0) return 1;
     // The hash or the score nearly always decides, and then the name need not be unpacked.
     const length = Math.min(this.unpackPrefix(run), element.length);
     for (let at = 0; at < length; at++) {
