@@ -1,4 +1,5 @@
 import { hashes, lists, sets } from './families/collections.js';
+import { fieldTtls } from './families/field-ttls.js';
 import { geo } from './families/geo.js';
 import { lexicalSets, sortedSets } from './families/sorted-sets.js';
 import { sorting } from './families/sorting.js';
@@ -14,6 +15,7 @@ const coverage = new Coverage();
 compareWithRedis(
   [
     hashes,
+    fieldTtls,
     sets,
     lists,
     sortedSets,

@@ -1,9 +1,9 @@
 /** Runs hash commands on real stores, beside a model, through snapshots and a migration. */
 import { Code, decodeReply, FeatureFormat, unitOf } from '@cashe/codec';
-import { Evaluator } from '@cashe/commands';
-import { checkInvariants } from '@cashe/store';
+import { Evaluator, hashItemsOf } from '@cashe/commands';
+import { checkInvariants, SavedEntries } from '@cashe/store';
 import { expect, it } from '@jest/globals';
-import { restore, scanAll } from '../../../store/test/support/driver.js';
+import { restore, scanAll, snapshotOf } from '../../../store/test/support/driver.js';
 import { commitIn } from '../../../store/test/support/effects.js';
 import { Migration } from '../../../store/test/support/migration.js';
 import { seeded } from '../../../store/test/support/random.js';
@@ -203,4 +203,17 @@ it('gives a hash of an older release TTLs once all members are upgraded', () => 
   migration.finish();
   expect(migration.formatMax).toBe(FeatureFormat.fieldTtls);
   expect(run(target, ['HPTTL', 'hash', ...listed(['a', 'b'])])).toEqual([10, -1]);
+});
+
+it('backs up the remaining TTLs of a migrated hash, without its expired fields', () => {
+  const migration = new Migration();
+  const { source, target } = migration;
+  fill(source, 'hash', 1500, 100);
+  fill(source, 'hash', 1499, 30);
+  target.clock(1000);
+  migration.begin();
+  migration.finish();
+  const parts = new SavedEntries(1030).push(snapshotOf(target.machine));
+  const items = parts.flatMap(({ content, hashTimeMs }) => hashItemsOf(content, hashTimeMs));
+  expect(items).toEqual([['field1499', 'value', '70']]);
 });

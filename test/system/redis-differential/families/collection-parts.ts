@@ -60,6 +60,7 @@ export function scan(command: string): Generator {
   return (draw) => [
     [command, key(draw), 0, 'COUNT', EVERYTHING],
     draw.maybe('match', draw.pick('*', 'm1*', '?', '[0-5]*', 'x*y')),
+    draw.chance(command === 'HSCAN' ? 0.4 : 0.05) ? 'NOVALUES' : [],
     draw.chance(0.05) ? ['TYPE', 'hash'] : [],
   ];
 }
@@ -70,7 +71,10 @@ export function hasForeignCursor([command, , cursor]: CommandArgs): boolean {
 }
 
 export function scanPage(sort: (items: Reply) => Reply): Normalizer {
-  return (reply) => (isArrayReply(reply) ? [reply[0]!, sort(reply[1]!)] : reply);
+  return (reply, args) =>
+    isArrayReply(reply)
+      ? [reply[0]!, (args.includes('NOVALUES') ? sorted : sort)(reply[1]!)]
+      : reply;
 }
 
 export function randomPick(command: string, flag: string): Generator {

@@ -15,6 +15,7 @@ const seeds: readonly (readonly CommandArgs[])[] = [
   'EXPIRE {fuzz}s 60 GT; COPY {fuzz}s {fuzz}c DB 2 REPLACE; RENAME {fuzz}s {fuzz}t; TTL {fuzz}t',
   'SELECT 3; SCAN 0 MATCH fuzz[a-z]* COUNT 10; KEYS fuzz?*; DBSIZE',
   'HSET {fuzz}h f 1; HINCRBY {fuzz}h f 2; HRANDFIELD {fuzz}h -3; HSCAN {fuzz}h 0; HDEL {fuzz}h f',
+  'HSETEX {fuzz}h PX 9 FIELDS 1 g 1; HPEXPIRE {fuzz}h 5 LT FIELDS 2 f g; HGETEX {fuzz}h FIELDS 1 g',
   'RPUSH {fuzz}l a b; LINSERT {fuzz}l BEFORE b c; LRANGE {fuzz}l 0 -1; LTRIM {fuzz}l 0 9',
   'BLPOP {fuzz}none 0.01; BLMOVE {fuzz}l {fuzz}m LEFT RIGHT 0.01; LMPOP 1 {fuzz}m LEFT COUNT 2',
   'SADD {fuzz}e a b; SRANDMEMBER {fuzz}e -3; SINTERCARD 1 {fuzz}e LIMIT 1; SPOP {fuzz}e 2',
