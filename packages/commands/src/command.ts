@@ -128,7 +128,7 @@ export interface CommandContext {
   readonly protocol: Protocol;
   /** Unix time in ms. It is the same for all commands that are evaluated for one log entry. */
   readonly nowMs: number;
-  /** The same moment in the shard's cluster time. */
+  /** The shard's cluster time at `nowMs`. */
   readonly clusterTimeMs: number;
   readonly valueBytesMax: number;
   /** The memory that is left for the consumer of a queue. Infinity if any key can be evicted. */

@@ -18,7 +18,7 @@ it('expires the keys of commands as the clock advances', async () => {
   expect(await commands.scard('brief')).toBe(0);
 });
 
-it('expires the fields of a hash as the clock advances, and the key with the last one', async () => {
+it('expires the fields of a hash as the clock advances, and the key with the last', async () => {
   const { commands } = cashe;
   await commands.hsetex('fields', { first: 1, last: 2 }, { ex: 600 });
   await commands.hexpire('fields', 300, ['first']);

@@ -3,26 +3,32 @@
  * the hashes' elements, so snapshots and digests do not include it.
  */
 import { BY_EXPIRY, clockOffsetOf, decodeExpiry, HASH_CLOCK, valueTypes } from '@cashe/codec';
+import type { ElementTree } from '../collections/element-tree.js';
 import { layoutOf } from '../collections/layouts.js';
-import type { Engine } from './engine.js';
-import type { Item } from './pages.js';
+import type { Item, Pages } from './pages.js';
 import { RecordMap } from './record-map.js';
-import { NONE } from './records.js';
+import { NONE, type Records } from './records.js';
 import { TtlTable } from './ttl-table.js';
 import type { Content } from './written.js';
 
 export const HASH_TYPE: number = valueTypes.indexOf('hash');
 
+interface HashSource {
+  readonly records: Records;
+  readonly pages: Pages;
+  elementsOf(record: number): ElementTree;
+}
+
 export class FieldTtlTable {
   /** The number of reclaimed fields. Only for monitoring: snapshots do not include it. */
   expiries = 0;
-  private readonly engine: Engine;
-  /** A hash's expiry here is that of its first field, and its TTL the time from then to its last. */
+  private readonly engine: HashSource;
+  /** A hash's expiry here is that of its first field, and its TTL the time until its last. */
   private readonly heap: TtlTable;
   private readonly ids: RecordMap<number> = new RecordMap();
   private readonly suspended: Set<number> = new Set();
 
-  constructor(engine: Engine) {
+  constructor(engine: HashSource) {
     this.engine = engine;
     this.heap = new TtlTable(engine.records, engine.pages);
   }

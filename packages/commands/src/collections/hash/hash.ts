@@ -136,7 +136,7 @@ export class Hash {
     return items;
   }
 
-  /** A page covers the same hashes among the fields with and without a TTL, as fields may switch. */
+  /** A page covers the same hashes among fields with and without a TTL, as fields may switch. */
   page(from: number, wanted: number): Page {
     const elements = this.#elements;
     if (this.#offsetMs === undefined) return readPage(elements, elements.size, from, wanted);

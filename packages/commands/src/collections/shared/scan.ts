@@ -37,7 +37,7 @@ export function scanReply(
 ): Reply {
   const open = (): Scanned => {
     const collection = context.keyspace.collection(args[1]!, type);
-    // A sorted set stores two elements per member. Scan only the first half, not the index by score.
+    // A sorted set stores two elements per member. Scan only the first half, not the score index.
     const size = type === 'zset' ? collection.size / 2 : collection.size;
     return { size, page: (from, wanted) => readPage(collection, size, from, wanted) };
   };
