@@ -1,5 +1,5 @@
 /** Runs hash commands on real stores, beside a model, through snapshots and a migration. */
-import { Code, decodeReply, FeatureFormat, unitOf } from '@cashe/codec';
+import { binaryOf, Code, decodeReply, encodeEffectList, FeatureFormat, unitOf } from '@cashe/codec';
 import { Evaluator, hashItemsOf } from '@cashe/commands';
 import { checkInvariants, SavedEntries } from '@cashe/store';
 import { expect, it } from '@jest/globals';
@@ -28,7 +28,8 @@ function run(driver, args, outdatedMember = undefined) {
   });
   const request = { database: 0, protocol: 2, units: [unitOf(args.map(String))], scripts: [] };
   const { changes, replies } = evaluator.evaluate(request, { isReadOnly: false }, budget);
-  if (changes.length > 0) commitIn(evaluator.format, driver, [changes.flat()]);
+  const encoded = changes.map((effects) => binaryOf(encodeEffectList(effects)));
+  if (encoded.length > 0) commitIn(evaluator.format, driver, [encoded]);
   return decodeReply(replies[0]);
 }
 

@@ -1,5 +1,12 @@
 /** The evaluator on top of the real store, without a log or a network. */
-import { type Bytes, type CommandUnit, type Protocol, storedKeyOf } from '@cashe/codec';
+import {
+  type Bytes,
+  binaryOf,
+  type CommandUnit,
+  encodeEffectList,
+  type Protocol,
+  storedKeyOf,
+} from '@cashe/codec';
 import { Evaluator, isReadOnlyUnit, type Publication, type RequestBudget } from '@cashe/commands';
 import { Driver } from '../../../../packages/store/test/support/driver.js';
 import { commit } from '../../../../packages/store/test/support/effects.js';
@@ -53,7 +60,8 @@ export class StoreServer {
       { ...budget, ...this.budget },
     );
     this.steps = evaluator.steps;
-    if (changes.length > 0) commit(this.#driver, changes.flat());
+    const encoded = changes.map((effects) => binaryOf(encodeEffectList(effects)));
+    if (encoded.length > 0) commit(this.#driver, encoded);
     this.#driver.log.length = 0;
     this.publications.push(...evaluator.publications);
     return replies[0]!;
