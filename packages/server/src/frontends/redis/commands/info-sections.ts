@@ -205,6 +205,7 @@ function stats(source: InfoSource): Section {
     pubsub_patterns: pubsub.topicCount('pattern'),
     pubsubshard_channels: pubsub.topicCount('shard'),
     tracking_total_keys: port.tracking.stats.keys,
+    tracking_total_items: port.tracking.itemCount,
     tracking_total_prefixes: port.tracking.stats.prefixes,
     client_output_buffer_limit_disconnections: statistics.droppedReaders,
     total_error_replies: statistics.errors,

@@ -48,6 +48,11 @@ export class TrackingTable implements ChangedKeysListener {
     return { clients: this.#trackers.size, keys: this.#byKey.size, prefixes };
   }
 
+  /** Counts a key once for each connection that tracks it. */
+  get itemCount(): number {
+    return [...this.#trackers.values()].reduce((sum, { keys }) => sum + keys.size, 0);
+  }
+
   /** Follows the cluster's changes until as many calls of `release`. */
   retain(): void {
     if (this.#userCount++ === 0) this.#source = this.#openSource(this);
