@@ -11,6 +11,7 @@ export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
 export { describeFailure } from './node/failure.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './system/errors.js';
+export { kindOf, PartialFile } from './system/partial-file.js';
 export { readTextFile, unreadable } from './system/text-file.js';
 export {
   BACKUP_FIRST_LINE,
@@ -18,3 +19,7 @@ export {
   BACKUP_HEAD_BYTES,
   backupFrame,
 } from './wire/backup-frames.js';
+
+export function loadRdbExport(): Promise<typeof import('./wire/rdb-export.js')> {
+  return import('./wire/rdb-export.js');
+}

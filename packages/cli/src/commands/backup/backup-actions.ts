@@ -2,6 +2,7 @@
 import { setTimeout } from 'node:timers/promises';
 import type { CacheSettings, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
+import { loadRdbExport, PartialFile } from '@cashe/server/calls';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
 import { isUnavailable, withNode } from '../../connection/with-node.js';
@@ -13,7 +14,6 @@ import type { BackupActions } from './backup-command.js';
 import { type BackupFormat, BackupWriter } from './backup-file.js';
 import { Progress } from './backup-progress.js';
 import { type BackupSummary, summarizeBackupMessage } from './backup-summary.js';
-import { PartialFile } from './partial-file.js';
 import { restore } from './restore.js';
 
 /** Limits the retries of one shard after a failover, and of the whole backup after a split. */
@@ -61,9 +61,15 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       return exitCodes.ok;
     },
     exportRdb: async (path, options) => {
-      const { RdbExport } = await import('./rdb-export.js');
+      const { RdbExport } = await loadRdbExport();
+      const { placeOf } = await import('../import/import-report.js');
       const target = options.valkey ? 'valkey-9' : options.redisVersion;
-      const rdb = await save(path, options, 'exported', (file) => new RdbExport(file, target));
+      const rdb = await save(
+        path,
+        options,
+        'exported',
+        (file) => new RdbExport(file, target, placeOf),
+      );
       if (rdb.hasFieldTtls && !options.valkey) {
         await io.write(
           'The file has TTLs of hash fields, so it needs Redis 7.4. For Valkey, use --valkey.\n',

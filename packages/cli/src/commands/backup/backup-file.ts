@@ -9,10 +9,11 @@ import {
   BACKUP_FIRST_LINE_WITH_PARTS,
   BACKUP_HEAD_BYTES,
   backupFrame,
+  kindOf,
+  type PartialFile,
   unreadable,
 } from '@cashe/server/calls';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
-import { kindOf, type PartialFile } from './partial-file.js';
 
 const FIRST_LINE = Buffer.from(BACKUP_FIRST_LINE);
 const FIRST_LINE_WITH_PARTS = Buffer.from(BACKUP_FIRST_LINE_WITH_PARTS);

@@ -8,7 +8,7 @@ import { quotedBytes } from '../exec/reply-text.js';
 
 const REASONS_MAX = 32;
 /** For each reason, keys beyond this many are counted but not listed. */
-export const LISTED_MAX = 10;
+const LISTED_MAX = 10;
 /** Failures beyond this many are final at once. */
 const HELD_MAX = 100_000;
 const KEY_BYTES_SHOWN = 200;

@@ -24,8 +24,10 @@ export class RdbImport implements ImportSource {
         report.checked(reader.offset / size);
       }
       if (!reader.isAtEnd()) {
-        if (/[*#]/.test(reader.bytes(1))) return undefined;
-        report.leftOut('what follows the RDB data');
+        const rest = reader.bytes(Math.min(64, size - reader.offset));
+        if (/^[*#]/.test(rest)) return undefined;
+        // `redis-cli --rdb -` leaves the mark that ends a transfer.
+        if (!/^[\da-f]{40}$/.test(rest)) report.leftOut('what follows the RDB data');
       }
       if (isBase)
         report.leftOut('all later writes: this is the base of an AOF; import its directory');

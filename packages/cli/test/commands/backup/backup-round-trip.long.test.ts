@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Cashe, connect } from '@cashe/client';
 import { BackupResponse } from '@cashe/proto';
+import { PartialFile } from '@cashe/server/calls';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { RestNodes } from '../../../../server/test/frontends/rest/support/rest-nodes.js';
 import { BackupWriter } from '../../../src/commands/backup/backup-file.js';
-import { PartialFile } from '../../../src/commands/backup/partial-file.js';
 import { cashe as run } from '../../support/command.js';
 
 const HOUR_MS = 3_600_000;

@@ -1,8 +1,7 @@
-import type { Origin } from '@cashe/codec';
 import type { AdminResponse, Logger, Requester } from '@cashe/host';
 import type { PubSub } from '../../pubsub/pubsub.js';
-import type { RelaySink } from '../../wire/relay.js';
 import type { ChangedKeys } from '../shared/changed-keys/changed-keys.js';
+import type { ShardBackup } from '../shared/cluster-backup.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { Overview } from '../shared/overview/overview.js';
 import type { Subscriptions } from '../shared/subscriptions/subscriptions.js';
@@ -22,8 +21,7 @@ export interface RestNode {
   readonly pubsub: Pick<PubSub, 'channels' | 'counts'>;
   /** The text of Redis's INFO. */
   info(sections: readonly string[]): string;
-  /** Streams the backup of a group from its leader. */
-  backup(group: number, origin: Origin, sink: RelaySink, cut: string | undefined): void;
+  readonly backup: ShardBackup;
   /** Adds the node that was started with `--wait-for-join` at this Raft address. */
   addByAddress(call: AddByAddress, requester: Requester): Promise<AdminResponse>;
 }

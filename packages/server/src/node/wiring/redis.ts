@@ -3,7 +3,9 @@
 import type { Logger } from '@cashe/host';
 import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { NodeOptions } from '../../config/options.js';
+import { serveBackup } from '../../frontends/grpc/backup-stream.js';
 import { blockingCommands } from '../../frontends/redis/blocking.js';
+import { syncCommands } from '../../frontends/redis/commands/sync.js';
 import { FailoverEvents } from '../../frontends/redis/failover-events.js';
 import type { RedisLimits } from '../../frontends/redis/limits.js';
 import { defaultRedisLimits, type PortLimits } from '../../frontends/redis/limits.js';
@@ -27,7 +29,7 @@ export interface RedisPort {
 }
 
 interface RedisWiring {
-  readonly options: Pick<NodeOptions, 'redis' | 'insecure'>;
+  readonly options: Pick<NodeOptions, 'redis' | 'insecure' | 'dataDir'>;
   readonly listen: HostPort;
   /** The advertised client address. */
   readonly clientAddress: string;
@@ -66,7 +68,15 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     pubsub,
     changedKeys: wiring.changedKeys,
     members,
-    commands: [...pubsubCommands(pubsub), ...blockingCommands(dispatcher.blocking)],
+    commands: [
+      ...pubsubCommands(pubsub),
+      ...blockingCommands(dispatcher.blocking),
+      ...syncCommands({
+        dataDir: options.dataDir,
+        backup: (group, origin, sink, cut) =>
+          serveBackup(dispatcher, { group, acceptsParts: true, cut }, origin, sink, wiring.relay),
+      }),
+    ],
     parameters: settingParameters(dispatcher.calls),
   });
   const close = (): void => {

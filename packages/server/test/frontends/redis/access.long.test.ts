@@ -128,13 +128,14 @@ it('identifies a client by its certificate, and hides other principals from it',
   expect(await outsider.call('PING')).toMatch(/^-NOAUTH the certificate .* does not verify/);
 });
 
-it('denies MONITOR to an ordinary user, and allows it the events of Sentinel', async () => {
+it('denies MONITOR and SYNC to an ordinary user, and allows the events of Sentinel', async () => {
   const replies = await cluster
     .connect(undefined, tls)
     .pipeline(
       'AUTH reader-secret',
       'ACL WHOAMI',
       'MONITOR',
+      'SYNC',
       'PUBLISH +switch-master x',
       'SUBSCRIBE +switch-master',
       'PSUBSCRIBE [-+]odown',
@@ -143,6 +144,7 @@ it('denies MONITOR to an ordinary user, and allows it the events of Sentinel', a
   const denied = expect.stringMatching(/^-NOPERM/);
   expect(replies.slice(1)).toEqual([
     'token/reader',
+    denied,
     denied,
     denied,
     ['subscribe', '+switch-master', 1],

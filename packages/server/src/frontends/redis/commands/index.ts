@@ -1,5 +1,4 @@
 /** The table of connection commands, which the connected node runs itself, without the leader. */
-import type { ConnectionCommand } from '../client.js';
 import { clientCommand, slowLogCommand } from './clients.js';
 import { clusterCommands } from './cluster.js';
 import { type ConfigParameter, configCommand } from './config.js';
@@ -16,7 +15,7 @@ import { waitCommands } from './wait.js';
 
 export interface CommandParts extends InfoParts, SentinelParts {
   /** Further commands, and further parameters for CONFIG. */
-  readonly commands: readonly ConnectionCommand[];
+  readonly commands: readonly PortCommand[];
   readonly parameters: readonly ConfigParameter[];
 }
 

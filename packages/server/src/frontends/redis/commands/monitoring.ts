@@ -2,7 +2,15 @@
 import { binaryOfText, mapReply, OK_REPLY } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import { ANONYMOUS } from '@cashe/host';
+import type { Connection } from '../connection.js';
 import { type PortCommand, withSubcommands } from './subcommands.js';
+
+export function requireAdmin({ port, origin }: Connection, action: 'monitor' | 'backup'): void {
+  const denial = port.dispatcher.calls.checkNodeAdmin(origin, action);
+  if (denial === undefined) return;
+  const code = port.permissionsOf(origin.principal) === undefined ? 'TRYAGAIN' : 'NOPERM';
+  throw new CommandError(binaryOfText(`${code} ${denial.message}`));
+}
 
 export const monitoringCommands: readonly PortCommand[] = [
   {
@@ -12,13 +20,8 @@ export const monitoringCommands: readonly PortCommand[] = [
     syntax: '',
     arity: 1,
     run: (client) => {
-      const { port, origin } = client;
-      const denial = port.dispatcher.calls.checkNodeAdmin(origin, 'monitor');
-      if (denial !== undefined) {
-        const code = port.permissionsOf(origin.principal) === undefined ? 'TRYAGAIN' : 'NOPERM';
-        throw new CommandError(binaryOfText(`${code} ${denial.message}`));
-      }
-      port.monitors.add(client);
+      requireAdmin(client, 'monitor');
+      client.port.monitors.add(client);
       return OK_REPLY;
     },
   },

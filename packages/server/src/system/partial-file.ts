@@ -19,6 +19,13 @@ export class PartialFile {
     return new PartialFile(file, await open(`${file}.partial`, 'w+', 0o600));
   }
 
+  /** Creates a file that has no name, so that nothing is left behind. It cannot be committed. */
+  static async unnamed(file: string): Promise<PartialFile> {
+    const created = await PartialFile.create(file);
+    await rm(`${file}.partial`);
+    return created;
+  }
+
   get bytes(): number {
     return this.#bytes;
   }

@@ -16,12 +16,11 @@ import {
   type BackupPart,
   BackupResponse,
 } from '@cashe/proto';
-import { CommandError, exitCodes } from '../../program/exit-codes.js';
-import { LISTED_MAX, placeOf } from '../import/import-report.js';
-import type { BackupFormat } from './backup-file.js';
-import type { PartialFile } from './partial-file.js';
+import type { PartialFile } from '../system/partial-file.js';
 
 const CHUNK_BYTES = 1024 * 1024;
+/** For each reason, keys beyond this many are counted but not listed. */
+const LISTED_MAX = 10;
 const NO_TAGS = 'exported without their tags, which Redis does not have';
 const NO_LOCKS = 'locks exported as plain strings';
 const NO_LIBRARIES = 'function libraries left out, because they need Redis 7.0';
@@ -29,6 +28,9 @@ const NO_FIELD_TTLS = 'hashes exported without the TTLs of their fields, which n
 const NO_ENTRIES =
   'streams exported without the entries that have a field or value of 16378 or 2097146 bytes, ' +
   'which would crash some releases of Redis and Valkey';
+
+/** Names a key in the list of losses. */
+type PlaceOf = (database: number, key: Bytes) => string;
 
 interface Loss {
   readonly count: number;
@@ -43,11 +45,12 @@ interface OpenKey {
   readonly countPosition: number;
 }
 
-export class RdbExport implements BackupFormat {
+export class RdbExport {
   /** Whether the file has field TTLs, so that it suits either Redis or Valkey but not both. */
   hasFieldTtls = false;
   readonly #file: PartialFile;
   readonly #target: RdbTarget;
+  readonly #placeOf: PlaceOf;
   #losses = new Map<string, Loss>();
   /** The code of each library, by name. Several shards may send the same one. */
   #libraries = new Map<Bytes, Bytes>();
@@ -60,7 +63,8 @@ export class RdbExport implements BackupFormat {
   /** The final counts of the keys that start in `#unwritten`. */
   readonly #counts: [position: number, count: Bytes][] = [];
 
-  constructor(file: PartialFile, target: RdbTarget) {
+  constructor(file: PartialFile, target: RdbTarget, placeOf: PlaceOf) {
+    this.#placeOf = placeOf;
     this.#file = file;
     this.#target = target;
   }
@@ -100,6 +104,11 @@ export class RdbExport implements BackupFormat {
     await this.#write(crc.digest());
   }
 
+  /** Whether data is missing, rather than only properties of keys. */
+  get lacksEntries(): boolean {
+    return this.#losses.has(NO_ENTRIES);
+  }
+
   /** Describes what the file lacks. */
   losses(): string[] {
     return [...this.#losses].flatMap(([reason, { count, places }]) => [
@@ -125,7 +134,7 @@ export class RdbExport implements BackupFormat {
       const name = binaryOfText(key);
       const { encoder } = this.#begin('string', 0, name, ttlMs, tags?.names ?? []);
       this.#unwritten += encoder.encode([[binaryOf(value)]]);
-      if (lock) this.#lose(NO_LOCKS, () => placeOf(0, name));
+      if (lock) this.#lose(NO_LOCKS, () => this.#placeOf(0, name));
     }
   }
 
@@ -155,7 +164,7 @@ export class RdbExport implements BackupFormat {
     if (!part.isLast) return;
     this.#open = undefined;
     this.#unwritten += encoder.end(streamState);
-    if (encoder.omitted > 0) this.#lose(NO_ENTRIES, () => placeOf(database, key));
+    if (encoder.omitted > 0) this.#lose(NO_ENTRIES, () => this.#placeOf(database, key));
     if (countPosition < this.#file.bytes) {
       await this.#file.overwrite(Buffer.from(encoder.count, 'latin1'), countPosition);
     } else this.#counts.push([countPosition, encoder.count]);
@@ -169,17 +178,14 @@ export class RdbExport implements BackupFormat {
     tags: readonly string[],
   ): Omit<OpenKey, 'streamState'> {
     if (!isRdbType(type)) {
-      throw new CommandError(
-        exitCodes.refused,
-        `the type ${type} is from a newer release; upgrade cashe`,
-      );
+      throw new Error(`the type ${type} is from a newer release; upgrade cashe`);
     }
-    if (tags.length > 0) this.#lose(NO_TAGS, () => placeOf(database, key));
+    if (tags.length > 0) this.#lose(NO_TAGS, () => this.#placeOf(database, key));
     if (database !== this.#database) this.#unwritten += rdbDatabase(database);
     this.#database = database;
     const encoder = new RdbKeyEncoder(type, key, ttlMs, this.#savedAtMs, this.#target);
     if (encoder.hasFieldTtls) this.hasFieldTtls = true;
-    else if (type === 'hash-ttls') this.#lose(NO_FIELD_TTLS, () => placeOf(database, key));
+    else if (type === 'hash-ttls') this.#lose(NO_FIELD_TTLS, () => this.#placeOf(database, key));
     this.#unwritten += encoder.head;
     const countPosition = this.#file.bytes + this.#unwritten.length;
     this.#unwritten += encoder.count;

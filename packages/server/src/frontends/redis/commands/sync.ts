@@ -1,0 +1,153 @@
+/**
+ * REPLCONF and SYNC, as far as `redis-cli --rdb` uses them. The file is written to the disk first,
+ * because a collection's size precedes its elements and is known only after them.
+ */
+import { randomBytes } from 'node:crypto';
+import { statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { binaryOfText, OK_REPLY } from '@cashe/codec';
+import { CommandError } from '@cashe/commands';
+import type { AdminResponse } from '@cashe/host';
+import { errorText } from '../../../system/errors.js';
+import { PartialFile } from '../../../system/partial-file.js';
+import { RdbExport } from '../../../wire/rdb-export.js';
+import { readClusterBackup, type ShardBackup } from '../../shared/cluster-backup.js';
+import type { Later } from '../client.js';
+import type { Connection } from '../connection.js';
+import { usedBytesOf } from './info-sections.js';
+import { requireAdmin } from './monitoring.js';
+import { type PortCommand, quoted } from './subcommands.js';
+
+interface SyncParts {
+  readonly backup: ShardBackup;
+  readonly dataDir: string;
+}
+
+const CHUNK_BYTES = 256 * 1024;
+const LISTING_MS = 30_000;
+const KEEP_ALIVE_MS = 1000;
+/** The disk keeps this much for the WAL, besides the size of a snapshot. */
+const SPARE_BYTES = 256 * 1024 * 1024;
+const ONLY_FILES = 'ERR Cashe has no Redis replicas: SYNC serves only redis-cli --rdb';
+
+export function syncCommands(parts: SyncParts): readonly PortCommand[] {
+  /** What each connection has announced itself as. A replica would download the file endlessly. */
+  const kinds = new WeakMap<Connection, 'tool' | 'replica'>();
+  let isBusy = false;
+  const sync = (client: Connection): Later => {
+    requireAdmin(client, 'backup');
+    const getsPushes =
+      client.subscriptions > 0 ||
+      client.tracking !== undefined ||
+      client.port.monitors.clients.has(client);
+    if (kinds.get(client) !== 'tool' || getsPushes) throw new CommandError(ONLY_FILES);
+    if (isBusy) throw new CommandError('TRYAGAIN this node is already sending an RDB file');
+    isBusy = true;
+    return (responder) =>
+      void transfer(client, parts)
+        .finally(() => {
+          isBusy = false;
+          client.close();
+        })
+        .then(
+          () => responder.replyEncoded(''),
+          (error: unknown) =>
+            responder.fail(new CommandError(binaryOfText(`ERR ${errorText(error)}`))),
+        );
+  };
+  return [
+    {
+      name: 'replconf',
+      group: 'server',
+      summary: 'Accepts the options that `redis-cli --rdb` sends before `SYNC`.',
+      syntax: 'option value [option value ...]',
+      arity: -3,
+      run: (client, args) => {
+        if (args.length % 2 === 0) throw new CommandError('ERR syntax error');
+        for (let at = 1; at < args.length; at += 2) {
+          const option = `${quoted(args[at]!)} ${quoted(args[at + 1]!)}`.toLowerCase();
+          if (option.startsWith('listening-port ')) kinds.set(client, 'replica');
+          if (option === 'capa eof' && !kinds.has(client)) kinds.set(client, 'tool');
+          if (!/^(capa|rdb-only) /.test(option)) {
+            throw new CommandError(`ERR Unrecognized REPLCONF option: ${quoted(args[at]!)}`);
+          }
+        }
+        return OK_REPLY;
+      },
+    },
+    {
+      name: 'sync',
+      group: 'server',
+      summary: 'Sends all keys as an RDB file to `redis-cli --rdb`, and closes the connection.',
+      syntax: '',
+      arity: 1,
+      run: sync,
+    },
+  ];
+}
+
+async function transfer(client: Connection, parts: SyncParts): Promise<void> {
+  const { socket } = client;
+  const closed = new AbortController();
+  const removeHook = client.onClose(() => closed.abort());
+  let file: PartialFile | undefined;
+  try {
+    file = await PartialFile.unnamed(join(parts.dataDir, 'export.rdb'));
+    // Empty lines keep proxies from closing the connection.
+    const timer = setInterval(() => socket.writable && socket.write('\n'), KEEP_ALIVE_MS);
+    await save(client, parts, file, closed.signal).finally(() => clearInterval(timer));
+    // An error reply would become part of the file.
+    await send(client, file).catch(() => socket.destroy());
+  } finally {
+    removeHook();
+    await file?.abandon();
+  }
+}
+
+async function save(
+  { origin, port }: Connection,
+  { backup, dataDir }: SyncParts,
+  file: PartialFile,
+  signal: AbortSignal,
+): Promise<void> {
+  const { calls } = port.dispatcher;
+  const keptBytes = usedBytesOf(calls.status()) + SPARE_BYTES;
+  const rdb = new RdbExport(file, 'redis-7.4', () => '');
+  const write = async (message: Uint8Array): Promise<void> => {
+    const { bavail, bsize } = await statfs(dataDir);
+    if (bavail * bsize - message.length < keptBytes) {
+      throw new Error("this node's disk has no room for the RDB file; use cashe export");
+    }
+    await rdb.add(message);
+  };
+  const listMembers = (): Promise<AdminResponse> =>
+    new Promise((resolve) => {
+      calls.admin({ kind: 'listMembers' }, origin, LISTING_MS, resolve);
+    });
+  await rdb.start();
+  await readClusterBackup({ listMembers, backup, origin, signal, write });
+  if (rdb.lacksEntries)
+    throw new Error('an RDB file cannot hold some stream entries; cashe export names their keys');
+  await rdb.finish();
+  const losses = rdb
+    .losses()
+    .filter((line) => !line.startsWith(' '))
+    .join('; ');
+  if (losses !== '') port.log.warn('an RDB file lacks properties of some keys', { losses });
+}
+
+async function send({ origin, port, socket }: Connection, file: PartialFile): Promise<void> {
+  const write = (bytes: Uint8Array | string): Promise<void> =>
+    new Promise((resolve, reject) => {
+      port.statistics.outputBytes += bytes.length;
+      socket.write(bytes, (error) => (error ? reject(error) : resolve()));
+    });
+  const [mark, buffer] = [randomBytes(20).toString('hex'), Buffer.allocUnsafe(CHUNK_BYTES)];
+  socket.setTimeout(port.portLimits.outputStallMs);
+  await write(`$EOF:${mark}\r\n`);
+  for (let at = 0, count = 1; count > 0; at += count) {
+    if (!port.isAdmin(origin.principal)) throw new Error('the permission was revoked');
+    count = await file.read(buffer, at);
+    await write(count > 0 ? buffer.subarray(0, count) : mark);
+  }
+}
