@@ -431,7 +431,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     database: number = this.keyspace.index,
   ): void {
     if (!this.environment.wantsEvents) return;
-    // A created key's first event follows `new`, which commands that replace keys report themselves.
+    // A created key's first event follows `new`, which RENAME and the like report themselves.
     if (this.#absent?.delete(key) && eventClass !== 'n' && this.#exists(key))
       this.notify('n', 'new', key);
     this.overlay.publish({ kind: 'event', eventClass, event, database, key });

@@ -35,7 +35,7 @@ export function shapeOnly(reply: Reply): Reply {
   return typeof reply === 'string' ? '' : withItems(reply, (items) => items.map(shapeOnly));
 }
 
-/** Redis does not always find the shortest or nearest digits of a double, so long ones are redone. */
+/** Redis can miss the shortest or nearest digits of a double, so long ones are redone. */
 export function nearestDigits(reply: Reply): Reply {
   const isDouble = (text: string) => text.includes('.') || Number(text) > 2 ** 62;
   const redone = (text: string) =>

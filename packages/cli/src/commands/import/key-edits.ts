@@ -17,7 +17,7 @@ const TYPES: ReadonlyMap<string, readonly [counter: string, edits: RegExp]> = ne
   ['hash', ['EXISTS', /^H(M?SET|SETNX|SETEX|INCRBY|DEL|PEXPIREAT|PERSIST)$/]],
 ]);
 
-export interface Edit {
+interface Edit {
   /** The replication offset at which the command starts. */
   readonly offset: number;
   /** The name is in upper case. A push has no element if that came from another list. */

@@ -64,7 +64,7 @@ export function isPrintedAsInteger(value: number, precision: number): boolean {
   );
 }
 
-/** Prints the fewest digits that read back as the same number, in the notation of Redis's replies. */
+/** Prints the fewest digits that read back as the same number, in Redis's notation. */
 export function formatDouble(value: number): Bytes {
   if (Number.isSafeInteger(value) || !Number.isFinite(value))
     return formatRounded(value, SAFE_DIGITS);
