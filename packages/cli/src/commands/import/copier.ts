@@ -86,7 +86,7 @@ export class Copier {
     [this.#lasting, this.#expiring] = [this.#lasting.filter(stays), this.#expiring.filter(stays)];
     const deletions = keys.map(async (key) => {
       this.report.retract(database, key);
-      if (key.length > KEY_BYTES_MAX) return this.report.skipped(database, key, LONG_KEY);
+      if (key.length > KEY_BYTES_MAX) return;
       const reply = await this.destination.write(unitOf(['DEL', key]), database, key);
       const rejection = rejectionOf(reply ?? null);
       if (rejection === undefined) this.imported?.delete(database, key);
