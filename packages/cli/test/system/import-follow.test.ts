@@ -177,6 +177,24 @@ it('follows flushes and swaps, and keeps the keys that it has not imported', asy
   expect(await inCashe(['MGET', 'own', 'a', 'b'])).toEqual(['1', null, '2']);
 });
 
+it('applies no write twice to a large key whose database is copied anew', async () => {
+  const { redis, url } = await source();
+  await redis.call('EVAL', "for n = 1, 2000 do redis.call('ZADD', 'zset', 0, n) end", '0');
+  const following = follow(url);
+  await following.printed(/following: lag/);
+  const [increment, swap] = [
+    ['ZINCRBY', 'zset', '1', '7'],
+    ['SWAPDB', '0', '1'],
+  ];
+  await redis.call(...increment);
+  await until('it is copied', () => inCashe(['ZCOUNT', 'zset', '1', '1']));
+  await Promise.all(
+    [['MULTI'], swap, swap, increment, ['EXEC']].map((args) => redis.call(...args)),
+  );
+  expect(await following.stop('SIGINT')).toMatchObject({ code: 0 });
+  expect(await inCashe(['ZCOUNT', 'zset', '2', '2'])).toBe(1);
+});
+
 it.each([
   ['the default server', () => undefined],
   ['Redis 8', redis8],

@@ -78,7 +78,6 @@ export class ChangedKeys {
   #replace(databases: Iterable<number>): void {
     for (const database of databases) {
       if (!this.#follows(database)) continue;
-      this.edits.stopDatabase(database);
       this.#changes.replaced.add(database);
       this.#changes.hasWrites = true;
     }

@@ -178,6 +178,8 @@ class Follower {
 
   /** Deletes what this primary has had in the database, and copies what it has now. */
   #replace(copier: Copier, database: number): Promise<void> {
+    // The new copies will contain the writes that have been collected for large keys.
+    this.#changed.edits.stopDatabase(database);
     const call = async (...args: Bytes[]): Promise<Reply> => {
       const reply = (await copier.destination.write(unitOf(args), database, '')) ?? null;
       const rejection = rejectionOf(reply);
