@@ -91,7 +91,7 @@ describe('comparison statistics', () => {
     expect(reportOf(series, ['sdk', 'redis', 'redis-replicated']).split('\n')).toEqual([
       '| Case | Cashe, SDK | Redis, ioredis | Cashe, SDK : Redis, ioredis |',
       '| ---- | ---------: | -------------: | --------------------------: |',
-      '| set  |        400 |          1,000 |            0.50 (0.30-0.80) |',
+      '| set  |        400 |          1,000 |            0.40 (0.30-0.80) |',
       '',
       '| Case |         System | Leader µs/op | Each follower µs/op | Busiest node µs/op |',
       '| ---- | -------------: | -----------: | ------------------: | -----------------: |',

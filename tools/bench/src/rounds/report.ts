@@ -8,11 +8,12 @@ export function ratesOf({ samples }: Series): number[] {
   return samples.map(({ rate }) => rate);
 }
 
-/** The median of the per-round ratios, followed by their range. Empty if a side is missing. */
+/** The ratio of the median rates, then its range over the rounds. Empty if a side is missing. */
 export function ratioText(ours: Series | undefined, theirs: Series | undefined): string {
   if (ours === undefined || theirs === undefined) return '';
-  const { median, min, max } = ratiosOf(ratesOf(ours), ratesOf(theirs));
-  return `${median.toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`;
+  const { min, max } = ratiosOf(ratesOf(ours), ratesOf(theirs));
+  const ratio = spreadOf(ratesOf(ours)).median / spreadOf(ratesOf(theirs)).median;
+  return `${ratio.toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`;
 }
 
 export interface RatioColumn {
