@@ -32,7 +32,7 @@ import {
 import { CommandRequest, CommandResult, EffectList } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { encodeEffect } from './encode-effect.js';
+import { encodeEffect } from '../support/encode-effect.js';
 
 function check(property, numRuns = 100): void {
   void fc.assert(property, { seed: 1, numRuns });

@@ -1,7 +1,7 @@
 import { binaryOf, EffectKind, encodeEffectList } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { encodeEffect } from '../../../codec/test/commands/encode-effect.js';
+import { encodeEffect } from '../../../codec/test/support/encode-effect.js';
 import { Overlay } from '../../src/evaluate/overlay.js';
 import { CollectionValue, copyOf, Draft, withExpiry } from '../../src/evaluate/values.js';
 import { ModelMap } from '../support/model-server.js';

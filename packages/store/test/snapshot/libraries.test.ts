@@ -1,6 +1,6 @@
 import { EffectKind, encodeLibraries, LibraryTable } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { encodeEffect } from '../../../codec/test/commands/encode-effect.js';
+import { encodeEffect } from '../../../codec/test/support/encode-effect.js';
 import { SavedEntries } from '../../src/index.js';
 import { Driver, restore, snapshotOf } from '../support/driver.js';
 import { commit, effectFor } from '../support/effects.js';

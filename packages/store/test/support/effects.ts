@@ -9,7 +9,7 @@ import {
   encodeTags,
   valueTypes,
 } from '@cashe/codec';
-import { encodeEffect } from '../../../codec/test/commands/encode-effect.js';
+import { encodeEffect } from '../../../codec/test/support/encode-effect.js';
 import type { StateMachine } from '../../src/index.js';
 import type { Driver } from './driver.js';
 

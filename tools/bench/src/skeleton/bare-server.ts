@@ -17,42 +17,61 @@ interface Request {
   readonly position: number;
 }
 
-const [port = '', file = '', ...addresses] = process.argv.slice(2);
-const log = new SkeletonLog(file);
-const values = new Map<string, string>();
-const waiting: Request[] = [];
-/** How many SETs each server has synced, this one first. */
-const synced = [0, ...addresses.map(() => 0)];
-let received = 0;
-let unlogged = '';
-let isLogging = false;
+class BareServer {
+  readonly values = new Map<string, string>();
+  readonly #log: SkeletonLog;
+  readonly #followers: readonly Socket[];
+  readonly #waiting: Request[] = [];
+  /** How many SETs each server has synced, this one first. */
+  readonly #synced: number[];
+  #received = 0;
+  #unlogged = '';
+  #isLogging = false;
 
-const followers = addresses.map((address, at) => {
-  const socket = connect({ ...hostAndPort(address), noDelay: true });
-  return socket.on('data', () => onSynced(at + 1, Math.floor(socket.bytesRead / OK.length)));
-});
+  constructor(file: string, addresses: readonly string[]) {
+    this.#log = new SkeletonLog(file);
+    this.#synced = [0, ...addresses.map(() => 0)];
+    this.#followers = addresses.map((address, at) => {
+      const socket = connect({ ...hostAndPort(address), noDelay: true });
+      return socket.on('data', () =>
+        this.#onSynced(at + 1, Math.floor(socket.bytesRead / OK.length)),
+      );
+    });
+  }
 
-function onSynced(server: number, count: number): void {
-  synced[server] = count;
-  const committed = synced.toSorted((a, b) => b - a)[synced.length >> 1]!;
-  while (waiting.length > 0 && waiting[0]!.position <= committed) {
-    const { socket, commands } = waiting.shift()!;
-    for (const args of commands) values.set(args[1]!, args[2]!);
-    socket.write(OK.repeat(commands.length), 'latin1');
+  write(socket: Socket, commands: readonly string[][], input: string): void {
+    this.#received += commands.length;
+    this.#waiting.push({ socket, commands, position: this.#received });
+    this.#unlogged += input;
+    if (!this.#isLogging) setImmediate(this.#replicate);
+    this.#isLogging = true;
+  }
+
+  readonly #replicate = (): void => {
+    this.#isLogging = this.#unlogged !== '';
+    if (!this.#isLogging) return;
+    const [bytes, count] = [Buffer.from(this.#unlogged, 'latin1'), this.#received];
+    this.#unlogged = '';
+    for (const follower of this.#followers) follower.write(bytes);
+    this.#log.append(bytes, () => {
+      this.#onSynced(0, count);
+      setImmediate(this.#replicate);
+    });
+  };
+
+  #onSynced(index: number, count: number): void {
+    this.#synced[index] = count;
+    const committed = this.#synced.toSorted((a, b) => b - a)[this.#synced.length >> 1]!;
+    while (this.#waiting.length > 0 && this.#waiting[0]!.position <= committed) {
+      const { socket, commands } = this.#waiting.shift()!;
+      for (const args of commands) this.values.set(args[1]!, args[2]!);
+      socket.write(OK.repeat(commands.length), 'latin1');
+    }
   }
 }
 
-function replicate(): void {
-  isLogging = unlogged !== '';
-  if (!isLogging) return;
-  const [bytes, count] = [Buffer.from(unlogged, 'latin1'), received];
-  unlogged = '';
-  for (const follower of followers) follower.write(bytes);
-  log.append(bytes, () => {
-    onSynced(0, count);
-    setImmediate(replicate);
-  });
-}
+const [port = '', logFile = '', ...followers] = process.argv.slice(2);
+const server = new BareServer(logFile, followers);
 
 /** Adds the complete commands at the start of `input`, and returns where they end. */
 function parse(input: string, commands: string[][]): number {
@@ -75,7 +94,7 @@ function parse(input: string, commands: string[][]): number {
 function replyTo([name = '', key = '']: readonly string[]): string {
   const { user, system } = process.cpuUsage();
   const info = `used_cpu_user:${user / 1e6}\r\nused_cpu_sys:${system / 1e6}\r\n`;
-  const text = { info, get: values.get(key) ?? '' }[name];
+  const text = { info, get: server.values.get(key) ?? '' }[name];
   return text === undefined
     ? `-ERR unknown command '${name}'\r\n`
     : `$${text.length}\r\n${text}\r\n`;
@@ -89,11 +108,7 @@ createServer({ noDelay: true }, (socket) => {
     const commands: string[][] = [];
     const end = parse(input, commands);
     if (commands[0]?.[0] === 'SET') {
-      received += commands.length;
-      waiting.push({ socket, commands, position: received });
-      unlogged += input.slice(0, end);
-      if (!isLogging) setImmediate(replicate);
-      isLogging = true;
+      server.write(socket, commands, input.slice(0, end));
     } else {
       for (const args of commands) socket.write(replyTo(args), 'latin1');
     }

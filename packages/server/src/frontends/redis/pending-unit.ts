@@ -84,7 +84,7 @@ export class PendingUnit implements CommandUnit {
     const wereSent = this.sources.length > 0;
     if (wereSent || missing.length === 0 || !fits()) {
       // The scripts are too large to attach, or attaching them did not help, perhaps because one
-      // does not compile. Send EVAL in place of EVALSHA, so that the client gets any compiler error.
+      // does not compile. Send EVAL in place of EVALSHA, so the client gets any compiler error.
       for (const script of missing) {
         this.#inline(script);
         if (wereSent) cache.delete(script.digest);
