@@ -1,6 +1,6 @@
 // The keys that commands and scripts use together, with one shard and with several.
 import { KeyGroups } from '@cashe/codec';
-import { errorWith, transaction } from '../../commands/test/support/expectations.js';
+import { errorWith, granting, transaction } from '../../commands/test/support/expectations.js';
 import { ModelServer } from '../../commands/test/support/model-server.js';
 import { newEngine } from './support/script-server.js';
 
@@ -37,6 +37,14 @@ describe('with one shard', () => {
     server.run('rpush', 'high', 1);
     server.run('brpop', 'high', 'low', 0);
     expect(seen).toEqual(['a unused b', 'high low']);
+  });
+
+  it('keys to which the caller has no access are not reported', () => {
+    const { server, seen } = observed();
+    server.authorizer = granting({ read: 'own', write: 'own' });
+    server.run('sunion', 'user:1', 'session:1');
+    server.run('eval', 'return 1', 3, 'own1', 'user:1', 'own2');
+    expect(seen).toEqual(['own1 own2']);
   });
 
   it('independent commands are not reported', () => {

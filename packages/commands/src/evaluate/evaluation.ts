@@ -333,7 +333,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (authorizer === undefined && !declares) return undefined;
     const keys = keysOf(command, args);
     // Check the declared keys first, so that a misrouted script does not start.
-    if (declares) this.#keys.declare(keys, this.keyspace.index, isScript);
+    if (declares) this.#keys.declare(this.#declarable(keys), this.keyspace.index, isScript);
     // The commands that a script calls are checked one by one.
     if (authorizer === undefined || isScript) return undefined;
     const needsRead = !writes || command.isBlind?.(args) !== true;
@@ -344,6 +344,13 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       if (missing !== undefined) return `NOPERM ${missing}`;
     }
     return undefined;
+  }
+
+  /** A caller must not teach the cluster to group keys to which it has no access. */
+  #declarable(keys: readonly Bytes[]): readonly Bytes[] {
+    const { authorizer } = this.#caller;
+    if (authorizer === undefined || this.isSharded) return keys;
+    return keys.filter((key) => authorizer.allows('read', key) || authorizer.allows('write', key));
   }
 
   #coverAllShards({ name }: Command): void {
