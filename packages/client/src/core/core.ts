@@ -428,7 +428,7 @@ class ClientCore implements Core {
 
   /** Requeues the calls that were held back to keep their order while slots migrate. */
   #releaseMoved(nowMs: number): void {
-    const pauseMs = this.#lanes.release(nowMs);
+    const pauseMs = this.#lanes.release(nowMs, this.keyGroups.isOutdated);
     if (pauseMs !== undefined) this.#ports.scheduler.schedule(pauseMs, () => this.#scheduleFlush());
   }
 

@@ -98,6 +98,7 @@ export class Lanes {
       // A late response must not undo what the client has learned since.
       if (this.#routes?.groupOfSlot(call.slot) === from) this.#routes.learn(call.slot, to);
       call.isEarly = false;
+      call.movedTo = to;
       if (!call.isSettled) this.#context.ledger.unsealed(call);
     }
     this.hold(redirects.map(({ call }) => call));
@@ -126,13 +127,14 @@ export class Lanes {
    * Requeues the redirected calls that can be retried now. Returns the time in ms until the next
    * retry pause ends, if there is one.
    */
-  release(nowMs: number): number | undefined {
+  release(nowMs: number, hasOutdatedGroups: boolean): number | undefined {
     this.spread.resume();
     if (this.#moved.isEmpty) return undefined;
     const byLane = new Map<GroupLane, OpCall[]>();
     const { calls: released, pauseMs } = this.#moved.take(nowMs);
     for (const call of released) {
-      const lane = this.#laneOf(this.groupFor(call));
+      const named = hasOutdatedGroups ? this.#namedGroup(call, released) : undefined;
+      const lane = this.#laneOf(named ?? this.groupFor(call));
       const calls = byLane.get(lane) ?? [];
       calls.push(call);
       byLane.set(lane, calls);
@@ -142,6 +144,25 @@ export class Lanes {
       this.#context.wake(lane.group);
     }
     return pauseMs;
+  }
+
+  /**
+   * Under outdated key groups, the keys of one slot can have two owners, and a busy key would keep
+   * turning the route away from a read. So that follows its own redirect, unless it could overtake
+   * a write. Writes need no such help, because they hold back the other calls on their slot.
+   */
+  #namedGroup(call: OpCall, released: readonly OpCall[]): number | undefined {
+    if (call.isWrite || call.moves < 2) return undefined;
+    const precedes = ({ isSettled, isWrite, position, slots }: OpCall): boolean =>
+      isWrite &&
+      !isSettled &&
+      position < call.position &&
+      (slots.length === 0 || slots.some((slot) => call.slots.includes(slot)));
+    const pending = [
+      released,
+      ...this.#lanes.flatMap(({ writes }) => [writes.queued, writes.sent]),
+    ];
+    return pending.some((calls) => calls.some(precedes)) ? undefined : call.movedTo;
   }
 
   sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {

@@ -98,6 +98,8 @@ export class OpCall {
   circuit: CircuitBreaker | undefined = undefined;
   /** Number of times that the op has been redirected to another group. */
   moves = 0;
+  /** The group that the latest redirect named. */
+  movedTo: number | undefined = undefined;
   /** Whether the op has run; undefined until it is settled. */
   outcome: CasheOutcome | undefined = undefined;
   /** True for a read that must be repeated, because an earlier write was sent elsewhere. */

@@ -282,3 +282,43 @@ describe('a scan during a slot migration', () => {
     expect(queried.length).toBeLessThan(9);
   });
 });
+
+describe('under outdated key groups', () => {
+  it('a paused read follows its redirect, although another key has changed the route', () => {
+    const redirectRead = (revision: number): void => {
+      const { transmission } = node.of('read').at(-1)!;
+      const results = [
+        {
+          code: Code.WRONG_GROUP,
+          revision,
+          value: new Uint8Array(0),
+          message: '',
+          found: false,
+          version: 0,
+          ttlMs: undefined,
+        },
+      ];
+      node.reply({
+        kind: 'read',
+        transmission,
+        code: Code.OK,
+        message: '',
+        revision: 1,
+        ageMs: 0,
+        results,
+      });
+      harness.time.settle();
+    };
+    harness.start([node.address]);
+    harness.get('a');
+    harness.time.settle();
+    harness.core.keyGroups.learn('a*');
+    redirectRead(1);
+    redirectRead(2);
+    harness.get('{a}busy');
+    harness.time.settle();
+    redirectRead(3);
+    harness.time.advance(20);
+    expect(node.of('read').map(({ group }) => group)).toEqual([0, 1, 2, 3, 2]);
+  });
+});
