@@ -60,6 +60,7 @@ export {
   formatOfSettings,
   formatOfValues,
   initialSettings,
+  internalSettings,
   requestedSettingsError,
   resolveAlias,
   type SettingName,

@@ -614,6 +614,8 @@ export class Store implements StateMachine {
     const movesKeys = slots.count === SLOT_COUNT;
     if (slots.regroup(this.settings())) engine.slotCounts.regroup(slots.keys, movesKeys);
     engine.fieldTtls.resume();
+    // Revisions are fencing tokens, so they must keep rising for a key that now belongs here.
+    if (slots.count > 0) engine.revision = Math.max(engine.revision, this.settings().revisionMin);
     this.share();
     return response;
   }

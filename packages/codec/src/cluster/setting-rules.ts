@@ -455,6 +455,17 @@ export class SettingRules {
     isOwn: true,
     about: 'What the cluster has learned for its split plan, in an internal format.',
   };
+  readonly revisionMin: NumberRule<'cluster.revision_min'> & { readonly isOwn: true } = {
+    key: 'cluster.revision_min',
+    field: 53,
+    format: FeatureFormat.keyGroups,
+    kind: 'count',
+    initial: 0,
+    min: 0,
+    max: INTEGER_MAX,
+    isOwn: true,
+    about: 'The highest revision of any shard when the key groups changed; set by the cluster.',
+  };
 }
 
 export const settingRules: SettingRules = new SettingRules();

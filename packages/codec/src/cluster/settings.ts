@@ -30,6 +30,9 @@ export const changeableSettings: readonly ChangeableSetting[] = settingNames
   .filter((name): name is ChangeableSetting => settingRules[name].key !== undefined)
   .toSorted((a, b) => settingRules[a].field - settingRules[b].field);
 
+/** State that is kept among the settings. Requests cannot change it, but may send it back. */
+export const internalSettings: readonly SettingName[] = ['nextKeyGroups', 'keyUse', 'revisionMin'];
+
 /** The defaults for a newly bootstrapped cluster. */
 export const initialSettings: Settings = Object.fromEntries(
   settingNames.map((name) => [name, settingRules[name].initial]),
@@ -140,6 +143,7 @@ export function requestedSettingsError(changes: SettingsChanges): string | undef
     const rule: SettingRule = settingRules[name];
     const value = changes[name];
     if (rule.kind === 'choice' || rule.kind === 'text' || value === undefined) continue;
+    if (internalSettings.includes(name)) continue;
     if (name === 'splitHolds') {
       return `${rule.key} is set by the cluster: to release a hold, set cluster.auto_split to on`;
     }

@@ -12,6 +12,7 @@ import {
   changedSettings,
   changesWithin,
   FORMAT_VERSION,
+  internalSettings,
   NO_KEY_GROUPS,
   permissionsOf,
   type Settings,
@@ -44,7 +45,7 @@ type Done = (response: AdminResponse) => void;
 
 export type ReportedRevisions = Pick<
   GroupState,
-  'accessRevision' | 'settingsRevision' | 'changingKeys'
+  'accessRevision' | 'settingsRevision' | 'changingKeys' | 'revision'
 >;
 
 interface DesiredStateParts {
@@ -76,7 +77,7 @@ type WaitForGroups = (wait: {
   readonly missing: () => string;
 }) => void;
 
-const UNREPORTED: ReportedRevisions = { accessRevision: 0, settingsRevision: 0 };
+const UNREPORTED: ReportedRevisions = { accessRevision: 0, settingsRevision: 0, revision: 0 };
 
 export class DesiredState {
   readonly #parts: DesiredStateParts;
@@ -254,8 +255,8 @@ export class DesiredState {
   }
 
   #changeSettings(given: SettingsChanges, caller: AdminContext, done: Done): void {
-    // A program may send back the settings that it has read, so the cluster's own are ignored.
-    const { keyUse, nextKeyGroups, ...changes } = given;
+    const changes = { ...given };
+    for (const name of internalSettings) delete changes[name];
     if (changes.keyGroups === NO_KEY_GROUPS) changes.keyGroups = '';
     const { store } = this.#meta;
     const before = store.settings();

@@ -4,7 +4,7 @@
  * how many it stores. The change takes effect only if there are none. See
  * docs/internals/sharding.md#key-groups.
  */
-import { Code, NO_KEY_GROUPS } from '@cashe/codec';
+import { Code, NO_KEY_GROUPS, type SettingsChanges } from '@cashe/codec';
 import { shardsOf } from '@cashe/store';
 import { rejection } from '../control/rejection.js';
 import type { AdminResponse, Clock, GroupState } from '../ports.js';
@@ -16,7 +16,7 @@ interface RegroupingParts {
   readonly clock: Clock;
   readonly reported: (
     group: number,
-  ) => Pick<GroupState, 'settingsRevision' | 'changingKeys'> | undefined;
+  ) => Pick<GroupState, 'settingsRevision' | 'changingKeys' | 'revision'> | undefined;
 }
 
 /** How long a shard may take to report. It counts several hundred thousand keys per second. */
@@ -46,29 +46,34 @@ export class Regrouping {
     this.#sinceMs ??= nowMs;
     const silent: number[] = [];
     let stored = 0;
+    let { revisionMin } = store.settings();
     for (const { group } of shardsOf(store.groups())) {
       const report = this.#parts.reported(group);
       const isCurrent = report?.settingsRevision === store.settingsRevision();
       if (isCurrent && report.changingKeys !== undefined) stored += report.changingKeys;
       else silent.push(group);
+      revisionMin = Math.max(revisionMin, report?.revision ?? 0);
     }
     if (stored > 0) {
       const cause = `the change would move stored keys (at least ${stored}) to another slot`;
       const remedy =
         'delete them first, or run cashe merge --shards 1, repeat this and split again';
       this.rejection = rejection(Code.INVALID_ARGUMENT, `${cause}: ${remedy}`);
-      this.#decide(undefined);
+      this.#decide({});
     } else if (silent.length === 0) {
-      this.#decide(nextKeyGroups === NO_KEY_GROUPS ? '' : nextKeyGroups);
+      this.#decide({
+        keyGroups: nextKeyGroups === NO_KEY_GROUPS ? '' : nextKeyGroups,
+        revisionMin,
+      });
     } else if (nowMs - this.#sinceMs > CHECK_MS_MAX) {
       const message = `groups ${silent.join(', ')} did not check the key groups: see cashe groups`;
       this.rejection = rejection(Code.ABORTED, message);
-      this.#decide(undefined);
+      this.#decide({});
     }
   }
 
-  #decide(keyGroups: string | undefined): void {
-    const changes = { keyGroups, nextKeyGroups: '' };
+  #decide(decision: SettingsChanges): void {
+    const changes = { ...decision, nextKeyGroups: '' };
     const control = { kind: 'changeSettings', changes, revision: 0 } as const;
     this.#isDeciding = this.#meta.proposeControl(control, Infinity, () => {
       this.#isDeciding = false;

@@ -121,6 +121,17 @@ describe('a change of the key groups with several shards', () => {
     expect(await keyCounts(sim)).toEqual([0, 0]);
   });
 
+  it('lets no shard continue below a revision that another has issued', async () => {
+    const { sim, regroup, halve, fill } = await start({ nodes: 1 });
+    await halve();
+    await fill('{busy}', 20);
+    const revisions = () => [1, 2].map((group) => replicaOf(sim.nodes[0], group).store.revision);
+    const before = revisions();
+    expect(before[0]).not.toBe(before[1]);
+    await regroup('lock*');
+    expect(Math.min(...revisions())).toBeGreaterThanOrEqual(Math.max(...before));
+  });
+
   it('is rejected during a split', async () => {
     const { sim, regroup } = await start({ nodes: 1 });
     await split(sim, sim.nodes[0], 0, 2);

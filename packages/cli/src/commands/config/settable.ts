@@ -4,6 +4,7 @@ import {
   changeableSettings,
   commandLimitMs,
   didYouMean,
+  internalSettings,
   type SettingRule,
   type Settings,
   type SettingsChanges,
@@ -46,10 +47,7 @@ export type Settable = ClusterSetting | NodeSetting;
 type Kind = Pick<OptionSpec<unknown>, 'schema' | 'format'>;
 
 export const settables: readonly Settable[] = [
-  // `cashe split --dry-run` shows what the cluster has learned.
-  ...changeableSettings
-    .filter((name) => name !== 'keyUse' && name !== 'nextKeyGroups')
-    .map(ofCluster),
+  ...changeableSettings.filter((name) => !internalSettings.includes(name)).map(ofCluster),
   logLevel(),
   ofNode('limits.unary_calls_max', 'unaryCallsMax'),
   ofNode('limits.session_streams_max', 'sessionStreamsMax'),

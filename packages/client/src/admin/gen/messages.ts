@@ -372,6 +372,8 @@ export interface CacheSettings {
   nextKeyGroups?: string | undefined;
   /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
   keyUse?: string | undefined;
+  /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
+  revisionMin?: number | undefined;
 }
 
 /** StepProgress describes a step of starting a node, or of bringing a replica up to date. */
@@ -1001,6 +1003,8 @@ export interface SettingsChanges {
   nextKeyGroups?: string | undefined;
   /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
   keyUse?: string | undefined;
+  /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
+  revisionMin?: number | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */

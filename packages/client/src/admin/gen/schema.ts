@@ -101,6 +101,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":50,"name":"keyGroups","kind":"string","isOptional":true},
     {"number":51,"name":"nextKeyGroups","kind":"string","isOptional":true},
     {"number":52,"name":"keyUse","kind":"string","isOptional":true},
+    {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
   ],
   StepProgress: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -403,6 +404,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":50,"name":"keyGroups","kind":"string","isOptional":true},
     {"number":51,"name":"nextKeyGroups","kind":"string","isOptional":true},
     {"number":52,"name":"keyUse","kind":"string","isOptional":true},
+    {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},

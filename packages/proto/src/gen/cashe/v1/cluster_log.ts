@@ -353,7 +353,11 @@ export interface CacheSettings {
     | string
     | undefined;
   /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
-  keyUse?: string | undefined;
+  keyUse?:
+    | string
+    | undefined;
+  /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
+  revisionMin?: number | undefined;
 }
 
 /** AccessGrant is a permission on all keys with a given prefix. */
@@ -521,7 +525,11 @@ export interface SettingsChanges {
     | string
     | undefined;
   /** What the cluster has learned for its split plan, in an internal format. Only it sets this. */
-  keyUse?: string | undefined;
+  keyUse?:
+    | string
+    | undefined;
+  /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
+  revisionMin?: number | undefined;
 }
 
 function createBaseCacheSettings(): CacheSettings {
@@ -546,6 +554,7 @@ function createBaseCacheSettings(): CacheSettings {
     keyGroups: undefined,
     nextKeyGroups: undefined,
     keyUse: undefined,
+    revisionMin: undefined,
   };
 }
 
@@ -610,6 +619,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.keyUse !== undefined) {
       writer.uint32(418).string(message.keyUse);
+    }
+    if (message.revisionMin !== undefined) {
+      writer.uint32(424).uint64(message.revisionMin);
     }
     return writer;
   },
@@ -787,6 +799,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.keyUse = reader.string();
             continue;
           }
+          case 53: {
+            if (tag !== 424) {
+              break;
+            }
+
+            message.revisionMin = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -893,6 +913,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.key_use)
         ? globalThis.String(object.key_use)
         : undefined,
+      revisionMin: isSet(object.revisionMin)
+        ? globalThis.Number(object.revisionMin)
+        : isSet(object.revision_min)
+        ? globalThis.Number(object.revision_min)
+        : undefined,
     };
   },
 
@@ -958,6 +983,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.keyUse !== undefined) {
       obj.keyUse = message.keyUse;
     }
+    if (message.revisionMin !== undefined) {
+      obj.revisionMin = Math.round(message.revisionMin);
+    }
     return obj;
   },
 
@@ -986,6 +1014,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.keyGroups = object.keyGroups ?? undefined;
     message.nextKeyGroups = object.nextKeyGroups ?? undefined;
     message.keyUse = object.keyUse ?? undefined;
+    message.revisionMin = object.revisionMin ?? undefined;
     return message;
   },
 };
@@ -1460,6 +1489,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     keyGroups: undefined,
     nextKeyGroups: undefined,
     keyUse: undefined,
+    revisionMin: undefined,
   };
 }
 
@@ -1539,6 +1569,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.keyUse !== undefined) {
       writer.uint32(418).string(message.keyUse);
+    }
+    if (message.revisionMin !== undefined) {
+      writer.uint32(424).uint64(message.revisionMin);
     }
     return writer;
   },
@@ -1756,6 +1789,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.keyUse = reader.string();
             continue;
           }
+          case 53: {
+            if (tag !== 424) {
+              break;
+            }
+
+            message.revisionMin = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1887,6 +1928,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.key_use)
         ? globalThis.String(object.key_use)
         : undefined,
+      revisionMin: isSet(object.revisionMin)
+        ? globalThis.Number(object.revisionMin)
+        : isSet(object.revision_min)
+        ? globalThis.Number(object.revision_min)
+        : undefined,
     };
   },
 
@@ -1967,6 +2013,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.keyUse !== undefined) {
       obj.keyUse = message.keyUse;
     }
+    if (message.revisionMin !== undefined) {
+      obj.revisionMin = Math.round(message.revisionMin);
+    }
     return obj;
   },
 
@@ -2000,6 +2049,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.keyGroups = object.keyGroups ?? undefined;
     message.nextKeyGroups = object.nextKeyGroups ?? undefined;
     message.keyUse = object.keyUse ?? undefined;
+    message.revisionMin = object.revisionMin ?? undefined;
     return message;
   },
 };

@@ -193,6 +193,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"keyGroups","jsonName":"key_groups","kind":"string","isOptional":true,"description":"Patterns of keys that share a slot, such as \"bull:*, jobs jobs:*\". Commas separate the groups."},
     {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
+    {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
   ],
   StepProgress: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The group that the step is for; 0 also for a step of the whole node."},
@@ -495,6 +496,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"keyGroups","jsonName":"key_groups","kind":"string","isOptional":true,"description":"Patterns of keys that share a slot, such as \"bull:*, jobs jobs:*\". Commas separate the groups."},
     {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
+    {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
   ],
   ChangeSettingsResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64"},
