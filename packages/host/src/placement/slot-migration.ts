@@ -68,6 +68,13 @@ interface Walk {
 
 /** Limit on key chunks in flight, so that client writes are interleaved with them. */
 const CHUNKS_IN_FLIGHT_MAX = 2;
+/**
+ * A busy node has few loop iterations, in each of which it may write more keys than one step
+ * visits. So the walk gets an extra step for every so many written keys, and more chunks in flight.
+ */
+const ARRIVALS_PER_STEP = 64;
+const EXTRA_STEPS_MAX = 32;
+const BUSY_CHUNKS_IN_FLIGHT_MAX = 12;
 /** How long a split waits for a reused shard to move to the source's nodes. One may be down. */
 const ALIGN_MS_MAX = 30_000;
 
@@ -78,6 +85,7 @@ export class SlotMigration {
   #walk: Walk | undefined;
   /** Whether a migration control op is in flight. */
   #isWaiting = false;
+  #extraSteps = 0;
   #aligning = { reshard: 0, untilMs: 0 };
 
   constructor(parts: MigrationParts) {
@@ -95,7 +103,14 @@ export class SlotMigration {
     if (job === undefined || this.#isWaiting) return false;
     if (this.#walk === undefined) return this.#begin(job);
     this.#budget.rebalance(job.source, job.target);
-    return this.#proceed(this.#walk, job);
+    const walk = this.#walk;
+    const earned = walk.walk.takeArrivals() / ARRIVALS_PER_STEP;
+    this.#extraSteps = Math.min(EXTRA_STEPS_MAX, this.#extraSteps + earned);
+    for (; this.#proceed(walk, job); this.#extraSteps -= 1) {
+      const isWalking = this.#walk === walk && !this.#isWaiting && isGoingOn(walk);
+      if (this.#extraSteps < 1 || !isWalking) return true;
+    }
+    return false;
   }
 
   /**
@@ -207,7 +222,8 @@ export class SlotMigration {
   }
 
   #proceed(walk: Walk, { reshard, source, target }: Job): boolean {
-    if (walk.inFlight >= CHUNKS_IN_FLIGHT_MAX) return false;
+    const chunksMax = this.#extraSteps < 1 ? CHUNKS_IN_FLIGHT_MAX : BUSY_CHUNKS_IN_FLIGHT_MAX;
+    if (walk.inFlight >= chunksMax) return false;
     const nowMs = walk.from.clusterClock.stamp(this.#parts.clock.nowMs());
     const keys = walk.walk.next(nowMs);
     if (keys === 'more') return true;

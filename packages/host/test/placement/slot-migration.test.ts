@@ -25,7 +25,8 @@ const idle = {
 /** Group 1 migrates all its slots to group 2. */
 class World {
   nowMs = 0;
-  readonly keys: Uint8Array[] = [];
+  arrivals = 0;
+  readonly keys: (Uint8Array | 'more')[] = [];
   readonly reported: unknown[] = [];
   readonly migration: SlotMigration;
   readonly #sent: Map<number, Sent[]> = new Map();
@@ -66,6 +67,7 @@ class World {
         return world.keys.length === 0;
       },
       next: () => this.keys.shift() ?? 'end',
+      takeArrivals: () => this.arrivals,
       stop: () => undefined,
     };
     const parts = [{ group: 2, first: 0, end: SLOTS }];
@@ -81,6 +83,7 @@ class World {
       groups: () => ({ split: { group: 1, parts } }),
       // A member of an older release, so no budgets are set.
       nodes: () => [{ formatVersionMax: 14 }],
+      changingKeys: () => 0,
       walkKeys: () => walk,
       accessRevision: () => 1,
       settingsRevision: () => 1,
@@ -116,6 +119,19 @@ function steps(sent: readonly Sent[]): string[] {
 }
 
 describe('migrating slots', () => {
+  it('are given up although each turn writes more keys than one step visits', () => {
+    const world = new World();
+    world.migration.step();
+    world.applied(world.sent(2)[0], 5);
+    world.keys.push(...Array(100).fill('more'), new Uint8Array(1));
+    world.arrivals = 4096;
+    for (let turn = 0; turn < 10; turn++) {
+      world.keys.unshift(...Array(4).fill('more'));
+      world.migration.step();
+    }
+    expect(steps(world.sent(1))).toEqual(['give']);
+  });
+
   it('open in the turn of the last chunk, and are unavailable until then', () => {
     const world = new World();
     world.migration.step();

@@ -68,6 +68,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   #isEarly = false;
   /** The work that early visits may do. They get at most half, so that the walk ends. */
   #earlyCredit = 0;
+  #seenMoves: number;
 
   /** An engine supports only one walk at a time. */
   constructor(engine: Engine, options: KeyWalkOptions) {
@@ -75,8 +76,15 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     this.#options = options;
     if (engine.walk !== undefined) throw new StateMachineError('a key walk is already in progress');
     this.#startBytes = this.#overheadBytes;
+    this.#seenMoves = engine.list.moves;
     engine.walk = this;
     engine.list.startCopy();
+  }
+
+  takeArrivals(): number {
+    const before = this.#seenMoves;
+    this.#seenMoves = this.#engine.list.moves;
+    return this.#seenMoves - before;
   }
 
   get isAtEnd(): boolean {

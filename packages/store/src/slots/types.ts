@@ -83,6 +83,8 @@ export interface KeyWalkOptions {
 
 /** Reads the keys of some slots for a migration while writes continue. */
 export interface KeyWalk {
+  /** How many keys have been written or used since the last call. Each needs a visit. */
+  takeArrivals(): number;
   /** True if the walk has missed changes and must be restarted. */
   readonly isBroken: boolean;
   /** Whether the walk has caught up with all writes so far. */
