@@ -101,20 +101,21 @@ describe('a transaction across shards', () => {
     expect(repliesOf(await two.read(leader, [query(`GET {${IN_2}}other`)]))).toEqual([null]);
     sim.time.after(80, () => sim.cut(coordinator, leader, false));
     const [command, onFollower, op] = await Promise.all([
-      two.read(leader, [query(`GET ${IN_2}`)]),
+      two.read(leader, [query(`MGET {${IN_2}}other ${IN_2}`)]),
       two.read(follower, [query(`GET ${IN_2}`)]),
       two.read(leader, [opFor.get(IN_2)]),
     ]);
-    expect([command, onFollower].map(repliesOf)).toEqual([['1'], ['1']]);
+    expect([command, onFollower].map(repliesOf)).toEqual([[[null, '1']], ['1']]);
     expect(op.results[0].found).toBe(true);
   });
 
   it('is not given up by a shard that inquires while another is slow', async () => {
     const { sim, send, until, values } = await start();
-    sim.nodes[2].holdApplying(true);
+    const slow = jest.spyOn(replicaOf(sim.nodes[2], 2), 'applyAndServe').mockReturnValue(false);
     const sent = send(BOTH);
     await sim.time.run(250);
-    sim.nodes[2].holdApplying(false);
+    expect(sent.response).toBeUndefined();
+    slow.mockRestore();
     await until(() => sent.response !== undefined);
     expect([repliesOf(sent.response), await values()]).toEqual([[[1, 1]], ['1', '1']]);
   });
