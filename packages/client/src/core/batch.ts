@@ -185,8 +185,11 @@ export class Batcher {
     for (;;) {
       const call = queue.peek();
       if (call === undefined || call.position > position || mustWait?.(call) === true) break;
-      if (this.#isTooLarge(call, limits)) {
+      const message = this.#sizeError(call, limits);
+      if (message !== '') {
+        // Remove the call first, because its callback may change the queue.
         queue.shift();
+        this.#ledger.failed(call, { code: 'TOO_LARGE', message, outcome: 'notCommitted' });
         continue;
       }
       // Redis commands and plain writes never share a batch, because the leader evaluates commands
@@ -216,7 +219,7 @@ export class Batcher {
     return this.#encoder;
   }
 
-  #isTooLarge(call: OpCall, limits: Limits): boolean {
+  #sizeError(call: OpCall, limits: Limits): string {
     const { key, value } = call.op;
     let message = '';
     if (value.length > limits.valueBytesMax && !call.isEvaluated) {
@@ -226,8 +229,6 @@ export class Batcher {
       message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes`;
       message += ` (${limitSource('request', hasOldLimits(limits))})`;
     }
-    if (message === '') return false;
-    this.#ledger.failed(call, { code: 'TOO_LARGE', message, outcome: 'notCommitted' });
-    return true;
+    return message;
   }
 }

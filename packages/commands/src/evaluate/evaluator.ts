@@ -117,12 +117,14 @@ export class Evaluator {
 
   /**
    * Evaluates as many of the request's commands and transactions as the budget allows, each of them
-   * atomically.
+   * atomically. `isPart` marks one shard's part of a transaction, which cannot be sent again as a
+   * query, and which another shard may still abort.
    */
   evaluate(
     request: CommandRequest,
     caller: RequestContext,
     budget: RequestBudget,
+    isPart = false,
   ): EvaluatedRequest {
     const overlay = this.#overlay;
     const { protocol, units } = request;
@@ -156,7 +158,7 @@ export class Evaluator {
       reply ??= encodeReply(errorReply(MISROUTED), protocol);
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;
-      const isDeferred = isLarge && !caller.isReadOnly && isReadOnlyUnit(unit);
+      const isDeferred = isLarge && !caller.isReadOnly && !isPart && isReadOnlyUnit(unit);
       const isKept = reply.length <= (budget.keptReplyBytesMax ?? Number.POSITIVE_INFINITY);
       const replyBytesMax = Math.min(
         isKept ? budget.replyBytesLeft : Number.POSITIVE_INFINITY,
@@ -173,7 +175,7 @@ export class Evaluator {
         overlay.rollBack(savepoint);
         break;
       }
-      const outOfMemory = this.#evaluation.memory.reserve(savepoint);
+      const outOfMemory = this.#evaluation.memory.reserve(savepoint, isPart);
       if (outOfMemory !== undefined) {
         overlay.rollBack(savepoint);
         // Each entry frees some of the flushed keys, so the caller sends the unit again.

@@ -113,8 +113,11 @@ export class MemoryRoom {
     return this.#bytesLeft < view.reserveBytes || this.#entriesLeft < view.reserveEntries;
   }
 
-  /** Reserves the memory for the writes since the savepoint, or returns the error reply's text. */
-  reserve(savepoint: Savepoint): Bytes | undefined {
+  /**
+   * Reserves the memory for the writes since the savepoint, or returns the error reply's text.
+   * If they may still abort, later writes cannot use the memory that they free.
+   */
+  reserve(savepoint: Savepoint, mayAbort = false): Bytes | undefined {
     const overlay = this.#overlay;
     if (this.#bytesLeft === Number.POSITIVE_INFINITY) return undefined;
     if (overlay.effects.length === savepoint.effectCount) return undefined;
@@ -145,8 +148,8 @@ export class MemoryRoom {
       if (hasTaken && growth.pops) this.#backlog.fillsCache = true;
       for (const key of growth.expiring ?? []) this.#protect(key, hasTaken);
     }
-    this.#bytesLeft -= bytes;
-    this.#entriesLeft -= entries;
+    if (bytes > 0 || !mayAbort) this.#bytesLeft -= bytes;
+    if (entries > 0 || !mayAbort) this.#entriesLeft -= entries;
     this.#addedBytes += bytes;
     this.#addedEntries += entries;
     return undefined;

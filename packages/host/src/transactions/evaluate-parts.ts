@@ -44,7 +44,7 @@ export function evaluateParts(
     const limit = commands.workLimit(origin, run);
     const budget = new BatchBudget(evaluator, commands, shared.bytesLeft, Infinity, limit);
     const firstPublication = evaluator.publications.length;
-    const evaluated = evaluator.evaluate(request, caller, budget);
+    const evaluated = evaluator.evaluate(request, caller, budget, true);
     if (evaluated.needsLongRun && run === undefined) return part;
     commands.makeRoomFor(evaluated.bytes);
     shared.bytesLeft -= evaluated.bytes;

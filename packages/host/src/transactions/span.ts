@@ -160,7 +160,9 @@ export class Span implements DecidingSpan {
     const { division, request } = transaction;
     const replies = new Map(transaction.replies);
     const own = division.parts.get(0);
-    const evaluated = own ? evaluator.evaluate(division.requestOf(own), caller, budget) : skipped;
+    const evaluated = own
+      ? evaluator.evaluate(division.requestOf(own), caller, budget, true)
+      : skipped;
     if (own !== undefined) {
       const reply = decoded(evaluated.replies[0], decodeReply);
       if (reply === undefined) return { ...evaluated, needsLongRun: false };

@@ -1,5 +1,12 @@
 // Transactions across two shards. Three different nodes lead the meta group and the shards.
-import { COORDINATOR_KEY, Code, decodeCommandResult, FeatureFormat, opFor } from '@cashe/codec';
+import {
+  COORDINATOR_KEY,
+  Code,
+  decodeCommandResult,
+  FeatureFormat,
+  groupOfKey,
+  opFor,
+} from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { execute, multi, query, repliesOf } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
@@ -146,6 +153,16 @@ describe('a transaction across shards', () => {
     const { run, values } = await start({ settings: { eviction: 'noeviction', entriesMax: 2 } });
     expect(await run(`MSET ${IN_1} 1 ${IN_2} 1 {${IN_2}}x 1`)).toMatch(/^OOM/);
     expect(await values()).toEqual([null, null]);
+  });
+
+  it('does not use the memory that an aborted one would have freed', async () => {
+    const settings = { eviction: 'noeviction', entriesMax: 2 };
+    const { sim, one, run, send, until } = await start({ settings });
+    await run(BOTH);
+    const other = [...'abcdefgh'].find((key) => key !== IN_1 && groupOfKey(key, 3) === 1);
+    const sent = send(multi([`DEL ${IN_1}`], [`gone 0${IN_2}`]), `MSET ${other} 1`);
+    await until(() => sent.response !== undefined);
+    expect(repliesOf(await one.read(sim.nodes[1], [query(`GET ${other}`)]))).toEqual([null]);
   });
 
   it('gets a long run in each shard whose part needs one', async () => {

@@ -38,17 +38,24 @@ export async function runTransaction(unit: CommandUnit, shards: Shards): Promise
 export async function runManyKeys(unit: CommandUnit, shards: Shards): Promise<Reply> {
   const args = unit.commands[0]!;
   const { fansOut, isWrite } = shards.traitsOf(args);
-  if (isAtomicWrite(args)) {
-    const reply = await coordinate(unit, shards);
-    // Until all members are upgraded, MSET stays atomic per shard.
-    return fansOut && isCrossSlot(reply) ? runPerShard(args, true, shards) : reply;
-  }
+  if (isAtomicWrite(args)) return fansOut ? runMset(unit, shards) : coordinate(unit, shards);
   if (isWrite(args) || /^watch$/i.test(args[0]!)) return runPerShard(args, isWrite(args), shards);
   const read = (stamped: Shards): Promise<Reply> => readCommand(args, stamped);
   const reply = await readAtomically(shards, PASSES_MAX, read);
   if (reply !== undefined) return reply;
   const coordinated = await coordinateRead(unit, shards, read);
   return isCrossSlot(coordinated) ? read(shards) : coordinated;
+}
+
+/** MSET stays atomic per shard until all members are upgraded, or if it exceeds one request. */
+async function runMset(unit: CommandUnit, shards: Shards): Promise<Reply> {
+  try {
+    const reply = await coordinate(unit, shards);
+    if (!isCrossSlot(reply)) return reply;
+  } catch (error) {
+    if (!isRejected(error, 'TOO_LARGE')) throw error;
+  }
+  return runPerShard(unit.commands[0]!, true, shards);
 }
 
 /** Waits until the shards have applied a transaction that has its reply, by reading its keys. */

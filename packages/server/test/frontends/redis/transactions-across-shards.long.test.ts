@@ -9,6 +9,7 @@ import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
 const KEYS = Array.from({ length: 12 }, (_, at) => `key${at}`);
 const [A, B] = [1, 2].map((group) => KEYS.find((key) => groupOfKey(key, 4) === group));
 const limits = { call_deadline_ms: 60_000 };
+const cache = { max_value_bytes: 6_000_000, max_request_bytes: 6_000_000 };
 const access = {
   roles: [
     { name: 'all', grants: ['read', 'write'].map((verb) => ({ verb, prefix: '' })) },
@@ -25,7 +26,7 @@ let sharded: RedisNodes;
 let whole: RedisNodes;
 
 beforeAll(async () => {
-  sharded = await startRedisNodes(1, { access }, { cluster: { groups: 3 }, limits });
+  sharded = await startRedisNodes(1, { access }, { cache, cluster: { groups: 3 }, limits });
   whole = await startRedisNodes(1, {}, { limits });
 });
 afterAll(() => Promise.all([sharded?.stop(), whole?.stop()]));
@@ -124,4 +125,40 @@ it('commits the concurrent transactions of an SDK client together', async () => 
   );
   expect(await cashe.getMany([A, B])).toEqual(['299', '299']);
   expect((await appliedIndex()) - before).toBeLessThan(30);
+});
+
+it.each([100_000, 5_000_000])('returns %d bytes from a shard that only reads', async (size) => {
+  await using cashe = await sdk();
+  await cashe.commands.execute(['SET', A, 'x'.repeat(size)]);
+  for (const other of [
+    ['SET', B, '1'],
+    ['GET', B],
+  ]) {
+    const [value] = await cashe.commands.transaction([['GET', A], other]);
+    expect(value.length).toBe(size);
+  }
+});
+
+it('keeps the order of transactions that fill several batches', async () => {
+  await using cashe = await sdk();
+  await cashe.commands.execute(['MSET', A, '0', B, '']);
+  const commands = [
+    ['INCR', A],
+    ['SET', B, 'x'.repeat(100_000), 'GET'],
+  ];
+  const replies = await Promise.all(
+    Array.from({ length: 100 }, () => cashe.commands.transaction(commands)),
+  );
+  expect(replies.map(([count]) => count)).toEqual(replies.map((_, at) => at + 1));
+});
+
+it('sends an MSET that exceeds one request in parts, before later calls', async () => {
+  await using cashe = await sdk();
+  const pairs = [A, B].flatMap((key) => [key, 'x'.repeat(4_000_000)]);
+  const send = (...args) => cashe.commands.execute(args);
+  await expect(send('MSETNX', ...pairs)).rejects.toMatchObject({ code: 'TOO_LARGE' });
+  expect(await Promise.all([send('MSET', ...pairs), send('APPEND', B, 'x')])).toEqual([
+    'OK',
+    4_000_001,
+  ]);
 });
