@@ -51,6 +51,14 @@ describe('an early round', () => {
     expect(applyAfter(close)).toEqual([Code.BUSY, 'old']);
   });
 
+  it('cannot express a scan in its premises', () => {
+    const view = new Driver().machine.recordingView(0);
+    view.lookup('k', false);
+    expect(view.sawMore).toBe(false);
+    view.scan(0, 0, 10);
+    expect(view.sawMore).toBe(true);
+  });
+
   it('keeps binary keys and large numbers in the log, within its size bound', () => {
     const large = Number.MAX_SAFE_INTEGER;
     const key = { key: '\xff\x03\0'.repeat(9000), revision: large, expireAtMs: large };

@@ -88,8 +88,9 @@ describe('an early round', () => {
 
   it('is evaluated again if a key that it missed appears first', async () => {
     const { overlap, write } = await start();
-    await write('SET a 5');
-    expect((await overlap('COPY a b', 'INCR b')).replies).toEqual([1, 6]);
+    await write('SET {b}a 5');
+    const result = await overlap('COPY {b}a b', 'INCR b');
+    expect(result).toEqual({ replies: [1, 6], inFlight: 2, later: 1 });
   });
 
   it("keeps a session's order when several are rejected", async () => {
@@ -143,10 +144,10 @@ describe('an early round', () => {
 
   it('leaves a transaction with WATCH, whose key may come and go', async () => {
     const { overlap, read, write } = await start();
-    await write('SET a 1');
+    await write('SET {k}a 1');
     const [tokens] = await read('WATCH k');
-    const exec = execute(multi(['SET x 1'], tokens));
-    const { replies } = await overlap(execute('COPY a k', 'FLUSHDB'), exec);
+    const exec = execute(multi(['SET {k}x 1'], tokens));
+    const { replies } = await overlap(execute('COPY {k}a k', 'FLUSHDB'), exec);
     expect(replies).toEqual([1, 'OK', 'aborted']);
   });
 

@@ -62,7 +62,7 @@ export const earlyRoundMutants: readonly Mutant[] = [
   {
     name: 'early-scans',
     breaks: 'an early round lists keys without those in flight',
-    test: 'leaves commands on the whole keyspace',
+    test: 'cannot express a scan in its premises',
     find: 'this.sawMore = true; return super.scan',
     put: 'return super.scan',
     isSimulated: false,
