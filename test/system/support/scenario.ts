@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline';
 import type { Project } from './projects.js';
 
 /** Only a hung scenario takes this long. It is then killed, so that the others can finish. */
-const timeoutMs = 300_000;
+const TIMEOUT_MS = 300_000;
 
 export interface Outcome {
   /** The exit code, or the signal or error that ended the program. */
@@ -18,7 +18,7 @@ export class Scenario {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #lines: AsyncIterator<string>;
 
-  constructor(project: Project, command: string, args: readonly string[]) {
+  constructor(project: Project, command: string, args: readonly string[], timeoutMs = TIMEOUT_MS) {
     const child = spawn(command, args, { cwd: project.directory, env: project.env });
     const timer = setTimeout(() => this.kill(), timeoutMs);
     const stdout: string[] = [];
@@ -37,20 +37,21 @@ export class Scenario {
     }).finally(() => clearTimeout(timer));
   }
 
-  /** Resolves when the program has printed another line or has ended. */
-  async nextLine(): Promise<void> {
-    await Promise.race([this.#lines.next(), this.outcome]);
+  /** Resolves to the program's next line, or to undefined if it has ended. */
+  async nextLine(): Promise<string | undefined> {
+    const ended = this.outcome.then(() => undefined);
+    return (await Promise.race([this.#lines.next(), ended]))?.value;
   }
 
-  sendLine(): void {
-    this.#child.stdin.write('\n');
+  sendLine(line = ''): void {
+    this.#child.stdin.write(`${line}\n`);
   }
 
   closeInput(): void {
     this.#child.stdin.end();
   }
 
-  kill(): void {
-    this.#child.kill('SIGKILL');
+  kill(signal: NodeJS.Signals = 'SIGKILL'): void {
+    this.#child.kill(signal);
   }
 }

@@ -1,0 +1,74 @@
+// Unchanged applications check their results while three real nodes grow to six and shrink again.
+// redis-libraries/scaling/main.js runs them. Needs what redis-workloads.test.ts needs.
+// SCENARIOS='rq|django' selects applications by file name, and must include a cache.
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { balanced, ClusterProcess, nodeStatus, shrinkTo } from '@cashe/bench';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { casheCommand } from './support/example-cluster.js';
+import { Project } from './support/projects.js';
+import { Scenario } from './support/scenario.js';
+
+const CACHE_KIB = 8192;
+/** Generous, so that a busy machine fails no test. */
+const timeoutMs = 60_000;
+const caseMs = 20 * timeoutMs;
+
+const project = new Project();
+let cluster: ClusterProcess;
+let applications: Scenario;
+
+beforeAll(async () => {
+  cpSync(join(__dirname, 'redis-libraries'), project.directory, { recursive: true });
+  await project.run('npm', 'ci', '--omit=optional', '--prefer-offline');
+  cluster = await ClusterProcess.start({
+    args: ['--redisaddr=127.0.0.1:0', `--max-bytes=${CACHE_KIB}KiB`, '--eviction=volatile-lru'],
+    config: { limits: { call_deadline_ms: timeoutMs } },
+  });
+  const { redisAddress } = await nodeStatus(cluster.node(1).clientAddress, timeoutMs);
+  const args = ['scaling/main.js', `redis://${redisAddress}`, process.env['SCENARIOS'] ?? ''];
+  applications = new Scenario(project, process.execPath, args, caseMs);
+});
+
+afterAll(async () => {
+  applications?.kill('SIGTERM');
+  await applications?.outcome;
+  await cluster?.stop('kill');
+  project.remove();
+});
+
+async function request(line: string): Promise<string> {
+  applications.sendLine(line);
+  const reply = await applications.nextLine();
+  if (reply === undefined) throw new Error((await applications.outcome).stderr);
+  return reply;
+}
+
+it(
+  'BullMQ, Celery, RQ, Django, Rails, Laravel, Symfony and Keyv work on 3, 6 and 3 nodes',
+  async () => {
+    await request('work');
+    const heldByThree = Number(await request(`fill ${CACHE_KIB}`));
+    expect(heldByThree).toBeGreaterThan(CACHE_KIB / 2);
+    expect(heldByThree).toBeLessThan(CACHE_KIB);
+
+    await cluster.startJoiners(3);
+    await cluster.waitUntilServing(caseMs);
+    await request('work');
+    // The Redis port holds the first split until the operator asks for it.
+    const via = [`--endpoint=${cluster.node(0).clientAddress}`, `--timeout=${caseMs}`];
+    await project.run(process.execPath, casheCommand, 'split', '0', ...via);
+    // The slot map has two numbers for each shard.
+    expect((await balanced(cluster, 6)).slots).toHaveLength(2 * 6);
+    await request('work');
+    const heldBySix = Number(await request(`fill ${2 * heldByThree}`));
+    expect(heldBySix / heldByThree).toBeGreaterThanOrEqual(1.8);
+
+    expect((await shrinkTo(cluster, 3)).slots).toHaveLength(2);
+    await request('work');
+    applications.closeInput();
+    expect(await applications.outcome).toMatchObject({ exit: 0, stderr: '' });
+    await cluster.waitUntilEqual(timeoutMs);
+  },
+  caseMs,
+);
