@@ -15,10 +15,15 @@ not_run() {
 }
 
 ((EUID == 0)) || not_run 'only root can run the containers'
-for program in etcd kube-apiserver kube-controller-manager kubectl helm runc ip openssl curl; do
+for program in etcd kube-apiserver kube-controller-manager kubectl helm runc ip openssl curl \
+  celery php ruby; do
   command -v "$program" >/dev/null || not_run "there is no $program"
 done
 [[ -e packages/cli/dist/main.js ]] || not_run 'there is no build: run npm run build'
+
+export APPLICATIONS=$PWD/.tsbuild/applications
+cp -rT test/system/redis-libraries "$APPLICATIONS"
+(cd "$APPLICATIONS" && npm ci --omit=optional --prefer-offline >/dev/null)
 
 # The namespaces cut the test off from the machine's network, and its processes, mounts and
 # interfaces disappear with them.

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { connectAdmin } from '@cashe/client/admin';
+import { startApplications } from './applications.mjs';
 import { Cluster, ZONES } from './cluster.mjs';
 import { eventually, repository, run, WAIT_MS_MAX } from './support.mjs';
 
@@ -16,6 +17,8 @@ import { eventually, repository, run, WAIT_MS_MAX } from './support.mjs';
 const LOAD_BALANCER = '10.97.0.1';
 /** The rounds that each client must complete after a scenario. */
 const ROUNDS_MIN = 5;
+/** The cache's limit while the cluster scales, which is quick to fill. */
+const CACHE_KIB = 8192;
 const here = join(repository, 'deploy/helm/test');
 const directory = mkdtempSync(join(tmpdir(), 'cashe-helm-'));
 process.env['KUBECONFIG'] = join(directory, 'kubeconfig');
@@ -207,22 +210,50 @@ async function hungNode() {
   equal(identities(await settled(3)), identities(before));
 }
 
+async function scaleUpAndDown() {
+  await cashe('config', 'set', 'cache.eviction', 'volatile-lru', '--timeout=60000');
+  await cashe('config', 'set', 'cache.max_bytes', `${CACHE_KIB}KiB`, '--timeout=60000');
+  // A departing pod closes its connections, which these applications would count as an error.
+  const staying = podsOf(3).map(({ sandbox }) => ({ host: sandbox.ip, port: 6379 }));
+  await cluster.network.proxy(LOAD_BALANCER, 6380, () => staying);
+  const tls = tlsIn(await download('cashe-client-app'));
+  const { request, stop } = await startApplications(
+    { host: LOAD_BALANCER, port: 6380, ...tls },
+    fail,
+  );
+  await request('work');
+  const heldByThree = Number(await request(`fill ${CACHE_KIB}`));
+  ok(heldByThree > CACHE_KIB / 2 && heldByThree < CACHE_KIB);
+  await scaleUp();
+  await request('work');
+  const heldBySix = Number(await request(`fill ${2 * heldByThree}`));
+  const held = `three nodes hold ${heldByThree} entries, six ${heldBySix}`;
+  ok(heldBySix >= 1.8 * heldByThree, held);
+  await scaleDown();
+  await request('work');
+  await stop();
+  return held;
+}
+
+/** The slot map has two numbers for each shard. */
+const shardCount = ({ slots }) => slots.length / 2;
+
 async function scaleUp() {
   const pods = podsOf(3);
-  await helm('upgrade', { replicas: 5, autoSplit: 'on' });
-  await rolledOut(5);
+  await helm('upgrade', { replicas: 6, autoSplit: 'on' });
+  await rolledOut(6);
   await eventually('the new nodes hold shards', async () => {
     const { replicas } = await admin.listMembers({});
-    return replicas.some(({ group, nodeId }) => group > 0 && nodeId === 'cashe-4');
+    return replicas.some(({ group, nodeId }) => group > 0 && nodeId === 'cashe-5');
   });
-  await settled(5);
+  equal(shardCount(await settled(6)), 6);
   ok(pods.every((pod) => !pod.isTerminating && pod.containers.length === 1));
 }
 
 async function scaleDown() {
-  const departing = podsOf(5).slice(3);
+  const departing = podsOf(6).slice(3);
   await helm('upgrade', { replicas: 3 });
-  await settled(3);
+  equal(shardCount(await settled(3)), 1);
   for (const { container } of departing) {
     equal(await container.exited, 0);
     match(container.output, /scale-down: draining this node.*tombstone written/s);
@@ -298,8 +329,7 @@ const scenarios = {
   'a rolling upgrade replaces every pod and no member': rollingUpgrade,
   'pods that are deleted together stop one at a time': deleteAllPods,
   'a hung node is killed soon after its liveness probe fails': hungNode,
-  'scale 3 to 5: the new pods join, the cluster shards, no pod restarts': scaleUp,
-  'scale 5 to 3: the departing pods are drained and removed': scaleDown,
+  'scale 3 to 6 to 3: shards split and merge under unchanged Redis applications': scaleUpAndDown,
   'scale to 0 and back: all addresses change, DNS is stale, no member changes': newAddresses,
   'a lost volume is replaced with one command': lostVolume,
   'scale 3 to 4: a removed pod joins again with its old name and volume': reuseName,
