@@ -265,6 +265,7 @@ describe('three nodes', () => {
   });
 });
 
+// These are the replies on which StackExchange.Redis bases its decisions.
 it('reports a sentinel on the port of redis.sentinel_listen only', async () => {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const cluster = await startRedisNodes(1, {}, { redis: { sentinel_listen: address } });
@@ -274,7 +275,14 @@ it('reports a sentinel on the port of redis.sentinel_listen only', async () => {
     expect(await sentinel.call('HELLO')).toContain('sentinel');
     expect(await sentinel.call('ROLE')).toEqual(['sentinel', ['mymaster']]);
     expect(await leaderOf(cluster, sentinel)).toBe(cluster.nodes[0]);
-    expect(await cluster.connect().call('INFO', 'server')).toContain('redis_mode:standalone\r\n');
+    expect(
+      await sentinel.pipeline('SENTINEL sentinels mymaster', 'SUBSCRIBE +switch-master'),
+    ).toEqual([[], ['subscribe', '+switch-master', 1]]);
+    const [, info, nodes, role] = await cluster
+      .connect()
+      .pipeline('CLIENT SETINFO lib-name SE.Redis', 'INFO server', 'CLUSTER NODES', 'ROLE');
+    expect(info).toContain('redis_mode:standalone\r\n');
+    expect([nodes, role[0]]).toEqual([expect.stringMatching(/^-ERR/), 'master']);
   } finally {
     sentinel.close();
     await cluster.stop();
