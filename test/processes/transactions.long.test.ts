@@ -1,7 +1,6 @@
 // Transactions over keys in all shards, on real processes that split, merge, hang and are killed.
 // Each adds 1 to every key, so all keys must always be equal.
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { ClusterProcess, ExtraPorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -9,7 +8,6 @@ import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 
 const caseMs = 300_000;
-const THINK_MS = 20;
 const KEYS = Array.from({ length: 16 }, (_, at) => `account:${at}`);
 const INCREMENTS = KEYS.map((key) => ['INCR', key]);
 const ports = new ExtraPorts('redisaddr');
@@ -62,7 +60,7 @@ function shards(count: number): Promise<boolean> {
 async function underLoad(loads, scenario: () => Promise<void>): Promise<void> {
   let isOver = false;
   const repeat = async (load): Promise<void> => {
-    for (; !isOver; await setTimeout(THINK_MS)) await load();
+    while (!isOver) await load();
   };
   const ended = someCommits()
     .then(scenario)

@@ -57,9 +57,12 @@ export class SpanClient {
         return typeof member === 'function' ? member.bind(core) : member;
       },
     });
-    const time = { nowMs: () => world.time.nowMs };
-    const ownWrites = { started: () => undefined, settled: () => undefined };
-    this.#runner = new UnitRunner({ core: observed, time, ownWrites } as unknown as Ports);
+    const time: Partial<Ports['time']> = { nowMs: () => world.time.nowMs };
+    const ownWrites: Partial<Ports['ownWrites']> = {
+      started: () => undefined,
+      settled: () => undefined,
+    };
+    this.#runner = new UnitRunner({ core: observed, time, ownWrites } as Ports);
   }
 
   /** Whether an op has settled since the last call, so that the driver's promises can continue. */
