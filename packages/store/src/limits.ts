@@ -28,7 +28,7 @@ export const LOCKS_MAX = 65_536;
 export const PRE_IMAGES_PER_ENTRY_MAX = 8192;
 /**
  * Number of small values that memory compaction may move per log entry. Each value freed since the
- * previous entry allows nine more.
+ * previous entry allows at least nine more.
  */
 export const VALUES_MOVED_PER_ENTRY_MAX = 1024;
 /** Keys that one step of building the sorted scan index inserts. */

@@ -5,6 +5,7 @@
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { payloadBytesIn } from '../config/memory.js';
 
 const MIB = 1024 * 1024;
 /** The part of V8's heap limit that may be filled. */
@@ -25,6 +26,8 @@ const GROWTH_BYTES = 24 * MIB;
  * snapshot's chunks are. A minor GC after this much frees them at a hundredth of the cost.
  */
 const YOUNG_BYTES = 16 * MIB;
+/** The copies of a forwarded command while it is resent, and their garbage. */
+const RESERVED_PAYLOADS = 7;
 export const LEDGER_CHECK_MS = 20;
 
 interface ProcessMemory {
@@ -37,6 +40,9 @@ interface ProcessMemory {
 }
 
 export class MemoryLedger {
+  /** Whether the largest command might not have fitted at the last check. */
+  isScarce = false;
+  readonly #reservedBytes: number;
   readonly #usableBytes: number;
   readonly #spareBytes: number;
   readonly #memory: ProcessMemory;
@@ -49,6 +55,7 @@ export class MemoryLedger {
   constructor(limitBytes: number, memory: ProcessMemory = ownMemory()) {
     this.#usableBytes = limitBytes * (1 - KERNEL_PART) - KERNEL_BYTES;
     this.#spareBytes = Math.max(SPARE_BYTES_MIN, limitBytes * SPARE_PART);
+    this.#reservedBytes = RESERVED_PAYLOADS * payloadBytesIn(limitBytes);
     this.#memory = memory;
   }
 
@@ -67,6 +74,7 @@ export class MemoryLedger {
     const [managed, resident] = [memory.managedBytes(), memory.residentBytes()];
     this.#leastManagedBytes = Math.min(this.#leastManagedBytes, managed);
     this.#leastResidentBytes = Math.min(this.#leastResidentBytes, resident);
+    this.isScarce = this.#usableBytes - resident < this.#reservedBytes;
     if (this.#usableBytes - resident >= bytes + this.#spareBytes) return;
     // Garbage may reuse memory that `malloc` has kept, and Lua's memory is not managed.
     const growth = Math.max(managed - this.#leastManagedBytes, resident - this.#leastResidentBytes);

@@ -115,7 +115,11 @@ export class Startup {
     const unfit = tailError(options.raft, genesis.settings.valueBytesMax);
     if (unfit !== undefined) throw new AdmissionError(unfit);
     this.#waitFor('its log to be replayed');
-    const checks = realScheduler.every(LEDGER_CHECK_MS, () => ledger.check());
+    const pageMemory = new PageMemory();
+    const checks = realScheduler.every(LEDGER_CHECK_MS, () => {
+      ledger.check();
+      pageMemory.isScarce = ledger.isScarce;
+    });
     void this.#life.closed.then(() => checks.cancel());
     const startProgress = this.#node.startProgress;
     storage.onProgress = (done, total) =>
@@ -129,7 +133,7 @@ export class Startup {
       config: this.#config,
       clock: realClock,
       scheduler: turnScheduler(),
-      pageMemory: new PageMemory(),
+      pageMemory,
       log,
       ...this.#node.observation.clusterPorts(transport),
       activity: activity.traffic,

@@ -41,6 +41,10 @@ describe('the memory ledger', () => {
     expect([10, 20, 30, 2, 20].map(minorAt)).toEqual([0, 1, 1, 1, 2]);
   });
 
+  it('reports when the largest command might not fit', () => {
+    expect([700, 800].map((data) => processWith(data).ledger.isScarce)).toEqual([false, true]);
+  });
+
   it('does not collect again until more has been allocated', () => {
     const { memory, ledger } = processWith(850);
     const collectionsAt = (buffers: number): number => {

@@ -31,6 +31,8 @@ const HOLES_MAX = 4096;
 export class PageMemory {
   /** The size of the released pages that have not been returned to the system yet. */
   spareBytes = 0;
+  /** Set while the node is short of memory. The stores then compact their pages more tightly. */
+  isScarce = false;
   /** By size. No list is empty. */
   private readonly spares: Map<number, Resizable[]> = new Map();
   /** By size: the buffers whose memory has been returned. */

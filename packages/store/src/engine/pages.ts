@@ -41,6 +41,8 @@ const LINE_WORDS = 16;
  * about KEY_BYTES each. Under random overwrites it then copies up to four bytes per byte freed.
  */
 const DEAD_PART_MAX = 1 / 8;
+/** The same while the node is short of memory, at three times the cost. */
+const SCARCE_DEAD_PART_MAX = 1 / 24;
 const KEY_BYTES = 48;
 /** The search for a sparse page ends after this many pages, if it has found one. */
 const SEARCHED_PAGES = 1024;
@@ -57,11 +59,6 @@ const COPIED_KEY_BYTES_MAX: number = RECENCY_HINTS_MAX * SHORT_STORED_KEY_BYTES_
 const LOOP_COPY_BYTES_MAX = 256;
 /** Moving an item costs one unit of compaction work, plus one per this many bytes. */
 const BYTES_PER_UNIT = 256;
-/**
- * For each unit of work that the freed items represent (see BYTES_PER_UNIT), compaction may do this
- * many units. That keeps up even if all pages are equally sparse.
- */
-const UNITS_PER_RELEASED: number = 1 + 1 / DEAD_PART_MAX;
 
 /**
  * Size of the blocks in which reads allocate their copies of small values. A separate ArrayBuffer
@@ -290,7 +287,8 @@ export class Pages {
    * with the items released since the last call.
    */
   clean(baseUnits: number): void {
-    const unitsMax = baseUnits + UNITS_PER_RELEASED * this.released;
+    // This keeps up even if all pages are equally sparse.
+    const unitsMax = baseUnits + (1 + 1 / this.deadPartMax) * this.released;
     this.released = 0;
     for (let units = 0; units < unitsMax; ) {
       if (this.cleaning === 0 && this.isSparse) this.cleaning = this.sparsePage();
@@ -410,22 +408,27 @@ export class Pages {
     return number;
   }
 
+  private get deadPartMax(): number {
+    return this.memory.isScarce ? SCARCE_DEAD_PART_MAX : DEAD_PART_MAX;
+  }
+
   private get isSparse(): boolean {
     const deadBytes = this.allocated - this.live - SPARE_BYTES;
-    return deadBytes > DEAD_PART_MAX * (this.live + KEY_BYTES * this.records.count);
+    return deadBytes > this.deadPartMax * (this.live + KEY_BYTES * this.records.count);
   }
 
   /** Returns the sparsest of the next pages in turn, or 0 if no page is worth compacting. */
   private sparsePage(): number {
     const { pages } = this;
     let sparsest = 0;
-    let live = PAGE_BYTES / (1 + DEAD_PART_MAX);
+    let live = PAGE_BYTES / (1 + this.deadPartMax);
     for (let count = 0; count < pages.length; count++) {
       if (count >= SEARCHED_PAGES && sparsest !== 0) break;
       this.searched = (this.searched + 1) % pages.length;
       const page = pages[this.searched];
       if (page === undefined || page.live >= live || page.bytes.length !== PAGE_BYTES) continue;
-      if (this.searched === this.current) continue;
+      // Moving the items would not win back the unused end of a page.
+      if (this.searched === this.current || page.live === page.used) continue;
       sparsest = this.searched;
       live = page.live;
     }
