@@ -16,7 +16,7 @@ export interface Groups {
    */
   send(caller: Caller, op: Op, group: number): void;
   /**
-   * Checks the slot maps that the groups returned. `then` gets the combined map, or undefined if all
+   * Checks the groups' slot maps. `then` gets the combined map, or undefined if all
    * groups must be asked again, because they have missed a slot or an earlier write of this client.
    */
   checkOwners(

@@ -4,7 +4,7 @@ import type { OpCall } from './op-call.js';
 
 /**
  * Orders the calls on all groups (scans, counts, clears and invalidations) after the client's
- * earlier writes. Such a call may have missed any write that a group has yet to answer, because that
+ * earlier writes. Such a call may have missed a write that a group has yet to answer, because that
  * write can still come back. See docs/internals/requests.md#order-of-calls.
  */
 export class SpreadCalls {
@@ -37,7 +37,7 @@ export class SpreadCalls {
   }
 
   /**
-   * Calls `then` once each earlier write has settled or come back. If `isWhole` is false, the groups
+   * Calls `then` once earlier writes have settled or come back. If `isWhole` is false, the groups
    * must be asked again anyway, so it does not wait.
    */
   check(call: OpCall, isWhole: boolean, then: (mustRepeat: boolean) => void): void {

@@ -45,7 +45,7 @@ export function clockOffsetOf(hash: ReadonlyOrderedMap): number | undefined {
   return offset === undefined ? undefined : Number(offset) || 0;
 }
 
-/** Returns the rank at which the index by expiry starts listing fields that outlive `hashTimeMs`. */
+/** The rank at which the index by expiry starts listing fields that outlive `hashTimeMs`. */
 export function firstUnexpired(hash: ReadonlyOrderedMap, hashTimeMs: number): number {
   return hash.rank(BY_EXPIRY + encodeExpiry(hashTimeMs + 1));
 }

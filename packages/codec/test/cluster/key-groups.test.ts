@@ -49,7 +49,7 @@ describe('key groups', () => {
       expect(groups.slotAt(stored, 1, stored.length - 2)).toBe(groups.slotOf(key, database));
       expect(groups.slotOfText(text)).toBe(groups.slotOf(key, 0));
     };
-    fc.assert(fc.property(textOf(...'ab:{}é'), fc.nat(3), agree), { numRuns: 1000 });
+    void fc.assert(fc.property(textOf(...'ab:{}é'), fc.nat(3), agree), { numRuns: 1000 });
   });
 
   it('are united where they overlap, in the slot of the earliest', () => {
@@ -81,7 +81,7 @@ describe('key groups', () => {
         return error instanceof CodecError;
       }
     };
-    fc.assert(fc.property(textOf(...'a1*, %"', '%2A', 'db=', 'none'), roundTrip), {
+    void fc.assert(fc.property(textOf(...'a1*, %"', '%2A', 'db=', 'none'), roundTrip), {
       numRuns: 2000,
     });
     expect(() => KeyGroups.parse('a '.repeat(513))).toThrow('more than 512 patterns');
@@ -122,7 +122,7 @@ describe('learning', () => {
         { minLength: 2, maxLength: 3 },
       ),
     );
-    fc.assert(
+    void fc.assert(
       fc.property(calls, (all) => {
         const use = decodeKeyUse(encodeKeyUse(learn(all)));
         for (const tags of all)

@@ -62,7 +62,7 @@ describe('an early round', () => {
     expect(await read('MGET x y a b c')).toEqual([[null, null, null, '1', '1']]);
   });
 
-  it('leaves a batch that reads a key in flight to the next round, and counts it once', async () => {
+  it('leaves a batch that reads a key in flight to the next round, counted once', async () => {
     const { leader, overlap } = await start();
     const result = await overlap('INCR n', execute('GET absent', 'INCR other', 'INCR n'));
     expect(result).toEqual({ replies: [1, null, 1, 2], inFlight: 1, later: 1 });

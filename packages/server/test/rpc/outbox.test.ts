@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from '@jest/globals';
@@ -23,7 +22,8 @@ it('frees sent entries while a slow peer keeps the queue from becoming empty', a
   });
   outbox.flush();
   unflushed[0]();
-  await setImmediate();
+  // A WeakRef keeps its target until the end of the current job.
+  await new Promise((resolve) => setImmediate(resolve));
   setFlagsFromString('--expose-gc');
   runInNewContext('gc')();
   expect(offered.map((data) => data.deref() !== undefined)).toEqual([false, false, true, true]);

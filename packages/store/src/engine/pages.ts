@@ -41,7 +41,7 @@ const LINE_WORDS = 16;
  * about KEY_BYTES each. Under random overwrites it then copies up to four bytes per byte freed.
  */
 const DEAD_PART_MAX = 1 / 8;
-/** The same while the node is short of memory, at three times the cost. */
+/** The limit on dead bytes while the node is short of memory. It triples the copying. */
 const SCARCE_DEAD_PART_MAX = 1 / 24;
 const KEY_BYTES = 48;
 /** The search for a sparse page ends after this many pages, if it has found one. */
