@@ -23,6 +23,7 @@ export interface LargeReader {
 
 export class LargeInputs {
   readonly #freeBytes: () => number;
+  readonly #makeRoom: (bytes: number) => void;
   /** The bytes reserved for each connection with a large input, oldest first. */
   readonly #reserved = new Map<LargeReader, number>();
   readonly #waiting = new Set<LargeReader>();
@@ -30,8 +31,15 @@ export class LargeInputs {
   #stallTimer: NodeJS.Timeout | undefined;
   #stallCount = 0;
 
-  /** `freeBytes` is how much more memory the node can use. */
-  constructor(freeBytes: () => number = () => Number.POSITIVE_INFINITY) {
+  /**
+   * `freeBytes` is how much more memory the inputs and their copies may use. `makeRoom` collects
+   * garbage if the node could not otherwise allocate that much.
+   */
+  constructor(
+    freeBytes: () => number = () => Number.POSITIVE_INFINITY,
+    makeRoom: (bytes: number) => void = () => undefined,
+  ) {
+    this.#makeRoom = makeRoom;
     this.#freeBytes = freeBytes;
   }
 
@@ -60,6 +68,8 @@ export class LargeInputs {
     this.#waiting.delete(reader);
     this.#reserved.set(reader, bytes);
     this.#total += bytes - before;
+    // With its last byte an input is joined and decoded, and no timer can run in between.
+    if (bytes > before && bytes > SHARED_BYTES_MIN) this.#makeRoom(2 * bytes);
     return true;
   }
 

@@ -83,3 +83,13 @@ it('pauses a stream until the large message of another has been served', async (
   await jest.advanceTimersByTimeAsync(100);
   expect(paused()).toEqual([false, false]);
 });
+
+describe('a large input that grows', () => {
+  it('has garbage collected in time for its copies', () => {
+    const wanted: number[] = [];
+    const inputs = new LargeInputs(undefined, (bytes) => wanted.push(bytes / 2 ** 20));
+    const reader = { hasRequestInFlight: false, resume: () => undefined };
+    for (const mebibytes of [2, 50, 50, 100]) inputs.reserve(reader, mebibytes * 2 ** 20);
+    expect(wanted).toEqual([100, 200]);
+  });
+});

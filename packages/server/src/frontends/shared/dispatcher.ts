@@ -136,7 +136,10 @@ export class Dispatcher {
     this.authenticator = options.authenticator;
     this.load = options.load;
     this.makeRoom = options.makeRoom;
-    this.largeInputs = new LargeInputs(options.freeBytes);
+    const { freeBytes } = options;
+    // The rest is left for the oldest input, which never waits and may grow to the largest size.
+    const quarterOfFree = freeBytes && (() => freeBytes() / 4);
+    this.largeInputs = new LargeInputs(quarterOfFree, options.makeRoom);
     this.reporters = options.reporters;
     this.tracing = options.tracing;
     this.output = new OutputBudget({
