@@ -203,6 +203,8 @@ describe('a merge', () => {
     await split(sim, first, 1, 2);
     await untilShards(sim, 2);
     await client.run(`SET ${HIGH} theirs`);
+    // The import of a key that still exists would count as a change by itself.
+    await client.run(`DEL ${HIGH}`);
     await merge(sim, first, 2, 1);
     await untilShards(sim, 1);
     expect(repliesOf(await watcher.write(first, exec))).toEqual(['aborted']);
