@@ -26,6 +26,8 @@ export class Watcher {
   parts = 0;
   /** While true, responses are recorded but not acknowledged, so the watch sees a slow reader. */
   isHeld = false;
+  /** Holds only the next response that has a change of this key. */
+  heldKey: string | undefined;
   /** The quota on unsent output, which watchers may share. */
   unsent: Quotas = new Quotas('untakenBytes', () => UNSENT_BYTES_MAX);
   readonly #positions = new Map<number, GroupPosition>();
@@ -90,9 +92,14 @@ export class Watcher {
       this.#origin,
       {
         send: (part, taken) => {
+          const known = this.changes.length;
           if (watch !== this.#watch) return;
           this.#take(part);
-          if (this.isHeld) this.#held.push(taken);
+          const hasKey =
+            this.heldKey !== undefined &&
+            this.texts.slice(known).some((text) => text.includes(` ${this.heldKey}=`));
+          if (hasKey) this.heldKey = undefined;
+          if (this.isHeld || hasKey) this.#held.push(taken);
           else time.at(time.nowMs, taken);
         },
         end: (code, message) => {

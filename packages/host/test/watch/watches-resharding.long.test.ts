@@ -154,7 +154,9 @@ describe('a watch during merges', () => {
       await admin(sim, leader, { kind: 'transferLeadership', group, nodeId: leader.nodeId });
     }
     late.holdApplying(true);
-    all.isHeld = true;
+    // Only the source's changes wait, so the target's could overtake them.
+    all.heldKey = mover;
+    await sim.time.run(200);
     await merge(sim, leader, 2, 1);
     await untilShards(sim, 1);
     await sim.time.run(200);
