@@ -5,11 +5,11 @@
  */
 
 export { ConfigError } from './config/errors.js';
+export { describeFailure } from './config/failure.js';
 export { redisFlagHint } from './config/redis-directives.js';
 export { formatAddress, parseAddress } from './net/address.js';
 export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
-export { describeFailure } from './node/failure.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './system/errors.js';
 export { kindOf, PartialFile } from './system/partial-file.js';
 export { readTextFile, unreadable } from './system/text-file.js';

@@ -1,9 +1,9 @@
 /** A running node, as the program that started it sees it. */
 import { type HostConfig, hostConfig, type Logger } from '@cashe/host';
+import { describeFailure } from '../config/failure.js';
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
 import type { Relay } from '../wire/relay.js';
 import { existingAdmission } from './bootstrap/admit.js';
-import { describeFailure } from './failure.js';
 import { leaveCluster, stepsOfMembers } from './leave.js';
 import { NodeServices } from './services.js';
 import { shutDown } from './shutdown.js';

@@ -1,6 +1,7 @@
 /** Formats fatal errors: one line for an operational error, plus a stack trace for a bug. */
-import { ConfigError } from '../config/errors.js';
+
 import { AddressInUseError, BindError, errorCode } from '../system/errors.js';
+import { ConfigError } from './errors.js';
 
 interface Failure {
   readonly line: string;
