@@ -264,7 +264,9 @@ describe('slots', () => {
       environment: { ...environment, watches: { isUnchanged: () => false } },
     });
     const watching = (key) => ({ ...transaction('SET a 1'), watches: [`stamp 0${key}`] });
-    expect(round(server, watching('foreign'), watching('a'))).toEqual([crossSlot, NULL_ARRAY]);
+    // The request ends there, because the sender repeats the transaction across shards.
+    expect(round(server, watching('foreign'), watching('a'))).toEqual([crossSlot]);
+    expect(round(server, watching('a'))).toEqual([NULL_ARRAY]);
   });
 
   it('of another shard end the request', () => {

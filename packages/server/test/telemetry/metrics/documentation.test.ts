@@ -161,7 +161,7 @@ describe('docs/monitoring.md', () => {
   });
 
   it('lists every rejection reason, and no other', () => {
-    const file = join(root, 'packages/server/src/telemetry/metrics/reporters.ts');
+    const file = join(root, 'packages/server/src/net/rejections.ts');
     const source = readFileSync(file, 'utf8');
     const union = /export type RejectedCallReason =([^;]+);/.exec(source)?.[1] ?? '';
     const reasons = [...union.matchAll(/'(\w+)'/g)].map(([, reason]) => reason);
