@@ -100,7 +100,9 @@ it.each(['redis.pcall("get", "b")', 'pcall(redis.call, "get", "b")'])(
     const server = newServer();
     server.environment.ownsSlot = () => true;
     const source = `${WRITE} coroutine.resume(coroutine.create(function() ${call} end)) return 1`;
-    expect(server.errorOf(source)).toBe(CROSS_SLOT);
+    expect(server.errorOf(source)).toBe(
+      `${CROSS_SLOT}: add the key group 'a b' to cluster.key_groups`,
+    );
     expect(server.eval('return redis.call("exists", "a")')).toBe(0);
   },
 );

@@ -247,7 +247,7 @@ export class Evaluator {
         return encodeReply(errorReply(tooLarge(bytesMax, this.#environment)), protocol);
       }
       // Stopping a script resets the interpreter, which its step count does not show.
-      if (error instanceof LimitError && error.message !== CROSS_SLOT) {
+      if (error instanceof LimitError && !error.message.startsWith(CROSS_SLOT)) {
         evaluation.stepsUsed += ABORTED_STEPS;
       }
       if (error instanceof LimitError) return encodeReply(errorReply(error.message), protocol);
