@@ -38,6 +38,7 @@ function contextOf(replica: Replica): SubmitContext {
 function setup(): { replica: Replica; queued: string[] } {
   const queued: string[] = [];
   const replica = {
+    leads: true,
     limits: deriveLimits(1024),
     config: hostConfig(),
     store: createStore({
