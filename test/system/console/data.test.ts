@@ -368,8 +368,8 @@ it('runs commands, with completion, quoting, history and transactions', async ()
   await page.keyboard.press('ArrowUp');
   await tab.expectAccessible();
   await page.keyboard.press('Tab');
-  expect(await input.inputValue()).toBe('HGETALL ');
-  await sees('Returns all fields and values of a hash.');
+  expect(await input.inputValue()).toBe('HGETEX ');
+  await sees('Returns the values of fields of a hash, and sets or removes their TTL.');
   await run('select 10', 'OK');
   await run(String.raw`set "a b" "\xff\n${markup}"`, 'OK');
   expect(await inDatabase(10, 'GET', 'a b')).toBe(`\xff\n${markup}`);
