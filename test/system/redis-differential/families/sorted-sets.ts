@@ -83,6 +83,7 @@ export const sortedSets: Family = {
     (draw) => draw.pick(disturbance(draw), ['SADD', draw.key(), names(draw)]),
     (draw) => ['ZADD', key(draw), batch(draw, (member) => [score(draw), member])],
     (draw) => ['ZADD', key(draw), batch(draw, (member) => [score(draw), member])],
+    (draw) => ['ZADD', key(draw), batch(draw, (member) => [score(draw), member])],
     (draw) => [
       ['ZADD', key(draw), draw.many(0, 3, () => draw.pick('NX', 'xx', 'GT', 'LT', 'CH', 'INCR'))],
       draw.many(1, 2, () => [anyScore(draw), name(draw)]),
@@ -107,9 +108,9 @@ export const sortedSets: Family = {
         ['ZREMRANGEBYRANK', key(draw), index(draw), index(draw)],
         ['ZREMRANGEBYSCORE', key(draw), scoreBounds(draw)],
       ),
+    (draw) => [draw.pick('ZPOPMIN', 'ZPOPMAX'), key(draw), draw.maybe(count(draw))],
     (draw) =>
       draw.pick<Generated>(
-        [draw.pick('ZPOPMIN', 'ZPOPMAX'), key(draw), draw.maybe(count(draw))],
         [draw.pick('BZPOPMIN', 'BZPOPMAX'), keys(draw), timeout(draw)],
         ['ZMPOP', multiPop(draw)],
         ['BZMPOP', timeout(draw), multiPop(draw)],
