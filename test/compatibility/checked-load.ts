@@ -2,7 +2,7 @@
  * Clients that keep writing collections of every type, and compare each reply with a model. A lost,
  * repeated or reordered write, or a stale read, fails its lane.
  */
-import { deepStrictEqual } from 'node:assert';
+import { deepStrictEqual, ok } from 'node:assert';
 import { EventEmitter, once } from 'node:events';
 import { waitUntil } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
@@ -85,6 +85,34 @@ export function sdkLane(cashe: Cashe, tag: string): Lane {
       flat([popped, counted.count, taken, await cashe.get(`${tag}:value`)]),
       flat([`{${tag}}:queue`, n, n + 1, n + 1, textOf(n)]),
     );
+  };
+}
+
+/** Uses keys of all shards, with the calls that every release's SDK has. */
+export async function keyValueLane(cashe: Cashe, name: string): Promise<Lane> {
+  const keys = Array.from({ length: 10 }, (_, at) => `${name}:counter:${at}`);
+  const watch = cashe.watch({ prefix: `${name}:counter:` });
+  await watch.ready;
+  const events = watch[Symbol.asyncIterator]();
+  let token = 0;
+  return async (n) => {
+    const lock = await cashe.lock(`${name}:lock`, { ttlMs: WAIT_MS });
+    ok(lock.token > token);
+    token = lock.token;
+    await Promise.all(keys.map((key) => cashe.increment(key)));
+    const counts = keys.map(() => `${n + 1}`);
+    deepStrictEqual(flat(await cashe.commands.mget(...keys)), counts);
+    // A gap excuses the rest of this step's events, which may still arrive during the next.
+    for (const unseen = new Set(keys); unseen.size > 0; ) {
+      const { value: event } = await events.next();
+      if (event.kind === 'gap') break;
+      if (event.value === counts[0]) ok(unseen.delete(event.key));
+    }
+    await Promise.all(keys.map((key) => cashe.set(`tagged:${key}`, 'v', { tags: [name] })));
+    deepStrictEqual(await cashe.count({ prefix: `tagged:${name}` }), keys.length);
+    await cashe.invalidateTag(name);
+    deepStrictEqual(await cashe.count({ prefix: `tagged:${name}` }), 0);
+    ok(await lock.release());
   };
 }
 

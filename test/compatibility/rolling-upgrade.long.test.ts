@@ -1,14 +1,21 @@
 // Upgrades a full cache of real processes from the previous release, under checked load from both
 // releases' SDKs and from Redis clients. Runs on dist: build first.
 import { join } from 'node:path';
-import { freePorts, transferLeadership, waitUntil } from '@cashe/bench';
+import {
+  changeSettings,
+  freePorts,
+  listMembers,
+  transferLeadership,
+  waitUntil,
+} from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { FORMAT_VERSION } from '@cashe/codec';
+import { AutoSplit } from '@cashe/proto';
 import { afterEach, expect, it } from '@jest/globals';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
-import { CheckedLoad, evictingLane, redisLane, sdkLane } from './checked-load.js';
-import { builtRelease, commandOf, current, previousRelease } from './releases.js';
+import { CheckedLoad, evictingLane, keyValueLane, redisLane, sdkLane } from './checked-load.js';
+import { builtRelease, commandOf, current, previousRelease, releases } from './releases.js';
 
 const WAIT_MS = 200_000;
 const SEGMENT_BYTES = 32 * 1024 * 1024;
@@ -178,4 +185,36 @@ it('moves shards between the releases', async () => {
   for (const id of ['b', 'c']) await step(() => cluster.upgrade(id));
   await expectUpgraded(cluster, oldSdk);
   await step(async () => {}, 25);
+});
+
+it('merges the shards that the old release split, under the SDKs of all releases', async () => {
+  const old = builtRelease(previousRelease);
+  const { cluster, step, oldSdk } = await startLoaded(old, 1);
+  const { hand } = cluster;
+  const hasShards = (count: number) =>
+    waitUntil(`${count} shards`, WAIT_MS, async () => {
+      const { slots, waitsFor } = await listMembers(hand.place('a').client, WAIT_MS);
+      return (slots.length === 2 * count && waitsFor.length === 0) || undefined;
+    });
+  await changeSettings(hand.place('a').client, { autoSplit: AutoSplit.ON }, WAIT_MS);
+  await step(() => cluster.start('d', old).then(() => hasShards(4)));
+  for (const id of ids) await cluster.upgrade(id);
+
+  const options = { endpoints: hand.endpoints(...initial), timeoutMs: WAIT_MS };
+  const lanes = releases.map(async (release) => {
+    const sdk = await sdkOf(builtRelease(release)).connect(options);
+    closers.push(() => sdk.close());
+    return keyValueLane(sdk, release);
+  });
+  const released = new CheckedLoad(await Promise.all(lanes));
+  const shrink = async (): Promise<void> => {
+    await oldSdk.admin.removeMember({ nodeId: 'd' }, { timeoutMs: WAIT_MS });
+    cluster.nodes.delete('d');
+    await hasShards(1);
+  };
+  await step(() => released.during(shrink, 4));
+  const script =
+    "redis.call('SET', KEYS[1], 'moved') return redis.call('RENAME', KEYS[1], KEYS[2])";
+  await oldSdk.commands.defineScript(script)(['a', 'b']);
+  expect(await oldSdk.get('b')).toBe('moved');
 });
