@@ -135,6 +135,10 @@ export class Watch {
         this.#add(group, undefined, undefined);
         if (!history.isReceiving(group)) this.#inOrder.set(group, history.stageOf(group, Infinity));
       }
+      // Without these positions, a resumed watch would take the emptied groups for missed ones.
+      for (const { id, source } of history.hasMerged ? history.moves : []) {
+        if (!this.#groups.has(source)) this.#drained.set(source, id);
+      }
     }
     for (const group of this.#groups.keys()) this.#awaited.add(group);
     for (const group of [...this.#groups.values()]) group.go();
@@ -169,7 +173,22 @@ export class Watch {
       }
       this.#followedId = Math.max(this.#followedId, Math.min(id ?? 0, history.lastId));
     }
+    this.#followedId = Math.min(this.#followedId, this.#firstMissedId(history) - 1);
     this.#addTargets(history, current);
+  }
+
+  /**
+   * The first move from a watched group into one that the watcher has not read. A group may pass a
+   * merge's revision before that merge begins, so its position does not rule out such a move.
+   */
+  #firstMissedId({ hasMerged, moves }: SlotHistory): number {
+    const created = moves.findLast((one) => one.revision === 0 && this.#groups.has(one.target));
+    const seenId = Math.max(created?.id ?? 0, ...this.#drained.values());
+    const missed = moves.find(
+      ({ id, source, target }) =>
+        id > seenId && this.#groups.has(source) && !this.#groups.has(target),
+    );
+    return hasMerged && missed !== undefined ? missed.id : Infinity;
   }
 
   /** Starts watching the groups that have had watched keys since the last call. */
