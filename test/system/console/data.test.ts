@@ -383,7 +383,8 @@ it('runs commands, with completion, quoting, history and transactions', async ()
   await run('role', '(error) ROLE needs the Redis port. HELP lists what runs here.');
   await run(
     'info Cluster persistence',
-    '# Persistence\nloading:0\nasync_loading:0\nrdb_bgsave_in_progress:0\naof_enabled:1\naof_rewrite_in_progress:0\naof_last_write_status:ok\n\n# Cluster\ncluster_enabled:0',
+    '# Persistence\nloading:0\nasync_loading:0\nrdb_bgsave_in_progress:0\naof_enabled:1\n' +
+      'aof_rewrite_in_progress:0\naof_last_write_status:ok\n\n# Cluster\ncluster_enabled:0',
   );
   await run('multi', 'OK');
   await run('hset h f é', 'QUEUED');
