@@ -220,7 +220,7 @@ export class Store implements StateMachine {
 
   /**
    * Applies the committed part of what was prepared, if the entry has its decision. Cluster time
-   * has stood still since, so the effects meet exactly the state that they were evaluated against.
+   * has been paused since, so the effects meet exactly the state that they were evaluated against.
    */
   private finishSpan(prepared: SpanPrepare, { header: { span } }: EntryPayload): boolean {
     if (span?.kind !== 'decision' || compareSpans(span, prepared) !== 0) return false;
