@@ -31,7 +31,7 @@ FROM manifests AS build
 RUN npm ci --no-progress
 COPY tsconfig.base.json ./
 COPY packages packages
-RUN node_modules/.bin/tsc -b packages/cli
+RUN node_modules/.bin/tsc -b packages/server
 
 # What a node loads at run time: the server's dependencies, without tools or install scripts.
 FROM manifests AS dependencies
@@ -62,7 +62,6 @@ COPY --from=build /build/packages/lua/dist packages/lua/dist
 COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/console/dist packages/console/dist
 COPY --from=build /build/packages/server/dist packages/server/dist
-COPY --from=build /build/packages/cli/dist packages/cli/dist
 COPY packages/cli/bin packages/cli/bin
 COPY packages/console/static packages/console/static
 COPY packages/server/bin packages/server/bin

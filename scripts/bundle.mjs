@@ -24,7 +24,8 @@ if (!existsSync(compiler)) {
 }
 
 const packages = publishedPackages();
-const build = [compiler, '-b', ...packages.map(({ folder }) => folder)];
+const projects = packages.map(({ folder }) => join(folder, 'tsconfig.json')).filter(existsSync);
+const build = [compiler, '-b', ...projects];
 execFileSync(process.execPath, build, { stdio: 'inherit' });
 
 const dist = join(root, 'dist');

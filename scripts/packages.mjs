@@ -85,6 +85,7 @@ function buildDefect(folder, manifest) {
   const missing = entryFiles(manifest).filter((file) => !existsSync(join(folder, file)));
   if (missing.length > 0) return `has no ${missing.join(', ')}`;
   const [source, dist] = [join(folder, 'src'), join(folder, 'dist')];
+  if (!manifest.files.includes('dist')) return undefined;
   const changedMs = Math.max(...filesIn(source).map((file) => statSync(file).mtimeMs));
   const info = join(dist, '.tsbuildinfo');
   if (!existsSync(info) || statSync(info).mtimeMs < changedMs) return 'is older than its sources';

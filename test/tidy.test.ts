@@ -7,6 +7,7 @@ import {
   deepImports,
   forbiddenImports,
   importCycles,
+  packageCycles,
   undeclaredDependencies,
   unreachableFiles,
   unusedExports,
@@ -62,6 +63,10 @@ describe('imports', () => {
     expect(importCycles(repository)).toEqual([]);
   });
 
+  it('make no cycle among the package.json files', () => {
+    expect(packageCycles(repository)).toEqual([]);
+  });
+
   it('reach every source file from an entry', () => {
     expect(unreachableFiles(repository)).toEqual([]);
   });
@@ -92,7 +97,7 @@ describe('sources', () => {
   });
 
   it('print only from the command line, a main file or the log', () => {
-    const printers = /^packages\/cli\/|\/src\/(.*\/)?(main|log)\.ts$/;
+    const printers = /^packages\/server\/src\/cli\/|\/src\/(.*\/)?(main|log)\.ts$/;
     const silent = inArea('src').filter(({ file }) => !printers.test(file));
     expect(silent.flatMap(consoleUses)).toEqual([]);
   });
@@ -113,9 +118,9 @@ describe('comments', () => {
 
 describe('builds', () => {
   it('keep what the compiler remembers in dist, so that a deleted one is made again', () => {
-    const configs = [...repository.manifests.keys()].map((name) =>
-      join(__dirname, '..', folderOf(name), 'tsconfig.json'),
-    );
+    const configs = [...repository.manifests.keys()]
+      .filter((name) => name !== 'cli')
+      .map((name) => join(__dirname, '..', folderOf(name), 'tsconfig.json'));
     const elsewhere = configs.filter(
       (config) => !readFileSync(config, 'utf8').includes('"tsBuildInfoFile": "dist/.tsbuildinfo"'),
     );

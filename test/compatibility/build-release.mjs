@@ -37,7 +37,8 @@ function build(commit, home) {
     const { name } = readJson(join(home, folder, 'package.json'));
     fs.symlinkSync(`../../${folder}`, join(home, 'node_modules', name));
   }
-  run(join(root, 'node_modules/.bin/tsc'), ['-b', '--noCheck', ...packages], home);
+  const projects = packages.filter((folder) => fs.existsSync(join(home, folder, 'tsconfig.json')));
+  run(join(root, 'node_modules/.bin/tsc'), ['-b', '--noCheck', ...projects], home);
 }
 
 function builtRelease(commit) {

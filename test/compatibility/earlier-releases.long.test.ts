@@ -89,7 +89,7 @@ function promisedMessages(checkout: string): string[] {
 
 /** The built code that can log, without its comments. */
 function codeOf(checkout: string): string {
-  return ['server', 'host', 'wal', 'cli']
+  return ['server', 'host', 'wal']
     .map((name) => join(checkout, 'packages', name, 'dist'))
     .flatMap((dist) => fs.readdirSync(dist, { recursive: true }).map((file) => join(dist, file)))
     .filter((file) => file.endsWith('.js') && fs.existsSync(sourceOf(file)))

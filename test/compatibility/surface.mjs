@@ -49,7 +49,7 @@ function addPackages(add) {
 }
 
 async function addCommandLine(add) {
-  const { Command } = requireFrom('cli', 'commander');
+  const { Command } = requireFrom('server', 'commander');
   const visit = (command, path) => {
     add(
       `flags ${path}`,
@@ -65,9 +65,9 @@ async function addCommandLine(add) {
   Command.prototype.parseAsync = async function () {
     visit(this, 'cashe');
   };
-  const { runHere } = requireFrom('cli', './dist/main.js');
+  const { runHere } = requireFrom('server', './dist/cli/main.js');
   await runHere(['--help'], {});
-  const { exitCodes } = requireFrom('cli', './dist/program/exit-codes.js');
+  const { exitCodes } = requireFrom('server', './dist/cli/program/exit-codes.js');
   add(
     'exit-codes cashe',
     Object.entries(exitCodes).map(([name, code]) => `${name}=${code}`),

@@ -6,7 +6,7 @@ const { default: Sequencer } = require('@jest/test-sequencer');
 const slowest = [
   /\/test\/system\/install\./,
   // The other system tests run alongside the installation, which mostly uses one core.
-  /\/test\/system\//,
+  /\/system\//,
   /\/(chaos|rolling-upgrade)\.long\./,
   // These use one core each, which leaves the other to the chaos test's processes.
   /\/(seeds|conformance|packaging|public-surface|earlier-releases|code-blocks)\.long\./,

@@ -18,7 +18,7 @@ import {
 } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { cashe as command } from '../../packages/cli/test/support/command.js';
+import { cashe as command } from '../../packages/server/test/cli/support/command.js';
 import { bufCurl, type ReflectionVersion } from './support/buf-curl.js';
 import { call, failure, openClient } from './support/calls.js';
 import { Dynamic } from './support/dynamic-client.js';

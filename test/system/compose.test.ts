@@ -28,7 +28,7 @@ function commandPackages(): string[] {
       if (dependency.startsWith('@cashe/')) visit(dependency.slice('@cashe/'.length));
     }
   };
-  visit('cli');
+  visit('server');
   return [...found].sort();
 }
 

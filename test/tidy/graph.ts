@@ -35,7 +35,10 @@ function describeEdge(edge: Edge): string {
   return `${edge.source.file}:${edge.import.line} imports ${edge.import.specifier}`;
 }
 
-const serverEntries = 'calls|config|operator|process|runtime';
+/** What the command line may import: its own files, some entries of the server, some packages. */
+const cliFiles =
+  /^packages\/server\/(src\/(cli\/|(calls|config\/index|operator|process|runtime)\.ts$)|(?!src))/;
+const cliPackages = /^(?!@cashe\/(?!client|(codec|commands|host|proto|store)$))/;
 
 /** What each package's sources may import besides their own files. */
 const allowedImports: ReadonlyMap<string, RegExp> = new Map([
@@ -50,12 +53,6 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   [
     'server',
     /^(?!@cashe\/(?!(proto|codec|commands|raft|store|host|wal|lua|client(\/core|\/commands)?)$))/,
-  ],
-  [
-    'cli',
-    new RegExp(
-      `^(?!@cashe/(?!client|(codec|commands|host|proto|store)$|server/(${serverEntries})$))`,
-    ),
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto|simulator)$))/],
@@ -74,6 +71,11 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
 export function forbiddenImports(repository: Repository): string[] {
   const isForbidden = ({ source, import: { specifier }, target }: Edge): boolean => {
     if (source.area !== 'src') return false;
+    if (source.file.startsWith('packages/server/src/cli/')) {
+      return !(specifier.startsWith('.')
+        ? cliFiles.test(target ?? '')
+        : cliPackages.test(specifier));
+    }
     const allowed = allowedImports.get(source.pkg);
     if (!specifier.startsWith('.') && allowed?.test(specifier) === false) return true;
     // What the server's layers alone would allow.
@@ -143,6 +145,17 @@ export function importCycles(repository: Repository): string[] {
     if (target === undefined || source.area !== 'src') continue;
     targets.set(source.file, [...(targets.get(source.file) ?? []), target]);
   }
+  return cyclesOf(targets);
+}
+
+/** Cycles among the dependencies that the package.json files declare. */
+export function packageCycles({ manifests }: Repository): string[] {
+  return cyclesOf(
+    new Map([...manifests].map(([name, { dependencies }]) => [`@cashe/${name}`, dependencies])),
+  );
+}
+
+function cyclesOf(targets: ReadonlyMap<string, Iterable<string>>): string[] {
   const done = new Set<string>();
   const cycles: string[] = [];
   const visit = (file: string, path: readonly string[]): void => {

@@ -3,6 +3,7 @@ import {
   deepImports,
   forbiddenImports,
   importCycles,
+  packageCycles,
   undeclaredDependencies,
   unreachableFiles,
   unusedExports,
@@ -193,6 +194,8 @@ describe('forbiddenImports', () => {
     ['server/src/frontends/grpc/a.ts', '../../rpc/index.js'],
     ['server/src/frontends/grpc/a.ts', '@cashe/client'],
     ['server/src/server.ts', '@cashe/bench'],
+    ['server/src/cli/a.ts', '../node/start-node.js'],
+    ['server/src/cli/a.ts', '@cashe/wal'],
     ['bench/src/a.ts', '@cashe/raft'],
     ['simulator/src/a.ts', '@cashe/server'],
     ['simulator/src/a.ts', '@cashe/proto'],
@@ -214,7 +217,8 @@ describe('forbiddenImports', () => {
     ['server/src/frontends/grpc/a.ts', '@cashe/client/core'],
     ['server/src/frontends/grpc/a.ts', '../shared/tokens.js'],
     ['server/src/server.ts', '@cashe/wal'],
-    ['cli/src/a.ts', '@cashe/client'],
+    ['server/src/cli/a.ts', '@cashe/client'],
+    ['server/src/cli/a.ts', '../calls.js'],
     ['simulator/src/a.ts', '@cashe/host'],
     ['simulator/src/a.ts', '@cashe/client/core'],
     ['raft/test/a.ts', 'node:fs'],
@@ -280,6 +284,17 @@ describe('the other import rules', () => {
     });
     const [a, b, c] = ['a', 'b', 'c'].map((name) => `packages/raft/src/${name}.ts`);
     expect(importCycles(repository)).toEqual([`${a} → ${b} → ${c} → ${a}`]);
+  });
+
+  it('see packages that depend on each other', () => {
+    const needing = (name: string) => ({ exports: new Map(), dependencies: new Set([name]) });
+    const manifests = new Map([
+      ['cli', needing('@cashe/server')],
+      ['server', needing('@cashe/cli')],
+    ]);
+    expect(packageCycles({ ...repositoryOf({}), manifests })).toEqual([
+      '@cashe/cli → @cashe/server → @cashe/cli',
+    ]);
   });
 
   it('see files that nothing reaches and exports that nobody imports', () => {

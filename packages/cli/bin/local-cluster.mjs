@@ -1,7 +1,2 @@
 #!/usr/bin/env node
-// `npm start`: the same as `cashe dev`.
-import { ensureBuild } from './build.mjs';
-
-ensureBuild();
-const { main } = await import('../dist/main.js');
-await main(['dev', ...process.argv.slice(2)]);
+import '@cashe/server/bin/local-cluster.mjs';

@@ -231,16 +231,16 @@ function bytesOf(folders: readonly string[]): number {
   return folders.map(add).reduce((sum, bytes) => sum + bytes, 0);
 }
 
-describe('the packed server', () => {
+describe.each(['server', 'cli'])('the packed %s', (installed) => {
   it('has the cashe command with only its declared dependencies', async () => {
-    const needed = new Set(['server']);
+    const needed = new Set([installed]);
     for (const name of needed) {
       const manifest = readFileSync(join(root, 'packages', name, 'package.json'), 'utf8');
       for (const dependency of Object.keys(JSON.parse(manifest).dependencies ?? {})) {
         if (dependency.startsWith('@cashe/')) needed.add(dependency.slice('@cashe/'.length));
       }
     }
-    const home = join(await makeProject([...needed]), 'node_modules/@cashe/server');
+    const home = join(await makeProject([...needed]), 'node_modules/@cashe', installed);
     const { bin } = JSON.parse(readFileSync(join(home, 'package.json'), 'utf8'));
     const { stdout } = await run(process.execPath, [join(home, bin.cashe), 'serve', '--help']);
     expect(stdout).toContain('--listenaddr');

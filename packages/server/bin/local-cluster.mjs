@@ -1,3 +1,7 @@
 #!/usr/bin/env node
-// Starts a local cluster. It is implemented in @cashe/cli; this path is kept for existing scripts.
-import '@cashe/cli/bin/local-cluster.mjs';
+// `npm start`: the same as `cashe dev`.
+import { ensureBuild } from './build.mjs';
+
+ensureBuild();
+const { main } = await import('../dist/cli/main.js');
+await main(['dev', ...process.argv.slice(2)]);

@@ -1,0 +1,257 @@
+/**
+ * The entry point of `cashe`. Wires the commands to their dependencies, which are loaded lazily.
+ */
+
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
+import type { Command } from 'commander';
+import type { Source } from '../config/index.js';
+import type { ClusterActions } from './commands/cluster/cluster-commands.js';
+import type { ConfigActions } from './commands/config/config-command.js';
+import { type IncrementActions, incrementActions } from './commands/keys/increment-command.js';
+import { type KeyActions, keyActions, type OpenKv } from './commands/keys/kv-commands.js';
+import { type ManyActions, manyActions } from './commands/keys/many-commands.js';
+import { type RangeActions, rangeActions } from './commands/keys/range-commands.js';
+import {
+  type TransactionActions,
+  transactionActions,
+} from './commands/keys/transaction-command.js';
+import { type TtlActions, ttlActions } from './commands/keys/ttl-commands.js';
+import { type WatchActions, watchActions } from './commands/keys/watch-command.js';
+import type { RecoverActions } from './commands/offline/recover-command.js';
+import { optimizeEarly } from './commands/serve/early-optimization.js';
+import type { StartNode } from './commands/serve/serve.js';
+import { escapingIo, type Io, processIo } from './io/io.js';
+import type { Actions } from './program/actions.js';
+import { exitCodes } from './program/exit-codes.js';
+import { describeCommands, runProgram } from './program/program.js';
+
+/** Runs the command and exits, because pending connection attempts could keep the process alive. */
+export async function main(argv: readonly string[]): Promise<void> {
+  const io = escapingIo(processIo());
+  if (hasGarbledArgument(argv)) {
+    io.printError('cashe: an argument is not UTF-8 (probably Latin-1 or Windows-1252); convert it');
+    process.exit(exitCodes.usage);
+  }
+  const here = actions(io);
+  const serve: Actions['serve'] = async (...args) => {
+    (await import('./commands/serve/v8-relaunch.js')).relaunchWithV8Options();
+    return here.serve(...args);
+  };
+  process.exit(await runProgram(argv, { ...here, serve }, io, version()));
+}
+
+/** Runs a command in this process and resolves to its exit code. Only `serve` exits the process. */
+export function runHere(argv: readonly string[], io: Io): Promise<number> {
+  const escaping = escapingIo(io);
+  return runProgram(argv, actions(escaping), escaping, version());
+}
+
+/** The command definitions, from which scripts/cli-reference.mjs generates docs/cli.md. */
+export function commandTree(): Promise<Command> {
+  return describeCommands(actions(processIo()));
+}
+
+function version(): string {
+  const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+  return (JSON.parse(text) as { version: string }).version;
+}
+
+const openKeys: OpenKv = async (options) =>
+  (await import('./connection/kv-client.js')).openKv(options);
+
+type KeysHere = KeyActions &
+  ManyActions &
+  TtlActions &
+  RangeActions &
+  WatchActions &
+  IncrementActions &
+  TransactionActions;
+
+function keysHere(io: Io): KeysHere {
+  return {
+    ...keyActions(openKeys, io),
+    ...manyActions(openKeys, io),
+    ...ttlActions(openKeys, io),
+    ...rangeActions(openKeys, io),
+    ...watchActions(openKeys, io),
+    ...incrementActions(openKeys, io),
+    ...transactionActions(openKeys, io),
+  };
+}
+
+function actions(io: Io): Actions {
+  const access = async () => {
+    await silence();
+    const [{ accessActions }, { openCluster }] = await Promise.all([
+      import('./commands/access/access-actions.js'),
+      import('./connection/cluster-client.js'),
+    ]);
+    return accessActions(openCluster, io);
+  };
+  const settings = async () => {
+    await silence();
+    const [{ configSetActions }, { openCluster }] = await Promise.all([
+      import('./commands/config/config-set-actions.js'),
+      import('./connection/cluster-client.js'),
+    ]);
+    return configSetActions(openCluster, io);
+  };
+  const backups = async () => {
+    await silence();
+    const [{ backupActions }, { openCluster }, { openKv }] = await Promise.all([
+      import('./commands/backup/backup-actions.js'),
+      import('./connection/cluster-client.js'),
+      import('./connection/kv-client.js'),
+    ]);
+    return backupActions(openCluster, openKv, io);
+  };
+  const config = () => configHere(io);
+  return {
+    ...keysHere(io),
+    serve: (flags, configFile) => serveHere(flags, configFile, io),
+    dev: async (options) => {
+      await silence();
+      return (await import('./dev-cluster/local-cluster.js')).runLocalCluster(options);
+    },
+    ...clusterHere(io),
+    top: async (options) => {
+      await silence();
+      const [{ top }, { openCluster }] = await Promise.all([
+        import('./commands/top/top.js'),
+        import('./connection/cluster-client.js'),
+      ]);
+      return top(openCluster, io, options);
+    },
+    backup: async (file, options) => (await backups()).backup(file, options),
+    exportRdb: async (file, options) => (await backups()).exportRdb(file, options),
+    restore: async (file, options) => (await backups()).restore(file, options),
+    exec: async (words, options) =>
+      (await import('./commands/exec/exec.js')).exec(openKeys, io, words, options),
+    subscribe: async (names, options) =>
+      (await import('./commands/subscribe/subscribe.js')).subscribe(openKeys, io, names, options),
+    importRedis: async (url, options) =>
+      (await import('./commands/import/import.js')).importRedis(openKeys, io, url, options),
+    verify: async (directory) => (await verifyHere(io)).verify(directory),
+    recover: async (flags, options) => (await recoveryHere(io)).recover(flags, options),
+    printConfig: async (flags, options) => (await config()).printConfig(flags, options),
+    checkConfig: async (file, flags) => (await config()).checkConfig(file, flags),
+    configExample: async () => (await config()).configExample(),
+    configReference: async () => (await config()).configReference(),
+    getConfig: async (key, options) => (await settings()).getConfig(key, options),
+    setConfig: async (key, value, options) => (await settings()).setConfig(key, value, options),
+    getAccess: async (options) => (await access()).getAccess(options),
+    setAccess: async (file, options) => (await access()).setAccess(file, options),
+    addToken: async (name, roles, options) => (await access()).addToken(name, roles, options),
+    rotateToken: async (name, options) => (await access()).rotateToken(name, options),
+    retireToken: async (name, options) => (await access()).retireToken(name, options),
+    removeToken: async (name, options) => (await access()).removeToken(name, options),
+    setRole: async (name, grants, options) => (await access()).setRole(name, grants, options),
+    removeRole: async (name, options) => (await access()).removeRole(name, options),
+    bind: async (principal, role, options) => (await access()).bind(principal, role, options),
+    unbind: async (principal, role, options) => (await access()).unbind(principal, role, options),
+  };
+}
+
+function clusterHere(io: Io): ClusterActions {
+  const cluster = async (): Promise<ClusterActions> => {
+    await silence();
+    const [{ clusterActions }, { openCluster }] = await Promise.all([
+      import('./commands/cluster/cluster-commands.js'),
+      import('./connection/cluster-client.js'),
+    ]);
+    return clusterActions(openCluster, io);
+  };
+  return {
+    status: async (options) => (await cluster()).status(options),
+    groups: async (options) => (await cluster()).groups(options),
+    members: async (options) => (await cluster()).members(options),
+    leave: async (id, options) => (await cluster()).leave(id, options),
+    readmit: async (id, options) => (await cluster()).readmit(id, options),
+    cordon: async (id, options) => (await cluster()).cordon(id, options),
+    uncordon: async (id, options) => (await cluster()).uncordon(id, options),
+    move: async (group, from, to, options) => (await cluster()).move(group, from, to, options),
+    split: async (group, into, options) => (await cluster()).split(group, into, options),
+    merge: async (request, options) => (await cluster()).merge(request, options),
+    transfer: async (id, options) => (await cluster()).transfer(id, options),
+  };
+}
+
+async function configHere(io: Io): Promise<ConfigActions> {
+  const { configActions } = await import('./commands/config/config-command.js');
+  return configActions(process.env, io);
+}
+
+async function verifyHere(io: Io): Promise<Pick<Actions, 'verify'>> {
+  await silence();
+  const [{ verifyActions }, { verifyDirectory }] = await Promise.all([
+    import('./commands/offline/verify-command.js'),
+    import('../process.js'),
+  ]);
+  return verifyActions(verifyDirectory, io);
+}
+
+async function recoveryHere(io: Io): Promise<RecoverActions> {
+  await silence();
+  const [{ recoverActions }, { openRecovery }, { loadConfig }] = await Promise.all([
+    import('./commands/offline/recover-command.js'),
+    import('../process.js'),
+    import('../config/index.js'),
+  ]);
+  const terminal = io.stderrIsTerminal;
+  return recoverActions((flags, { config: configFile, group, from = [], lostGroups }) => {
+    const { options } = loadConfig({ flags, configFile, variables: process.env, terminal });
+    const isLossAccepted = lostGroups === 'empty';
+    return openRecovery(options, { groups: group, from, isLossAccepted });
+  }, io);
+}
+
+/**
+ * Silences grpc-js logging. Call it before any code that may use grpc-js. The import is dynamic so
+ * that key commands, which do not need grpc-js, start quickly.
+ */
+async function silence(): Promise<void> {
+  const { quietGrpc } = await import('./connection/quiet-grpc.js');
+  quietGrpc(process.env);
+}
+
+async function serveHere(flags: Source, configFile: string | undefined, io: Io): Promise<number> {
+  const { loadConfig } = await import('../config/index.js');
+  const variables = process.env;
+  const loaded = loadConfig({ flags, configFile, variables, terminal: io.stderrIsTerminal });
+  await silence();
+  const [{ createLogger, startNode }, { serve }, { processHost }] = await Promise.all([
+    import('../process.js'),
+    import('./commands/serve/serve.js'),
+    import('./commands/serve/process-host.js'),
+  ]);
+  const { options } = loaded;
+  const logger = createLogger({ ...options.log, nodeId: options.id });
+  const host = processHost();
+  const start: StartNode = async (...args) => {
+    const node = await startNode(...args);
+    // Deferred until now, because optimizing code that runs only at startup would waste CPU time.
+    void node.ready.then(() => optimizeEarly(process.versions.node));
+    return node;
+  };
+  const code = await serve(loaded, start, logger, host);
+  await logger.close();
+  // Exit explicitly, because a connection that a peer keeps open would keep the process alive.
+  host.exit(code);
+  return code;
+}
+
+/**
+ * Detects command-line arguments that Node garbled because they were not UTF-8.
+ *
+ * Node replaces invalid bytes with U+FFFD. Only Linux provides the original bytes, which
+ * distinguish that case from a real U+FFFD.
+ */
+function hasGarbledArgument(argv: readonly string[]): boolean {
+  if (!argv.some((word) => word.includes('\ufffd'))) return false;
+  try {
+    return !isUtf8(readFileSync('/proc/self/cmdline'));
+  } catch {
+    return false;
+  }
+}

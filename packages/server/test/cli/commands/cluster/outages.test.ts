@@ -1,0 +1,119 @@
+import { AutoSplit, MemberRole, ReplicaPlace, Role, StatusResponse } from '@cashe/proto';
+import { describe, expect, it } from '@jest/globals';
+import { clusterActions } from '../../../../src/cli/commands/cluster/cluster-commands.js';
+import { fakeIo } from '../../support/io.js';
+
+/**
+ * Builds a fake cluster. `voters` lists the node ids of each group, starting with its most recent
+ * leader. `roles` gives each responding node's role in each group.
+ */
+function cluster({ voters, roles, cache = {}, leadersAreReachable = false }) {
+  const replicas = voters.flatMap((nodeIds, group) =>
+    [...nodeIds].map((nodeId, at) => {
+      const leader = at === 0 && (leadersAreReachable || nodeId in roles);
+      return ReplicaPlace.create({ group, nodeId, role: MemberRole.VOTER, leader });
+    }),
+  );
+  const members = [...new Set(voters.join(''))].map((nodeId) => {
+    const role = voters[0].includes(nodeId) ? MemberRole.VOTER : MemberRole.LEARNER;
+    return { nodeId, clientAddress: nodeId, role };
+  });
+  const metaLeader = Object.keys(roles).find((nodeId) => roles[nodeId][0] === Role.LEADER);
+  const open = (nodeId) => ({
+    ready: async () => undefined,
+    close: () => undefined,
+    status: async () => {
+      if (!(nodeId in roles)) throw new Error('connection refused');
+      const groups = Object.entries(roles[nodeId]).map(([group, role]) => {
+        return { group: Number(group), role, leader: { nodeId: metaLeader ?? '' } };
+      });
+      return StatusResponse.create({ nodeId, clientAddress: nodeId, members, groups, cache });
+    },
+    listMembers: async () => {
+      if (metaLeader === undefined) throw new Error('no leader');
+      return { replicas, slots: [], waitsFor: ['replicas wait for nodes'] };
+    },
+    watchTopology: (changed) => {
+      changed({ replicas, slots: [] });
+      return () => undefined;
+    },
+  });
+  return async (command, json = false) => {
+    const io = fakeIo();
+    const options = { endpoints: ['a'], timeoutMs: 60_000, json, replicas: false, watch: false };
+    const code = await clusterActions(open, io)[command](options);
+    return { code, out: io.out.join('') };
+  };
+}
+
+const { LEADER, FOLLOWER, PRE_CANDIDATE } = Role;
+
+describe('a group without a majority', () => {
+  it.each([
+    {
+      name: 'a shard',
+      voters: ['abc', 'abc', 'cde'],
+      roles: {
+        a: [LEADER, LEADER],
+        b: [FOLLOWER, FOLLOWER],
+        c: [FOLLOWER, FOLLOWER, PRE_CANDIDATE],
+      },
+      line: 'keys in slots 512-1023 (about 50% of all keys): group 2 has no majority',
+      outage: { group: 2, slots: [512, 1023], voters: ['c', 'd', 'e'], missing: ['d', 'e'] },
+    },
+    {
+      name: 'the only shard',
+      voters: ['abc'],
+      roles: { a: [PRE_CANDIDATE] },
+      line: 'all keys: group 0 has no majority (voters a, b, c; missing b, c)',
+      outage: { group: 0, slots: [0, 1023], voters: ['a', 'b', 'c'], missing: ['b', 'c'] },
+    },
+    {
+      name: 'the meta group',
+      voters: ['abc', 'ade', 'ade'],
+      roles: { a: [PRE_CANDIDATE, LEADER, LEADER], d: [FOLLOWER, FOLLOWER, FOLLOWER] },
+      line: 'changes of members, settings and access (the meta group holds no keys): group 0',
+      outage: { group: 0, voters: ['a', 'b', 'c'], missing: ['b', 'c'] },
+    },
+  ])('is reported by groups and status: $name', async ({ line, outage, ...state }) => {
+    const run = cluster(state);
+    const [groups, status] = [await run('groups'), await run('status')];
+    expect([groups.code, status.code]).toEqual([3, 1]);
+    for (const { out } of [groups, status]) {
+      expect(out).toContain(`\nunavailable: ${line}`);
+      expect(out).not.toMatch(/still moving|balanced/);
+    }
+    const [groupsJson, statusJson] = [await run('groups', true), await run('status', true)];
+    expect([groupsJson.code, statusJson.code]).toEqual([3, 1]);
+    expect(JSON.parse(groupsJson.out).unavailable).toEqual([outage]);
+    expect(JSON.parse(groupsJson.out).groups[outage.group].leader).toBe('');
+    expect(JSON.parse(statusJson.out)[0].unavailable).toEqual([outage]);
+  });
+
+  it('is not assumed when only this command cannot reach the other nodes', async () => {
+    const roles = { a: [LEADER, LEADER] };
+    const run = cluster({ voters: ['abc', 'abc', 'cde'], roles, leadersAreReachable: true });
+    expect((await run('groups')).code).toBe(0);
+  });
+});
+
+describe('status', () => {
+  const withSettings = (cache) => cluster({ voters: ['a'], roles: { a: [LEADER] }, cache });
+
+  it('says that splitting is held, why, and how to release it', async () => {
+    const run = withSettings({ autoSplit: AutoSplit.AUTO, splitHolds: 1 });
+    const { code, out } = await run('status');
+    expect(code).toBe(0);
+    expect(out).toContain(
+      'splitting is held: an SDK that is too old to follow a split has connected\n' +
+        'to release it, check cashe split 0 --dry-run, ' +
+        'then run cashe split 0 or cashe config set cluster.auto_split on\n',
+    );
+    expect(JSON.parse((await run('status', true)).out)[0].splittingHeld.reasons).toHaveLength(1);
+  });
+
+  it('does not mention a hold that was released', async () => {
+    const { out } = await withSettings({ autoSplit: AutoSplit.ON, splitHolds: 1 })('status');
+    expect(out).not.toContain('held');
+  });
+});

@@ -1,0 +1,42 @@
+/**
+ * A child process counts the calls until V8 optimizes a function. It compiles synchronously, so
+ * that the count does not depend on timing.
+ */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, it } from '@jest/globals';
+import { earlyFlags } from '../../../../src/cli/commands/serve/early-optimization.js';
+
+const BUILT = pathToFileURL(
+  join(__dirname, '../../../../dist/cli/commands/serve/early-optimization.js'),
+).href;
+const CALLS_MAX = 1_000_000;
+/** The bit of %GetOptimizationStatus that means the function runs TurboFan code. */
+const OPTIMIZED = 64;
+
+const COUNT = `
+  let calls = 0;
+  const add = (a, b) => (a < b ? a + b : b - a);
+  while (calls < ${CALLS_MAX} && (%GetOptimizationStatus(add) & ${OPTIMIZED}) === 0) {
+    calls += 1;
+    add(calls, 7);
+  }
+  console.log(calls);`;
+
+function callsUntilOptimized(before: string): number {
+  const flags = ['--allow-natives-syntax', '--no-concurrent-recompilation'];
+  const code = ['--input-type=module', '--eval', `${before}${COUNT}`];
+  return Number(execFileSync(process.execPath, [...flags, ...code], { encoding: 'utf8' }));
+}
+
+it('makes V8 optimize a function after a fraction of the default calls', () => {
+  const [major = ''] = process.versions.node.split('.');
+  const early = callsUntilOptimized(
+    `const { optimizeEarly } = await import('${BUILT}'); optimizeEarly(process.versions.node);`,
+  );
+  const usual = callsUntilOptimized('');
+  expect(usual).toBeLessThan(CALLS_MAX);
+  if (earlyFlags.has(major)) expect(early).toBeLessThan(usual / 3);
+  else expect(early).toBe(usual);
+});
