@@ -34,10 +34,11 @@ export const VALUES_MOVED_PER_ENTRY_MAX = 1024;
 /** Keys that one step of building the sorted scan index inserts. */
 export const ORDERED_PER_STEP_MAX = 512;
 /**
- * Each step of building the scan index also inserts up to this many keys that were created since
- * the previous step, so that the index catches up with writes.
+ * A busy node takes few steps. So each also inserts this many keys for every key that was written
+ * since the previous one, up to a limit.
  */
-export const ARRIVED_PER_STEP_MAX = 4096;
+export const ORDERED_PER_WRITE = 4;
+export const ORDERED_EXTRA_MAX = 8192;
 /**
  * The scan index is dropped once its queue of keys to insert exceeds the key count by this much.
  */

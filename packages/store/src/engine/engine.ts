@@ -120,7 +120,6 @@ export class Engine {
     this.pages = new Pages(this.records, pageMemory);
     this.ttlTable = new TtlTable(this.records, this.pages);
     this.fieldTtls = new FieldTtlTable(this);
-    this.order = new KeyOrder(this.records, this.pages);
     this.edits = new StringEdits(this.records, this.pages);
     this.index = new KeyIndex(this.pages);
     this.indexes = [this.index];
@@ -144,6 +143,7 @@ export class Engine {
       this.locks,
       this.collections,
     );
+    this.order = new KeyOrder(this.records, this.pages, this.list);
     this.databases = new Databases(this.records, this.list);
     this.restart = new TtlRestart(this.records, this.ttlTable, this.list, this.digests);
     this.restoreOrder = new RestoreOrder(this);

@@ -8,25 +8,33 @@
  */
 import { ChunkedInts } from '../engine/chunked-ints.js';
 import type { Pages } from '../engine/pages.js';
+import type { RecencyList } from '../engine/recency-list.js';
 import type { Records } from '../engine/records.js';
-import { ARRIVED_PER_STEP_MAX, NOTED_KEYS_MIN, ORDERED_PER_STEP_MAX } from '../limits.js';
+import {
+  NOTED_KEYS_MIN,
+  ORDERED_EXTRA_MAX,
+  ORDERED_PER_STEP_MAX,
+  ORDERED_PER_WRITE,
+} from '../limits.js';
 import { KeyTree } from './key-tree.js';
 
 export class KeyOrder {
   private readonly records: Records;
   private readonly pages: Pages;
+  private readonly list: RecencyList;
   private tree: KeyTree | undefined = undefined;
   /** The range of record numbers that the initial build has yet to visit. */
   private walked = 0;
   private walkEnd = 0;
   /** Records created since the build began. May contain duplicates and deleted records. */
   private noted: ChunkedInts = new ChunkedInts();
-  /** The length of the `noted` queue when `complete` last returned. */
-  private left = 0;
+  /** `list.moves` at the last step. */
+  private seenMoves = 0;
 
-  constructor(records: Records, pages: Pages) {
+  constructor(records: Records, pages: Pages, list: RecencyList) {
     this.records = records;
     this.pages = pages;
+    this.list = list;
   }
 
   /** The possibly incomplete tree; undefined if there is no index. For invariant checks only. */
@@ -45,12 +53,13 @@ export class KeyOrder {
   /** Does one step of pending work. Returns the tree if it is now complete, otherwise undefined. */
   complete(): KeyTree | undefined {
     const tree = this.tree ?? this.begin();
-    const arrived = Math.min(this.noted.length - this.left, ARRIVED_PER_STEP_MAX);
-    for (let looks = ORDERED_PER_STEP_MAX + arrived; looks > 0 && !this.isDone; looks--) {
+    const writes = this.list.moves - this.seenMoves;
+    this.seenMoves = this.list.moves;
+    const extra = Math.min(ORDERED_PER_WRITE * writes, ORDERED_EXTRA_MAX);
+    for (let looks = ORDERED_PER_STEP_MAX + extra; looks > 0 && !this.isDone; looks--) {
       const record = this.nextNoted();
       if (this.records.isLive(record) && !tree.has(record)) tree.insert(record);
     }
-    this.left = this.noted.length;
     return this.isDone ? tree : undefined;
   }
 
@@ -62,7 +71,6 @@ export class KeyOrder {
     if (noted.length <= NOTED_KEYS_MIN + this.records.count) return;
     this.tree = undefined;
     this.noted = new ChunkedInts();
-    this.left = 0;
   }
 
   /** Called before a record is removed. */
@@ -72,6 +80,7 @@ export class KeyOrder {
 
   private begin(): KeyTree {
     this.tree = new KeyTree(this.pages);
+    this.seenMoves = this.list.moves;
     this.walked = 1;
     this.walkEnd = this.records.end;
     return this.tree;

@@ -100,6 +100,15 @@ describe('the scan index', () => {
     expect(driver.machine.scan(queryOf({}), 0)).toBeDefined();
   });
 
+  it('is built in larger steps while keys are overwritten', () => {
+    const driver = filled(5 * ORDERED_PER_STEP_MAX);
+    expect(driver.machine.scan(queryOf({}), 0)).toBeUndefined();
+    driver.write(
+      Array.from({ length: ORDERED_PER_STEP_MAX }, (_, at) => setOp(`k/00000${at % 2}`, 'w')),
+    );
+    expect(driver.machine.scan(queryOf({}), 0)).toBeDefined();
+  });
+
   it('is not replicated state', () => {
     const [scanned, twin] = [filled(3000), filled(3000)];
     scanAllPages(() => scanned.machine, queryOf({}));
