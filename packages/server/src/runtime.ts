@@ -70,6 +70,9 @@ export function runtimeForNode(
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,
     // A small young generation is collected often, which frees dead Buffers sooner.
     '--max-semi-space-size=4',
+    // Otherwise a forced minor GC ends a major one's concurrent marking in one long pause, which
+    // also drops the hidden classes of short-lived objects, and the optimized code that uses them.
+    '--no-separate-gc-phases',
     // Disable pretenuring. After a load spike, it can make V8 allocate short-lived arrays in the
     // old generation. Everything they refer to then survives minor GCs, including each op that a
     // follower receives.
