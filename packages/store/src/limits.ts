@@ -31,6 +31,8 @@ export const PRE_IMAGES_PER_ENTRY_MAX = 8192;
  * previous entry allows at least nine more.
  */
 export const VALUES_MOVED_PER_ENTRY_MAX = 1024;
+/** Free records that a store may keep without moving others to shrink its table. */
+export const FREE_RECORDS_MIN = 8192;
 /** Keys that one step of building the sorted scan index inserts. */
 export const ORDERED_PER_STEP_MAX = 512;
 /**

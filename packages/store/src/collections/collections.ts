@@ -4,7 +4,7 @@
  */
 import type { Capacity } from '../engine/capacity.js';
 import type { PageMemory } from '../engine/page-memory.js';
-import { RecordMap } from '../engine/record-map.js';
+import { RecordMap, renumberIn } from '../engine/record-map.js';
 import type { ElementTree } from './element-tree.js';
 import { type FrozenTree, FrozenTrees } from './frozen-trees.js';
 import { LeafMemory } from './leaf-memory.js';
@@ -87,6 +87,11 @@ export class Collections {
     if (live === undefined) return this.preImages.get(record);
     live.frozen = { tree: live.tree.fork(), keptBytes: 0 };
     return live.frozen;
+  }
+
+  renumber(from: number, to: number): void {
+    renumberIn(this.byRecord, from, to);
+    renumberIn(this.preImages, from, to);
   }
 
   copyToPreImage(record: number, preImage: number): void {

@@ -25,6 +25,7 @@ import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import {
   FLUSH_VISITS_PER_ENTRY_MAX,
+  FREE_RECORDS_MIN,
   PINNED_SKIPS_PER_ENTRY_MAX,
   PRE_IMAGES_PER_ENTRY_MAX,
   VALUES_MOVED_PER_ENTRY_MAX,
@@ -48,6 +49,7 @@ import type { PageMemory } from './page-memory.js';
 import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
 import { RecencyList } from './recency-list.js';
+import { compactRecords } from './record-compaction.js';
 import { RecordDigests } from './record-digests.js';
 import { Counter, NONE, Records, STRING_TYPE } from './records.js';
 import { RestoreOrder } from './restore-order.js';
@@ -72,6 +74,8 @@ export class Engine {
   expiries = 0;
   /** Evicted collections that had no TTL. Only for monitoring: snapshots do not include it. */
   evictedCollections = 0;
+  /** Tests lower this, so that records move in small stores too. */
+  freeRecordsMin: number = FREE_RECORDS_MIN;
   readonly capacity: Capacity;
   readonly records: Records = new Records();
   readonly pages: Pages;
@@ -118,7 +122,9 @@ export class Engine {
 
   constructor(settings: Settings, seed: number, pageMemory?: PageMemory) {
     this.pages = new Pages(this.records, pageMemory);
-    this.ttlTable = new TtlTable(this.records, this.pages);
+    this.ttlTable = new TtlTable(this.records, this.pages, (record, id) =>
+      this.records.setTtlId(record, id),
+    );
     this.fieldTtls = new FieldTtlTable(this);
     this.edits = new StringEdits(this.records, this.pages);
     this.index = new KeyIndex(this.pages);
@@ -208,6 +214,14 @@ export class Engine {
   indexOf(database: number): KeyIndex {
     this.indexes[database] ??= new KeyIndex(this.pages);
     return this.indexes[database];
+  }
+
+  /** Points the hash index at a key's new record. */
+  reindex({ bytes, keyStart, keyEnd }: KeySpan, from: number, to: number): void {
+    const keyHash = this.hashes.at(bytes, keyStart, keyEnd);
+    const index = this.indexAt(bytes, keyStart);
+    index.remove(keyHash, from);
+    index.insert(keyHash, to);
   }
 
   /** Returns the index for the key that starts at `keyStart`. */
@@ -479,12 +493,13 @@ export class Engine {
 
   /**
    * Does a bounded amount of housekeeping per log entry: resetting TTLs after a restart, finding
-   * the next eviction victim ahead of need, freeing what snapshots retained, and compacting pages.
+   * the next eviction victim ahead of need, freeing what snapshots retained, and compaction.
    */
   maintain(): void {
     if (this.restart.isInProgress) this.restart.walk();
     if (this.capacity.evictsOnlyTtls) this.list.coldest(true, PINNED_SKIPS_PER_ENTRY_MAX);
     this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
+    compactRecords(this, this.freeRecordsMin);
     this.pages.clean(VALUES_MOVED_PER_ENTRY_MAX);
     this.collections.reclaim();
   }

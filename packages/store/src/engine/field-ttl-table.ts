@@ -26,11 +26,14 @@ export class FieldTtlTable {
   /** A hash's expiry here is that of its first field, and its TTL the time until its last. */
   private readonly heap: TtlTable;
   private readonly ids: RecordMap<number> = new RecordMap();
+  /** The records that are left out of the heap. */
   private readonly suspended: Set<number> = new Set();
 
   constructor(engine: HashSource) {
     this.engine = engine;
-    this.heap = new TtlTable(engine.records, engine.pages);
+    this.heap = new TtlTable(engine.records, engine.pages, (record, id) =>
+      this.ids.set(record, id),
+    );
   }
 
   get size(): number {
@@ -80,19 +83,26 @@ export class FieldTtlTable {
     if (id === undefined) return;
     this.heap.release(id);
     this.ids.delete(record);
-    this.suspended.delete(id);
+    this.suspended.delete(record);
+  }
+
+  renumber(from: number, to: number): void {
+    const id = this.idOf(from);
+    if (id === undefined) return;
+    this.ids.delete(from);
+    this.heap.setOwner(id, to);
+    if (this.suspended.delete(from)) this.suspended.add(to);
   }
 
   /** Makes `first` pass over the record until `resume`. */
   suspend(record: number): void {
-    const id = this.idOf(record)!;
-    this.heap.remove(id);
-    this.suspended.add(id);
+    this.heap.remove(this.idOf(record)!);
+    this.suspended.add(record);
   }
 
   /** Called when the group may have become the owner of more keys. */
   resume(): void {
-    for (const id of this.suspended) this.heap.put(id);
+    for (const record of this.suspended) this.heap.put(this.idOf(record)!);
     this.suspended.clear();
   }
 

@@ -7,6 +7,7 @@
 import { LOCKS_FORMAT } from '@cashe/codec';
 import { countedBytes } from '../record-bytes.js';
 import type { Capacity, LockUsage } from './capacity.js';
+import { renumberIn } from './record-map.js';
 import { NONE } from './records.js';
 
 /**
@@ -110,6 +111,11 @@ export class Locks {
     if (lock === undefined) return;
     this.byRecord.delete(record);
     this.count(lock, -1);
+  }
+
+  renumber(from: number, to: number): void {
+    renumberIn(this.byRecord, from, to);
+    renumberIn(this.preImages, from, to);
   }
 
   copyToPreImage(record: number, preImage: number): void {

@@ -282,6 +282,13 @@ export class Pages {
     words[at] = preImage;
   }
 
+  /** Hands a record's item over to `to`, a copy of that record. */
+  renumber(from: number, to: number): void {
+    const { words } = this.page(this.records.pageOf(from));
+    this.replaceHolder(words, this.records.offsetOf(from), from, to);
+    this.records.setPlace(from, 0, 0);
+  }
+
   /**
    * Compacts the sparsest pages. Does about `baseUnits` units of work, plus enough to keep up
    * with the items released since the last call.
@@ -347,16 +354,20 @@ export class Pages {
     return records.snapshotNumberOf(record) === 0 ? NONE : records.word(record, Word.nextHolder);
   }
 
-  /** Removes one of the holders of the item at `at`. Returns true if it was the last. */
-  private removeHolder(words: Int32Array, at: number, record: number): boolean {
-    const isLive = this.records.snapshotNumberOf(record) === 0;
-    const next = isLive ? NONE : this.nextHolder(record);
+  private replaceHolder(words: Int32Array, at: number, record: number, next: number): void {
     if (words[at] === record) words[at] = next;
     else {
       let before = words[at]!;
       while (this.nextHolder(before) !== record) before = this.nextHolder(before);
       this.records.setWord(before, Word.nextHolder, next);
     }
+  }
+
+  /** Removes one of the holders of the item at `at`. Returns true if it was the last. */
+  private removeHolder(words: Int32Array, at: number, record: number): boolean {
+    const isLive = this.records.snapshotNumberOf(record) === 0;
+    const next = isLive ? NONE : this.nextHolder(record);
+    this.replaceHolder(words, at, record, next);
     const isLast = words[at] === NONE;
     if (isLive !== isLast) this.keptBytes += isLive ? sizeAt(words, at) : -sizeAt(words, at);
     return isLast;

@@ -352,18 +352,31 @@ export class RecencyList {
     this.locks.copyToPreImage(record, preImage);
     this.collections.copyToPreImage(record, preImage);
     this.preImageCount++;
+    this.replace(record, preImage);
+    return preImage;
+  }
+
+  renumber(from: number, to: number): void {
+    this.replace(from, to);
+    if (from === this.returnedPreImage) this.returnedPreImage = to;
+    if (this.records.snapshotNumberOf(from) === 0) return;
+    const at = this.records.word(from, Word.earlyIndex);
+    if (at < this.early.length && this.early.get(at) === from) this.early.set(at, to);
+  }
+
+  private replace(record: number, copy: number): void {
+    const { records } = this;
     const prev = records.word(record, PREV);
     const next = records.word(record, NEXT);
-    if (prev === NONE) this.head = preImage;
-    if (next === NONE) this.tail = preImage;
-    records.join(prev, preImage);
-    records.join(preImage, next);
-    if (record === this.coldestCursor) this.coldestCursor = preImage;
-    if (record === this.scanCursor) this.scanCursor = preImage;
-    if (record === this.walkCursor) this.walkCursor = preImage;
-    if (record === this.copyCursor) this.copyCursor = preImage;
-    if (record === this.flushCursor) this.flushCursor = preImage;
-    return preImage;
+    if (prev === NONE) this.head = copy;
+    if (next === NONE) this.tail = copy;
+    records.join(prev, copy);
+    records.join(copy, next);
+    if (record === this.coldestCursor) this.coldestCursor = copy;
+    if (record === this.scanCursor) this.scanCursor = copy;
+    if (record === this.walkCursor) this.walkCursor = copy;
+    if (record === this.copyCursor) this.copyCursor = copy;
+    if (record === this.flushCursor) this.flushCursor = copy;
   }
 
   private dropReturned(): void {

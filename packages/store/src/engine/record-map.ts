@@ -28,3 +28,17 @@ export class RecordMap<Value> {
     if (this.ranges[record >>> RANGE_BITS]?.delete(record)) this.size--;
   }
 }
+
+interface ByRecord<Value> {
+  get(record: number): Value | undefined;
+  set(record: number, value: Value): void;
+  delete(record: number): void;
+}
+
+/** Moves a record's value, if it has one, to the record's new number. */
+export function renumberIn<Value>(map: ByRecord<Value>, from: number, to: number): void {
+  const value = map.get(from);
+  if (value === undefined) return;
+  map.delete(from);
+  map.set(to, value);
+}

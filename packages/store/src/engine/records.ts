@@ -104,9 +104,9 @@ export class Records {
   private readonly tags: (Int32Array | undefined)[] = [];
   /** Each record's type and database. A chunk's array is allocated on first use. */
   private readonly kinds: (Uint8Array | undefined)[] = [];
-  /** Head of the free list, which is linked through `next`. */
+  /** Head of the free list, which is doubly linked, except for the head's `prev`. */
   private released: number = NONE;
-  /** The lowest record number that has never been allocated. */
+  /** The records from this number on are neither in use nor on the free list. */
   private fresh = 1;
 
   /** Allocates an uninitialized record. */
@@ -147,18 +147,27 @@ export class Records {
   release(record: number): void {
     this.count--;
     if (this.hasKinds) this.setKind(record, 0);
-    this.setWord(record, NEXT, this.released);
+    this.join(record, this.released);
     this.released = record;
   }
 
-  /** One past the highest record number ever allocated. */
+  /** Gives up the record before `end`, which must be free. One empty chunk is kept for reuse. */
+  pop(): void {
+    const record = --this.fresh;
+    if (record === this.released) this.released = this.word(record, NEXT);
+    else this.join(this.word(record, PREV), this.word(record, NEXT));
+    if (record >>> CHUNK_BITS >= this.words.length - 2) return;
+    for (const chunks of [this.words, this.ttlTable, this.tags, this.kinds]) chunks.pop();
+  }
+
+  /** One past the highest record number that may be in use. */
   get end(): number {
     return this.fresh;
   }
 
   /** Whether the record holds a current key: it is neither freed nor a copy kept for a snapshot. */
   isLive(record: number): boolean {
-    return this.pageOf(record) !== 0 && this.snapshotNumberOf(record) === 0;
+    return record < this.fresh && this.pageOf(record) !== 0 && this.snapshotNumberOf(record) === 0;
   }
 
   word(record: number, field: Word): number {

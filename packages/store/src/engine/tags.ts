@@ -10,7 +10,7 @@ import { chargeOfTags, TAG_LINK_BYTES, TAG_OVERHEAD_BYTES, TAGS_FORMAT } from '@
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import type { Capacity } from './capacity.js';
-import { RecordMap } from './record-map.js';
+import { RecordMap, renumberIn } from './record-map.js';
 import { Counter, NONE, type Records, Word } from './records.js';
 import { TagField, TagTable } from './tag-table.js';
 
@@ -24,8 +24,8 @@ const NEXT = 4;
 const CHUNK_BITS = 12;
 const CHUNK_MASK: number = (1 << CHUNK_BITS) - 1;
 
-/** Once the last tag is gone, tables that have held this many links are dropped. */
-const DROPPED_LINKS_MIN = 65_536;
+/** Once the last tag is gone, a table that has held this many is dropped. */
+const DROPPED_TAGS_MIN = 65_536;
 
 /**
  * Bytes counted against the cache limit per (record, tag) pair: the five words of its link, plus
@@ -47,11 +47,9 @@ export class Tags {
   private readonly seed: number;
   /** Created for the first tag. */
   private tags: TagTable | undefined = undefined;
-  private links: Int32Array[] = [];
-  /** The lowest link number that has never been allocated. Link 0 is the null link. */
+  private readonly links: Int32Array[] = [];
+  /** The links below this number are all in use, except for 0, the null link. */
   private fresh = 1;
-  /** Head of the free list of links. */
-  private released: number = NONE;
   /** The ends of the list of invalidated tags, in the order of reclaiming their records. */
   private firstInvalid: number = NONE;
   private lastInvalid: number = NONE;
@@ -137,19 +135,24 @@ export class Tags {
 
   /** Removes all of the record's tags. */
   release(record: number): void {
-    let link = this.records.tagOf(record);
-    this.records.setTag(record, NONE);
-    while (link !== NONE) {
-      const beside = this.get(link, SIBLING);
+    for (let link = this.records.tagOf(record); link !== NONE; link = this.records.tagOf(record)) {
+      this.records.setTag(record, this.get(link, SIBLING));
       const tag = this.tagOf(link);
       this.unlink(tag, link);
       this.capacity.tagBytes -= LINK_BYTES;
       if (this.isUnused(tag)) this.capacity.tagBytes -= this.bytesOfTag(tag);
-      this.set(link, SIBLING, this.released);
-      this.released = link;
+      this.freeLink(link);
       this.dropUnused(tag);
-      link = beside;
     }
+  }
+
+  renumber(from: number, to: number): void {
+    renumberIn(this.preImages, from, to);
+    const first = this.records.tagOf(from);
+    this.records.setTag(from, NONE);
+    this.records.setTag(to, first);
+    for (let link = first; link !== NONE; link = this.get(link, SIBLING))
+      this.set(link, RECORD, to);
   }
 
   /** Returns the record's tags in the order in which they were specified. */
@@ -271,39 +274,44 @@ export class Tags {
 
   /** Link numbers use all 32 bits, so those from 2^31 on are negative. */
   private allocateLink(): number {
-    const link = this.released;
-    if (link !== NONE) {
-      this.released = this.get(link, SIBLING);
-      return link;
-    }
     if (this.fresh >>> CHUNK_BITS === this.links.length) {
       this.links.push(new Int32Array(LINK_WORDS << CHUNK_BITS));
     }
     return this.fresh++ | 0;
   }
 
+  /** Fills the gap with the last link, so that the table shrinks. */
+  private freeLink(link: number): void {
+    const last = --this.fresh | 0;
+    if (last >>> CHUNK_BITS < this.links.length - 2) this.links.pop();
+    if (last === (link | 0)) return;
+    for (let word = 0; word < LINK_WORDS; word++) this.set(link, word, this.get(last, word));
+    this.join(this.tagOf(link), this.get(link, PREV), link);
+    this.join(this.tagOf(link), link, this.get(link, NEXT));
+    let before = this.records.tagOf(this.get(link, RECORD));
+    if (before === last) this.records.setTag(this.get(link, RECORD), link);
+    else {
+      while (this.get(before, SIBLING) !== last) before = this.get(before, SIBLING);
+      this.set(before, SIBLING, link);
+    }
+  }
+
   private dropUnused(tag: number): void {
     if (!this.isUnused(tag) || this.field(tag, TagField.invalidBefore) > 0) return;
     this.table.delete(tag);
-    if (this.table.size > 0 || this.fresh < DROPPED_LINKS_MIN) return;
-    this.tags = undefined;
-    this.links = [];
-    this.fresh = 1;
-    this.released = NONE;
+    if (this.table.size === 0 && this.table.fields.end > DROPPED_TAGS_MIN) this.tags = undefined;
   }
 
   private append(tag: number, link: number): void {
-    const last = this.field(tag, TagField.last);
-    this.set(link, PREV, last);
-    this.set(link, NEXT, NONE);
-    if (last === NONE) this.setEnd(tag, TagField.first, link);
-    else this.set(last, NEXT, link);
-    this.setEnd(tag, TagField.last, link);
+    this.join(tag, this.field(tag, TagField.last), link);
+    this.join(tag, link, NONE);
   }
 
   private unlink(tag: number, link: number): void {
-    const prev = this.get(link, PREV);
-    const next = this.get(link, NEXT);
+    this.join(tag, this.get(link, PREV), this.get(link, NEXT));
+  }
+
+  private join(tag: number, prev: number, next: number): void {
     if (prev === NONE) this.setEnd(tag, TagField.first, next);
     else this.set(prev, NEXT, next);
     if (next === NONE) this.setEnd(tag, TagField.last, prev);

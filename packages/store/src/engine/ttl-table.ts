@@ -11,22 +11,26 @@ const CHUNK_BITS = 13;
 const CHUNK_MASK: number = (1 << CHUNK_BITS) - 1;
 const CHILDREN = 4;
 
+/** Tells a record that its TTL has a new id. */
+type SetTtlId = (record: number, ttlId: number) => void;
+
 export class TtlTable {
   private readonly records: Records;
   private readonly pages: Pages;
   private readonly ttls: Float64Array[] = [];
   private readonly expiries: Float64Array[] = [];
-  /** The record that owns each TTL. For a released TTL, the next id on the free list. */
+  /** The record that owns each TTL. */
   private readonly owners: ChunkedInts = new ChunkedInts();
   private readonly places: ChunkedInts = new ChunkedInts();
-  private released: number = NONE;
+  private readonly setId: SetTtlId;
   /**
    * The min-heap of TTL ids. While all TTLs are being reset, it holds only those already updated
    * (see ttl-restart.ts).
    */
   private heap: ChunkedInts = new ChunkedInts();
 
-  constructor(records: Records, pages: Pages) {
+  constructor(records: Records, pages: Pages, setId: SetTtlId) {
+    this.setId = setId;
     this.records = records;
     this.pages = pages;
     this.owners.set(0, NONE);
@@ -40,9 +44,7 @@ export class TtlTable {
 
   /** Allocates a TTL and returns its id, without adding it to the heap. */
   create(record: number, ttlMs: number, expireAtMs: number): number {
-    let ttlId = this.released;
-    if (ttlId === NONE) ttlId = this.owners.length;
-    else this.released = this.owners.get(ttlId);
+    const ttlId = this.owners.length;
     const chunk = ttlId >>> CHUNK_BITS;
     if (chunk === this.ttls.length) {
       this.ttls.push(new Float64Array(CHUNK_MASK + 1));
@@ -59,10 +61,25 @@ export class TtlTable {
     return this.create(preImage, this.ttlMs(ttlId), this.expireAtMs(ttlId));
   }
 
+  /** The TTL with the highest id takes over this one, so that the table shrinks. */
   release(ttlId: number): void {
     this.remove(ttlId);
-    this.owners.set(ttlId, this.released);
-    this.released = ttlId;
+    const last = this.owners.length - 1;
+    if (last !== ttlId) {
+      this.change(ttlId, this.ttlMs(last), this.expireAtMs(last));
+      if (this.has(last)) this.move(ttlId, this.places.get(last));
+      this.setOwner(ttlId, this.owners.get(last));
+    }
+    this.owners.pop();
+    this.places.pop();
+    if (last >>> CHUNK_BITS >= this.ttls.length - 2) return;
+    this.ttls.pop();
+    this.expiries.pop();
+  }
+
+  setOwner(ttlId: number, record: number): void {
+    this.owners.set(ttlId, record);
+    this.setId(record, ttlId);
   }
 
   change(ttlId: number, ttlMs: number, expireAtMs: number): void {

@@ -30,6 +30,7 @@ export class KeyOrder {
   private noted: ChunkedInts = new ChunkedInts();
   /** `list.moves` at the last step. */
   private seenMoves = 0;
+  private wasLarge = false;
 
   constructor(records: Records, pages: Pages, list: RecencyList) {
     this.records = records;
@@ -68,14 +69,27 @@ export class KeyOrder {
     if (this.tree === undefined) return;
     const { noted } = this;
     noted.set(noted.length, record);
-    if (noted.length <= NOTED_KEYS_MIN + this.records.count) return;
-    this.tree = undefined;
-    this.noted = new ChunkedInts();
+    if (noted.length > NOTED_KEYS_MIN + this.records.count) this.drop();
   }
 
   /** Called before a record is removed. */
   forget(record: number): void {
-    if (this.tree?.has(record)) this.tree.remove(record);
+    if (!this.tree?.has(record)) return;
+    this.wasLarge ||= this.tree.size > NOTED_KEYS_MIN;
+    this.tree.remove(record);
+    // A tree keeps its rows, and an emptied shard may never need them again.
+    if (this.tree.size === 0 && this.wasLarge) this.drop();
+  }
+
+  renumber(from: number, to: number): void {
+    if (this.tree?.has(from)) this.tree.replace(from, to);
+    else this.added(to);
+  }
+
+  private drop(): void {
+    this.tree = undefined;
+    this.wasLarge = false;
+    this.noted = new ChunkedInts();
   }
 
   private begin(): KeyTree {

@@ -76,6 +76,21 @@ export class KeyTree {
     rows.release(top);
   }
 
+  /** Replaces a record with another that has the same key. */
+  replace(record: number, copy: number): void {
+    const leaf = this.leaves.get(record);
+    const at = this.rows.find(leaf, record);
+    if (at === 0) {
+      // Upper rows refer to a leaf's first record.
+      this.remove(record);
+      this.insert(copy);
+      return;
+    }
+    this.rows.setWord(leaf, at, copy);
+    this.leaves.set(record, NO_ROW);
+    this.leaves.set(copy, leaf);
+  }
+
   first(): Place {
     let row = this.top;
     for (let level = this.height; level > 0; level--) row = this.rows.word(row, 1);

@@ -103,6 +103,7 @@ export class Driver {
       ...genesis,
     };
     this.machine = createStore(this.genesis);
+    this.machine.engine.freeRecordsMin = 0;
   }
 
   entry(fields: Partial<EntryHeader>, batches: readonly Uint8Array[] = []): AppliedEntry {
