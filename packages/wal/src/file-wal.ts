@@ -248,6 +248,7 @@ export class FileWal implements Wal {
     const number = this.#lastNumber + 1;
     const { salt } = segment;
     const block = sealBlock(buffer, { salt, number, wallTimeMs, payloadBytes, checkpoint });
+    this.#preparer.keepUpWith(total);
     segment.file.writeDurably(block, offset, (error) => {
       if (error !== undefined) return this.#fail(error);
       this.#lastNumber = number;

@@ -14,7 +14,8 @@ import {
   TEMPORARY_SUFFIX,
 } from './segment.js';
 
-const SLICE_BYTES_MAX = 1 << 20;
+const SLICE_BYTES_MIN = 1 << 20;
+const SLICE_BYTES_MAX = 8 << 20;
 const RETRY_MS = 1000;
 
 type SegmentDone = (error: WalError | undefined, segment: Segment | undefined) => void;
@@ -34,6 +35,8 @@ export class SegmentPreparer {
   readonly #scheduler: Scheduler;
   readonly #zeros: Uint8Array;
   #job: Job | undefined = undefined;
+  /** What the log has written since the last slice began. */
+  #appendedBytes = 0;
   #retry: TimerHandle | undefined = undefined;
   #waitingForSpace = false;
   #onStopped: StorageDone | undefined = undefined;
@@ -51,6 +54,11 @@ export class SegmentPreparer {
 
   get busy(): boolean {
     return this.#job !== undefined;
+  }
+
+  /** Slices grow to twice the log's blocks, or large writes would wait for most of a segment. */
+  keepUpWith(blockBytes: number): void {
+    if (this.#job !== undefined) this.#appendedBytes += blockBytes;
   }
 
   /** Passes a durable, zero-filled segment to `done`. Only one call may be in flight. */
@@ -136,7 +144,9 @@ export class SegmentPreparer {
   }
 
   #fill(job: Job, file: DiskFile): void {
-    const bytes = Math.min(this.#zeros.length, job.name.bytes - job.offset);
+    const wanted = Math.max(SLICE_BYTES_MIN, 2 * this.#appendedBytes);
+    this.#appendedBytes = 0;
+    const bytes = Math.min(wanted, this.#zeros.length, job.name.bytes - job.offset);
     const filled = this.#then(job, () => {
       job.offset += bytes;
       this.#waitingForSpace = false;

@@ -53,6 +53,25 @@ describe('append', () => {
     expect(() => wal.append([], NOTHING)).toThrow(AssertionFailure);
   });
 
+  it('does not wait for the next segment to be filled, however large the blocks', async () => {
+    const [disk, mib] = [new SteppedDisk(), 2 ** 20];
+    const sizes = { segmentBytes: 32 * mib, blockBytesMax: 3 * mib, walBytesMax: 256 * mib };
+    const wal = await openTestWal(disk.root, sizes);
+    const [large] = entries(1, 1, 1, 2.5 * mib);
+    const steps = [];
+    // Without promises between them, the appends leave the disk no idle time.
+    await new Promise((resolve) => {
+      const next = () => {
+        steps.push(disk.steps);
+        if (steps.length > 14) resolve(undefined);
+        else wal.append([records(0, { entries: [{ ...large, index: steps.length }] })], next);
+      };
+      wal.append([records(0, { hardState: hardState(1), snapshot: marker(0, '') })], next);
+    });
+    expect(wal.status().segmentCount).toBe(2);
+    expect(Math.max(...steps.slice(1).map((count, at) => count - steps[at]))).toBeLessThan(10);
+  });
+
   it('rejects records that would make the log unreadable', async () => {
     const wal = await bootstrapped(new SteppedDisk());
     await append(wal, records(0, { entries: entries(1, 5) }));
