@@ -302,7 +302,8 @@ export class TrafficGuard {
     const { stream, progress } = watched;
     const isIncomplete = progress === undefined ? !stream.readableEnded : progress.bytes > 0;
     // If input is waiting unread, the delay is caused by this node and not by the sender.
-    const isRead = stream.readableLength === 0 && watched.turn?.isWaiting !== true;
+    const isRead = stream.readableLength === 0;
+    if (watched.turn?.isWaiting) watched.sinceMs = nowMs;
     if (isIncomplete && isRead && nowMs - watched.sinceMs > messageMsMax) return 'slowSender';
     const unsentBytes = stream.writableLength;
     const hasShrunk = unsentBytes === 0 || unsentBytes < watched.unsentBytes;

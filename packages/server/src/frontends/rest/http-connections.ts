@@ -8,11 +8,15 @@ import { errorBody } from './error-replies.js';
 import type { HttpLimits } from './limits.js';
 import { type HttpFailure, publicFailure } from './status.js';
 
+const TIMEOUT_CODE = 'ERR_HTTP_REQUEST_TIMEOUT';
+
 interface Connection {
   readonly openedMs: number;
   requestCount: number;
   /** Set after a parse error. The connection closes once the pending responses are sent. */
   isEnding: boolean;
+  /** Whether the node has stopped reading the request since its timeout last started. */
+  wasPaused: boolean;
   /** Responses not yet fully sent, in request order. With pipelining there can be several. */
   readonly pending: ServerResponse[];
 }
@@ -54,6 +58,10 @@ export class HttpConnections {
   onRequest(request: IncomingMessage, response: ServerResponse): boolean {
     const connection = this.#of(request.socket);
     connection.requestCount += 1;
+    connection.wasPaused = false;
+    request.on('pause', () => {
+      connection.wasPaused = true;
+    });
     const { pending } = connection;
     pending.push(response);
     response.on('close', () => {
@@ -111,15 +119,23 @@ export class HttpConnections {
       connection.isEnding = true;
       return;
     }
+    if (code === TIMEOUT_CODE && connection.wasPaused && first?.headersSent === false) {
+      // A large upload has had to wait for its turn, which is not the client's fault.
+      connection.wasPaused = first.req.isPaused();
+      setTimeout(() => {
+        if (!first.req.complete) this.onClientError(error, socket);
+      }, this.#limits.requestTimeoutMs).unref();
+      return;
+    }
     const mayRespond = connection.pending.length <= 1 && first?.headersSent !== true;
     if (mayRespond) socket.end(rawResponse(clientFailure(code, error.message)));
     else socket.destroy();
   }
 
-  /** On a socket timeout, closes the connection unless the client is waiting for our response. */
+  /** On a socket timeout, closes the connection unless the client is waiting for this node. */
   #onStall(socket: Socket): void {
     const [oldest] = this.#of(socket).pending;
-    const isOurs = oldest?.req.complete === true && !oldest.headersSent;
+    const isOurs = oldest?.headersSent === false && (oldest.req.complete || oldest.req.isPaused());
     if (!isOurs) socket.destroy();
   }
 
@@ -130,6 +146,7 @@ export class HttpConnections {
         openedMs: performance.now(),
         requestCount: 0,
         isEnding: false,
+        wasPaused: false,
         pending: [],
       };
       this.#connections.set(socket, connection);
@@ -139,7 +156,7 @@ export class HttpConnections {
 }
 
 function clientFailure(code: string, reason: string): HttpFailure {
-  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') {
+  if (code === TIMEOUT_CODE) {
     const message = 'the request took too long to arrive';
     return { code: 'REQUEST_TIMEOUT', outcome: 'notCommitted', message };
   }
