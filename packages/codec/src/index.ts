@@ -192,6 +192,7 @@ export {
   type CommandRequest,
   type CommandResult,
   type CommandUnit,
+  commandRequestBytes,
   decodeCommandRequest,
   decodeCommandResult,
   encodeCommandRequest,

@@ -192,9 +192,7 @@ class CommandClient {
       const settings = this.#settings(options);
       const unit = unitOf([`evalsha${suffix}`, script.digest, ...rest]);
       const reply = await this.#runner.run(unit, { ...settings, script });
-      if (!errorTextOf(reply)?.startsWith('NOSCRIPT')) return this.#valueOf(reply, unit, settings);
-      // The leader could not load the source. EVAL reports why.
-      return this.#call(unitOf([`eval${suffix}`, source, ...rest]), settings);
+      return this.#valueOf(reply, unit, settings);
     };
   }
 

@@ -32,7 +32,7 @@ import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
 import { lacksCoordinator } from './routing/across-shards.js';
 import { mayRunAcross, runUnit } from './routing/driver.js';
-import { hasReply, type ResendAfter, sendUnit } from './routing/send-unit.js';
+import { hasReply, type ResendAfter, type ScriptSource, sendUnit } from './routing/send-unit.js';
 import { keysIn, type Shards } from './routing/shards.js';
 
 export interface CommandPorts {
@@ -50,7 +50,7 @@ export interface UnitOptions {
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   /** The Lua script that the command runs by its SHA-1 digest (EVALSHA). */
-  readonly script?: { readonly digest: Bytes; readonly source: Bytes } | undefined;
+  readonly script?: ScriptSource | undefined;
   readonly attempt?: Attempt | undefined;
   /** Lets the leader recognize the pop of a woken waiter, and hold back that of any other. */
   readonly waiterId?: Bytes | undefined;
@@ -186,10 +186,9 @@ export class UnitRunner {
         const sent = waiterId === undefined ? part : unitOf(asWoken(waiterId, part.commands[0]!));
         const request = { unit: sent, routingKey, isReadOnly, database };
         if (script === undefined) return sendUnit({ ...request, protocol: 3 }, submit);
-        return this.#withScript(script, slot, (scripts) => {
-          const sourceOf = (): Bytes => script.source;
-          return sendUnit({ ...request, protocol: 3, scripts, sourceOf }, submit);
-        });
+        return this.#withScript(script, slot, (isLoaded) =>
+          sendUnit({ ...request, protocol: 3, scripts: [script], isLoaded }, submit),
+        );
       },
     };
     try {
@@ -209,13 +208,13 @@ export class UnitRunner {
    * Runs a script. A large source is included only until the shard's leader is known to have it.
    */
   async #withScript(
-    { digest, source }: NonNullable<UnitOptions['script']>,
+    { digest, source }: ScriptSource,
     slot: number,
-    send: (scripts: readonly Bytes[]) => Promise<Reply>,
+    send: (isLoaded: boolean) => Promise<Reply>,
   ): Promise<Reply> {
-    if (source.length <= INLINE_SCRIPT_BYTES_MAX) return send([source]);
+    if (source.length <= INLINE_SCRIPT_BYTES_MAX) return send(false);
     const name = `${this.#shardOf(slot)} ${digest}`;
-    const reply = await send(this.#loaded.has(name) ? [] : [source]);
+    const reply = await send(this.#loaded.has(name));
     if (this.#loaded.size >= LOADED_SCRIPTS_MAX) this.#loaded.clear();
     if (errorTextOf(reply) === undefined) this.#loaded.add(name);
     return reply;

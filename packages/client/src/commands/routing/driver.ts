@@ -41,7 +41,7 @@ export function mayRunAcross(
   return isTransaction || routing.traitsOf(commands[0]!).fansOut || isAtomicWrite(commands[0]!);
 }
 
-export async function runAcrossShards(unit: CommandUnit, shards: Shards): Promise<Reply> {
+async function runAcrossShards(unit: CommandUnit, shards: Shards): Promise<Reply> {
   const { commands, isTransaction } = unit;
   if (!isGlobal(unit, shards)) return (isTransaction ? runTransaction : runManyKeys)(unit, shards);
   if (isTransaction) return errorReply(GLOBAL_IN_TRANSACTION);

@@ -1,28 +1,44 @@
 /** Sends one command or transaction until it has a reply. */
 import {
   type Bytes,
+  blankFor,
+  type CommandRequest,
   type CommandUnit,
+  commandRequestBytes,
   decodeCommandResult,
   decodeReply,
   ENTRY_BYTES_FLOOR,
   encodeCommandRequest,
   type Op,
   opFor,
-  type Protocol,
   type Reply,
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
 
-interface UnitRequest {
+export interface ScriptSource {
+  readonly digest: Bytes;
+  readonly source: Bytes;
+}
+
+/** What the units of one caller share. */
+export interface UnitSettings
+  extends Pick<CommandRequest, 'connection' | 'database' | 'protocol' | 'writer'> {
+  /** The scripts that the unit runs by their digests. */
+  readonly scripts?: readonly ScriptSource[];
+  /** Called for a script that the leader did not load from its source. */
+  readonly onUnloaded?: (digest: Bytes) => void;
+  /** Sources are not attached to a request that would then be larger. */
+  readonly bytesMax?: number;
+  /** The unit comes from the node's Redis port, so a write need not be encoded; see `blankFor`. */
+  readonly isFromPort?: boolean;
+}
+
+interface UnitRequest extends UnitSettings {
   readonly unit: CommandUnit;
   readonly routingKey: string;
   readonly isReadOnly: boolean;
-  readonly database: number;
-  readonly protocol: Protocol;
-  /** Script sources to send with the first attempt. */
-  readonly scripts?: readonly Bytes[] | undefined;
-  /** Returns the source of a script by its SHA-1 digest, for a leader that does not have it. */
-  readonly sourceOf?: ((digest: Bytes) => Bytes | undefined) | undefined;
+  /** The leader probably has the scripts, so the first attempt goes without their sources. */
+  readonly isLoaded?: boolean;
 }
 
 /**
@@ -40,25 +56,28 @@ export type ResendAfter = (result: Uint8Array) => Op | undefined;
 
 /** `submit` runs an op and resolves to its encoded CommandResult. It may resend the op itself. */
 export async function sendUnit(
-  { unit, routingKey, isReadOnly, database, protocol, sourceOf, scripts = [] }: UnitRequest,
+  given: UnitRequest,
   submit: (op: Op, resendAfter: ResendAfter) => Promise<Uint8Array>,
 ): Promise<Reply> {
-  const opWith = (scripts: readonly Bytes[], suppliesScripts: boolean): Op => {
-    const request = { database, protocol, units: [unit], scripts, suppliesScripts };
-    const op = (isReadOnly ? opFor.query : opFor.execute)(
-      routingKey,
-      encodeCommandRequest(request),
-    );
-    return op.value.length > ENTRY_BYTES_FLOOR ? { ...op, request } : op;
+  const { unit, database, protocol, writer = 0, connection, scripts = [] } = given;
+  const suppliesScripts = scripts.length > 0;
+  let request: CommandRequest = {
+    database,
+    protocol,
+    units: [unit],
+    scripts: [],
+    suppliesScripts,
+    writer,
+    connection,
   };
-  let op = opWith(scripts, sourceOf !== undefined);
+  if (suppliesScripts && !given.isLoaded) request = withSources(request, given) ?? request;
+  let op = opOf(request, given);
   const resendAfter: ResendAfter = (result) => {
     if (hasReply(result)) return undefined;
     const { missingScripts } = decodeCommandResult(result);
     if (missingScripts.length === 0) return op;
-    const sources = missingScripts.flatMap((digest) => sourceOf?.(digest) ?? []);
-    // Supply sources only once. If the leader still lacks a script, it then replies NOSCRIPT.
-    op = opWith(sources, false);
+    request = withSources(request, given) ?? inlined(request, missingScripts, given);
+    op = opOf(request, given);
     return op;
   };
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -68,6 +87,39 @@ export async function sendUnit(
   }
   const message = 'the leader is too busy to run the command; try again later';
   throw new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
+}
+
+function opOf(request: CommandRequest, { isFromPort, isReadOnly, routingKey }: UnitRequest): Op {
+  if (isFromPort && !isReadOnly)
+    return { ...opFor.execute(routingKey, blankFor(request)), request };
+  const op = (isReadOnly ? opFor.query : opFor.execute)(routingKey, encodeCommandRequest(request));
+  return op.value.length > ENTRY_BYTES_FLOOR ? { ...op, request } : op;
+}
+
+/** Attaches all sources, as the next leader may lack others. Undefined if that cannot help. */
+function withSources(
+  request: CommandRequest,
+  { scripts = [], bytesMax = Infinity }: UnitSettings,
+): CommandRequest | undefined {
+  const whole = { ...request, scripts: scripts.map(({ source }) => source) };
+  return request.scripts.length > 0 || commandRequestBytes(whole) > bytesMax ? undefined : whole;
+}
+
+/** Replaces EVALSHA with EVAL, which also reports why a script does not compile. */
+function inlined(
+  request: CommandRequest,
+  digests: readonly Bytes[],
+  given: UnitRequest,
+): CommandRequest {
+  const missing = given.scripts?.filter(({ digest }) => digests.includes(digest)) ?? [];
+  if (request.scripts.length > 0) for (const { digest } of missing) given.onUnloaded?.(digest);
+  const commands = given.unit.commands.map((args) => {
+    const match = /^evalsha(_ro)?$/i.exec(args[0]!);
+    const script = match && missing.find(({ digest }) => digest === args[1]!.toLowerCase());
+    return script ? [`eval${match[1] ?? ''}`, script.source, ...args.slice(2)] : args;
+  });
+  const scripts = request.scripts.filter((one) => missing.every(({ source }) => source !== one));
+  return { ...request, units: [{ ...given.unit, commands }], scripts, suppliesScripts: false };
 }
 
 export function hasReply(result: Uint8Array): boolean {

@@ -29,8 +29,8 @@ export function nextRequest(
 
 /** Also marks a unit that spans shards. */
 function mayShare(unit: PendingUnit, database: number, { shards }: PortState): boolean {
-  if (unit.mayFanOut && spansShards(unit, shards.routing(database))) unit.way = 'acrossShards';
-  return unit.way === 'shared';
+  if (unit.mayFanOut && spansShards(unit, shards.routing(database))) unit.needsDriver = true;
+  return !unit.needsDriver;
 }
 
 function shardOf({ key }: PendingUnit, database: number, { isSharded, shards }: PortState): number {

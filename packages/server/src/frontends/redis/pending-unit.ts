@@ -39,14 +39,10 @@ export class PendingUnit implements CommandUnit {
   statistics: CommandStatistics | undefined = undefined;
   /** Replies to later commands that this node ran itself. They are sent after this reply. */
   after: Bytes = '';
-  /** Whether the unit may share a request with others, needs its own, or needs one per shard. */
-  way: 'shared' | 'alone' | 'acrossShards' = 'shared';
+  /** A request that it shares with others cannot finish the unit, so the driver runs it. */
+  needsDriver = false;
   /** A request ended before this unit. If it only reads, it is resent without later writes. */
   wasSkipped = false;
-  /** The script sources for the next request. */
-  sources: readonly Bytes[] = none;
-  /** See `CommandRequest.suppliesScripts`. */
-  suppliesScripts = true;
 
   constructor(isTransaction: boolean) {
     this.isTransaction = isTransaction;
@@ -73,36 +69,6 @@ export class PendingUnit implements CommandUnit {
     this.watches = tokens;
     this.key = firstKey ?? this.key;
     this.bytes += bytesOf(tokens);
-  }
-
-  /** Prepares the next request, after the leader has reported that it lacks these scripts. */
-  supplyScripts(digests: readonly Bytes[], cache: ScriptCache, bytesMax: number): void {
-    const missing = this.scripts.filter(({ digest }) => digests.includes(digest));
-    // Send all the unit's scripts, because the next attempt may reach another leader.
-    const sources = this.scripts.map(({ source }) => source);
-    const fits = (): boolean => this.bytes + bytesOf(sources) <= bytesMax;
-    const wereSent = this.sources.length > 0;
-    if (wereSent || missing.length === 0 || !fits()) {
-      // The scripts are too large to attach, or attaching them did not help, perhaps because one
-      // does not compile. Send EVAL in place of EVALSHA, so the client gets any compiler error.
-      for (const script of missing) {
-        this.#inline(script);
-        if (wereSent) cache.delete(script.digest);
-      }
-      this.suppliesScripts = false;
-    }
-    this.sources = fits() ? sources : none;
-    this.way = 'alone';
-  }
-
-  /** Replaces the EVALSHA commands of this script with EVAL. */
-  #inline({ digest, source }: Script): void {
-    this.commands = this.commands.map((args) => {
-      const match = /^evalsha(_ro)?$/i.exec(args[0]!);
-      if (match === null || args[1]!.toLowerCase() !== digest) return args;
-      this.bytes += source.length;
-      return [`eval${match[1] ?? ''}`, source, ...args.slice(2)];
-    });
   }
 
   #byDigest(command: Command, args: CommandArgs, cache: ScriptCache): CommandArgs {

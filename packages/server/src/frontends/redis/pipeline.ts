@@ -107,12 +107,9 @@ export class Pipeline implements RequestListener {
     }
     const admitted = this.#admitted(this.#withoutCrossSlot(replies));
     if (admitted.length < this.#sentCount) {
-      const { scripts, requestBytesMax } = this.#owner.port;
       const next = this.#units[admitted.length]!;
       next.wasSkipped = true;
-      if (missingScripts.length > 0 && admitted.length === replies.length) {
-        next.supplyScripts(missingScripts, scripts, requestBytesMax);
-      }
+      next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
     }
     this.#isDelivering = admitted.length > 0;
     this.#deliver(admitted, admitted.length > 0 ? this.#report('OK') : 0);
@@ -121,10 +118,10 @@ export class Pipeline implements RequestListener {
 
   onFailure(failure: CallFailure): void {
     const sent = this.#units.slice(0, this.#sentCount);
-    // One forbidden write gets the whole request denied. Resend its commands one by one, so that
-    // the permitted reads still succeed.
+    // One forbidden write gets the whole request denied. The driver runs its commands one by one,
+    // so that the permitted reads still succeed.
     if (failure.code === 'PERMISSION_DENIED' && sent.length > 1) {
-      for (const unit of sent) unit.way = 'alone';
+      for (const unit of sent) unit.needsDriver = true;
       this.#deliver([], 0);
       return;
     }
@@ -139,11 +136,11 @@ export class Pipeline implements RequestListener {
   #withoutCrossSlot(replies: readonly Bytes[]): readonly Bytes[] {
     if (replies.length === 0) return replies;
     const last = this.#units[replies.length - 1]!;
-    if (!last.mayFanOut || last.way === 'acrossShards') return replies;
+    if (!last.mayFanOut || last.needsDriver) return replies;
     const { database, port } = this.#owner;
     if (!replies.at(-1)!.startsWith('-CROSSSLOT')) return replies;
     if (!mayRunAcross(last, port.shards.routing(database))) return replies;
-    last.way = 'acrossShards';
+    last.needsDriver = true;
     return replies.slice(0, -1);
   }
 

@@ -1,13 +1,14 @@
 /**
- * Sends one request of a connection at a time: reads to the local replica if possible, a unit that
- * spans shards to the driver, and everything else through the principal's proxy session.
+ * Sends one request of a connection at a time: reads to the local replica if possible, and others through
+ * the principal's proxy session. A unit that needs more than one op is left to the driver.
  */
-import { awaitApplied, runAcrossShards } from '@cashe/client/commands';
+import { awaitApplied, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
   blankFor,
   type CommandRequest,
   type CommandResult,
+  type CommandUnit,
   decodeCommandResult,
   encodeCommandRequest,
   encodeReply,
@@ -15,14 +16,13 @@ import {
   type OpPayload,
   opFor,
   type ReadResult,
-  type Reply,
   STALLING_BYTES_MIN,
   transferMs,
 } from '@cashe/codec';
 import type { LocalRead } from '@cashe/host';
 import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
-import { type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
+import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
 import type { PendingUnit } from './pending-unit.js';
@@ -36,6 +36,9 @@ export interface RequestListener {
   onFailure(failure: CallFailure): void;
 }
 
+/** Covers an op's routing key and framing. */
+const OP_MARGIN_BYTES = 4096;
+const none: readonly never[] = Object.freeze([]);
 const timedOut: CallFailure = {
   code: 'DEADLINE_EXCEEDED',
   outcome: 'notCommitted',
@@ -83,13 +86,19 @@ export class RequestSender implements Caller {
     }
     if (this.deadlineMs === 0) this.#setDeadline(first);
     else if (this.#failIfLate()) return;
-    if (first.way === 'acrossShards') {
-      this.#drive(first).catch((error: unknown) => this.#owner.crash(error));
-    } else if (this.isQuery) {
-      this.#readLocally(units);
-    } else {
-      this.#sendAsOp(units);
+    if (first.bytes < STALLING_BYTES_MIN) {
+      this.#start(units);
+      return;
     }
+    // Encoding and forwarding the request copies it several times.
+    const pause = { reason: 'transfer', msMax: transferMs(first.bytes) } as const;
+    this.#port.dispatcher.calls.pause(pause, () => this.#start(units));
+  }
+
+  #start(units: readonly PendingUnit[]): void {
+    if (units[0]!.needsDriver) this.#await(() => this.#drive(units[0]!));
+    else if (this.isQuery) this.#readLocally(units);
+    else this.#submit(units);
   }
 
   /** Stops waiting for the request in flight, which fails. */
@@ -113,35 +122,57 @@ export class RequestSender implements Caller {
     return isLate;
   }
 
-  async #drive(unit: PendingUnit): Promise<void> {
-    const { origin, database, protocol } = this.#owner;
-    const { dispatcher, shards } = this.#port;
-    const cancels: (() => void)[] = [];
-    this.#cancels = cancels;
-    const onCancelled = (cancel: () => void): void => void cancels.push(cancel);
-    const options = { deadlineMs: this.deadlineMs, isStale: false, onCancelled };
-    const run = async (op: Op): Promise<SettledOp> =>
-      (await runOps(dispatcher.core(origin.principal, op.kind === 'query'), [op], options))[0]!;
-    const scripts = unit.scripts.map(({ source }) => source);
-    const target = shards.of({ database, protocol, run, scripts });
-    const drive = async (): Promise<Reply> => {
-      const reply = await runAcrossShards(unit, target);
-      // Invalidate the client's cache first. Shards report only what they have applied.
-      if (this.#owner.tracking !== undefined && !unit.isReadOnly) await awaitApplied(unit, target);
-      return reply;
-    };
-    await drive().then(
-      (reply) => this.#succeed({ replies: [encodeReply(reply, protocol)], missingScripts: [] }),
-      (error: unknown) => this.#fail(failureOf(error) ?? unknownOutcome(errorText(error))),
-    );
+  /** Runs a request of several steps. */
+  #await(run: () => Promise<CommandResult>): void {
+    this.#cancels = [];
+    run()
+      .then(
+        (result) => this.#succeed(result),
+        (error: unknown) => this.#fail(failureOf(error) ?? unknownOutcome(errorText(error))),
+      )
+      .catch((error: unknown) => this.#owner.crash(error));
   }
 
-  #requestOf(units: readonly PendingUnit[]): CommandRequest {
+  async #drive(unit: PendingUnit): Promise<CommandResult> {
+    const shards = this.#shardsFor(unit);
+    const reply = encodeReply(await runUnit(unit, shards), this.#owner.protocol);
+    // Invalidate the client's cache first. Shards report only what they have applied.
+    if (this.#owner.tracking && !unit.isReadOnly && shards.isSharded)
+      await awaitApplied(unit, shards);
+    return { replies: [reply], missingScripts: [] };
+  }
+
+  #shardsFor({ scripts }: PendingUnit): Shards {
+    const port = this.#port;
+    return port.shards.of({
+      ...this.#requestOf([]),
+      scripts,
+      onUnloaded: (digest) => port.scripts.delete(digest),
+      bytesMax: port.requestBytesMax,
+      isFromPort: true,
+      run: (op) => this.#run(op),
+    });
+  }
+
+  async #run(op: Op): Promise<SettledOp> {
+    const { deadlineMs } = this;
+    const { dispatcher } = this.#port;
+    const onCancelled = (cancel: () => void): void => void this.#cancels?.push(cancel);
+    while (dispatcher.calls.deadlineClockMs() <= deadlineMs) {
+      const core = dispatcher.core(this.#owner.origin.principal, op.kind === 'query');
+      if (core.hasRoom(op.value.length + OP_MARGIN_BYTES)) {
+        return (await runOps(core, [op], { deadlineMs, isStale: false, onCancelled }))[0]!;
+      }
+      await new Promise((resolve) => core.onceRoom(deadlineMs, resolve));
+    }
+    throw new CallError(timedOut);
+  }
+
+  #requestOf(units: readonly CommandUnit[]): CommandRequest {
     const { database, protocol, tracking } = this.#owner;
-    const { sources: scripts, suppliesScripts } = units[0]!;
     const writer = tracking === undefined || this.isQuery ? 0 : tracking.writer;
     const connection = this.#usesScripts && this.#port.hasOldMember === false ? this.#owner.id : 0;
-    return { database, protocol, units, scripts, suppliesScripts, writer, connection };
+    return { database, protocol, units, scripts: none, suppliesScripts: true, writer, connection };
   }
 
   #readLocally(units: readonly PendingUnit[]): void {
@@ -156,22 +187,11 @@ export class RequestSender implements Caller {
         if (this.#localRead !== read) return;
         this.#localRead = undefined;
         if (result !== undefined) this.#report(result);
-        else if (!this.#failIfLate()) this.#sendAsOp(units);
+        else if (!this.#failIfLate()) this.#submit(units);
       },
     };
     this.#localRead = read;
     this.#port.dispatcher.calls.readLocal(read);
-  }
-
-  #sendAsOp(units: readonly PendingUnit[]): void {
-    const { bytes } = units[0]!;
-    if (bytes < STALLING_BYTES_MIN) {
-      this.#submit(units);
-      return;
-    }
-    // Encoding and forwarding the request copies it several times.
-    const pause = { reason: 'transfer', msMax: transferMs(bytes) } as const;
-    this.#port.dispatcher.calls.pause(pause, () => this.#submit(units));
   }
 
   #submit(units: readonly PendingUnit[]): void {
@@ -188,8 +208,7 @@ export class RequestSender implements Caller {
   #submitTo(core: Core, units: readonly PendingUnit[]): void {
     const request = this.#requestOf(units);
     const value = this.isQuery ? encodeCommandRequest(request) : blankFor(request);
-    // The margin covers the routing key and the op's framing.
-    if (!core.hasRoom(value.length + 4096)) {
+    if (!core.hasRoom(value.length + OP_MARGIN_BYTES)) {
       core.onceRoom(this.deadlineMs, () => this.#report({ replies: [], missingScripts: [] }));
       return;
     }

@@ -32,9 +32,8 @@ export async function scriptedLeader({
     hasRoom: () => true,
     abort: (call) => call.fail('UNKNOWN_OUTCOME', 'unknown'),
     submit: (caller, op) => {
-      const request = decodeCommandRequest(
-        caller.request ? encodeCommandRequest(caller.request) : op.value,
-      );
+      const given = caller.request ?? op.request;
+      const request = decodeCommandRequest(given ? encodeCommandRequest(given) : op.value);
       const call = {
         ...request,
         kind: op.kind,

@@ -1,5 +1,11 @@
 /** The shards as this node knows them, in the form that the driver of commands needs. */
-import { type CommandTraits, type Routing, type Shards, sendUnit } from '@cashe/client/commands';
+import {
+  type CommandTraits,
+  type Routing,
+  type Shards,
+  sendUnit,
+  type UnitSettings,
+} from '@cashe/client/commands';
 import {
   type Bytes,
   COORDINATOR_KEY,
@@ -9,7 +15,6 @@ import {
   type KeyGroups,
   noKeyGroups,
   type Op,
-  type Protocol,
   type Reply,
   RoutingKeys,
   type SlotMap,
@@ -20,11 +25,7 @@ import type { Calls } from '@cashe/host';
 import type { SettledOp } from '../ops.js';
 
 /** Where and how a caller's commands run. */
-export interface CommandTarget {
-  readonly database: number;
-  readonly protocol: Protocol;
-  /** The sources of the scripts that the commands run by their digests. */
-  readonly scripts?: readonly Bytes[];
+export interface CommandTarget extends UnitSettings {
   /** Runs the op in the caller's proxy session, within the caller's deadline. */
   run(op: Op): Promise<SettledOp>;
 }
@@ -85,9 +86,8 @@ export class NodeShards {
 }
 
 function send(unit: CommandUnit, routingKey: string, target: CommandTarget): Promise<Reply> {
-  const { database, protocol, scripts } = target;
   const isReadOnly = routingKey !== COORDINATOR_KEY && isReadOnlyUnit(unit);
-  return sendUnit({ unit, routingKey, isReadOnly, database, protocol, scripts }, async (op) => {
+  return sendUnit({ ...target, unit, routingKey, isReadOnly }, async (op) => {
     const settled = await target.run(op);
     if (settled.kind === 'failed') throw settled.error;
     return settled.kind === 'read' ? settled.result.value : (settled.result ?? new Uint8Array(0));
