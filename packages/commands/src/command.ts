@@ -147,6 +147,8 @@ export interface CommandContext {
   select(index: number): void;
   /** Returns the number of this shard, then the start and end of each range of slots it owns. */
   shard(): number[];
+  /** Returns a text without spaces that changes whenever the committed key does. */
+  version(key: Bytes): Bytes;
   /** Returns the number of this shard, and the `ReadStamp` of the transaction's keys. */
   stamp(): Reply;
   /**

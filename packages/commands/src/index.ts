@@ -31,7 +31,7 @@ export {
   isReadOnlyUnit,
   type RequestBudget,
 } from './evaluate/evaluator.js';
-export { firstKeyOf } from './evaluate/listed-keys.js';
+export { firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
 export {
   exceedsTime,
@@ -49,7 +49,7 @@ export {
   publishesEvents,
   type StoreEvent,
 } from './keyspace-events.js';
-export { STEPS_MAX, STEPS_PER_MS } from './limits.js';
+export { LOGGED_READ_BYTES_MAX, STEPS_MAX, STEPS_PER_MS } from './limits.js';
 export { Crc64 } from './rdb/crc64.js';
 export { PRODUCERS_LOST, type RdbPart } from './rdb/parts.js';
 export { openPayload } from './rdb/payload.js';
@@ -73,6 +73,6 @@ export type {
   ScriptContext,
   ScriptEngine,
 } from './scripts/script-engine.js';
-export { commandNamed, commands, resolveCommand } from './table.js';
+export { commandNamed, commands, resolveCommand, versionsCommand } from './table.js';
 export { waitPlanOf } from './wait-plan.js';
 export { waiterIdOf } from './woken.js';

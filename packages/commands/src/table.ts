@@ -80,6 +80,14 @@ const describeManyCommand: Command = {
   run: (context, args) => args.slice(1).map((key) => context.describe(key)),
 };
 
+/** Internal, and not listed: it shows whether pipelined reads of several shards are in order. */
+export const versionsCommand: Command = {
+  ...describeManyCommand,
+  name: 'cashe.versions',
+  summary: 'Returns the versions of several keys, separated by spaces.',
+  run: (context, args) => args.slice(1).map(context.version, context).join(' '),
+};
+
 export const commands: readonly Command[] = [
   ...stringCommands,
   ...keyCommands,
@@ -99,6 +107,7 @@ const byName: ReadonlyMap<string, Command> = new Map(
     stampCommand,
     describeCommand,
     describeManyCommand,
+    versionsCommand,
     restoreGroupCommand,
     reserveCommand,
     copyLibrariesCommand,

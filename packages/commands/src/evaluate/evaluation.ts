@@ -388,6 +388,16 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return [value.type, revision, value.dataBytes, ttlMs, ...tags.map(binaryOfText)];
   }
 
+  version(key: Bytes): Bytes {
+    const { group = 0, view } = this.environment;
+    this.charge(2);
+    const stored = storedKeyOf(this.keyspace.index, key);
+    const value = view.lookup(stored, false);
+    if (value === undefined) return `${group}-${view.createdBy?.(stored)}`;
+    const timeMs = value.hasExpiredFields ? view.nowMs : value.expireAtMs;
+    return `${group}+${value.metadata?.().revision}@${timeMs}`;
+  }
+
   shard(): number[] {
     const { group = 0, ownsSlot } = this.environment;
     if (ownsSlot === undefined) return [group, 0, SLOT_COUNT];

@@ -178,8 +178,8 @@ export class Evaluator {
       const outOfMemory = this.#evaluation.memory.reserve(savepoint, isPart);
       if (outOfMemory !== undefined) {
         overlay.rollBack(savepoint);
-        // Each entry frees some of the flushed keys, so the caller sends the unit again.
-        if (overlay.isFlushing) break;
+        // More memory is about to be free, so the caller sends the unit again.
+        if (overlay.isFlushing || this.#evaluation.memory.hasWithheld) break;
         reply = encodeReply(errorReply(outOfMemory), protocol);
       }
       if (this.#evaluation.spansSlots) this.#environment.onSpannedSlots?.();

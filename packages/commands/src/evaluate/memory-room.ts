@@ -85,6 +85,8 @@ class Growth {
 export class MemoryRoom {
   /** The least room with which all units so far fit and the cache is never nearly full. */
   readonly needed = { bytes: 0, entries: 0 };
+  /** Whether writes that may still abort have freed memory. */
+  hasWithheld = false;
   #addedBytes = 0;
   #addedEntries = 0;
   readonly #evaluation: Evaluation;
@@ -148,6 +150,7 @@ export class MemoryRoom {
       if (hasTaken && growth.pops) this.#backlog.fillsCache = true;
       for (const key of growth.expiring ?? []) this.#protect(key, hasTaken);
     }
+    this.hasWithheld ||= mayAbort && (bytes < 0 || entries < 0);
     if (bytes > 0 || !mayAbort) this.#bytesLeft -= bytes;
     if (entries > 0 || !mayAbort) this.#entriesLeft -= entries;
     this.#addedBytes += bytes;

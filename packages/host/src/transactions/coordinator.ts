@@ -4,6 +4,7 @@
  */
 import {
   binaryOfText,
+  type CommandRequest,
   compareSpans,
   FeatureFormat,
   isCoordinated,
@@ -13,12 +14,12 @@ import {
   transferMs,
   unpackSlots,
 } from '@cashe/codec';
-import { CROSS_SLOT } from '@cashe/commands';
+import { CROSS_SLOT, listedKeys } from '@cashe/commands';
 import { requestOf } from '../commands/replica-commands.js';
 import type { ReplicaContext } from '../context/replica-context.js';
 import type { QueuedWrite } from '../writes/writes.js';
 import { CUT_MS, CUTS_MAX } from './backup-cuts.js';
-import { Division } from './division.js';
+import { Division, type SlotOwners } from './division.js';
 import {
   decoded,
   decodeVote,
@@ -39,6 +40,8 @@ import {
 
 /** A span takes no further batch once it has this many bytes. */
 const SPAN_BYTES_TARGET: number = 256 * 1024;
+/** The pipelines of a span share this many units, which bounds how long it holds the shards. */
+const PIPELINED_UNITS_MAX = 2048;
 /** How long a shard may take to respond. It doubles after each timeout, for a slow cluster. */
 const TIMEOUT_MS_MIN = 500;
 const TIMEOUT_MS_MAX = 8_000;
@@ -213,7 +216,7 @@ export class Coordinator implements SpanRole {
       this.#enter(run, 'prepared');
       return;
     }
-    for (const write of writes) this.#divide(span, write);
+    this.#divide(span, writes);
     this.#enter(run, 'preparing');
     if (span.size === 0) run.untilMs = this.#nowMs + RETRY_MS;
     const cuts = this.#cuts.filter(({ untilMs }) => untilMs > run.startedMs).map(({ id }) => id);
@@ -227,18 +230,46 @@ export class Coordinator implements SpanRole {
     }
   }
 
-  /** Leaves out the transactions that need an unreachable shard, so that they hold no other. */
-  #divide(span: Span, write: QueuedWrite): void {
-    const owners = ownersIn(this.#replica, this.#currentRoutes());
-    for (const op of write.ops) {
-      if (op === undefined || !isCoordinated(op) || span.size === POSITIONS_MAX) continue;
-      op.request = requestOf(op);
-      if (op.request === undefined || op.request.units.length === 0) continue;
-      const division = new Division(op.request, owners);
-      const missing = [...division.parts.keys()].filter((group) => this.#unreachable.has(group));
-      if (missing.length === 0) span.add(write, op, op.request, division);
-      for (const group of missing) this.#probe(group);
+  #divide(span: Span, writes: readonly QueuedWrite[]): void {
+    const requests = writes.flatMap((write) =>
+      write.ops.flatMap((op) => {
+        if (op === undefined || !isCoordinated(op)) return [];
+        op.request = requestOf(op);
+        return op.request === undefined ? [] : { write, op, request: op.request };
+      }),
+    );
+    // Each request gets an equal share of the units that shorter ones leave.
+    const counts = requests.map(({ request }) => request.units.length).sort((a, b) => a - b);
+    let left = PIPELINED_UNITS_MAX;
+    let share = 1;
+    for (const [at, count] of counts.entries()) {
+      share = Math.max(share, Math.floor(left / (counts.length - at)));
+      left -= Math.min(count, share);
     }
+    const owners = ownersIn(this.#replica, this.#currentRoutes());
+    for (const { write, op, request } of requests) {
+      const countMax = Math.min(share, POSITIONS_MAX - span.size);
+      span.add(write, op, request, this.#divisionsOf(request, countMax, owners));
+    }
+  }
+
+  /** Stops before a unit that needs an unreachable shard, so that it holds no other. */
+  #divisionsOf(request: CommandRequest, countMax: number, owners: SlotOwners): Division[] {
+    const divisions: Division[] = [];
+    for (const unit of request.units.slice(0, countMax)) {
+      let division = new Division(request, unit, owners);
+      if (request.units.length > 1 && division.parts.has(0)) {
+        // Messages keep their order only if the same leader publishes them as outside a span.
+        const [key] = unit.commands.flatMap(listedKeys);
+        const home = owners.groupOf(key === undefined ? 0 : owners.slotOf(key, request.database));
+        division = new Division(request, unit, { ...owners, home });
+      }
+      const missing = [...division.parts.keys()].filter((group) => this.#unreachable.has(group));
+      for (const group of missing) this.#probe(group);
+      if (missing.length > 0) break;
+      divisions.push(division);
+    }
+    return divisions;
   }
 
   #currentRoutes(): SlotMap {

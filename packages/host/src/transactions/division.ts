@@ -47,10 +47,9 @@ export class Division {
   readonly #owners: SlotOwners;
   #database: number;
 
-  /** Divides the request's first unit. */
-  constructor(request: CommandRequest, owners: SlotOwners) {
+  constructor(request: CommandRequest, unit: CommandUnit, owners: SlotOwners) {
     this.#request = request;
-    this.#unit = request.units[0]!;
+    this.#unit = unit;
     this.#owners = owners;
     this.#database = request.database;
     for (const token of this.#unit.watches) {
@@ -66,6 +65,8 @@ export class Division {
 
   /** Returns the reply of the whole transaction if the part's reply stops it from taking effect. */
   failureIn(part: Part, reply: Reply): { readonly reply: Reply } | undefined {
+    // A script that fails keeps its writes.
+    if (this.parts.size === 1) return undefined;
     if (!part.isTransaction) {
       const isUnmet = reply === 0 && part.commands[0]![0]!.toLowerCase() === 'msetnx';
       return isUnmet || errorTextOf(reply) !== undefined ? { reply } : undefined;
@@ -172,8 +173,8 @@ export class Division {
     if (known !== undefined) return known;
     const { isTransaction } = this.#unit;
     const { database } = this.#request;
-    const empty = { commands: [], watches: [], pieces: [], slots: new Set<number>() };
-    const part = { group, isTransaction, database, ...empty };
+    const slots = new Set<number>();
+    const part = { group, isTransaction, database, commands: [], watches: [], pieces: [], slots };
     this.parts.set(group, part);
     return part;
   }

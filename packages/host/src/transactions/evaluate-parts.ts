@@ -1,6 +1,7 @@
 /** Evaluates a shard's parts of a span in order, each of which sees the writes of those before. */
 import { encodeEffectList, packSlots } from '@cashe/codec';
-import type { Evaluator } from '@cashe/commands';
+import { type Evaluator, isReadOnlyUnit, LOGGED_READ_BYTES_MAX } from '@cashe/commands';
+import { Reservations } from '../commands/reservations.js';
 import { BatchBudget } from '../commands/work-budget.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { Division } from './division.js';
@@ -14,6 +15,8 @@ interface EvaluatedParts extends Vote {
   readonly published: ReadonlyMap<number, readonly [number, number]>;
 }
 
+/** A pipeline's part ends once its replies and effects have this size. */
+const PIPELINED_BYTES_TARGET: number = 1024 * 1024;
 const noEffects: Uint8Array = new Uint8Array(0);
 const skipped: PartResult = { replies: [], missingScripts: [], slots: [], hasWritten: false };
 
@@ -26,31 +29,52 @@ export function evaluateParts(
 ): EvaluatedParts | PartRequest {
   const { access, commands, group, limits, store } = replica;
   const owners = ownersIn(replica);
-  const changes = new Array<Uint8Array>((parts.at(-1)?.position ?? -1) + 1).fill(noEffects);
+  const changes = new Array<Uint8Array>((parts.at(-1)?.positions.at(-1) ?? -1) + 1).fill(noEffects);
   const published = new Map<number, readonly [number, number]>();
-  const results = parts.map(() => skipped);
+  const results = new Map<number, PartResult>();
+  const reservations = new Reservations(commands.waiters);
   const shared = new BatchBudget(evaluator, commands, limits.roundBytesMax, Infinity);
   let slots: readonly number[] = [];
-  for (const [at, part] of parts.entries()) {
-    if (at > 0 && shared.isOverdue()) break;
-    const { origin, position, request } = part;
-    const divided = new Division(request, owners).parts;
-    const own = divided.get(group);
-    if (own === undefined || divided.size > 1) {
-      if (slots.length === 0) slots = packSlots(store.slots.state.map);
-      continue;
-    }
-    const caller = { authorizer: access.authorizer(origin), isReadOnly: false };
-    const limit = commands.workLimit(origin, run);
+  for (const part of parts) {
+    const { isPipelined, origin, positions } = part;
+    const mayWait = isPipelined && commands.waiters.holdsElements;
+    const admits = mayWait ? reservations.admits.bind(reservations, origin) : undefined;
+    const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
+    const limit = commands.workLimit(origin, isPipelined ? undefined : run);
     const budget = new BatchBudget(evaluator, commands, shared.bytesLeft, Infinity, limit);
-    const firstPublication = evaluator.publications.length;
-    const evaluated = evaluator.evaluate(request, caller, budget, true);
-    if (evaluated.needsLongRun && run === undefined) return part;
-    commands.makeRoomFor(evaluated.bytes);
-    shared.bytesLeft -= evaluated.bytes;
-    results[at] = { ...evaluated, slots: [...own.slots], hasWritten: evaluated.changes.length > 0 };
-    changes[position] = encodeEffectList(evaluated.changes[0] ?? []);
-    published.set(position, [firstPublication, evaluator.publications.length]);
+    let bytes = 0;
+    for (const [at, unit] of part.request.units.entries()) {
+      if (bytes > PIPELINED_BYTES_TARGET || (results.size > 0 && shared.isOverdue())) break;
+      const divided = new Division(part.request, unit, owners).parts;
+      const own = divided.get(group);
+      if (own === undefined || divided.size > 1) {
+        if (slots.length === 0) slots = packSlots(store.slots.state.map);
+        break;
+      }
+      // Large replies are not worth logging, because reads can be sent again as a query.
+      budget.replyBytesLeft =
+        isPipelined && isReadOnlyUnit(unit) ? LOGGED_READ_BYTES_MAX - bytes : Infinity;
+      budget.bytesLeft = shared.bytesLeft;
+      const position = positions[at]!;
+      const firstPublication = evaluator.publications.length;
+      const evaluated = evaluator.evaluate(
+        { ...part.request, units: [unit] },
+        caller,
+        budget,
+        true,
+      );
+      if (evaluated.needsLongRun && run === undefined && !isPipelined) return part;
+      const { missingScripts, replies } = evaluated;
+      const hasWritten = evaluated.changes.length > 0;
+      results.set(position, { replies, missingScripts, slots: [...own.slots], hasWritten });
+      commands.makeRoomFor(evaluated.bytes);
+      shared.bytesLeft -= evaluated.bytes;
+      bytes += evaluated.bytes;
+      if (replies.length === 0) break;
+      if (hasWritten) changes[position] = encodeEffectList(evaluated.changes[0]!);
+      published.set(position, [firstPublication, evaluator.publications.length]);
+    }
   }
-  return { changes, published, results, slots };
+  const votes = parts.flatMap(({ positions }) => positions.map((at) => results.get(at) ?? skipped));
+  return { changes, published, results: votes, slots };
 }

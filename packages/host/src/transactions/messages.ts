@@ -16,9 +16,12 @@ import {
   textOfBinary,
 } from '@cashe/codec';
 
+/** One shard's parts of one client request. */
 export interface PartRequest {
-  /** The position of the part's transaction in the span. */
-  readonly position: number;
+  /** The position in the span of each of the request's units. */
+  readonly positions: readonly number[];
+  /** The units come from a pipeline, whose sender can also run them shard by shard. */
+  readonly isPipelined: boolean;
   readonly origin: Origin;
   readonly request: CommandRequest;
 }
@@ -50,6 +53,7 @@ export interface PartResult extends CommandResult {
 
 /** A shard's response to `prepare`, once its log holds the effects. */
 export interface Vote {
+  /** One for each position of the call. */
   readonly results: readonly PartResult[];
   /** The shard's packed slot map if it does not own the keys of a part, and otherwise empty. */
   readonly slots: readonly number[];
@@ -60,9 +64,9 @@ export function encodeCall(call: SpanCall): Reply {
   const head = [call.kind, encodeId(call.id)];
   if (call.kind === 'finish') return [...head, call.committed];
   if (call.kind === 'inquire') return [...head, call.group];
-  const parts = call.parts.map(({ position, origin, request }) => {
+  const parts = call.parts.map(({ positions, isPipelined, origin, request }) => {
     const names = [origin.principal, origin.address].map(binaryOfText);
-    return [position, ...names, binaryOf(encodeCommandRequest(request))];
+    return [positions, ...names, binaryOf(encodeCommandRequest(request)), isPipelined ? 1 : 0];
   });
   return [...head, parts, call.cuts.map(encodeId)];
 }
@@ -75,16 +79,17 @@ export function decodeCall(message: Reply): SpanCall {
   if (kind === 'inquire') return { kind, id: decodeId(id), group: countOf(body) };
   if (kind !== 'prepare') throw malformed();
   const parts = listOf(body).map(decodePart);
-  decodePositions(parts.map(({ position }) => position));
+  decodePositions(parts.flatMap(({ positions }) => positions));
   return { kind, id: decodeId(id), parts, cuts: listOf(cuts).map(decodeId) };
 }
 
 function decodePart(part: Reply): PartRequest {
-  const [position, principal, address, encoded] = listOf(part);
+  const [listed, principal, address, encoded, isPipelined] = listOf(part);
   const origin = { principal: textOf(principal), address: textOf(address) };
   const request = decodeCommandRequest(bytesOfBinary(bytesOf(encoded)));
-  if (request.units.length !== 1) throw malformed();
-  return { position: countOf(position), origin, request };
+  const positions = decodePositions(listed);
+  if (positions.length === 0 || request.units.length !== positions.length) throw malformed();
+  return { positions, isPipelined: isPipelined === 1, origin, request };
 }
 
 export function encodeVote({ results, slots }: Vote): Reply {

@@ -67,6 +67,8 @@ export class Participant implements SpanRole {
   #logging: SpanStep | undefined;
   /** What each transaction publishes, if this leader has prepared the span that holds the shard. */
   #publicationsOf: ((position: number) => readonly Publication[]) | undefined;
+  /** Likewise, the `writer` of each position that has one. */
+  readonly #writers = new Map<number, number>();
   #inquiryMs = 0;
   #inquiries = 0;
 
@@ -131,6 +133,7 @@ export class Participant implements SpanRole {
     if (prepared === undefined) {
       if (isIdle(this.#replica, this.#log)) this.#prepare(this.#preparing as Preparing);
     } else if (this.#decision !== undefined && compareSpans(this.#decision, prepared) === 0) {
+      this.#attribute(this.#decision);
       this.#append(this.#decision, this.#log.stamp(HINT_BYTES));
     } else {
       this.#inquire(prepared);
@@ -174,9 +177,24 @@ export class Participant implements SpanRole {
     const { changes, published } = evaluated;
     const { publications, format } = evaluator;
     this.#publicationsOf = (at) => publications.slice(...(published.get(at) ?? [0, 0]));
+    this.#writers.clear();
+    for (const { positions, request } of call.parts) {
+      if (request.writer) for (const at of positions) this.#writers.set(at, request.writer);
+    }
     preparing.vote = encodeVote(evaluated);
     const evaluatedAfter = store.appliedIndex;
     this.#append({ kind: 'prepare', ...call.id, evaluatedAfter, changes }, stamp, format);
+  }
+
+  /** Each committed position with effects will take one revision. */
+  #attribute({ committed }: SpanDecision): void {
+    const { commands, store } = this.#replica;
+    commands.keyFeed.beginRound();
+    if (this.#publicationsOf === undefined || this.#writers.size === 0) return;
+    const changing = committed.filter((at) => store.spans.preparedEffects[at]?.length);
+    for (const [count, at] of changing.entries()) {
+      commands.keyFeed.attribute(this.#writers.get(at) ?? 0, store.revision + count + 1, 1);
+    }
   }
 
   #requestLongRun(preparing: Preparing, origin: Origin): void {

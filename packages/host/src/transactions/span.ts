@@ -1,12 +1,14 @@
 /**
  * The transactions of one span on the coordinator: their parts, the shards' votes, and which of
- * them commit. They take effect in the order of their positions.
+ * them commit. They take effect in the order of their positions. Each unit of a pipeline counts as
+ * a transaction.
  */
 import {
   type Bytes,
   type CommandRequest,
   type DecodedOp,
   decodeReply,
+  type EffectList,
   encodeReply,
   errorReply,
   type Reply,
@@ -14,6 +16,7 @@ import {
   type SpanId,
 } from '@cashe/codec';
 import type { EvaluatedRequest, Evaluator, RequestBudget, RequestContext } from '@cashe/commands';
+import { requestOf } from '../commands/replica-commands.js';
 import type { DecidingSpan } from '../commands/round-spans.js';
 import type { QueuedWrite } from '../writes/writes.js';
 import { ANY_SLOT, type Division, type Part } from './division.js';
@@ -56,7 +59,7 @@ export class Span implements DecidingSpan {
   rejection: Bytes | undefined;
   readonly #ownsSlot: (slot: number) => boolean;
   readonly #transactions: Transaction[] = [];
-  readonly #byOp = new Map<DecodedOp, Transaction>();
+  readonly #byOp = new Map<DecodedOp, readonly Transaction[]>();
   /** The transactions before this position are decided. */
   #next = 0;
   /** The slots in which a shard has evaluated writes that will not take effect. */
@@ -71,23 +74,42 @@ export class Span implements DecidingSpan {
     return this.#transactions.length;
   }
 
-  add(write: QueuedWrite, op: DecodedOp, request: CommandRequest, division: Division): void {
-    const position = this.size;
-    const votes = { replies: new Map(), results: new Map(), isCommitted: false };
-    const transaction = { position, write, request, division, ...votes };
-    this.#transactions.push(transaction);
-    this.#byOp.set(op, transaction);
-    for (const [group, part] of division.parts) {
-      if (group === 0) continue;
+  /** Adds the request's first units, one for each division. */
+  add(write: QueuedWrite, op: DecodedOp, request: CommandRequest, divisions: Division[]): void {
+    const byGroup = new Map<number, { positions: number[]; units: Part[] }>();
+    const first = this.size;
+    for (const division of divisions) {
+      const position = this.size;
+      const [replies, results] = [new Map(), new Map()];
+      this.#transactions.push({
+        position,
+        write,
+        request,
+        division,
+        replies,
+        results,
+        isCommitted: false,
+      });
+      for (const [group, part] of division.parts) {
+        const own = byGroup.get(group) ?? { positions: [], units: [] };
+        own.positions.push(position);
+        own.units.push(part);
+        if (group !== 0) byGroup.set(group, own);
+      }
+    }
+    this.#byOp.set(op, this.#transactions.slice(first));
+    const isPipelined = request.units.length > 1;
+    for (const [group, { positions, units }] of byGroup) {
       const parts = this.parts.get(group) ?? [];
-      parts.push({ position, origin: write.origin, request: division.requestOf(part) });
+      parts.push({ positions, isPipelined, origin: write.origin, request: { ...request, units } });
       this.parts.set(group, parts);
     }
   }
 
   voted(group: number, votes: readonly PartResult[]): void {
     this.voters.push(group);
-    for (const [at, { position }] of (this.parts.get(group) ?? []).entries()) {
+    const positions = this.parts.get(group)?.flatMap((part) => part.positions) ?? [];
+    for (const [at, position] of positions.entries()) {
       const { division, replies, results } = this.#transactions[position]!;
       const [part, result] = [division.parts.get(group)!, votes[at]];
       const reply = decoded(result?.replies[0], decodeReply);
@@ -106,9 +128,39 @@ export class Span implements DecidingSpan {
     caller: RequestContext,
     budget: RequestBudget,
   ): EvaluatedRequest {
-    if (this.rejection !== undefined) return resultOf(encodeReply(errorReply(this.rejection), 2));
-    const transaction = this.#byOp.get(op);
-    if (transaction === undefined || transaction.position < this.#next) return skipped;
+    if (this.rejection !== undefined) {
+      const isPipelined = (requestOf(op)?.units.length ?? 0) > 1;
+      return isPipelined ? skipped : resultOf(encodeReply(errorReply(this.rejection), 2));
+    }
+    const all = { ...skipped, replies: [] as Bytes[], changes: [] as EffectList[] };
+    const left = { ...budget, isOverdue: () => budget.isOverdue() };
+    for (const transaction of this.#byOp.get(op) ?? []) {
+      const { bytes, changes, missingScripts, replies } = this.#decide(
+        transaction,
+        evaluator,
+        caller,
+        left,
+      );
+      // No later unit of the request may take effect before this one.
+      if (replies.length === 0) return { ...all, missingScripts };
+      all.replies.push(...replies);
+      all.changes.push(...changes);
+      all.bytes += bytes;
+      left.bytesLeft -= bytes;
+      left.replyBytesLeft -= replies[0]!.length + RESULT_BYTES;
+      if (Math.min(left.bytesLeft, left.replyBytesLeft) < SMALL_REPLY_BYTES) break;
+      if (budget.isOverdue()) break;
+    }
+    return all;
+  }
+
+  #decide(
+    transaction: Transaction,
+    evaluator: Evaluator,
+    caller: RequestContext,
+    budget: RequestBudget,
+  ): EvaluatedRequest {
+    if (transaction.position < this.#next) return skipped;
     while (this.#next < transaction.position) this.#drop(this.#transactions[this.#next++]!);
     this.#next++;
     const savepoint = evaluator.savepoint();
@@ -157,8 +209,7 @@ export class Span implements DecidingSpan {
     caller: RequestContext,
     budget: RequestBudget,
   ): EvaluatedRequest {
-    const { division, request } = transaction;
-    const replies = new Map(transaction.replies);
+    const { division, replies, request } = transaction;
     const own = division.parts.get(0);
     const evaluated = own
       ? evaluator.evaluate(division.requestOf(own), caller, budget, true)

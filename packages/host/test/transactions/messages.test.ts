@@ -13,7 +13,12 @@ const id = { term: 2, number: 7 };
 const units = [unitOf(['SET', 'k\xff', 'v'])];
 const request = { database: 1, protocol: 3, units, scripts: [], suppliesScripts: false };
 const origin = { principal: 'client/é', address: '' };
-const prepare = { kind: 'prepare', id, parts: [{ position: 3, origin, request }], cuts: [id] };
+const prepare = {
+  kind: 'prepare',
+  id,
+  parts: [{ positions: [3], isPipelined: true, origin, request }],
+  cuts: [id],
+};
 const result = { replies: ['+OK\r\n'], missingScripts: [], slots: [5], hasWritten: true };
 const vote = { slots: [1024, 1], results: [result] };
 

@@ -60,6 +60,8 @@ import { TtlTable } from './ttl-table.js';
 import { Victims } from './victims.js';
 import { type Content, hashContent, type RestoredRecord, type Write } from './written.js';
 
+const CREATION_MASK = 0x3fff;
+
 export class Engine {
   /**
    * The group's replicated clock: the timestamp of the log entry being applied, or of the last one.
@@ -112,6 +114,8 @@ export class Engine {
   private inEffects = false;
   /** A scratch buffer that is large enough for any key. */
   private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
+  /** The last revision that created a key, by hash. Local to this replica, and kept on demand. */
+  private creations: Float64Array | undefined = undefined;
   walk: KeyWatcher | undefined = undefined;
   /** Lets the store change its own replicated state just before a database is flushed. */
   onFlush: ((database: number) => void) | undefined = undefined;
@@ -211,6 +215,13 @@ export class Engine {
     return this.indexAt(keyBuffer, 0).find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
   }
 
+  createdBy(key: Bytes): number {
+    if (key.length > this.keyBuffer.length) return 0;
+    this.creations ??= new Float64Array(CREATION_MASK + 1).fill(this.revision);
+    const end = writeBinary(key, this.keyBuffer, 0);
+    return this.creations[this.hashes.at(this.keyBuffer, 0, end) & CREATION_MASK]!;
+  }
+
   indexOf(database: number): KeyIndex {
     this.indexes[database] ??= new KeyIndex(this.pages);
     return this.indexes[database];
@@ -302,6 +313,7 @@ export class Engine {
     if (old === NONE) {
       const record = this.records.create();
       index.insert(keyHash, record);
+      if (this.creations !== undefined) this.creations[keyHash & CREATION_MASK] = this.revision;
       if (this.inEffects) this.setDatabase(record, write);
       this.write(record, write, content, this.ttlOf(write), 0);
       if (this.inEffects) this.databases.added(record);

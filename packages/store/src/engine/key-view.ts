@@ -91,6 +91,11 @@ export class EngineView implements KeyView {
     return this.engine.spans.marks.stampOf(keys, this.engine.revision);
   }
 
+  createdBy(key: Bytes): number {
+    // The key's slot may have been in another shard meanwhile.
+    return Math.max(this.engine.createdBy(key), this.stampOf([]).changedAt);
+  }
+
   get libraries(): LibraryTable {
     return this.engine.libraries.table;
   }

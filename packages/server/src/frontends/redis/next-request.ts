@@ -1,38 +1,105 @@
-/** Chooses which of a connection's waiting units travel together. */
+/** Chooses which of a connection's waiting units travel together, and where to. */
 import { spansShards } from '@cashe/client/commands';
-import { BATCH_BYTES_TARGET } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, FeatureFormat } from '@cashe/codec';
 import type { PendingUnit } from './pending-unit.js';
-import type { PortState } from './port-state.js';
+import type { PipelineOwner } from './pipeline-owner.js';
+
+export interface Request {
+  readonly units: readonly PendingUnit[];
+  /** `shards` is for units of different shards; see docs/internals/transactions.md#pipelines. */
+  readonly to: 'shard' | 'shards' | 'driver';
+}
+
+/** What a request to several shards costs: in commits if it writes, and otherwise in reads. */
+const SPAN_COMMITS = 3;
+const ORDERED_READS = 2;
+const ACROSS_UNITS_MAX = 2048;
 
 /** Returns the oldest units that can share a request, and at least one. */
 export function nextRequest(
   units: readonly PendingUnit[],
   countMax: number,
-  database: number,
-  port: PortState,
-): PendingUnit[] {
+  owner: PipelineOwner,
+): Request {
   const first = units[0]!;
-  if (!mayShare(first, database, port) || units.length === 1) return [first];
+  const isDriven = first.needsDriver || isSpread(first, owner);
+  if (units.length === 1) return { units: [first], to: isDriven ? 'driver' : 'shard' };
   const onlyReads = first.wasSkipped && first.isReadOnly;
-  const shard = shardOf(first, database, port);
-  const bytesMax = Math.min(port.requestBytesMax, BATCH_BYTES_TARGET);
-  let bytes = first.bytes;
-  let count = 1;
-  for (; count < units.length && count < countMax; count++) {
-    const unit = units[count]!;
-    bytes += unit.bytes;
-    if (bytes > bytesMax || (onlyReads && !unit.isReadOnly)) break;
-    if (!mayShare(unit, database, port) || shardOf(unit, database, port) !== shard) break;
+  const take = (fits: (unit: PendingUnit, at: number) => boolean): PendingUnit[] => {
+    let bytesLeft = Math.min(owner.port.requestBytesMax, BATCH_BYTES_TARGET);
+    const end = units.findIndex((unit, at) => {
+      bytesLeft -= unit.bytes;
+      if (at >= countMax || (at > 0 && bytesLeft < 0) || unit.needsDriver) return true;
+      return (onlyReads && !unit.isReadOnly) || !fits(unit, at);
+    });
+    return units.slice(0, end < 0 ? units.length : end);
+  };
+  const shard = shardOf(first, owner);
+  const run = take((unit) => shardOf(unit, owner) === shard && !isSpread(unit, owner));
+  const { calls } = owner.port.dispatcher;
+  if (
+    run.length < units.length &&
+    owner.port.isSharded &&
+    calls.outdatedMember(FeatureFormat.spans) === undefined
+  ) {
+    // A group without a leader must delay only the commands that need it, and those after them.
+    const isLed = calls.leaders().map(({ nodeId }) => nodeId !== '');
+    const stretch = take(
+      (unit, at) =>
+        at < ACROSS_UNITS_MAX &&
+        !unit.isGlobal &&
+        !unit.done &&
+        isLed[shardOf(unit, owner)] !== false,
+    );
+    const across = (isLed[0] && spanIn(stretch, owner)) || readsIn(stretch, owner);
+    if (across !== undefined) return { units: across, to: 'shards' };
   }
-  return units.slice(0, count);
+  return isDriven ? { units: [first], to: 'driver' } : { units: run, to: 'shard' };
 }
 
-/** Also marks a unit that spans shards. */
-function mayShare(unit: PendingUnit, database: number, { shards }: PortState): boolean {
-  if (unit.mayFanOut && spansShards(unit, shards.routing(database))) unit.needsDriver = true;
-  return !unit.needsDriver;
+/** Returns the units up to the last write, if a span takes fewer commits than their shards do. */
+function spanIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | undefined {
+  let commits = 0;
+  let written: number | undefined;
+  for (const unit of units) {
+    const shard = isSpread(unit, owner) ? undefined : shardOf(unit, owner);
+    if (shard !== undefined && shard === written) continue;
+    written = unit.isReadOnly ? undefined : shard;
+    if (!unit.isReadOnly) commits += shard === undefined ? SPAN_COMMITS : 1;
+    if (commits > SPAN_COMMITS)
+      return units.slice(0, units.findLastIndex((one) => !one.isReadOnly) + 1);
+  }
+  return undefined;
 }
 
-function shardOf({ key }: PendingUnit, database: number, { isSharded, shards }: PortState): number {
-  return isSharded ? shards.shardOf(shards.slotOf(key, database)) : 0;
+/** Returns the first reads, if they change their shard often enough for `readInOrder` to pay. */
+function readsIn(units: PendingUnit[], owner: PipelineOwner): PendingUnit[] | undefined {
+  const end = units.findIndex((unit) => !readsListedKeys(unit) || isSpread(unit, owner));
+  const reads = end < 0 ? units : units.slice(0, end);
+  let runs = 1;
+  for (let at = 1; at < reads.length && runs <= ORDERED_READS; at++) {
+    if (shardOf(reads[at]!, owner) !== shardOf(reads[at - 1]!, owner)) runs++;
+  }
+  return runs > ORDERED_READS ? reads : undefined;
+}
+
+function readsListedKeys(unit: PendingUnit): boolean {
+  if (!unit.isReadOnly || unit.isTransaction || unit.isScripting || unit.mayPublish) return false;
+  return unit.key !== undefined && !/^sort/i.test(unit.commands[0]![0]!);
+}
+
+function isSpread(unit: PendingUnit, { database, port }: PipelineOwner): boolean {
+  return unit.mayFanOut && spansShards(unit, port.shards.routing(database));
+}
+
+/** The owner of a slot in migration is unknown, so it counts as a shard of its own, below 0. */
+export function shardOf(
+  { key }: Pick<PendingUnit, 'key'>,
+  { database, port }: PipelineOwner,
+): number {
+  if (!port.isSharded) return 0;
+  const slot = port.shards.slotOf(key, database);
+  const { split } = port.dispatcher.calls.slotHistory().groups;
+  const isMigrating = split?.parts.some(({ first, end }) => slot >= first && slot < end);
+  return isMigrating ? -1 - slot : port.shards.shardOf(slot);
 }

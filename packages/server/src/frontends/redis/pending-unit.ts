@@ -22,6 +22,7 @@ export class PendingUnit implements CommandUnit {
   isReadOnly = true;
   /** The unit may have to run on several shards. */
   mayFanOut: boolean;
+  isGlobal = false;
   /** Running these commands on the leader may publish a pub/sub message. */
   mayPublish = false;
   isScripting = false;
@@ -53,6 +54,7 @@ export class PendingUnit implements CommandUnit {
   add(command: Command, args: CommandArgs, cache: ScriptCache): void {
     if (isWrite(command, args)) this.isReadOnly = false;
     if (command.fansOut || command.isGlobal || command.name === 'msetnx') this.mayFanOut = true;
+    if (command.isGlobal) this.isGlobal = true;
     // This node does not know the code of a function.
     if (command.group === 'pubsub' || command.name === 'fcall') this.mayPublish = true;
     if (this.key === undefined) {

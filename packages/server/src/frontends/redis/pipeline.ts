@@ -7,7 +7,7 @@ import { mayRunAcross } from '@cashe/client/commands';
 import { type Bytes, type CommandResult, pushed } from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
-import { nextRequest } from './next-request.js';
+import { nextRequest, type Request } from './next-request.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import { reportReply, reportRequest } from './request-reports.js';
@@ -26,7 +26,8 @@ export class Pipeline implements RequestListener {
   #units: PendingUnit[] = [];
   /** The number of units in the request in flight. */
   #sentCount = 0;
-  /** Lowered when replies had to be dropped, so that few are built in vain. */
+  #sentTo: Request['to'] = 'shard';
+  /** Lowered when units were evaluated in vain. */
   #unitsMax = Number.POSITIVE_INFINITY;
   /**
    * True while replies are being delivered. Other connections whose commands shared the batch may
@@ -90,14 +91,15 @@ export class Pipeline implements RequestListener {
       queueMicrotask(() => this.#owner.resume());
       return;
     }
-    const { database, port } = this.#owner;
+    const { port } = this.#owner;
     if (this.#units[0]!.bytes > port.requestBytesMax) {
       this.#deliver([encodeError(tooLarge('command', port))], 0);
       return;
     }
-    const units = nextRequest(this.#units, this.#unitsMax, database, port);
-    this.#sentCount = units.length;
-    this.#sender.send(units);
+    const request = nextRequest(this.#units, this.#unitsMax, this.#owner);
+    this.#sentCount = request.units.length;
+    this.#sentTo = request.to;
+    this.#sender.send(request);
   }
 
   onResult({ replies, missingScripts }: CommandResult): void {
@@ -110,6 +112,11 @@ export class Pipeline implements RequestListener {
       const next = this.#units[admitted.length]!;
       next.wasSkipped = true;
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
+      if (this.#sentTo === 'shards') {
+        // If no unit has run, the first goes to its shard alone.
+        this.#unitsMax = Math.max(1, Math.min(this.#unitsMax, 2 * admitted.length));
+        this.#sender.resetDeadline();
+      }
     }
     this.#isDelivering = admitted.length > 0;
     this.#deliver(admitted, admitted.length > 0 ? this.#report('OK') : 0);
@@ -117,6 +124,11 @@ export class Pipeline implements RequestListener {
   }
 
   onFailure(failure: CallFailure): void {
+    const hasNotRun = failure.outcome === 'notCommitted' && failure.code !== 'ABORTED';
+    if (hasNotRun && this.#sentTo === 'shards') {
+      this.onResult({ replies: [], missingScripts: [] });
+      return;
+    }
     const sent = this.#units.slice(0, this.#sentCount);
     // One forbidden write gets the whole request denied. The driver runs its commands one by one,
     // so that the permitted reads still succeed.
@@ -136,7 +148,7 @@ export class Pipeline implements RequestListener {
   #withoutCrossSlot(replies: readonly Bytes[]): readonly Bytes[] {
     if (replies.length === 0) return replies;
     const last = this.#units[replies.length - 1]!;
-    if (!last.mayFanOut || last.needsDriver) return replies;
+    if (!last.mayFanOut || this.#sentTo !== 'shard') return replies;
     const { database, port } = this.#owner;
     if (!replies.at(-1)!.startsWith('-CROSSSLOT')) return replies;
     if (!mayRunAcross(last, port.shards.routing(database))) return replies;
@@ -156,7 +168,7 @@ export class Pipeline implements RequestListener {
       if (room < 0) break;
     }
     if (count === replies.length) {
-      this.#unitsMax *= 2;
+      if (count > 0) this.#unitsMax *= 2;
       return replies;
     }
     const isRepeatable = (unit: PendingUnit): boolean => unit.isReadOnly && !unit.mayPublish;

@@ -5,7 +5,9 @@
 import { awaitApplied, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
+  type Bytes,
   blankFor,
+  COORDINATOR_KEY,
   type CommandRequest,
   type CommandResult,
   type CommandUnit,
@@ -22,9 +24,12 @@ import {
 import type { LocalRead } from '@cashe/host';
 import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
+import { resultOf } from '../shared/commands/node-shards.js';
 import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
+import { type Request, shardOf } from './next-request.js';
+import { readInOrder } from './ordered-reads.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import type { PortState } from './port-state.js';
@@ -77,7 +82,8 @@ export class RequestSender implements Caller {
     this.deadlineMs = 0;
   }
 
-  send(units: readonly PendingUnit[]): void {
+  send(request: Request): void {
+    const { units } = request;
     const first = units[0]!;
     this.isQuery = true;
     for (const unit of units) {
@@ -87,16 +93,18 @@ export class RequestSender implements Caller {
     if (this.deadlineMs === 0) this.#setDeadline(first);
     else if (this.#failIfLate()) return;
     if (first.bytes < STALLING_BYTES_MIN) {
-      this.#start(units);
+      this.#start(request);
       return;
     }
     // Encoding and forwarding the request copies it several times.
     const pause = { reason: 'transfer', msMax: transferMs(first.bytes) } as const;
-    this.#port.dispatcher.calls.pause(pause, () => this.#start(units));
+    this.#port.dispatcher.calls.pause(pause, () => this.#start(request));
   }
 
-  #start(units: readonly PendingUnit[]): void {
-    if (units[0]!.needsDriver) this.#await(() => this.#drive(units[0]!));
+  #start({ units, to }: Request): void {
+    if (to === 'driver') this.#await(() => this.#drive(units[0]!));
+    else if (to === 'shards')
+      this.#await(() => (this.isQuery ? this.#readAll(units) : this.#coordinate(units)));
     else if (this.isQuery) this.#readLocally(units);
     else this.#submit(units);
   }
@@ -140,6 +148,44 @@ export class RequestSender implements Caller {
     if (this.#owner.tracking && !unit.isReadOnly && shards.isSharded)
       await awaitApplied(unit, shards);
     return { replies: [reply], missingScripts: [] };
+  }
+
+  async #coordinate(units: readonly PendingUnit[]): Promise<CommandResult> {
+    const request = this.#requestOf(units);
+    const op = { ...opFor.execute(COORDINATOR_KEY, blankFor(request)), request };
+    const result = decodeCommandResult(resultOf(await this.#run(op)));
+    if (this.#owner.tracking === undefined) return result;
+    const commands = units.slice(0, result.replies.length).flatMap((unit) => unit.commands);
+    await awaitApplied(
+      { commands, isTransaction: true, watches: none },
+      this.#shardsFor(units[0]!),
+    );
+    return result;
+  }
+
+  async #readAll(units: readonly PendingUnit[]): Promise<CommandResult> {
+    const { dispatcher, shards } = this.#port;
+    const { database, origin } = this.#owner;
+    const { deadlineMs, startedMs } = this;
+    const ownerOf = (key: Bytes): number => shardOf({ key }, this.#owner);
+    const replies = await readInOrder(units, ownerOf, async (part, key) => {
+      const request = this.#requestOf(part);
+      const local = await new Promise<CommandResult | undefined>((done) => {
+        dispatcher.calls.readLocal({
+          kind: 'commands',
+          origin,
+          deadlineMs,
+          startedMs,
+          key,
+          request,
+          done,
+        });
+      });
+      if (local !== undefined) return local.replies;
+      const op = opFor.query(shards.routingKeyOf(key, database), encodeCommandRequest(request));
+      return decodeCommandResult(resultOf(await this.#run(op))).replies;
+    });
+    return { replies, missingScripts: none };
   }
 
   #shardsFor({ scripts }: PendingUnit): Shards {

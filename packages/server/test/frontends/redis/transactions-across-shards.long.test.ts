@@ -70,6 +70,74 @@ it('gives random transactions the replies of a single shard', async () => {
   await fc.assert(property, { numRuns: 30, endOnFailure: true });
 });
 
+it('gives random pipelines the replies of a single shard', async () => {
+  const key = fc.constantFrom(...KEYS);
+  const read = fc.tuple(fc.constantFrom('GET', 'LLEN', 'TYPE', 'EXISTS'), key);
+  const failing = (at) => `redis.call('APPEND', KEYS[1], ${at}) error('after a write')`;
+  const command = fc.oneof(
+    read,
+    fc.tuple(fc.constantFrom('INCR', 'LPOP', 'DEL'), key),
+    fc.tuple(fc.constantFrom('RPUSH', 'SET'), key, fc.constantFrom(1, 2, 3, 'x'.repeat(40_000))),
+    fc.tuple(fc.constantFrom('MGET', 'DEL', 'MSET', 'MSETNX'), key, key, key, key),
+    fc.tuple(key, fc.nat(9)).map(([one, at]) => ['EVAL', at ? failing(at) : 'retur', 1, one]),
+  );
+  const stretch = fc.oneof(...[read, command].map((one) => fc.array(one, { minLength: 8 })));
+  const clients = [sharded.connect(), whole.connect()];
+  const property = fc.asyncProperty(fc.array(stretch, { maxLength: 4 }), async (stretches) => {
+    const commands = ['FLUSHALL', ...stretches.flatMap((some) => [...some, 'DBSIZE'])];
+    const [actual, expected] = await Promise.all(clients.map((one) => one.pipeline(...commands)));
+    expect(actual).toEqual(expected);
+  });
+  await fc.assert(property, { numRuns: 30, endOnFailure: true });
+});
+
+it('needs few commits for a pipeline that keeps changing its shard', async () => {
+  await using cashe = await sdk();
+  const commits = async () =>
+    (await cashe.admin.status({})).groups.reduce((sum, group) => sum + group.appliedIndex, 0);
+  const before = await commits();
+  const keys = Array.from({ length: 3000 }, (_, at) => `bulk${at}`);
+  const client = sharded.connect();
+  await client.pipeline(...keys.map((key) => ['SET', key, key]));
+  expect((await commits()) - before).toBeLessThan(300);
+  expect(await client.pipeline(...keys.map((key) => ['GET', key]))).toEqual(keys);
+});
+
+it('gives each command of a pipeline its own permission error', async () => {
+  const sets = Array(4)
+    .fill([`SET ${A} 1`, `SET ${B} 1`])
+    .flat();
+  const replies = async (name) => {
+    const all = await sharded.connect().pipeline(`AUTH ${name}-secret`, ...sets, `EXISTS ${A}`);
+    return all.slice(1).map((reply) => `${reply}`.split(' ')[0]);
+  };
+  expect(await replies('half')).toEqual([...Array(4).fill(['+OK', '-NOPERM']).flat(), '-NOPERM']);
+  expect(await replies('reader')).toEqual([...Array(8).fill('-NOPERM'), '1']);
+});
+
+it('does not let a pipeline take an element ahead of a blocked client', async () => {
+  const client = sharded.connect();
+  const popped = sharded.connect().call('BLPOP', `{${B}}jobs`, 0);
+  while (!(await client.call('INFO', 'clients')).includes('blocked_clients:1'));
+  await client.call('SET', B, 1);
+  const commands = [`RPUSH {${B}}jobs job`, `SET ${A} 1`, `LPOP {${B}}jobs`, `SET ${A} 2`];
+  expect(await client.pipeline(...commands)).toEqual([1, '+OK', null, '+OK']);
+  expect(await popped).toEqual([`{${B}}jobs`, 'job']);
+});
+
+it.each([
+  ['', 2],
+  [' NOLOOP', 0],
+])('with TRACKING ON%s, invalidates %i keys of its own pipeline', async (option, count) => {
+  const client = sharded.connect();
+  const sets = [A, B, A, B].map((key) => `SET ${key} 1`);
+  await client.pipeline('DBSIZE', 'HELLO 3', `CLIENT TRACKING ON${option}`, `GET ${A}`, `GET ${B}`);
+  const received = await client.pipeline(...sets);
+  received.push(await client.call('PING'));
+  while (received.at(-1) !== '+PONG') received.push(await client.read());
+  expect(received).toHaveLength(sets.length + 1 + count);
+});
+
 it('rejects a command that moves data between shards, and changes nothing', async () => {
   const client = sharded.connect();
   await client.call('MSET', A, 1, B, 1);

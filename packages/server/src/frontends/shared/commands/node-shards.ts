@@ -87,11 +87,15 @@ export class NodeShards {
 
 function send(unit: CommandUnit, routingKey: string, target: CommandTarget): Promise<Reply> {
   const isReadOnly = routingKey !== COORDINATOR_KEY && isReadOnlyUnit(unit);
-  return sendUnit({ ...target, unit, routingKey, isReadOnly }, async (op) => {
-    const settled = await target.run(op);
-    if (settled.kind === 'failed') throw settled.error;
-    return settled.kind === 'read' ? settled.result.value : (settled.result ?? new Uint8Array(0));
-  });
+  return sendUnit({ ...target, unit, routingKey, isReadOnly }, async (op) =>
+    resultOf(await target.run(op)),
+  );
+}
+
+/** Returns the encoded `CommandResult` of an op, or throws its error. */
+export function resultOf(settled: SettledOp): Uint8Array {
+  if (settled.kind === 'failed') throw settled.error;
+  return settled.kind === 'read' ? settled.result.value : (settled.result ?? new Uint8Array(0));
 }
 
 /** Unlike the SDK's table, the node's has the internal commands. */

@@ -1,0 +1,33 @@
+import { COORDINATOR_KEY } from '@cashe/codec';
+import { expect, it } from '@jest/globals';
+import { execute, query, repliesOf, startCommands } from '../support/command-client.js';
+import { grouped, IN_1, IN_2, leaderOf } from '../support/groups.js';
+import { HostClient } from '../support/host-client.js';
+
+it('commits only the start of a pipeline if a shard skips a unit, and that once', async () => {
+  const { sim, one } = await grouped();
+  const client = new HostClient(sim, { principal: 'anonymous', address: '' }, 0);
+  await client.open(await leaderOf(sim, 0));
+  const incr = `INCR ${IN_1}`;
+  // WATCH runs only in a query.
+  const commands = [incr, `SET ${IN_2} x`, `INCR ${IN_2}`, incr, `WATCH ${IN_2}`, incr];
+  const ops = [{ ...execute(...commands), key: COORDINATOR_KEY }];
+  const replies = [1, 'OK', expect.stringMatching(/not an integer/), 2];
+  expect(repliesOf(await client.write(await leaderOf(sim, 0), ops))).toEqual(replies);
+  (await leaderOf(sim, 0)).crash();
+  const retry = await client.write(await leaderOf(sim, 0), ops, { sequence: 1 });
+  expect(repliesOf(retry)).toEqual(replies);
+  expect(repliesOf(await one.read(await leaderOf(sim, 1), [query(`GET ${IN_1}`)]))).toEqual(['2']);
+});
+
+it("changes a key's version with each write to it, even if it is missing again", async () => {
+  const { read, write } = await startCommands();
+  const versions = await read('cashe.versions k');
+  for (const commands of [['SET k 1', 'DEL k'], ['SADD k 1'], ['SADD k 2'], ['EXPIRE k 900']]) {
+    await write('INCR other');
+    expect(await read('cashe.versions k')).toEqual(versions.slice(-1));
+    await write(...commands);
+    versions.push(...(await read('cashe.versions k')));
+  }
+  expect(new Set(versions).size).toBe(5);
+});
