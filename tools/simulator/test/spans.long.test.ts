@@ -4,8 +4,8 @@ import { planOf } from '../src/run/run-plan.js';
 import { Simulation } from '../src/run/simulation.js';
 
 it.each([
-  ['three shards', { keyGroups: 3, splitGapMs: 0, mergeGapMs: 0 }],
-  ['shards that split and merge', { keyGroups: 1, splitGapMs: 500, mergeGapMs: 1_000 }],
+  ['three shards', { shardCount: 3, splitGapMs: 0, mergeGapMs: 0 }],
+  ['shards that split and merge', { shardCount: 1, splitGapMs: 500, mergeGapMs: 1_000 }],
 ])('keeps transactions across %s strictly serializable', async (_, shards) => {
   const cluster = {
     nodeCount: 3,

@@ -35,7 +35,7 @@ export interface SearchCommand {
   readonly jobs: number;
   readonly keepGoing: boolean;
   /** Number of shards. If undefined, each seed chooses its own. */
-  readonly keyGroups: number | undefined;
+  readonly shardCount: number | undefined;
   readonly minimiseRuns: number;
 }
 
@@ -134,7 +134,7 @@ function replayOf(values: Values): ReplayCommand {
     callersPerClient: whole(values, 'callers', 1, 1_000),
     safetyMs: whole(values, 'safety-ms', 1, 3_600_000),
     steady: values.steady === true,
-    keyGroups: groupsOf(values),
+    shardCount: groupsOf(values),
   };
   const isMinimised = values.minimise === true;
   const minimiseRuns = isMinimised ? minimiseRunsOf(values) : 0;
@@ -150,7 +150,7 @@ function searchOf(values: Values): SearchCommand {
     minutes: whole(values, 'minutes', 1, MINUTES_MAX) ?? MINUTES_MAX,
     jobs: whole(values, 'jobs', 1, JOBS_MAX) ?? 1,
     keepGoing: values['keep-going'] === true,
-    keyGroups: groupsOf(values),
+    shardCount: groupsOf(values),
     minimiseRuns: minimiseRunsOf(values),
   };
 }

@@ -12,7 +12,7 @@ export function steadyLoad(drawn: Swarm): Swarm {
   return {
     ...drawn,
     nodeCount: 5,
-    keyGroups: 1,
+    shardCount: 1,
     replicationFactor: 5,
     membershipFaults: [],
     network: {

@@ -14,7 +14,7 @@ export interface RunPlan {
   readonly callersPerClient: number | undefined;
   readonly safetyMs: number | undefined;
   /** Overrides the number of shards if defined. */
-  readonly keyGroups: number | undefined;
+  readonly shardCount: number | undefined;
   /** Overrides set by a scripted scenario. */
   readonly fixed: Partial<Swarm>;
   /**
@@ -31,7 +31,7 @@ export function planOf(seed: number): RunPlan {
     clientCount: undefined,
     callersPerClient: undefined,
     safetyMs: undefined,
-    keyGroups: undefined,
+    shardCount: undefined,
     fixed: {},
     steady: false,
   };
@@ -46,7 +46,7 @@ export function plannedSwarm(drawn: Swarm, plan: RunPlan): Swarm {
     clientCount: plan.clientCount ?? swarm.clientCount,
     callersPerClient: plan.callersPerClient ?? swarm.callersPerClient,
     safetyMs: plan.safetyMs ?? swarm.safetyMs,
-    keyGroups: plan.keyGroups ?? plan.fixed.keyGroups ?? swarm.keyGroups,
+    shardCount: plan.shardCount ?? plan.fixed.shardCount ?? swarm.shardCount,
   };
 }
 
@@ -54,7 +54,7 @@ export function plannedSwarm(drawn: Swarm, plan: RunPlan): Swarm {
 export function replayOptions(plan: RunPlan): string {
   const words = [`--seed ${plan.seed}`];
   if (plan.steady) words.push('--steady');
-  if (plan.keyGroups !== undefined) words.push(`--groups ${plan.keyGroups}`);
+  if (plan.shardCount !== undefined) words.push(`--groups ${plan.shardCount}`);
   if (plan.skipFaults.size > 0) words.push(`--skip-faults ${formatRanges(plan.skipFaults)}`);
   if (plan.clientCount !== undefined) words.push(`--clients ${plan.clientCount}`);
   if (plan.callersPerClient !== undefined) words.push(`--callers ${plan.callersPerClient}`);

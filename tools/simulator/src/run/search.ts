@@ -7,19 +7,19 @@ interface SearchOptions {
   /** Returns undefined when there are no more seeds. */
   readonly nextSeed: () => number | undefined;
   readonly keepGoing: boolean;
-  readonly keyGroups: number | undefined;
+  readonly shardCount: number | undefined;
   readonly onReport: (report: RunReport) => void;
 }
 
 /** Returns the failed runs in order of completion. */
 export async function search(options: SearchOptions): Promise<readonly RunReport[]> {
-  const { runners, nextSeed, keepGoing, keyGroups, onReport } = options;
+  const { runners, nextSeed, keepGoing, shardCount, onReport } = options;
   const failed: RunReport[] = [];
   const work = async (run: Runner): Promise<void> => {
     while (keepGoing || failed.length === 0) {
       const seed = nextSeed();
       if (seed === undefined) return;
-      const report = await run({ ...planOf(seed), keyGroups });
+      const report = await run({ ...planOf(seed), shardCount });
       onReport(report);
       if (report.failure !== undefined) failed.push(report);
     }

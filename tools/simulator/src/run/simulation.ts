@@ -137,8 +137,8 @@ export class Simulation implements World {
     // A transaction over several slots would hold the automatic splits of a single shard.
     this.settings = this.swarm.spanClients > 0 ? { ...initial, autoSplit: 'on' } : initial;
     const { settings, access } = this;
-    const { keyGroups } = this.swarm;
-    const genesis = { groupCount: keyGroups === 1 ? 1 : keyGroups + 1, settings, access };
+    const { shardCount } = this.swarm;
+    const genesis = { groupCount: shardCount === 1 ? 1 : shardCount + 1, settings, access };
     this.groups = new Groups(genesis, nodeCount, this.history);
     this.groups.clockErrorMs = () => {
       return this.nodes.reduce((sum, { clock }) => sum + clock.errorMs(), 0);

@@ -55,7 +55,7 @@ export interface NetworkConditions {
 export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly nodeCount: number;
   /** Number of shards. With more than one, the meta group is a separate, additional group. */
-  readonly keyGroups: number;
+  readonly shardCount: number;
   /** Whether to add a client that counts, scans and clears prefixes. */
   readonly ranges: boolean;
   readonly network: NetworkConditions;
@@ -148,14 +148,14 @@ export function swarmOf(random: SeededRandom): Swarm {
   const { swarm, host } = timingOf(random, drawn.nodeCount);
   const hosted = { ...drawn, ...swarm, hostConfig: { ...drawn.hostConfig, ...host } };
   const timed = readsOf(random, drawn);
-  const keyGroups = random.pick(KEY_GROUPS);
+  const shardCount = random.pick(SHARD_COUNTS);
   const cordons = cordonsOf(random, drawn);
   const [watcherCount, ranges] = [random.pick([0, 1, 2]), random.chance(0.3)];
   const splitGapMs = random.pick(SPLIT_GAPS_MS);
   const all = {
     ...hosted,
     ...timed,
-    keyGroups,
+    shardCount,
     ...cordons,
     watcherCount,
     ranges,
@@ -189,14 +189,14 @@ function withMerges(random: SeededRandom, swarm: Swarm): Swarm {
   if (swarm.splitGapMs === 0 || !random.chance(0.75)) return swarm;
   const keyWatcherCount = random.pick([1, 3]);
   const watcherCount = Math.max(1, swarm.watcherCount) + keyWatcherCount;
-  const keyGroups = Math.max(swarm.keyGroups, random.pick([1, 2, 3]));
+  const shardCount = Math.max(swarm.shardCount, random.pick([1, 2, 3]));
   const mergeGapMs = random.pick([200, 1_000]);
-  return { ...swarm, keyGroups, mergeGapMs, keyWatcherCount, watcherCount };
+  return { ...swarm, shardCount, mergeGapMs, keyWatcherCount, watcherCount };
 }
 
 /** Three of four runs with Redis commands and several shards have transactions across them. */
 function withSpans(random: SeededRandom, swarm: Swarm): Swarm {
-  const isSharded = swarm.splitGapMs > 0 || swarm.keyGroups > 1;
+  const isSharded = swarm.splitGapMs > 0 || swarm.shardCount > 1;
   if (swarm.commandClients === 0 || !isSharded || !random.chance(0.75)) return swarm;
   const faults: readonly FaultKind[] = [...swarm.faults, 'faultInSpan', 'faultInSpan'];
   return { ...swarm, faults, spanClients: random.pick([2, 6]), spanKeys: random.pick([4, 12]) };
@@ -252,7 +252,7 @@ function withSplits(random: SeededRandom, swarm: Swarm): Swarm {
 /** Occasionally uses more shards than a cluster of that size would create by itself. */
 function withManyGroups(random: SeededRandom, swarm: Swarm): Swarm {
   if (!random.chance(MANY_GROUPS_CHANCE)) return swarm;
-  return { ...swarm, keyGroups: random.pick(MANY_KEY_GROUPS) };
+  return { ...swarm, shardCount: random.pick(MANY_SHARD_COUNTS) };
 }
 
 /**
@@ -269,8 +269,8 @@ function cordonsOf(
 }
 
 /** Most runs use one shard, because simulation time grows with each additional group. */
-const KEY_GROUPS: readonly number[] = [1, 1, 1, 1, 1, 2, 3, 4];
-const MANY_KEY_GROUPS: readonly number[] = [5, 6, 8, 12];
+const SHARD_COUNTS: readonly number[] = [1, 1, 1, 1, 1, 2, 3, 4];
+const MANY_SHARD_COUNTS: readonly number[] = [5, 6, 8, 12];
 const MANY_GROUPS_CHANCE = 0.02;
 
 const SPLIT_GAPS_MS: readonly number[] = [0, 0, 0, 500, 2_000];

@@ -42,13 +42,13 @@ function textOf({ decisionsMs, moves, movesMin, spread }: Settling): string {
  * splitting would create.
  */
 async function idleMessagesPerSecond(nodeCount: number): Promise<number> {
-  const keyGroups = nodeCount <= FACTOR ? 1 : nodeCount;
+  const shardCount = nodeCount <= FACTOR ? 1 : nodeCount;
   const fixed = { nodeCount, replicationFactor: FACTOR };
-  const simulation = new Simulation({ ...planOf(1), steady: true, keyGroups, fixed }, undefined);
+  const simulation = new Simulation({ ...planOf(1), steady: true, shardCount, fixed }, undefined);
   const { network, nodes } = simulation;
   for (const node of nodes) node.start();
   // Every node also has a replica of the meta group.
-  const replicasEach = keyGroups === 1 ? 1 : 1 + FACTOR;
+  const replicasEach = shardCount === 1 ? 1 : 1 + FACTOR;
   const isSpread = (): boolean =>
     nodes.every(({ cluster }) => cluster?.host.replicas.size === replicasEach);
   await simulation.until(isSpread, BALANCED_WITHIN_MS, 'balanced replicas');

@@ -37,7 +37,7 @@ describe('the command line', () => {
       callersPerClient: 2,
       safetyMs: 150,
       steady: true,
-      keyGroups: 3,
+      shardCount: 3,
     };
     const options = replayOptions(plan);
     expect(options).toContain('--skip-faults 1-3,9');

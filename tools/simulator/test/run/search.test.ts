@@ -26,7 +26,7 @@ describe('a search', () => {
       runners,
       nextSeed: seedsOf(2, 9),
       keepGoing: false,
-      keyGroups: undefined,
+      shardCount: undefined,
       onReport: () => undefined,
     });
     expect(failed.map(({ plan }) => plan.seed)).toEqual([4]);
@@ -41,7 +41,7 @@ describe('a search', () => {
       runners,
       nextSeed: seedsOf(1, 9),
       keepGoing: true,
-      keyGroups: undefined,
+      shardCount: undefined,
       onReport: ({ line }) => reported.push(line),
     });
     expect([...ran].sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
