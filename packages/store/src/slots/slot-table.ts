@@ -43,6 +43,7 @@ export class SlotTable implements SlotsView {
   readonly #hasPeers: boolean;
   #state: SlotState;
   #count: number;
+  #hashed: { readonly state: SlotState; readonly hash: Hash64 } | undefined;
 
   constructor({ groupId, groupCount, settings }: StoreGenesis) {
     this.keys = new KeySlots(settings);
@@ -210,7 +211,9 @@ export class SlotTable implements SlotsView {
     }
   }
 
+  /** Every entry's digest needs this, and computing it visits all slots. */
   hash(): Hash64 {
+    if (this.#hashed?.state === this.#state) return this.#hashed.hash;
     const hash = new Hash64();
     hash.start(5);
     const { giving, grant, hasStrays, map, reshard, room, taking } = this.#state;
@@ -226,6 +229,7 @@ export class SlotTable implements SlotsView {
     if (grant !== undefined) for (const number of numbersOfGrant(grant)) hash.integer(number);
     for (const number of reshard ? [reshard.id, reshard.revision] : []) hash.integer(number);
     hash.finish();
+    this.#hashed = { state: this.#state, hash };
     return hash;
   }
 
