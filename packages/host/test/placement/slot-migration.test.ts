@@ -155,3 +155,33 @@ describe('migrating slots', () => {
     expect(world.reported).toEqual([{ from: 1, to: 2, first: 0, end: SLOTS, outOfServiceMs: 20 }]);
   });
 });
+
+describe("a predecessor's migration", () => {
+  const move = { attempt: 5, group: 2, first: 0, end: SLOTS };
+  const map = new Uint16Array(SLOTS).fill(2);
+
+  it.each([
+    ['is dropped in the target first', 5, { taking: { ...move, portions: 0 } }, [[], ['drop']]],
+    ['returns its slots once the target has dropped them', 5, {}, [['keep'], []]],
+    ['is completed if the target has opened its slots', 5, { map }, [['gone'], []]],
+    ['waits until the target has applied its start', 10, {}, [[], []]],
+  ])('%s', (_, attempt, target, expected) => {
+    const world = new World();
+    world.become(1, { map, giving: { ...move, attempt } });
+    world.become(2, target);
+    world.migration.step();
+    expect([steps(world.sent(1)), steps(world.sent(2))]).toEqual(expected);
+  });
+
+  it('is followed by a clean-up of the keys that have left', () => {
+    const world = new World();
+    world.become(1, { hasStrays: true });
+    world.keys.push(new Uint8Array(1));
+    for (const expected of ['moveKeys', 'clean']) {
+      while (world.migration.step());
+      const sent = world.sent(1);
+      expect(steps(sent)).toEqual([expected]);
+      world.applied(sent[0]);
+    }
+  });
+});

@@ -129,6 +129,48 @@ describe('a watch during merges', () => {
     await check();
   });
 
+  /** Group 3 splits off from group 2, gets a write, and merges back. */
+  async function cameAndWent() {
+    const sim = await HostCluster.start({ nodes: 1, groups: 2 });
+    const node = await sim.waitForLeader();
+    // Shards keep a history only while somebody watches.
+    await new Watcher(sim).at(node);
+    await split(sim, node, 2, 2);
+    await untilShards(sim, 3);
+    await sim.time.run(300);
+    const client = new ShardedClient(sim);
+    const stayer = keys.find((key) => groupsOf(sim).slots[slotOfKey(key)] === 2);
+    for (const key of [mover, stayer, stayer]) await client.run(`INCR ${key}`);
+    const beforeMerge = [1, 2].map((group) => {
+      return { group, revision: replicaOf(node, group).store.revision + 1, ordinal: 0 };
+    });
+    await merge(sim, node, 3, 2);
+    await untilShards(sim, 2);
+    const resume = async (watcher) => {
+      await watcher.at(node);
+      await client.run(`INCR ${mover}`);
+      await sim.time.run(500);
+      return [...watcher.texts, ...watcher.gaps];
+    };
+    return { sim, node, beforeMerge, resume };
+  }
+
+  it('resumes in a shard that came and went without its knowledge', async () => {
+    const { sim, beforeMerge, resume } = await cameAndWent();
+    // The merge has recorded an earlier report of the target's revision.
+    expect(groupsOf(sim).moves.at(-1).revision).toBeLessThan(beforeMerge[1].revision - 1);
+    const watcher = new Watcher(sim);
+    watcher.goOnFrom(beforeMerge);
+    expect(await resume(watcher)).toEqual([`set ${mover}=1`, `set ${mover}=2`]);
+  });
+
+  it('does not resume in a shard that had retired when the watch began', async () => {
+    const { sim, node, resume } = await cameAndWent();
+    const watcher = new Watcher(sim);
+    await watcher.at(node);
+    expect(await resume(watcher)).toEqual([`set ${mover}=2`]);
+  });
+
   it('reports a gap for changes that a retired shard no longer has', async () => {
     const sim = await HostCluster.start({ nodes: 1, groups: 2 });
     const node = await sim.waitForLeader();

@@ -1,4 +1,4 @@
-/** Mutants in key groups. The simulator's clients use none, so only the named tests find them. */
+/** Mutants in key groups. */
 import type { Mutant } from './mutant.js';
 
 export const keyGroupMutants: readonly Mutant[] = [

@@ -79,4 +79,18 @@ export const mergeMutants: readonly Mutant[] = [
     find: 'return isAbsent ? { revision: reshard.revision + 1, ordinal: 0 } : this.#head();',
     put: 'return isAbsent ? FIRST_POSITION : this.#head();',
   },
+  {
+    name: 'watch-skips-missed-shard',
+    breaks: 'a resumed watch misses the changes of a shard that came and went',
+    test: 'resumes in a shard that came and went',
+    find: 'this.#firstMissedId(history) - 1',
+    put: 'Infinity',
+  },
+  {
+    name: 'watch-reads-retired-shard',
+    breaks: 'a resumed watch gets changes from before it began',
+    test: 'does not resume in a shard that had retired',
+    find: 'if (!this.#groups.has(source)) this.#drained.set(source, id);',
+    put: '',
+  },
 ];

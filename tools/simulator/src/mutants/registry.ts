@@ -13,6 +13,7 @@ import { keyGroupMutants } from './key-group-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { logMutants } from './log-mutants.js';
 import { mergeMutants } from './merge-mutants.js';
+import { migrationMutants } from './migration-mutants.js';
 import type { Mutant } from './mutant.js';
 import { orderMutants } from './order-mutants.js';
 import { partMutants } from './part-mutants.js';
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...hostMutants,
   ...installMutants,
   ...groupMutants,
+  ...migrationMutants,
   ...mergeMutants,
   ...keyGroupMutants,
   ...storeMutants,
