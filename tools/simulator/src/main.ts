@@ -14,7 +14,7 @@ import { measureSpeed } from './cli/speed.js';
 import { injectedFaults, minimise } from './run/minimize.js';
 import { replayOptions } from './run/run-plan.js';
 import { type Runner, type RunReport, runAndReport } from './run/run-report.js';
-import { addStats, noStats, type RunStats } from './run/run-stats.js';
+import { addStats, describeSharding, noStats, type RunStats } from './run/run-stats.js';
 import { search, seedsOf } from './run/search.js';
 import { ThreadRunner } from './run/thread-runner.js';
 import { measureSize } from './size/size.js';
@@ -168,7 +168,7 @@ class Progress {
       `${(wallMs / 1000).toFixed(0)} s`,
       `${this.#runs} runs, ${perSecond.toFixed(1)}/s`,
       `${(virtualMs / 3_600_000).toFixed(2)} h simulated, ${(virtualMs / wallMs).toFixed(0)}×`,
-      `${calls} calls, ${unknown} unknown, ${undecided} undecided`,
+      `${calls} calls, ${unknown} unknown, ${undecided} undecided${describeSharding(this.#stats)}`,
       `${injected} faults: ${byKind.map(([kind, count]) => `${kind} ${count}`).join(' ')}`,
     ].join(' · ');
   }

@@ -22,8 +22,9 @@ import type { World } from '../run/world.js';
 type Ports = ConstructorParameters<typeof UnitRunner>[0];
 type Listener = Parameters<Core['onStatus']>[0];
 
-const THINK_MS_MAX = 30;
+const THINK_MS_MAX = 50;
 const REJECTED = /^(OOM|NOPERM|EXECABORT .*NOPERM)/;
+const REGROUPING = /^(EXECABORT .*)?TRYAGAIN the key is joining or leaving/;
 
 export class SpanClient {
   openCalls = 0;
@@ -147,7 +148,10 @@ export class SpanClient {
     });
     this.#world.trace(() => `${call.id} ${JSON.stringify([unit.commands, reply])}`);
     const error = errorTextOf(reply);
-    if (error !== undefined && !REJECTED.test(error)) fail(`${call.id} failed with ${error}`);
+    const isRegrouping = this.#world.swarm.regroupGapMs > 0 && REGROUPING.test(error ?? '');
+    if (error !== undefined && !REJECTED.test(error) && !isRegrouping) {
+      fail(`${call.id} failed with ${error}`);
+    }
     const hasRun = error === undefined && reply !== null && reply !== 0;
     if (hasRun) saw(reply);
     spans.end(call, hasRun ? 'committed' : 'notCommitted');

@@ -142,6 +142,7 @@ export class Watcher {
         clock: { nowMs: () => time.nowMs, wallMs: () => time.nowMs },
         scheduler: { after, defer: (run) => void after(0, run), every: unused },
         groupsWith: (slot) => calls.groupsWith(slot),
+        keyGroups: () => calls.hello()?.keyGroups,
         slotHistory: () => calls.slotHistory(),
         onTopology: (listener) => calls.onTopology(listener),
         unsent: node.load,

@@ -3,16 +3,18 @@
  * 0, the meta group, holds the members and the desired settings and access policy.
  */
 
-import { groupOfKey } from '@cashe/codec';
+import { initialSlots, type SlotMap } from '@cashe/codec';
 import type { History } from '../checker/history.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { CommandLedger } from '../reference/command-ledger.js';
 import { type Executed, Ledger } from '../reference/ledger.js';
+import { slotsUnder } from '../reference/reference-key-groups.js';
 import { SlotsBetween } from '../reference/reference-slots.js';
 import type { ReferenceGenesis } from '../reference/reference-store.js';
 import { Removals } from '../reference/removals.js';
 import { SpanHistory } from '../reference/span-history.js';
+import { ShardCoverage } from '../run/shard-coverage.js';
 import { CanonicalHistory } from './canonical-history.js';
 
 export interface WatchedGroup {
@@ -25,10 +27,13 @@ export class Groups {
   readonly #all: WatchedGroup[] = [];
   readonly meta: WatchedGroup;
   readonly commands: CommandLedger = new CommandLedger();
-  readonly spans: SpanHistory = new SpanHistory();
+  readonly coverage: ShardCoverage = new ShardCoverage();
+  readonly spans: SpanHistory = new SpanHistory(this.coverage);
   /** Number of groups at the start of the run. Splits add more. */
   readonly initialCount: number;
   readonly #genesis: Omit<ReferenceGenesis, 'group'>;
+  readonly #initialSlots: SlotMap;
+  readonly #initialSlotOf: (key: string) => number;
   readonly #removals: Removals;
   readonly #history: History;
   readonly #sets: Map<string, Executed> = new Map();
@@ -45,6 +50,8 @@ export class Groups {
     this.#removals = new Removals(founders);
     this.#history = history;
     this.initialCount = genesis.groupCount;
+    this.#initialSlots = initialSlots(genesis.groupCount);
+    this.#initialSlotOf = slotsUnder(genesis.settings.keyGroups);
     this.meta = this.watch(0);
     this.watch(genesis.groupCount - 1);
   }
@@ -102,7 +109,7 @@ export class Groups {
 
   /** The reference history of the shard that initially owns the key. Later splits are ignored. */
   ledgerOf(key: string): Ledger {
-    return (this.at(groupOfKey(key, this.initialCount)) ?? this.meta).ledger;
+    return (this.at(this.#initialSlots[this.#initialSlotOf(key)] ?? 0) ?? this.meta).ledger;
   }
 
   /** Whether the group's settings and access policy match those of the meta group. */

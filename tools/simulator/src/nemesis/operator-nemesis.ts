@@ -15,10 +15,11 @@ import { recordBytes } from '@cashe/store';
 import { sendAdminRequest } from '../clients/operator-call.js';
 import { UNARY } from '../clients/principals.js';
 import type { SeededRandom } from '../environment/random.js';
+import { SPAN_PREFIX } from '../reference/span-history.js';
 import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 
-type Change = 'settings' | 'access' | 'split' | 'merge';
+type Change = 'settings' | 'access' | 'split' | 'merge' | 'regroup';
 
 const CALL_MS = 3_000;
 const KEY_BYTES = 4;
@@ -37,11 +38,12 @@ export class OperatorNemesis {
   }
 
   start(): void {
-    const { settingsGapMs, accessGapMs, splitGapMs, mergeGapMs } = this.#world.swarm;
+    const { settingsGapMs, accessGapMs, splitGapMs, mergeGapMs, regroupGapMs } = this.#world.swarm;
     if (settingsGapMs > 0) this.#repeat('settings', settingsGapMs);
     if (accessGapMs > 0) this.#repeat('access', accessGapMs);
     if (splitGapMs > 0) this.#repeat('split', splitGapMs);
     if (splitGapMs > 0 && mergeGapMs > 0) this.#repeat('merge', mergeGapMs);
+    if (regroupGapMs > 0) this.#repeat('regroup', regroupGapMs);
   }
 
   stop(): void {
@@ -78,6 +80,7 @@ export class OperatorNemesis {
   #callFor(change: Change, random: SeededRandom): AdminCall | undefined {
     if (change === 'settings') return this.#settings(random);
     if (change === 'access') return this.#access(random);
+    if (change === 'regroup') return this.#regroup(random);
     const { groups, swarm } = this.#world;
     const { count } = groups;
     const shards = groups.all.filter(({ ledger }) => ledger.hasSlots).map(({ group }) => group);
@@ -105,6 +108,14 @@ export class OperatorNemesis {
       const text = `${response.result} at revision ${reported}: group ${group} is at ${known}`;
       this.#world.fail(new SimulationFailure('safety', text));
     }
+  }
+
+  /** Adds or drops a group of two keys that transactions use. Only the second changes its slot. */
+  #regroup(random: SeededRandom): AdminCall {
+    const { keyGroups: initial, spanKeys } = this.#world.swarm;
+    const added = `${SPAN_PREFIX}0 ${SPAN_PREFIX}${1 + random.below(spanKeys)}`;
+    const keyGroups = random.chance(0.3) ? initial : `${initial}, ${added}`;
+    return { kind: 'changeSettings', changes: { keyGroups } };
   }
 
   #settings(random: SeededRandom): { kind: 'changeSettings'; changes: SettingsChanges } {

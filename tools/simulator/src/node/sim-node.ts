@@ -414,6 +414,7 @@ export class SimNode implements SimulatedNode {
     // Only entries applied after startup cost processing time, so that log replay does not leave
     // the node busy once it is up.
     if (!this.isBooting) this.#loop.work(applyMsOf(delays, this.index, entry.data.length));
+    if (group === 0) groups.coverage.applied(store);
     try {
       groups.watch(group).ledger.applied(this.nodeId, entry, { result, store }, time.nowMs);
     } catch (error) {

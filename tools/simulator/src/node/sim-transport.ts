@@ -103,8 +103,8 @@ export class SimTransport implements Transport {
     this.#notice('delivered', { group, message }, target);
   }
 
-  #notice(kind: TrapEvent['kind'], sent: Sent, to: SimulatedNode): void {
-    this.#world.traps.notice({ kind, ...sent, from: this.#node, to });
+  #notice(kind: TrapEvent['kind'], { group, message }: Sent, to: SimulatedNode): void {
+    this.#world.traps.notice({ kind, group, message, from: this.#node, to });
   }
 
   sendSnapshot(

@@ -4,7 +4,7 @@
  * every client call must be consistent with this history.
  */
 
-import { databaseOfStored, type Previous, type Settings } from '@cashe/codec';
+import { Code, databaseOfStored, type Previous, type Settings } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
 import type { AppliedEntry, BatchResponse, StateMachine } from '@cashe/store';
 import type { History } from '../checker/history.js';
@@ -146,6 +146,7 @@ export class Ledger {
     nowMs: number,
   ): void {
     if (entry.index > this.index) {
+      this.#reference.mayRegroup = result?.control?.code !== Code.ABORTED;
       this.#advance(nodeId, entry, nowMs);
       this.#removals.applied(this.group, entry, store);
     }
@@ -261,7 +262,7 @@ export class Ledger {
     const isWatched = kind !== 'touch' && kind !== 'restart' && databaseOfStored(key) === 0;
     if (isWatched) this.changes.push(effect);
     if (key.startsWith(SPAN_PREFIX)) {
-      this.#spans.changed(effect);
+      this.#spans.changed(effect, this.group);
       return;
     }
     if (isCommandKey(key)) {

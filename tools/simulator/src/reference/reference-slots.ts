@@ -8,12 +8,12 @@ import {
   type ControlOp,
   encodeScanPage,
   initialSlots,
-  keyOfStored,
   packSlots,
-  slotOfKey,
+  type Settings,
 } from '@cashe/codec';
 import { fail } from '../run/failure.js';
 import type { ReferenceRecord } from './reference-cache.js';
+import { slotsUnder } from './reference-key-groups.js';
 
 type MoveSlots = Extract<ControlOp, { kind: 'moveSlots' }>;
 type Records = ReadonlyMap<string, ReferenceRecord>;
@@ -63,6 +63,8 @@ export class ReferenceSlots {
   readonly #group: number;
   readonly #between: SlotsBetween;
   readonly #map: Uint16Array;
+  readonly #hasPeers: boolean;
+  #slotOf = slotsUnder('');
   #taking: (Move & { portions: number }) | undefined;
   #giving: Move | undefined;
   #hasStrays = false;
@@ -78,18 +80,28 @@ export class ReferenceSlots {
   constructor(group: number, groupCount: number, between: SlotsBetween) {
     this.#group = group;
     this.#between = between;
+    this.#hasPeers = groupCount > 1;
     this.#map = initialSlots(groupCount);
-    this.room = this.#count();
+    this.room = this.count();
     if (group >= groupCount) this.hasInitialSlots = false;
     for (const [slot, owner] of this.#map.entries()) if (owner === group) between.has(group, slot);
   }
 
+  /** Adopts the key groups, which must leave the group all the records that it serves. */
+  regroup({ keyGroups, nextKeyGroups }: Settings, records: Records = new Map()): void {
+    const served = [...records.keys()].filter((key) => this.has(key));
+    this.#slotOf = slotsUnder(keyGroups);
+    if (this.#hasPeers && keyGroups + nextKeyGroups !== '') this.hasInitialSlots = false;
+    const stranded = served.find((key) => !this.has(key));
+    if (stranded !== undefined) fail(`new key groups strand ${stranded} in group ${this.#group}`);
+  }
+
   has(key: string): boolean {
-    return this.#map[slotOfKey(keyOfStored(key))] === this.#group;
+    return this.#map[this.#slotOf(key)] === this.#group;
   }
 
   takes(key: string): boolean {
-    return this.#taking !== undefined && isIn(this.#taking, key);
+    return this.#taking !== undefined && this.#isIn(this.#taking, key);
   }
 
   /** The slots that the group is importing, if any. */
@@ -149,11 +161,11 @@ export class ReferenceSlots {
       this.#between.hasMoved = true;
       this.#taking = { attempt: index, group, first, end, portions: 0 };
       this.#map.fill(group, first, end);
-      this.room = this.#count() + end - first;
+      this.room = this.count() + end - first;
     } else if (step === 'give' && isReady && owned === end - first) {
       this.#reshard = reshard;
       this.#giving = { attempt, group, first, end };
-      const given = [...records].filter(([key]) => isIn(control, key));
+      const given = [...records].filter(([key]) => this.#isIn(control, key));
       this.#between.give(this.#group, this.#giving, new Map(given));
       this.#map.fill(group, first, end);
     } else if (step === 'open' && taking?.attempt === attempt) {
@@ -171,7 +183,7 @@ export class ReferenceSlots {
       this.#hasStrays = true;
     } else if (step === 'clean' && isFree) {
       this.#hasStrays = false;
-      this.room = this.#count();
+      this.room = this.count();
     } else return false;
     return true;
   }
@@ -187,7 +199,7 @@ export class ReferenceSlots {
   #arrived(move: Move, records: Records): void {
     const given = this.#between.open(this.#group, move);
     for (const [key, record] of records) {
-      if (!isIn(move, key)) continue;
+      if (!this.#isIn(move, key)) continue;
       const was = given.get(key);
       const isSame = was?.revision === record.revision && was.version === record.version;
       if (!isDeepStrictEqual(was?.elements, record.elements) && was !== undefined) {
@@ -223,12 +235,12 @@ export class ReferenceSlots {
     return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(this.#map) });
   }
 
-  #count(): number {
+  #isIn({ end, first }: Pick<Move, 'first' | 'end'>, key: string): boolean {
+    const slot = this.#slotOf(key);
+    return slot >= first && slot < end;
+  }
+
+  count(): number {
     return this.#map.filter((owner) => owner === this.#group).length;
   }
-}
-
-function isIn({ end, first }: Pick<Move, 'first' | 'end'>, key: string): boolean {
-  const slot = slotOfKey(keyOfStored(key));
-  return slot >= first && slot < end;
 }

@@ -121,6 +121,8 @@ export class ReferenceStore {
   /** What the import in progress has added to a group with a budget. It raises the limits. */
   #imported = { bytes: 0, entries: 0 };
   settingsRevision = 1;
+  /** Whether the key groups may change. That depends on placement, which the model lacks. */
+  mayRegroup = true;
   #prepared: SpanPrepare | undefined;
   #restartsLeases = false;
 
@@ -130,6 +132,7 @@ export class ReferenceStore {
     this.#settings = settings;
     this.access = new ReferenceAccess(access, group);
     this.slots = new ReferenceSlots(group, groupCount, genesis.between);
+    this.slots.regroup(settings);
     const share = this.#shareOf(settings);
     this.#cache = new ReferenceCache(share, (effect) => {
       // Clients do not see changes to keys in slots that this group does not serve.
@@ -300,11 +303,17 @@ export class ReferenceStore {
    */
   #change({ changes, revision }: ChangeSettings): Code {
     const { group } = this.#genesis;
+    const regroups = (changes.keyGroups ?? changes.nextKeyGroups) !== undefined;
+    if (group === 0 && regroups && !this.mayRegroup) return Code.ABORTED;
     const isNew = group === 0 || revision > this.settingsRevision;
     const before = this.#settings;
     if (isNew) this.#settings = changedSettings(before, changes);
     if (group !== 0 && isNew) this.settingsRevision = revision;
     if (group === 0 && !isSame(before, this.#settings)) this.settingsRevision += 1;
+    this.slots.regroup(this.#settings, this.#cache.records);
+    if (this.slots.count() > 0) {
+      this.#cache.revision = Math.max(this.#cache.revision, this.#settings.revisionMin);
+    }
     this.#cache.settings = this.#shareOf(this.#settings);
     this.#sessions.settings = this.#settings;
     return Code.OK;

@@ -2,6 +2,7 @@
 import { decodeCommandResult } from '@cashe/codec';
 import { checkTransactions, type KeyVersion, type MultiKeyCall } from '../checker/transactions.js';
 import { fail } from '../run/failure.js';
+import type { ShardCoverage } from '../run/shard-coverage.js';
 import type { Effect } from './reference-cache.js';
 
 export const SPAN_PREFIX = 'span-';
@@ -11,7 +12,12 @@ export class SpanHistory {
   /** The decisions that shards have applied, and the entries that a hold has made void. */
   readonly counts = { commits: 0, aborts: 0, voided: 0 };
   readonly #versions = new Map<string, KeyVersion[]>();
+  readonly #coverage: ShardCoverage;
   #clock = 0;
+
+  constructor(coverage: ShardCoverage) {
+    this.#coverage = coverage;
+  }
 
   begin(call: Pick<MultiKeyCall, 'id' | 'isTransaction' | 'writes'>): MultiKeyCall {
     const times = { calledAt: ++this.#clock, returnedAt: Number.MAX_SAFE_INTEGER };
@@ -33,10 +39,11 @@ export class SpanHistory {
   }
 
   /** A value ends with a space and the id of the call that wrote it. */
-  changed({ key, kind, record }: Effect): void {
+  changed({ key, kind, record }: Effect, group: number): void {
     if (kind === 'restart' || kind === 'touch') return;
     const value = kind === 'set' ? (record?.value ?? '') : null;
     const writer = value?.split(' ').at(-1);
+    if (writer !== undefined) this.#coverage.written(writer, group);
     this.#versionsOf(key).push({ value, writer, hasTtl: !!record?.ttlMs, at: ++this.#clock });
   }
 

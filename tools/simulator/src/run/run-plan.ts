@@ -3,7 +3,9 @@
  */
 
 import { steadyLoad } from '../cli/steady-load.js';
-import type { Swarm } from './swarm.js';
+import type { SeededRandom } from '../environment/random.js';
+import { type Swarm, swarmOf } from './swarm.js';
+import { withSharding } from './swarm-sharding.js';
 
 export interface RunPlan {
   readonly seed: number;
@@ -37,9 +39,10 @@ export function planOf(seed: number): RunPlan {
   };
 }
 
-/** Applies the plan's overrides to the configuration that the seed generated. */
-export function plannedSwarm(drawn: Swarm, plan: RunPlan): Swarm {
-  const swarm = plan.steady ? steadyLoad(drawn) : drawn;
+/** Generates a configuration, and applies the plan's overrides to it. */
+export function plannedSwarm(random: SeededRandom, plan: RunPlan): Swarm {
+  const drawn = swarmOf(random);
+  const swarm = plan.steady ? steadyLoad(drawn) : withSharding(random, drawn);
   return {
     ...swarm,
     ...plan.fixed,

@@ -8,6 +8,8 @@ export interface RunStats {
   /** Number of faults scheduled, whether injected or skipped. */
   readonly faultCount: number;
   readonly faults: ReadonlyMap<string, number>;
+  /** The counts of `ShardCoverage`. */
+  readonly sharding: ReadonlyMap<string, number>;
   /** Number of keys for which the linearizability check was inconclusive. */
   readonly undecided: number;
 }
@@ -20,12 +22,11 @@ export const noStats: RunStats = {
   elections: 0,
   faultCount: 0,
   faults: new Map(),
+  sharding: new Map(),
   undecided: 0,
 };
 
 export function addStats(one: RunStats, other: RunStats): RunStats {
-  const faults = new Map(one.faults);
-  for (const [kind, count] of other.faults) faults.set(kind, (faults.get(kind) ?? 0) + count);
   return {
     virtualMs: one.virtualMs + other.virtualMs,
     events: one.events + other.events,
@@ -33,7 +34,18 @@ export function addStats(one: RunStats, other: RunStats): RunStats {
     unknown: one.unknown + other.unknown,
     elections: one.elections + other.elections,
     faultCount: one.faultCount + other.faultCount,
-    faults,
+    faults: addCounts(one.faults, other.faults),
+    sharding: addCounts(one.sharding, other.sharding),
     undecided: one.undecided + other.undecided,
   };
+}
+
+function addCounts(one: RunStats['faults'], other: RunStats['faults']): RunStats['faults'] {
+  const sums = new Map(one);
+  for (const [name, count] of other) sums.set(name, (sums.get(name) ?? 0) + count);
+  return sums;
+}
+
+export function describeSharding({ sharding }: RunStats): string {
+  return Array.from(sharding, ([name, count]) => `, ${count} ${name}`).join('');
 }

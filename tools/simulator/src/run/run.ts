@@ -1,6 +1,6 @@
 import { SimulationFailure } from './failure.js';
 import { planOf, type RunPlan } from './run-plan.js';
-import type { RunStats } from './run-stats.js';
+import { describeSharding, type RunStats } from './run-stats.js';
 import { Simulation, type SimulationResult, type Tracer } from './simulation.js';
 import type { Swarm } from './swarm.js';
 
@@ -47,6 +47,6 @@ export function lineOf(result: SeedResult): string {
   const seconds = (virtualMs / 1000).toFixed(1);
   return (
     `seed ${result.seed} digest ${digest} (${seconds} s, ${events} events, ${calls} calls, ` +
-    `${unknown} unknown, ${elections} elections, ${faultCount} faults)`
+    `${unknown} unknown, ${elections} elections, ${faultCount} faults${describeSharding(stats)})`
   );
 }

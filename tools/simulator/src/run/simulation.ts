@@ -33,7 +33,7 @@ import { SimulationFailure } from './failure.js';
 import { namesOf, RunClients } from './run-clients.js';
 import { plannedSwarm, type RunPlan } from './run-plan.js';
 import type { RunStats } from './run-stats.js';
-import { type Swarm, swarmOf } from './swarm.js';
+import type { Swarm } from './swarm.js';
 import { type Delays, INSTANT } from './swarm-timing.js';
 import { settingsOf } from './swarm-workload.js';
 import type { World } from './world.js';
@@ -125,7 +125,7 @@ export class Simulation implements World {
     this.#tracer = tracer;
     this.random = new SeededRandom(plan.seed);
     this.#skipFaults = plan.skipFaults;
-    this.swarm = plannedSwarm(swarmOf(this.random.fork()), plan);
+    this.swarm = plannedSwarm(this.random.fork(), plan);
     this.delays = this.swarm.delays;
     this.network = new Network(this.time, this.random.fork(), this.swarm.network);
     const { nodeCount } = this.swarm;
@@ -133,7 +133,8 @@ export class Simulation implements World {
     this.founders = this.nodes.map(({ nodeId, clientAddress, raftAddress }) => {
       return { id: nodeId, client: clientAddress, raft: raftAddress };
     });
-    const initial = settingsOf(this.swarm, this.swarm.replicationFactor);
+    const { keyGroups, replicationFactor } = this.swarm;
+    const initial = { ...settingsOf(this.swarm, replicationFactor), keyGroups };
     // A transaction over several slots would hold the automatic splits of a single shard.
     this.settings = this.swarm.spanClients > 0 ? { ...initial, autoSplit: 'on' } : initial;
     const { settings, access } = this;
@@ -278,6 +279,7 @@ export class Simulation implements World {
         ...this.#operators.counts,
         ...this.#transfers.counts,
       ]),
+      sharding: this.groups.coverage.counts,
       undecided: this.#undecided,
     };
   }

@@ -78,6 +78,9 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly splitGapMs: number;
   /** Mean time between manual merges, or 0 for none. */
   readonly mergeGapMs: number;
+  /** The initial `cluster.key_groups`, and the mean time between changes of it, or 0 for none. */
+  readonly keyGroups: string;
+  readonly regroupGapMs: number;
   /** How many of the watchers watch a single key. */
   readonly keyWatcherCount: number;
   readonly hostConfig: HostConfig;
@@ -161,6 +164,8 @@ export function swarmOf(random: SeededRandom): Swarm {
     ranges,
     splitGapMs,
     mergeGapMs: 0,
+    keyGroups: '',
+    regroupGapMs: 0,
     keyWatcherCount: 0,
     transactorCount: random.pick([0, 1, 2]),
     ttlAfterRestart: 'reset' as const,
@@ -215,11 +220,8 @@ function withParts(random: SeededRandom, swarm: Swarm): Swarm {
 /** Adds clients that run Redis commands to 60% of the runs with splits and 30% of the others. */
 function withCommands(random: SeededRandom, swarm: Swarm): Swarm {
   if (!random.chance(swarm.splitGapMs > 0 ? 0.6 : 0.3)) return swarm;
-  // Enlarge the WAL blocks: Redis commands and migrating collections produce larger log entries
-  // than sets of small values do.
-  const factor = Math.ceil(COMMAND_BLOCK_BYTES_MIN / swarm.blockBytesMax);
   return {
-    ...swarm,
+    ...withLargeBlocks(swarm),
     commandClients: random.pick([1, 3, 6]),
     commandTags: random.pick([1, 2, 4]),
     elementBytes: random.pick([0, 60, 150]),
@@ -228,6 +230,14 @@ function withCommands(random: SeededRandom, swarm: Swarm): Swarm {
     longScripts: random.pick([0, 0.03, 0.2]),
     // Usually leave room for a few large collections, even if the limit is small.
     bytesMax: swarm.bytesMax + random.pick([0, 16_384, 65_536]),
+  };
+}
+
+/** Redis commands and migrating collections produce larger entries than sets of small values do. */
+export function withLargeBlocks(swarm: Swarm): Swarm {
+  const factor = Math.ceil(COMMAND_BLOCK_BYTES_MIN / swarm.blockBytesMax);
+  return {
+    ...swarm,
     blockBytesMax: factor * swarm.blockBytesMax,
     segmentBytes: factor * swarm.segmentBytes,
     walBytesMax: factor * swarm.walBytesMax,
