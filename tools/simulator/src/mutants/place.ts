@@ -36,6 +36,7 @@ export function readTests(root: string): SourceFile[] {
 }
 
 function filesIn(root: string, folder: string, ending: string): SourceFile[] {
+  if (!existsSync(join(root, folder))) return [];
   return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith(ending))
     .map((file) => join(folder, file))
