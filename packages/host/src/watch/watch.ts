@@ -181,8 +181,13 @@ export class Watch {
    * The first move from a watched group into one that the watcher has not read. A group may pass a
    * merge's revision before that merge begins, so its position does not rule out such a move.
    */
-  #firstMissedId({ hasMerged, moves }: SlotHistory): number {
-    const created = moves.findLast((one) => one.revision === 0 && this.#groups.has(one.target));
+  #firstMissedId({ groups, hasMerged, moves }: SlotHistory): number {
+    // A merge into one of the cluster's initial shards can have revision 0 too.
+    const initialCount = groups.count - groups.later.length;
+    const created = moves.findLast(
+      ({ revision, target }) =>
+        revision === 0 && target >= initialCount && this.#groups.has(target),
+    );
     const seenId = Math.max(created?.id ?? 0, ...this.#drained.values());
     const missed = moves.find(
       ({ id, source, target }) =>

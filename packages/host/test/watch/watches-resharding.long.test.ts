@@ -139,7 +139,7 @@ describe('a watch during merges', () => {
     await untilShards(sim, 3);
     await sim.time.run(300);
     const client = new ShardedClient(sim);
-    const stayer = keys.find((key) => groupsOf(sim).slots[slotOfKey(key)] === 2);
+    const stayer = [...'abcdefghijklmnop'].find((key) => groupsOf(sim).slots[slotOfKey(key)] === 2);
     for (const key of [mover, stayer, stayer]) await client.run(`INCR ${key}`);
     const beforeMerge = [1, 2].map((group) => {
       return { group, revision: replicaOf(node, group).store.revision + 1, ordinal: 0 };
@@ -158,7 +158,7 @@ describe('a watch during merges', () => {
   it('resumes in a shard that came and went without its knowledge', async () => {
     const { sim, beforeMerge, resume } = await cameAndWent();
     // The merge has recorded an earlier report of the target's revision.
-    expect(groupsOf(sim).moves.at(-1).revision).toBeLessThan(beforeMerge[1].revision - 1);
+    expect([groupsOf(sim).moves.at(-1).revision, beforeMerge[1].revision]).toEqual([0, 3]);
     const watcher = new Watcher(sim);
     watcher.goOnFrom(beforeMerge);
     expect(await resume(watcher)).toEqual([`set ${mover}=1`, `set ${mover}=2`]);

@@ -93,4 +93,11 @@ export const mergeMutants: readonly Mutant[] = [
     find: 'if (!this.#groups.has(source)) this.#drained.set(source, id);',
     put: '',
   },
+  {
+    name: 'watch-takes-merge-for-split',
+    breaks: 'a resumed watch skips a shard that merged into one without changes',
+    test: 'resumes in a shard that came and went',
+    find: 'target >= initialCount &&',
+    put: '',
+  },
 ];
