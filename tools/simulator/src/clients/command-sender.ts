@@ -8,6 +8,7 @@ import {
   decodeCommandResult,
   encodeCommandRequest,
   opFor,
+  RoutingKeys,
   unitOf,
 } from '@cashe/codec';
 import type { CommandCall, Family } from '../reference/command-ledger.js';
@@ -28,6 +29,7 @@ export class CommandSender {
   openCalls = 0;
   readonly #world: World;
   readonly #name: string;
+  readonly #routingKeys = new RoutingKeys();
   #calls = 0;
 
   constructor(world: World, name: string) {
@@ -78,7 +80,10 @@ export class CommandSender {
     };
     const request = { database, protocol: 2, units, scripts, suppliesScripts: true } as const;
     this.openCalls += 1;
-    core.submit(caller, opFor[kind](`{${tag}}`, encodeCommandRequest(request)), 0);
+    // Key groups do not apply to a routing key.
+    const isPlain = this.#world.swarm.keyGroups === '';
+    const key = isPlain ? `{${tag}}` : this.#routingKeys.ofSlot(groups.initialSlotOf(tag));
+    core.submit(caller, opFor[kind](key, encodeCommandRequest(request)), 0);
   }
 
   #settle(check: () => void): void {

@@ -33,7 +33,7 @@ export class Groups {
   readonly initialCount: number;
   readonly #genesis: Omit<ReferenceGenesis, 'group'>;
   readonly #initialSlots: SlotMap;
-  readonly #initialSlotOf: (key: string) => number;
+  readonly initialSlotOf: (key: string) => number;
   readonly #removals: Removals;
   readonly #history: History;
   readonly #sets: Map<string, Executed> = new Map();
@@ -51,7 +51,7 @@ export class Groups {
     this.#history = history;
     this.initialCount = genesis.groupCount;
     this.#initialSlots = initialSlots(genesis.groupCount);
-    this.#initialSlotOf = slotsUnder(genesis.settings.keyGroups);
+    this.initialSlotOf = slotsUnder(genesis.settings.keyGroups);
     this.meta = this.watch(0);
     this.watch(genesis.groupCount - 1);
   }
@@ -109,7 +109,7 @@ export class Groups {
 
   /** The reference history of the shard that initially owns the key. Later splits are ignored. */
   ledgerOf(key: string): Ledger {
-    return (this.at(this.#initialSlots[this.#initialSlotOf(key)] ?? 0) ?? this.meta).ledger;
+    return (this.at(this.#initialSlots[this.initialSlotOf(key)] ?? 0) ?? this.meta).ledger;
   }
 
   /** Whether the group's settings and access policy match those of the meta group. */
