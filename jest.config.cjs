@@ -2,6 +2,7 @@
 // thread runs what `npm run build` wrote to dist.
 module.exports = {
   testEnvironment: '<rootDir>/test/jest/environment.cjs',
+  runtime: '<rootDir>/test/jest/runtime.cjs',
   roots: ['<rootDir>/packages', '<rootDir>/tools', '<rootDir>/test'],
   testMatch: ['**/test/**/*.test.ts'],
   // System tests need programs beyond Node: `npm run test:system`.

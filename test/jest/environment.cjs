@@ -10,6 +10,7 @@ process.env.NODE_COMPILE_CACHE ??= join(__dirname, '../../.tsbuild/compile-cache
 process.env.TEST_SEED ??= '1000';
 if (!/^\d{1,9}$/.test(process.env.TEST_SEED)) throw new Error('TEST_SEED must have 1 to 9 digits');
 
+require('./late-optimization.cjs');
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
 const { newContext } = require('./global.cjs');

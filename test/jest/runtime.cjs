@@ -1,0 +1,50 @@
+// Jest's module loader, with caches that last for all test files of a worker. Each file still gets
+// fresh instances of its modules, but Jest would also find, read and compile all of them again.
+const { Script } = require('node:vm');
+const { default: Runtime } = require('jest-runtime');
+
+/** By resolver, which watch mode replaces when a file changes. */
+const caches = new WeakMap();
+
+function cached(map, key, compute) {
+  if (!map.has(key)) map.set(key, compute());
+  return map.get(key);
+}
+
+/**
+ * swc exports through getters, which cost a call on each use. No module reassigns an export, so
+ * their values can be copied.
+ */
+function withoutGetters(exports) {
+  return Object.defineProperty({ ...exports }, '__esModule', { value: true });
+}
+
+module.exports = class extends Runtime {
+  constructor(config, environment, resolver, transformer, _texts, ...rest) {
+    const { texts, paths, transformed, scripts } = cached(caches, resolver, () => ({
+      texts: new Map(),
+      paths: new Map(),
+      transformed: new Map(),
+      scripts: new Map(),
+    }));
+    super(config, environment, resolver, transformer, texts, ...rest);
+    this._resolution.cjsCache = paths;
+
+    const transform = transformer.transform.bind(transformer);
+    transformer.transform = (file, ...args) =>
+      cached(transformed, file, () => transform(file, ...args));
+
+    const head = `(function (${this.executor.injectedModuleParameters}) {`;
+    this.executor.compile = (code, filename) => {
+      const context = environment.getVmContext();
+      if (context === null) return null;
+      const compile = () => new Script(`${head}\n${code}\n})`, { filename, lineOffset: -1 });
+      const run = cached(scripts, filename, compile).runInContext(context);
+      if (!filename.endsWith('.ts')) return run;
+      return (module, ...args) => {
+        run(module, ...args);
+        module.exports = withoutGetters(module.exports);
+      };
+    };
+  }
+};
