@@ -63,7 +63,14 @@ describe.each([
     project.write('package.json', '{ "private": true, "type": "module" }');
     // The project's own commander keeps npm from hoisting the one that Cashe needs.
     const wanted = [...(await specs(source)), 'commander@2'];
-    await project.run('npm', 'install', '--engine-strict', '--no-audit', ...wanted);
+    await project.run(
+      'npm',
+      'install',
+      '--engine-strict',
+      '--no-audit',
+      '--prefer-offline',
+      ...wanted,
+    );
   });
   afterAll(() => {
     source.remove();

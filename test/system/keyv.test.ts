@@ -14,7 +14,14 @@ beforeAll(async () => {
   const tarballs = (await project.pack()).filter((path) =>
     /cashe-(client|codec|keyv|proto)-[^/]*$/.test(path),
   );
-  await project.run('npm', 'install', '--ignore-scripts', '--no-audit', ...tarballs);
+  await project.run(
+    'npm',
+    'install',
+    '--ignore-scripts',
+    '--no-audit',
+    '--prefer-offline',
+    ...tarballs,
+  );
   cluster = await ClusterProcess.start();
 });
 

@@ -1,8 +1,3 @@
-// Real Sentinel and cluster clients must leave a node that fails while they are connected to it.
-// Each worker subscribes to a channel, blocks on a list, and writes what it receives to a key.
-// After the fault, a new token must get through both ways. Needs python3-redis.
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
 import { ClusterProcess, nodeStatus, waitUntil } from '@cashe/bench';
 import { ProxiedMembers } from '@cashe/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
@@ -95,8 +90,7 @@ async function startWorkersOnLeader(names: string[]): Promise<number> {
 }
 
 beforeAll(async () => {
-  cpSync(join(__dirname, 'redis-libraries'), project.directory, { recursive: true });
-  await project.run('npm', 'ci', '--omit=optional', '--prefer-offline');
+  await project.installRedisLibraries();
 });
 afterEach(stopWorkers);
 afterAll(() => project.remove());

@@ -69,8 +69,7 @@ async function redisUrlOf({ clientAddress }: { clientAddress: string }): Promise
 }
 
 beforeAll(async () => {
-  cpSync(join(__dirname, 'redis-libraries'), project.directory, { recursive: true });
-  const installed = project.run('npm', 'ci', '--omit=optional', '--prefer-offline');
+  const installed = project.installRedisLibraries();
   const started = startCluster();
   // If one fails, the other must end before the cleanup.
   await Promise.allSettled([installed, started]);

@@ -1,8 +1,3 @@
-// Unchanged applications check their results while three real nodes grow to six and shrink again.
-// redis-libraries/scaling/main.js runs them. Needs what redis-workloads.test.ts needs.
-// SCENARIOS='rq|django' selects applications by file name, and must include a cache.
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
 import { balanced, ClusterProcess, nodeStatus, shrinkTo } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { casheCommand } from './support/example-cluster.js';
@@ -19,8 +14,7 @@ let cluster: ClusterProcess;
 let applications: Scenario;
 
 beforeAll(async () => {
-  cpSync(join(__dirname, 'redis-libraries'), project.directory, { recursive: true });
-  await project.run('npm', 'ci', '--omit=optional', '--prefer-offline');
+  await project.installRedisLibraries();
   cluster = await ClusterProcess.start({
     args: ['--redisaddr=127.0.0.1:0', `--max-bytes=${CACHE_KIB}KiB`, '--eviction=volatile-lru'],
     config: { limits: { call_deadline_ms: timeoutMs } },

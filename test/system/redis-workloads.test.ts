@@ -1,10 +1,3 @@
-// Runs applications at sizes that need long commands and large payloads, against a follower of
-// three real nodes with default settings. Each workload is a program that checks its own results.
-// Meanwhile another client keeps counting, and must see no error.
-//
-// Needs what redis-libraries.test.ts needs, Debian's ruby-activesupport, ruby-redis and
-// php-symfony-cache, and a Python with Celery, RQ and Django whose `celery` is on the PATH.
-import { cpSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { ClusterProcess, nodeStatus, waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -70,10 +63,9 @@ async function countDuring(client: RespClient, work: Promise<unknown>): Promise<
 }
 
 beforeAll(async () => {
-  cpSync(join(__dirname, 'redis-libraries'), project.directory, { recursive: true });
   const celery = await project.run('sh', '-c', 'command -v celery');
   interpreters['.py'] = join(dirname(celery.trim()), 'python');
-  await project.run('npm', 'ci', '--omit=optional', '--prefer-offline');
+  await project.installRedisLibraries();
   // Only the time limits are not the defaults, because tests must pass on a busy machine.
   const limits = { call_deadline_ms: timeoutMs };
   const config = { cache: { max_command_ms: timeoutMs }, limits, raft };

@@ -1,6 +1,6 @@
 /** Temporary npm projects outside the checkout, as a user would have them. */
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
@@ -43,6 +43,22 @@ export class Project {
   async pack(): Promise<string[]> {
     const paths = await this.run('node', join(repository, 'scripts/pack.mjs'), 'tarballs');
     return paths.trim().split('\n');
+  }
+
+  /** Copies redis-libraries/ into this project. Its packages are installed once for all tests. */
+  async installRedisLibraries(): Promise<void> {
+    cpSync(join(__dirname, '../redis-libraries'), this.directory, { recursive: true });
+    const shared = join(repository, '.tsbuild/redis-libraries');
+    mkdirSync(shared, { recursive: true });
+    const script = `
+      if ! cmp -s package-lock.json "$0/installed"; then
+        rm -f "$0/installed"
+        cp .npmrc package.json package-lock.json "$0"
+        (cd "$0" && npm ci --omit=optional --prefer-offline)
+        cp package-lock.json "$0/installed"
+      fi
+      ln -s "$0/node_modules" node_modules`;
+    await this.run('flock', shared, 'sh', '-ec', script, shared);
   }
 
   remove(): void {
