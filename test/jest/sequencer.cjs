@@ -1,27 +1,28 @@
-// Starts the slowest test files first, so that none of them runs alone at the end. Jest orders
-// files by their duration in the previous run, which a fresh clone does not know.
+// Orders the test files. Slow files start early, so that none of them runs alone at the end. Files
+// that run clusters are spread out between the others: heartbeats and background load cost CPU time
+// for as long as a cluster lives, so clusters that slow each other down also do more work.
 const { default: Sequencer } = require('@jest/test-sequencer');
 
-/** Files that match an earlier pattern start earlier. Jest orders the rest. */
-const slowest = [
-  /\/test\/system\/install\./,
-  // The other system tests run alongside the installation, which mostly uses one core.
-  /\/system\//,
-  /\/(chaos|rolling-upgrade)\.long\./,
-  // These use one core each, which leaves the other to the chaos test's processes.
-  /\/(seeds|conformance|packaging|public-surface|earlier-releases|code-blocks)\.long\./,
-  /\/test\/processes\/(recover|membership|grow-and-shrink)[^/]*\.long\./,
-  /\/test\/processes\/|\/(fuzz-tls|exact-lru|joining-node)\.long\./,
-  /\/test\/(tidy|raft-citations|gen)\.test\./,
+/** The files of each kind are spread evenly over this first share of the run. */
+const kinds = [
+  [/\/(start|tidy|raft-citations|gen)\.test\./, 0],
+  [/\/(chaos|rolling-upgrade|grow-and-shrink|redis-(workloads|scaling|failover))\./, 0.75],
+  [/\/(install|keyv|seeds|conformance|packaging|earlier-releases|genesis|value-limit)\./, 0.6],
+  [/\/(system|processes|compatibility)\/|\/(code-blocks|fuzz-tls|exact-lru|joining-node)\./, 0.85],
+  [/./, 1],
 ];
 
-function rank({ path }) {
-  const index = slowest.findIndex((pattern) => pattern.test(path));
-  return index < 0 ? slowest.length : index;
-}
+const kindOf = ({ path }) => kinds.find(([pattern]) => pattern.test(path));
 
 module.exports = class extends Sequencer {
   sort(tests) {
-    return super.sort(tests).sort((a, b) => rank(a) - rank(b));
+    // Jest orders files by their duration in the previous run, or else by their size.
+    const sorted = super.sort(tests);
+    const placed = kinds.flatMap((kind) => {
+      const [, share] = kind;
+      const files = sorted.filter((test) => kindOf(test) === kind);
+      return files.map((test, at) => ({ test, place: (share * at) / files.length }));
+    });
+    return placed.sort((a, b) => a.place - b.place).map(({ test }) => test);
   }
 };
