@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { repositoryRoot } from '../processes/support/server-process.js';
+import { casheCommand, repositoryRoot } from '../processes/support/server-process.js';
 
 const commits: Record<string, string> = JSON.parse(
   readFileSync(join(__dirname, 'releases.json'), 'utf8'),
@@ -21,4 +21,5 @@ export function builtRelease(release: string): string {
   return execFileSync(process.execPath, args, { encoding: 'utf8', stdio: 'pipe' }).trim();
 }
 
-export const commandOf = (checkout: string): string => join(checkout, 'packages/cli/bin/cashe.mjs');
+export const commandOf = (checkout: string): string =>
+  checkout === repositoryRoot ? casheCommand : join(checkout, 'packages/cli/bin/cashe.mjs');

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Subprocess, waitUntil } from '@cashe/bench';
 
 export const repositoryRoot: string = join(__dirname, '../../..');
-/** The variable names the command of another release, such as one that records a fixture. */
+/** The variable names another build, such as the output of bundle-command.mjs. */
 export const casheCommand: string =
   process.env['TEST_CASHE_COMMAND'] ?? join(repositoryRoot, 'packages/cli/bin/cashe.mjs');
 export const launcherCommand: string = join(repositoryRoot, 'packages/cli/bin/local-cluster.mjs');

@@ -32,9 +32,9 @@ interface Run {
 }
 
 // These paths resolve from both src/ (in tests) and dist/.
-export const ownCommand: string = fileURLToPath(
-  new URL('../../../../packages/cli/bin/cashe.mjs', import.meta.url),
-);
+export const ownCommand: string =
+  process.env['TEST_CASHE_COMMAND'] ??
+  fileURLToPath(new URL('../../../../packages/cli/bin/cashe.mjs', import.meta.url));
 const probeUrl = new URL('../../dist/cluster/node-probe.js', import.meta.url).href;
 /** Generous, because the process may first run a full GC on a busy machine. */
 const usageTimeoutMs = 60_000;

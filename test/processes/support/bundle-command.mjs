@@ -1,0 +1,36 @@
+// Bundles the built `cashe` command and prints the bundle's path, for TEST_CASHE_COMMAND.
+//
+// Node.js spends most of a node's start on finding and linking 1,400 modules, and the slow tests
+// start hundreds of nodes. Workers and data files are still read from their usual places.
+import { readFileSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { build } from 'esbuild';
+
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+const outdir = join(root, '.tsbuild/command');
+
+function withOwnLocation({ path }) {
+  const contents = readFileSync(path, 'utf8')
+    .replaceAll('import.meta.url', () => JSON.stringify(pathToFileURL(path)))
+    .replace(/\b__dirname\b/g, () => JSON.stringify(dirname(path)));
+  return { contents };
+}
+
+rmSync(outdir, { recursive: true, force: true });
+await build({
+  entryPoints: [join(root, 'packages/server/bin/cashe.mjs')],
+  outdir,
+  bundle: true,
+  splitting: true,
+  format: 'esm',
+  platform: 'node',
+  ignoreAnnotations: true,
+  banner: {
+    js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);",
+  },
+  plugins: [
+    { name: 'locations', setup: ({ onLoad }) => onLoad({ filter: /\.[cm]?js$/ }, withOwnLocation) },
+  ],
+});
+console.log(join(outdir, 'cashe.js'));
