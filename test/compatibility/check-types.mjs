@@ -3,7 +3,7 @@
 //   node test/compatibility/check-types.mjs RELEASE_DIRECTORY CURRENT_DIRECTORY
 //
 // It writes one line of code for each way to use each public function, method and property of the
-// release, keeps the lines that compile there, and prints as JSON those that no longer do.
+// release, and prints as JSON the lines that compile there but no longer do.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -20,6 +20,8 @@ const packages = ['client', 'server', 'testing', 'keyv', 'raft'].filter((name) =
 
 /** These members, and the constructors of these classes, are marked `@internal`. */
 const internal = ['Cashe', 'runUnit'];
+
+const SAMPLE_STEP = 23;
 
 const head = [
   ...packages.map((name) => `import * as ${name} from '@cashe/${name}';`),
@@ -41,7 +43,9 @@ function writeProject(home, checkout, lines) {
 /** Maps each line that does not compile to its error. */
 function compile(home, checkout, lines) {
   const args = ['--project', writeProject(home, checkout, lines), '--pretty', 'false'];
-  const options = { encoding: 'utf8', maxBuffer: 2 ** 28 };
+  // Fewer garbage collections in the compiler, which is written in Go.
+  const env = { GOGC: '300', ...process.env };
+  const options = { env, encoding: 'utf8', maxBuffer: 2 ** 28 };
   const { stdout, status } = spawnSync(join(root, 'node_modules/.bin/tsc'), args, options);
   const errors = [...stdout.matchAll(/uses\.mts\((\d+),\d+\): error (.*)/g)];
   // After a syntax error or a failed import, the compiler would not report the other errors.
@@ -164,10 +168,16 @@ function allUses(scratch) {
 const scratch = mkdtempSync(join(root, '.tsbuild/types-'));
 try {
   const candidates = allUses(scratch);
-  const invalid = compile(join(scratch, 'release'), release, candidates);
-  const uses = candidates.filter((line) => !invalid.has(line));
-  const broken = [...compile(join(scratch, 'current'), current, uses)];
-  const report = { candidates: candidates.length, uses: uses.length };
+  const failing = compile(join(scratch, 'current'), current, candidates);
+  // The release only has to judge the failing lines. A sample shows that it accepts most others.
+  const sample = candidates.filter((_, at) => at % SAMPLE_STEP === 0);
+  const invalid = compile(join(scratch, 'release'), release, [...failing.keys(), ...sample]);
+  const broken = [...failing].filter(([line]) => !invalid.has(line));
+  const report = {
+    candidates: candidates.length,
+    uses: candidates.length - invalid.size,
+    validShare: sample.filter((line) => !invalid.has(line)).length / sample.length,
+  };
   console.log(JSON.stringify({ ...report, broken: broken.map((pair) => pair.join(' // ')) }));
 } finally {
   rmSync(scratch, { recursive: true });

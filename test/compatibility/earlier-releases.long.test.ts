@@ -126,10 +126,11 @@ describe.each(releases)('release %s', (release) => {
   });
 
   it('has no use of its declarations that no longer compiles', async () => {
-    const { candidates, uses, broken } = await check('check-types.mjs', home);
+    const { candidates, uses, validShare, broken } = await check('check-types.mjs', home);
     const unexpected = broken.filter((use) => !unservable.some((pattern) => pattern.test(use)));
     expect(unexpected.slice(0, 20)).toEqual([]);
     expect(uses).toBeGreaterThan(Math.max(5000, 0.9 * candidates));
+    expect(validShare).toBeGreaterThan(0.9);
   });
 
   it('has examples that still compile and run', async () => {

@@ -31,8 +31,19 @@ export function variations(parts) {
   return [plain, ...parts.flatMap((part, at) => part.slice(1).map((one) => plain.with(at, one)))];
 }
 
+/** Caches the results by type and depth, because each query is a round trip to the compiler. */
+function cached(describe) {
+  const byType = new WeakMap();
+  return (checker, type, depth = 0) => {
+    if (!byType.has(type)) byType.set(type, []);
+    const byDepth = byType.get(type);
+    byDepth[depth] ??= describe(checker, type, depth);
+    return byDepth[depth];
+  };
+}
+
 /** Expressions that together cover each member of a union and each property of an object. */
-export function valuesOf(checker, type, depth = 0) {
+export const valuesOf = cached((checker, type, depth) => {
   const inner = (one) => valuesOf(checker, one, depth + 1);
   if (type.isUnionType()) {
     const values = unique(type.getTypes().flatMap((one) => valuesOf(checker, one, depth)));
@@ -59,12 +70,12 @@ export function valuesOf(checker, type, depth = 0) {
     const entries = values.map((value, at) => `${properties[at].name}: ${value}`);
     return `{ ${entries.filter((entry) => !entry.endsWith(': undefined')).join(', ')} }`;
   });
-}
+});
 
 const rank = (value) => Number(value === ANY_VALUE);
 
 /** A structural type that a value of `type` must keep satisfying. Unions of literals may grow. */
-export function shapeOf(checker, type, depth = 0) {
+export const shapeOf = cached((checker, type, depth) => {
   const inner = (one) => shapeOf(checker, one, depth + 1);
   if (type.isUnionType()) {
     return `(${unique(type.getTypes().map((one) => shapeOf(checker, one, depth))).join(' | ')})`;
@@ -83,4 +94,4 @@ export function shapeOf(checker, type, depth = 0) {
     return `${one.name}${/undefined|unknown/.test(shape) ? '?' : ''}: ${shape}`;
   });
   return entries.length === 0 ? 'unknown' : `{ ${entries.join('; ')} }`;
-}
+});
