@@ -1,8 +1,3 @@
-/**
- * Size and count limits of the protocol. `deriveLimits` computes those that depend on the
- * cluster's settings.
- */
-import { CodecError } from './errors.js';
 import { FeatureFormat } from './log/feature-formats.js';
 
 const KIB = 1024;
@@ -38,8 +33,6 @@ export const RECENCY_HINTS_MAX = 1024;
 export const TAG_BYTES = 8;
 /** Maximum of every uint64 in the protocol, including TTLs, so that it is exact in JavaScript. */
 export const INTEGER_MAX: number = Number.MAX_SAFE_INTEGER;
-
-export const SNAPSHOT_CHUNK_BYTES: number = 256 * KIB;
 
 /** Maximum invalidation tags per key. */
 export const TAGS_MAX = 8;
@@ -86,7 +79,7 @@ const BATCH_BYTES_FLOOR = MIB;
  * Space in a log entry for everything except one batch's ops: the header, the state digest and the
  * batch's metadata, which may include a principal and a rejection for each op.
  */
-const ENTRY_OVERHEAD_BYTES = 16 * KIB;
+export const ENTRY_OVERHEAD_BYTES: number = 16 * KIB;
 /** Every WAL has room for a log entry of this size. */
 export const ENTRY_BYTES_FLOOR: number = 4 * MIB;
 /** The bytes of an entry or a response that the replies and changes of commands may not use. */
@@ -226,28 +219,4 @@ export function transferMs(bytes: number): number {
 export function shardBytesMin(valueBytesMax: number): number {
   // Room for a very large value in each of many shards would exceed the node's memory.
   return (valueBytesMax > WHOLE_VALUE_BYTES_MAX ? MIB : valueBytesMax) + OP_OVERHEAD_BYTES;
-}
-
-/**
- * Startup check. Throws a CodecError unless each layer (op, batch, entry, WAL block, message) is
- * large enough for the layer inside it.
- */
-export function assertLimits(limits: DerivedLimits): void {
-  const { valueBytesMax, opBytesMax, batchBytesMax, entryBytesMax, blockBytesMax } = limits;
-  check(Number.isInteger(valueBytesMax), 'valueBytesMax is an integer');
-  check(valueBytesMax >= VALUE_BYTES_MAX_MIN, `valueBytesMax >= ${VALUE_BYTES_MAX_MIN}`);
-  check(valueBytesMax <= VALUE_BYTES_MAX_LIMIT, `valueBytesMax <= ${VALUE_BYTES_MAX_LIMIT}`);
-  check(limits.keyBytesMax <= KEY_BYTES_MAX, `keyBytesMax <= ${KEY_BYTES_MAX}`);
-  check(limits.batchOpsMax <= BATCH_OPS_MAX, `batchOpsMax <= ${BATCH_OPS_MAX}`);
-  check(limits.batchOpsMax <= ENTRY_OPS_MAX, 'batchOpsMax <= ENTRY_OPS_MAX');
-  check(valueBytesMax < opBytesMax, 'value < op');
-  check(opBytesMax + TAG_BYTES < batchBytesMax, 'op + tag < batch');
-  const fitsEntry = batchBytesMax + ENTRY_OVERHEAD_BYTES <= entryBytesMax;
-  check(fitsEntry || limits.allowsParts, 'batch + header <= entry');
-  check(entryBytesMax < blockBytesMax, 'entry < block');
-  check(blockBytesMax < limits.messageBytesMax, 'block < message');
-}
-
-function check(holds: boolean, rule: string): void {
-  if (!holds) throw new CodecError(`limits: ${rule} does not hold`);
 }

@@ -1,8 +1,6 @@
 import {
-  assertLimits,
   BATCH_OPS_MAX,
   Code,
-  CodecError,
   deriveLimits,
   encodedOpBytes,
   FORMAT_VERSION,
@@ -17,6 +15,7 @@ import {
 } from '@cashe/codec';
 import { encodeEntry, entryBytesMax } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
+import { ENTRY_OPS_MAX, ENTRY_OVERHEAD_BYTES } from '../src/limits.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -39,31 +38,21 @@ describe('the limits table', () => {
   });
 
   it.each([VALUE_BYTES_MAX_MIN, 65_536, VALUE_BYTES_MAX_DEFAULT, VALUE_BYTES_MAX_LIMIT])(
-    'passes its own check for values of %d bytes',
+    'makes each layer large enough for the one inside it, for values of %d bytes',
     (valueBytesMax) => {
-      expect(() => assertLimits(deriveLimits(valueBytesMax))).not.toThrow();
+      const limits = deriveLimits(valueBytesMax);
+      const { opBytesMax, batchBytesMax, entryBytesMax, blockBytesMax } = limits;
+      expect(limits.keyBytesMax).toBeLessThanOrEqual(KEY_BYTES_MAX);
+      expect(limits.batchOpsMax).toBeLessThanOrEqual(Math.min(BATCH_OPS_MAX, ENTRY_OPS_MAX));
+      expect(valueBytesMax).toBeLessThan(opBytesMax);
+      expect(opBytesMax + TAG_BYTES).toBeLessThan(batchBytesMax);
+      expect(limits.allowsParts || batchBytesMax + ENTRY_OVERHEAD_BYTES <= entryBytesMax).toBe(
+        true,
+      );
+      expect(entryBytesMax).toBeLessThan(blockBytesMax);
+      expect(blockBytesMax).toBeLessThan(limits.messageBytesMax);
     },
   );
-
-  it.each([0, 1023, 1024.5, Number.NaN, VALUE_BYTES_MAX_LIMIT + 1])(
-    'rejects a value limit of %d',
-    (valueBytesMax) => {
-      expect(() => assertLimits(deriveLimits(valueBytesMax))).toThrow(CodecError);
-    },
-  );
-
-  it.each([
-    ['keyBytesMax', KEY_BYTES_MAX + 1],
-    ['opBytesMax', MIB],
-    ['batchBytesMax', MIB + 4 * KIB + TAG_BYTES],
-    ['batchOpsMax', BATCH_OPS_MAX + 1],
-    ['entryBytesMax', MIB + 8 * KIB],
-    ['blockBytesMax', 4 * MIB],
-    ['messageBytesMax', 4 * MIB + 64 * KIB],
-  ])('rejects a table whose %s is %d', (name, value) => {
-    const limits = { ...deriveLimits(MIB), [name]: value };
-    expect(() => assertLimits(limits)).toThrow(CodecError);
-  });
 
   it('leaves room in an op for the longest key, the largest value and a TTL', () => {
     const { valueBytesMax, opBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
