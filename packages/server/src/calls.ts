@@ -13,6 +13,7 @@ export { acceptsConnections } from './net/port-probe.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './system/errors.js';
 export { kindOf, PartialFile } from './system/partial-file.js';
 export { readTextFile, unreadable } from './system/text-file.js';
+export { packageVersion } from './system/version.js';
 export {
   BACKUP_FIRST_LINE,
   BACKUP_FIRST_LINE_WITH_PARTS,

@@ -5,22 +5,19 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import { packageVersion } from '../calls.js';
 import type { Source } from '../config/index.js';
-import type { ClusterActions } from './commands/cluster/cluster-commands.js';
-import type { ConfigActions } from './commands/config/config-command.js';
-import { type IncrementActions, incrementActions } from './commands/keys/increment-command.js';
-import { type KeyActions, keyActions, type OpenKv } from './commands/keys/kv-commands.js';
-import { type ManyActions, manyActions } from './commands/keys/many-commands.js';
-import { type RangeActions, rangeActions } from './commands/keys/range-commands.js';
-import {
-  type TransactionActions,
-  transactionActions,
-} from './commands/keys/transaction-command.js';
-import { type TtlActions, ttlActions } from './commands/keys/ttl-commands.js';
-import { type WatchActions, watchActions } from './commands/keys/watch-command.js';
+import { incrementActions } from './commands/keys/increment-command.js';
+import { keyActions, type OpenKv } from './commands/keys/kv-commands.js';
+import { manyActions } from './commands/keys/many-commands.js';
+import { rangeActions } from './commands/keys/range-commands.js';
+import { transactionActions } from './commands/keys/transaction-command.js';
+import { ttlActions } from './commands/keys/ttl-commands.js';
+import { watchActions } from './commands/keys/watch-command.js';
 import type { RecoverActions } from './commands/offline/recover-command.js';
 import { optimizeEarly } from './commands/serve/early-optimization.js';
 import type { StartNode } from './commands/serve/serve.js';
+import type { OpenCluster } from './connection/cluster-client.js';
 import { escapingIo, type Io, processIo } from './io/io.js';
 import type { Actions } from './program/actions.js';
 import { exitCodes } from './program/exit-codes.js';
@@ -38,13 +35,13 @@ export async function main(argv: readonly string[]): Promise<void> {
     (await import('./commands/serve/v8-relaunch.js')).relaunchWithV8Options();
     return here.serve(...args);
   };
-  process.exit(await runProgram(argv, { ...here, serve }, io, version()));
+  process.exit(await runProgram(argv, { ...here, serve }, io, packageVersion()));
 }
 
 /** Runs a command in this process and resolves to its exit code. Only `serve` exits the process. */
 export function runHere(argv: readonly string[], io: Io): Promise<number> {
   const escaping = escapingIo(io);
-  return runProgram(argv, actions(escaping), escaping, version());
+  return runProgram(argv, actions(escaping), escaping, packageVersion());
 }
 
 /** The command definitions, from which scripts/cli-reference.mjs generates docs/cli.md. */
@@ -52,23 +49,24 @@ export function commandTree(): Promise<Command> {
   return describeCommands(actions(processIo()));
 }
 
-function version(): string {
-  const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(text) as { version: string }).version;
-}
-
 const openKeys: OpenKv = async (options) =>
   (await import('./connection/kv-client.js')).openKv(options);
 
-type KeysHere = KeyActions &
-  ManyActions &
-  TtlActions &
-  RangeActions &
-  WatchActions &
-  IncrementActions &
-  TransactionActions;
-
-function keysHere(io: Io): KeysHere {
+function actions(io: Io): Actions {
+  const access = async () =>
+    (await import('./commands/access/access-actions.js')).accessActions(await admin(), io);
+  const settings = async () =>
+    (await import('./commands/config/config-set-actions.js')).configSetActions(await admin(), io);
+  const backups = async () =>
+    (await import('./commands/backup/backup-actions.js')).backupActions(
+      await admin(),
+      openKeys,
+      io,
+    );
+  const cluster = async () =>
+    (await import('./commands/cluster/cluster-commands.js')).clusterActions(await admin(), io);
+  const config = async () =>
+    (await import('./commands/config/config-command.js')).configActions(process.env, io);
   return {
     ...keyActions(openKeys, io),
     ...manyActions(openKeys, io),
@@ -77,52 +75,23 @@ function keysHere(io: Io): KeysHere {
     ...watchActions(openKeys, io),
     ...incrementActions(openKeys, io),
     ...transactionActions(openKeys, io),
-  };
-}
-
-function actions(io: Io): Actions {
-  const access = async () => {
-    await silence();
-    const [{ accessActions }, { openCluster }] = await Promise.all([
-      import('./commands/access/access-actions.js'),
-      import('./connection/cluster-client.js'),
-    ]);
-    return accessActions(openCluster, io);
-  };
-  const settings = async () => {
-    await silence();
-    const [{ configSetActions }, { openCluster }] = await Promise.all([
-      import('./commands/config/config-set-actions.js'),
-      import('./connection/cluster-client.js'),
-    ]);
-    return configSetActions(openCluster, io);
-  };
-  const backups = async () => {
-    await silence();
-    const [{ backupActions }, { openCluster }, { openKv }] = await Promise.all([
-      import('./commands/backup/backup-actions.js'),
-      import('./connection/cluster-client.js'),
-      import('./connection/kv-client.js'),
-    ]);
-    return backupActions(openCluster, openKv, io);
-  };
-  const config = () => configHere(io);
-  return {
-    ...keysHere(io),
     serve: (flags, configFile) => serveHere(flags, configFile, io),
     dev: async (options) => {
       await silence();
       return (await import('./dev-cluster/local-cluster.js')).runLocalCluster(options);
     },
-    ...clusterHere(io),
-    top: async (options) => {
-      await silence();
-      const [{ top }, { openCluster }] = await Promise.all([
-        import('./commands/top/top.js'),
-        import('./connection/cluster-client.js'),
-      ]);
-      return top(openCluster, io, options);
-    },
+    status: async (options) => (await cluster()).status(options),
+    groups: async (options) => (await cluster()).groups(options),
+    members: async (options) => (await cluster()).members(options),
+    leave: async (id, options) => (await cluster()).leave(id, options),
+    readmit: async (id, options) => (await cluster()).readmit(id, options),
+    cordon: async (id, options) => (await cluster()).cordon(id, options),
+    uncordon: async (id, options) => (await cluster()).uncordon(id, options),
+    move: async (group, from, to, options) => (await cluster()).move(group, from, to, options),
+    split: async (group, into, options) => (await cluster()).split(group, into, options),
+    merge: async (request, options) => (await cluster()).merge(request, options),
+    transfer: async (id, options) => (await cluster()).transfer(id, options),
+    top: async (options) => (await import('./commands/top/top.js')).top(await admin(), io, options),
     backup: async (file, options) => (await backups()).backup(file, options),
     exportRdb: async (file, options) => (await backups()).exportRdb(file, options),
     restore: async (file, options) => (await backups()).restore(file, options),
@@ -153,33 +122,9 @@ function actions(io: Io): Actions {
   };
 }
 
-function clusterHere(io: Io): ClusterActions {
-  const cluster = async (): Promise<ClusterActions> => {
-    await silence();
-    const [{ clusterActions }, { openCluster }] = await Promise.all([
-      import('./commands/cluster/cluster-commands.js'),
-      import('./connection/cluster-client.js'),
-    ]);
-    return clusterActions(openCluster, io);
-  };
-  return {
-    status: async (options) => (await cluster()).status(options),
-    groups: async (options) => (await cluster()).groups(options),
-    members: async (options) => (await cluster()).members(options),
-    leave: async (id, options) => (await cluster()).leave(id, options),
-    readmit: async (id, options) => (await cluster()).readmit(id, options),
-    cordon: async (id, options) => (await cluster()).cordon(id, options),
-    uncordon: async (id, options) => (await cluster()).uncordon(id, options),
-    move: async (group, from, to, options) => (await cluster()).move(group, from, to, options),
-    split: async (group, into, options) => (await cluster()).split(group, into, options),
-    merge: async (request, options) => (await cluster()).merge(request, options),
-    transfer: async (id, options) => (await cluster()).transfer(id, options),
-  };
-}
-
-async function configHere(io: Io): Promise<ConfigActions> {
-  const { configActions } = await import('./commands/config/config-command.js');
-  return configActions(process.env, io);
+async function admin(): Promise<OpenCluster> {
+  await silence();
+  return (await import('./connection/cluster-client.js')).openCluster;
 }
 
 async function verifyHere(io: Io): Promise<Pick<Actions, 'verify'>> {

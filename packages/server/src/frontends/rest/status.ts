@@ -1,10 +1,10 @@
 /** Maps a failure's error code to an HTTP status (RFC 9110, section 15). */
 import {
-  CallError,
   type CallFailure,
   type FailureCode,
   type OutcomeText,
   outcomeTexts,
+  rejectedCall,
 } from '../shared/failure.js';
 
 /** HTTP-only error codes, in addition to those shared by all frontends. */
@@ -22,14 +22,7 @@ type HttpCode =
 export type HttpFailure = CallFailure<FailureCode | HttpCode>;
 
 /** Builds the error for a request rejected for an HTTP-only reason, before it had any effect. */
-export function rejectedByHttp(
-  code: HttpCode,
-  message: string,
-  details?: HttpFailure['details'],
-): CallError<HttpCode> {
-  const failure = { code, outcome: 'notCommitted', message } as const;
-  return new CallError(details === undefined ? failure : { ...failure, details });
-}
+export const rejectedByHttp: typeof rejectedCall<HttpCode> = rejectedCall;
 
 /** A failure as clients see it: internal codes are mapped to those in `publicCodes`. */
 interface PublicFailure {

@@ -15,7 +15,7 @@ import { findOutages, localLayout, metaLayout } from './outages.js';
 import { split } from './split-command.js';
 import { collectStatus, showStatus } from './status-command.js';
 
-export type ClusterActions = Pick<
+type ClusterActions = Pick<
   Actions,
   | 'status'
   | 'groups'
