@@ -1,7 +1,4 @@
-/**
- * @cashe/bench: the cluster launcher, trace replay and exact-LRU model, shared with tools/chaos and
- * the tests.
- */
+/** @cashe/bench: the cluster launcher and helpers that tools/chaos and the tests share. */
 
 export { type ProcessExit, Subprocess } from '@cashe/server/runtime';
 export { CallerProcess } from './caller/caller-process.js';
@@ -33,6 +30,7 @@ export {
   parseCommand,
   runCommand,
   runSubcommand,
+  say,
   UsageError,
   wholeNumber,
   wholeNumbers,
@@ -42,6 +40,3 @@ export { describeMachine, machineText } from './common/machine.js';
 export { grouped, table } from './common/table.js';
 export type { LoadResult } from './load/load.js';
 export { medianRun } from './throughput/measure.js';
-export { LruModel } from './trace/lru-model.js';
-export { type ReplayClient, replay } from './trace/replay.js';
-export { zipfKeys } from './trace/zipf.js';

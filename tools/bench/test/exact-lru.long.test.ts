@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClusterProcess } from '../src/cluster/cluster-process.js';
 import { LruModel } from '../src/trace/lru-model.js';
 import { replay } from '../src/trace/replay.js';
-import { zipfKeys } from '../src/trace/zipf.js';
 import { first } from './support/keys.js';
+import { zipfKeys } from './support/zipf.js';
 
 /** Requests before the leader is killed, and again after. */
 const half = 1_000;

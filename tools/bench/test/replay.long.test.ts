@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { LruModel } from '../src/trace/lru-model.js';
 import { type ReplayClient, replay } from '../src/trace/replay.js';
-import { zipfKeys } from '../src/trace/zipf.js';
 import { first } from './support/keys.js';
+import { zipfKeys } from './support/zipf.js';
 
 const value = new Uint8Array(1);
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { zipfKeys } from '../src/trace/zipf.js';
 import { first } from './support/keys.js';
+import { zipfKeys } from './support/zipf.js';
 
 const options = { seed: 7, keys: 1_000, exponent: 1 };
 

@@ -79,3 +79,7 @@ function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause === undefined ? error.message : `${error.message}: ${messageOf(error.cause)}`;
 }
+
+export function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}

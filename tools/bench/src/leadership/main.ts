@@ -7,7 +7,7 @@ import { connect } from '@cashe/client';
 import { transferLeadership } from '../cluster/cluster-calls.js';
 import { ClusterProcess } from '../cluster/cluster-process.js';
 import type { NodeProcess } from '../cluster/node-process.js';
-import { runCommand } from '../common/command-line.js';
+import { runCommand, say } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import {
   type FaultKind,
@@ -31,10 +31,6 @@ const callTimeoutMs = 10_000;
 const serveTimeoutMs = 60_000;
 
 const signals = { kill: 'SIGKILL', stop: 'SIGSTOP', term: 'SIGTERM', move: 'transfer' } as const;
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
 
 async function run(args: readonly string[]): Promise<number> {
   const options = parseLeadershipOptions(args);

@@ -1,6 +1,7 @@
 /** `npm run bench -- long`: commands that handle a large part of the data, next to Redis. */
+
 import { tmpdir } from 'node:os';
-import { listOf, parseCommand, runCommand, wholeNumber } from '../common/command-line.js';
+import { listOf, parseCommand, runCommand, say, wholeNumber } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
 import { redisVersion } from '../compare/rival-server.js';
@@ -30,7 +31,6 @@ const header = [
   ...['Redis CPU', 'Leader CPU', 'Follower CPU'],
 ];
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
 const msOf = ({ rate }: Sample): number => 1000 / rate;
 
 /** Replaces the server's data with that of the case. */

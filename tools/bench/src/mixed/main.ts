@@ -1,11 +1,12 @@
 /**
  * `npm run bench -- mixed`: measures how concurrent large values affect the latency of small ones.
  */
+
 import { loadavg, tmpdir } from 'node:os';
 import { CallerProcess } from '../caller/caller-process.js';
 import { type CallerOp, callerOps } from '../caller/messages.js';
 import { ClusterProcess } from '../cluster/cluster-process.js';
-import { runCommand } from '../common/command-line.js';
+import { runCommand, say } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, table } from '../common/table.js';
 import type { LoadResult } from '../load/load.js';
@@ -21,10 +22,6 @@ interface Beside {
   readonly by: CallerProcess;
   readonly name: string;
 }
-
-const say = (text: string): void => {
-  process.stdout.write(`${text}\n`);
-};
 
 async function run(args: readonly string[]): Promise<number> {
   const options = parseMixedOptions(args);

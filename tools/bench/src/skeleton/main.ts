@@ -2,10 +2,17 @@
  * `npm run bench -- skeleton`: compares Cashe with a "skeleton" that does only the same networking
  * and fsyncs, to show how much overhead is left to optimize.
  */
+
 import { loadavg, tmpdir } from 'node:os';
 import { ClusterProcess } from '../cluster/cluster-process.js';
 import type { ProcessUsage } from '../cluster/node-probe.js';
-import { parseCommand, runCommand, wholeNumber, wholeNumbers } from '../common/command-line.js';
+import {
+  parseCommand,
+  runCommand,
+  say,
+  wholeNumber,
+  wholeNumbers,
+} from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, table } from '../common/table.js';
 import type { LoadResult } from '../load/load.js';
@@ -35,10 +42,6 @@ interface Measurements {
  * compiler uses about 20 % of the CPU.
  */
 const warmUpRounds = 3;
-
-const say = (text: string): void => {
-  process.stdout.write(`${text}\n`);
-};
 
 async function run(args: readonly string[]): Promise<number> {
   const options = parseSkeletonOptions(args);

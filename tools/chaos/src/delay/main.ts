@@ -15,6 +15,7 @@ import {
   machineText,
   medianRun,
   runCommand,
+  say,
   table,
 } from '@cashe/bench';
 import type { Network } from '../proxy/network.js';
@@ -28,10 +29,6 @@ const head = ['op', 'callers', 'ops/s', 'delayed', 'ratio', 'p50 ms', 'delayed',
 const trips = 51;
 
 type Run = LoadResult & { readonly opsPerSecond: number };
-
-const say = (text: string): void => {
-  process.stdout.write(`${text}\n`);
-};
 
 async function run(args: readonly string[]): Promise<number> {
   const options = parseDelayOptions(args);

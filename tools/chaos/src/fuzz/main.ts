@@ -1,7 +1,7 @@
 /** `npm run chaos -- fuzz`: sends malformed input to every port of a local cluster. */
 
 import { randomInt } from 'node:crypto';
-import { parseCommand, runCommand, wholeNumber } from '@cashe/bench';
+import { parseCommand, runCommand, say, wholeNumber } from '@cashe/bench';
 import { tlsFrom } from './fuzz-cluster.js';
 import { type FuzzResult, runFuzz } from './fuzz-run.js';
 
@@ -10,10 +10,6 @@ const parentDir = './data/fuzz';
 const interruptedCode = 130;
 
 const mib = 2 ** 20;
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
 
 async function run(args: readonly string[]): Promise<number> {
   const command = parseFuzzCommand(args);

@@ -16,6 +16,7 @@ import {
   parseCommand,
   removeMember,
   runCommand,
+  say,
   table,
   waitForMembers,
   wholeNumber,
@@ -41,10 +42,6 @@ const MIB = 2 ** 20;
 
 const keyCount = 10_000;
 const writtenValue = 'x'.repeat(64);
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
 
 async function run(args: readonly string[]): Promise<number> {
   const { values } = parseCommand({

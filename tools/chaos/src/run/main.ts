@@ -1,7 +1,7 @@
 /**
  * `npm run chaos`: injects faults into a cluster of real processes and checks the client history.
  */
-import { runCommand } from '@cashe/bench';
+import { runCommand, say } from '@cashe/bench';
 import { checkHistory } from '../check/check-history.js';
 import { runChaos } from './chaos-run.js';
 import { chaosUsage, parseChaosCommand } from './options.js';
@@ -11,10 +11,6 @@ import { readHistory } from './run-files.js';
 const parentDir = './data/chaos';
 /** The shell convention: 128 + SIGINT. */
 const interruptedCode = 130;
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
 
 async function run(args: readonly string[]): Promise<number> {
   const command = parseChaosCommand(args);
