@@ -61,9 +61,13 @@ const sessionBodies = {
   messages: {
     ClientHello: {
       kind: 'hello',
-      fields: { protocolVersions: { acceptsUnpacked: true }, acceptsLargeMessages: omittedIfZero },
+      fields: {
+        protocolVersions: { acceptsUnpacked: true },
+        acceptsLargeMessages: omittedIfZero,
+        knowsKeyGroups: omittedIfZero,
+      },
     },
-    WriteBatch: { kind: 'write', fields: { traceparent } },
+    WriteBatch: { kind: 'write', fields: { traceparent, ignoresKeyGroups: omittedIfZero } },
     ReadBatch: {
       kind: 'read',
       fields: { traceparent, consistency: { decode: 'readConsistency' } },

@@ -303,6 +303,7 @@ export interface ClientHello {
   readonly clientName: string;
   /** Whether the client accepts messages of up to MESSAGE_BYTES_LIMIT. */
   readonly acceptsLargeMessages?: boolean;
+  readonly knowsKeyGroups?: boolean;
 }
 export interface WriteBatch {
   readonly kind: 'write';
@@ -315,6 +316,8 @@ export interface WriteBatch {
   readonly ops: Uint8Array;
   /** Trace context of the client's span, if sampled. It is never written to the Raft log. */
   readonly traceparent?: string;
+  /** The cluster has key groups, but the client routes by the plain hash of each key. */
+  readonly ignoresKeyGroups?: boolean;
   /**
    * Within one process only: each op's commands, if they are at hand. A leader in that process
    * uses them in place of the op's value, which may be a blank; see `blankFor`.

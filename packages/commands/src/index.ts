@@ -31,7 +31,7 @@ export {
   isReadOnlyUnit,
   type RequestBudget,
 } from './evaluate/evaluator.js';
-export { firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
+export { fansOut, firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
 export {
   exceedsTime,

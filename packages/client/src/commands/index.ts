@@ -27,4 +27,5 @@ export { awaitApplied } from './routing/across-shards.js';
 export { mayRunAcross, runUnit, spansShards } from './routing/driver.js';
 export { sendUnit, type UnitSettings } from './routing/send-unit.js';
 export type { CommandTraits, Routing, Shards } from './routing/shards.js';
+export { runPerShard } from './routing/split-keys.js';
 export { UnitRunner } from './unit-runner.js';

@@ -153,6 +153,7 @@ export class NodeLink {
       clusterId: this.#context.clusterId(),
       clientName: options.clientName,
       acceptsLargeMessages: true,
+      knowsKeyGroups: true,
     });
   }
 

@@ -29,6 +29,7 @@ import {
 } from '@cashe/commands';
 import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
+import { ClearStarts } from '../context/clear-starts.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
@@ -58,6 +59,7 @@ interface CommandsOwner extends ReplicaView {
 }
 
 export class ReplicaCommands {
+  readonly clears: ClearStarts;
   readonly keyChanges: KeyChanges;
   readonly keyFeed: KeyFeed;
   #wasSettled = false;
@@ -76,6 +78,7 @@ export class ReplicaCommands {
     this.#replica = replica;
     this.#context = context;
     this.#slotCount = replica.store.slots.count;
+    this.clears = new ClearStarts(replica);
     this.keyChanges = new KeyChanges(() => replica.store);
     this.keyFeed = new KeyFeed(replica, this.keyChanges);
     this.#watches = new WatchRegistry(replica, this.keyChanges, context.config.payloadBytesDefault);

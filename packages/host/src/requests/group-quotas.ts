@@ -4,6 +4,7 @@ import type { StateMachine } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
 import { SessionQuotas } from '../access/session-quotas.js';
 import type { Replica } from '../replica/replica.js';
+import { HashRoutedWrites } from './hash-routed-writes.js';
 
 /** Deadline for proposing the eviction of an idle session. No client waits for the result. */
 const EVICTION_MS = 1000;
@@ -12,6 +13,7 @@ export class GroupQuotas {
   readonly writeBatches: Quotas;
   readonly writeBytes: Quotas;
   readonly sessionCalls: Quotas;
+  readonly hashRouted: HashRoutedWrites;
   readonly #replica: Replica;
   readonly #nowMs: () => number;
   /** Weak, so that it does not keep a replaced state machine in memory. */
@@ -21,6 +23,7 @@ export class GroupQuotas {
     const { config } = replica;
     this.#replica = replica;
     this.#nowMs = nowMs;
+    this.hashRouted = new HashRoutedWrites(replica);
     this.writeBatches = new Quotas('writeBatches', () => config.proposalsMax);
     this.writeBytes = new Quotas('writeBytes', () => config.proposalBytesMax);
     this.sessionCalls = new Quotas('sessionCalls', () => config.sessionCallsMax);

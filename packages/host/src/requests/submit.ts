@@ -89,8 +89,12 @@ export function submitWrite(
   // Reject a fully forbidden batch without a log entry. The exception is a session that a node
   // shares among many clients (empty address): the batch's sequence number must reach the log, or
   // the gap would stall them all.
-  if (isForbidden && origin.address !== '') rejectForbidden(replica, quotas, write);
-  else queueWrite(replica, quotas, write, rejectedCount);
+  if (isForbidden && origin.address !== '') {
+    rejectForbidden(replica, quotas, write);
+    return;
+  }
+  const routed = batch.ignoresKeyGroups ? quotas.hashRouted.route(write) : write;
+  queueWrite(replica, quotas, routed, routed.rejections.length + deniedCount);
 }
 
 /**

@@ -176,7 +176,8 @@ export function withSlots(
       : encodeScanPage({ ...decodeScanPage(result.value), slots });
   if (kind !== 'clear' || keys.arePlain || count === SLOT_COUNT) return { ...result, value };
   // An SDK without key groups would compare a key's revision with that of the wrong shard, and
-  // might spare the key. It gets a limit that spares none, and newer SDKs read `version`.
+  // might spare the key. It gets a limit that spares none, and the leader leaves out the newer
+  // keys. Other SDKs read `version`.
   return { ...result, value, revision: INTEGER_MAX, version: result.revision };
 }
 

@@ -15,6 +15,7 @@ export function readClientHello(reader: WireReader): ClientHello {
   let clusterId$: string = '';
   let clientName$: string = '';
   let acceptsLargeMessages$: boolean | undefined;
+  let knowsKeyGroups$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -32,6 +33,9 @@ export function readClientHello(reader: WireReader): ClientHello {
       case 64:
         acceptsLargeMessages$ = reader.bool();
         break;
+      case 72:
+        knowsKeyGroups$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -44,6 +48,7 @@ export function readClientHello(reader: WireReader): ClientHello {
     clientName: clientName$,
   };
   if (acceptsLargeMessages$) message.acceptsLargeMessages = acceptsLargeMessages$;
+  if (knowsKeyGroups$) message.knowsKeyGroups = knowsKeyGroups$;
   return message;
 }
 
@@ -53,6 +58,9 @@ export function writeClientHello(writer: WireWriter, message: ClientHelloInput):
   writer.string(3, message.clientName);
   if (message.acceptsLargeMessages !== undefined) {
     writer.bool(8, message.acceptsLargeMessages);
+  }
+  if (message.knowsKeyGroups !== undefined) {
+    writer.bool(9, message.knowsKeyGroups);
   }
 }
 
@@ -66,6 +74,7 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
   let remainingMs$: number = 0;
   let ops$: Uint8Array = noBytes;
   let traceparent$: string = '';
+  let ignoresKeyGroups$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -92,6 +101,9 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
       case 66:
         traceparent$ = reader.string();
         break;
+      case 72:
+        ignoresKeyGroups$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -108,6 +120,7 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
     ops: ops$,
   };
   if (traceparent$) message.traceparent = checkedTraceparent(traceparent$);
+  if (ignoresKeyGroups$) message.ignoresKeyGroups = ignoresKeyGroups$;
   return message;
 }
 
@@ -121,6 +134,9 @@ export function writeWriteBatch(writer: WireWriter, message: WriteBatchInput): v
   writer.bytes(7, message.ops);
   if (message.traceparent !== undefined) {
     writer.string(8, message.traceparent);
+  }
+  if (message.ignoresKeyGroups !== undefined) {
+    writer.bool(9, message.ignoresKeyGroups);
   }
 }
 
@@ -584,6 +600,7 @@ interface ClientHello {
   readonly clusterId: string;
   readonly clientName: string;
   acceptsLargeMessages?: boolean;
+  knowsKeyGroups?: boolean;
 }
 
 interface ClientHelloInput {
@@ -591,6 +608,7 @@ interface ClientHelloInput {
   readonly clusterId: string;
   readonly clientName: string;
   readonly acceptsLargeMessages?: boolean | undefined;
+  readonly knowsKeyGroups?: boolean | undefined;
 }
 
 interface WriteBatch {
@@ -603,6 +621,7 @@ interface WriteBatch {
   readonly remainingMs: number;
   readonly ops: Uint8Array;
   traceparent?: ReturnType<typeof checkedTraceparent>;
+  ignoresKeyGroups?: boolean;
 }
 
 const noBytes: Uint8Array = new Uint8Array(0);
@@ -616,6 +635,7 @@ interface WriteBatchInput {
   readonly remainingMs: number;
   readonly ops: Uint8Array;
   readonly traceparent?: ReturnType<typeof checkedTraceparent> | undefined;
+  readonly ignoresKeyGroups?: boolean | undefined;
 }
 
 interface ReadBatch {

@@ -24,6 +24,7 @@ import type { SessionLimits } from '../../config/call-limits.js';
 import type { RejectedCallReason, RejectionReporter } from '../../net/rejections.js';
 import type { BatchObserver } from './batch-observer.js';
 import { type CallFailure, notInCluster } from './failure.js';
+import { HashRoutedCalls } from './hash-routed-calls.js';
 import { withUpgradeAdvice } from './old-clients.js';
 import { ReadConcurrency } from './read-concurrency.js';
 import { SessionWaits } from './session-waits.js';
@@ -85,6 +86,7 @@ type State = 'awaitingHello' | 'open' | 'closed';
 export class SessionStream {
   readonly #options: SessionStreamOptions;
   readonly #helloTimer: TimerHandle;
+  #batchCalls: Pick<Calls, 'read' | 'write'>;
   #state: State = 'awaitingHello';
   #bytesMax = 0;
   #acceptsLargeMessages = false;
@@ -109,7 +111,9 @@ export class SessionStream {
     this.#readConcurrency = new ReadConcurrency(options.limits);
     const { blocked } = options;
     const send = (response: ReadResponse): void => this.#emit(response);
-    this.#waits = blocked && new SessionWaits({ ...options, blocked, send });
+    this.#batchCalls = options.calls;
+    const read: Calls['read'] = (batch, origin, done) => this.#batchCalls.read(batch, origin, done);
+    this.#waits = blocked && new SessionWaits({ ...options, calls: { read }, blocked, send });
     const { helloMs } = options.limits;
     this.#helloTimer = options.scheduler.schedule(helloMs, () => {
       this.#rejected('helloTimeout');
@@ -223,6 +227,12 @@ export class SessionStream {
       scheduler.cancel(this.#helloTimer);
       this.#state = 'open';
       this.#acceptsLargeMessages = client.acceptsLargeMessages === true;
+      if (client.knowsKeyGroups !== true) {
+        // Both came with release 0.4.0.
+        const repeatsEarlyReads = this.#acceptsLargeMessages;
+        const onBug = (error: unknown): void => this.crash(error);
+        this.#batchCalls = new HashRoutedCalls({ calls, repeatsEarlyReads, onBug });
+      }
       // A batch must always fit into the window, unless it is large enough to overdraw it.
       const batchBytesMax = Math.min(hello.limits.batchBytesMax, wholeEntryLimitsMax.batchBytesMax);
       this.#bytesMax = Math.max(limits.bytesMax, batchBytesMax);
@@ -316,7 +326,7 @@ export class SessionStream {
       }
     };
     if (batch.kind === 'write') {
-      calls.write(this.#withinDeadline(batch), origin, respond);
+      this.#batchCalls.write(this.#withinDeadline(batch), origin, respond);
     } else if (batch.kind === 'open') {
       calls.open(this.#withinDeadline(batch), origin, respond);
     } else if (batch.kind === 'close') {
@@ -336,13 +346,13 @@ export class SessionStream {
     // Return in that case, because the outer call's loop will start the next read.
     if (this.#isStartingReads) return;
     this.#isStartingReads = true;
-    const { calls, origin, limits, sink, output } = this.#options;
+    const { origin, limits, sink, output } = this.#options;
     while (sink.bufferedBytes <= limits.outputPauseBytes && output?.isWaiting !== true) {
       const read = this.#waitingReads[0];
       if (read === undefined || !this.#readConcurrency.hasRoom(bytesOf(read.batch))) break;
       this.#waitingReads.shift();
       this.#readConcurrency.begun(bytesOf(read.batch));
-      calls.read(read.batch, origin, (response) => {
+      this.#batchCalls.read(read.batch, origin, (response) => {
         this.#serveRead(read, response);
         this.#startReads();
       });

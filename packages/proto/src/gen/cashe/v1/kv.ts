@@ -1552,7 +1552,14 @@ export interface ClientHello {
    * The client accepts responses of up to 261 MiB. Otherwise the stream's values are limited to
    * 8 MiB, and a larger result is replaced with an error.
    */
-  acceptsLargeMessages?: boolean | undefined;
+  acceptsLargeMessages?:
+    | boolean
+    | undefined;
+  /**
+   * The client routes by the key groups that WatchTopology sends. Otherwise the node relays reads
+   * of keys that a group has moved, and sets WriteBatch.ignores_key_groups.
+   */
+  knowsKeyGroups?: boolean | undefined;
 }
 
 /** ServerHello identifies the node and sets the stream's limits. */
@@ -1641,6 +1648,8 @@ export interface WriteBatch {
    * the log and is ignored for deduplication.
    */
   traceparent: string;
+  /** Set by the node that receives the batch; see ClientHello.knows_key_groups. */
+  ignoresKeyGroups?: boolean | undefined;
 }
 
 /** ReadBatch is a batch of reads; never logged. */
@@ -10682,7 +10691,13 @@ export const SessionResponse: MessageFns<SessionResponse> = {
 };
 
 function createBaseClientHello(): ClientHello {
-  return { protocolVersions: [], clusterId: "", clientName: "", acceptsLargeMessages: undefined };
+  return {
+    protocolVersions: [],
+    clusterId: "",
+    clientName: "",
+    acceptsLargeMessages: undefined,
+    knowsKeyGroups: undefined,
+  };
 }
 
 export const ClientHello: MessageFns<ClientHello> = {
@@ -10702,6 +10717,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     }
     if (message.acceptsLargeMessages !== undefined) {
       writer.uint32(64).bool(message.acceptsLargeMessages);
+    }
+    if (message.knowsKeyGroups !== undefined) {
+      writer.uint32(72).bool(message.knowsKeyGroups);
     }
     return writer;
   },
@@ -10761,6 +10779,14 @@ export const ClientHello: MessageFns<ClientHello> = {
             message.acceptsLargeMessages = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.knowsKeyGroups = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -10795,6 +10821,11 @@ export const ClientHello: MessageFns<ClientHello> = {
         : isSet(object.accepts_large_messages)
         ? globalThis.Boolean(object.accepts_large_messages)
         : undefined,
+      knowsKeyGroups: isSet(object.knowsKeyGroups)
+        ? globalThis.Boolean(object.knowsKeyGroups)
+        : isSet(object.knows_key_groups)
+        ? globalThis.Boolean(object.knows_key_groups)
+        : undefined,
     };
   },
 
@@ -10812,6 +10843,9 @@ export const ClientHello: MessageFns<ClientHello> = {
     if (message.acceptsLargeMessages !== undefined) {
       obj.acceptsLargeMessages = message.acceptsLargeMessages;
     }
+    if (message.knowsKeyGroups !== undefined) {
+      obj.knowsKeyGroups = message.knowsKeyGroups;
+    }
     return obj;
   },
 
@@ -10824,6 +10858,7 @@ export const ClientHello: MessageFns<ClientHello> = {
     message.clusterId = object.clusterId ?? "";
     message.clientName = object.clientName ?? "";
     message.acceptsLargeMessages = object.acceptsLargeMessages ?? undefined;
+    message.knowsKeyGroups = object.knowsKeyGroups ?? undefined;
     return message;
   },
 };
@@ -11306,6 +11341,7 @@ function createBaseWriteBatch(): WriteBatch {
     remainingMs: 0,
     ops: new Uint8Array(0),
     traceparent: "",
+    ignoresKeyGroups: undefined,
   };
 }
 
@@ -11334,6 +11370,9 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     }
     if (message.traceparent !== "") {
       writer.uint32(66).string(message.traceparent);
+    }
+    if (message.ignoresKeyGroups !== undefined) {
+      writer.uint32(72).bool(message.ignoresKeyGroups);
     }
     return writer;
   },
@@ -11415,6 +11454,14 @@ export const WriteBatch: MessageFns<WriteBatch> = {
             message.traceparent = reader.string();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.ignoresKeyGroups = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11445,6 +11492,11 @@ export const WriteBatch: MessageFns<WriteBatch> = {
         : 0,
       ops: isSet(object.ops) ? bytesFromBase64(object.ops) : new Uint8Array(0),
       traceparent: isSet(object.traceparent) ? globalThis.String(object.traceparent) : "",
+      ignoresKeyGroups: isSet(object.ignoresKeyGroups)
+        ? globalThis.Boolean(object.ignoresKeyGroups)
+        : isSet(object.ignores_key_groups)
+        ? globalThis.Boolean(object.ignores_key_groups)
+        : undefined,
     };
   },
 
@@ -11474,6 +11526,9 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     if (message.traceparent !== "") {
       obj.traceparent = message.traceparent;
     }
+    if (message.ignoresKeyGroups !== undefined) {
+      obj.ignoresKeyGroups = message.ignoresKeyGroups;
+    }
     return obj;
   },
 
@@ -11490,6 +11545,7 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     message.remainingMs = object.remainingMs ?? 0;
     message.ops = object.ops ?? new Uint8Array(0);
     message.traceparent = object.traceparent ?? "";
+    message.ignoresKeyGroups = object.ignoresKeyGroups ?? undefined;
     return message;
   },
 };

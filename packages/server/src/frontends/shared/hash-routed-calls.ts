@@ -1,0 +1,130 @@
+/**
+ * The calls of a Session stream whose client ignores key groups. Two keys with one hash slot keep
+ * changing that slot's route, so a read could be redirected forever. The node relays it instead. See
+ * docs/internals/sharding.md#clients-that-ignore-key-groups.
+ */
+import {
+  type Bytes,
+  Code,
+  type CommandWait,
+  decodeCommandWait,
+  decodeOps,
+  type Op,
+  type Origin,
+  type ReadBatch,
+  type ReadResponse,
+  SLOT_COUNT,
+  slotOfKey,
+  type WriteBatch,
+  type WriteResponse,
+  waitIn,
+  wholeEntryLimitsMax,
+} from '@cashe/codec';
+import type { Calls } from '@cashe/host';
+import { NodeShards } from './commands/node-shards.js';
+import { isCrossSlotResult, ReadRelay } from './read-relay.js';
+
+type Respond = (response: ReadResponse) => void;
+
+interface HashRoutedOptions {
+  readonly calls: Pick<Calls, 'deadlineClockMs' | 'hello' | 'read' | 'write'>;
+  /** Whether the client repeats a read if an earlier write to its slot is redirected. */
+  readonly repeatsEarlyReads: boolean;
+  onBug(error: unknown): void;
+}
+
+/** One redirect per slot in this time reaches the client, so that it still learns of migrations. */
+const REDIRECT_INTERVAL_MS = 10_000;
+/** The waiters whose groups are kept. A waiter that misses its cancellation times out. */
+const WAITERS_MAX = 1024;
+
+export class HashRoutedCalls {
+  readonly #options: HashRoutedOptions;
+  readonly #waiterGroups = new Map<Bytes, number>();
+  #nodeShards: NodeShards | undefined;
+  #relaysUntilMs: Float64Array | undefined;
+
+  constructor(options: HashRoutedOptions) {
+    this.#options = options;
+  }
+
+  write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
+    const marked = this.#hasGroups ? { ...batch, ignoresKeyGroups: true } : batch;
+    this.#options.calls.write(marked, origin, done);
+  }
+
+  read(batch: ReadBatch, origin: Origin, done: Respond): void {
+    const { calls } = this.#options;
+    if (!this.#hasGroups) {
+      calls.read(batch, origin, done);
+      return;
+    }
+    const wait = waitIn(batch.ops);
+    if (wait !== undefined) this.#poll(batch, decodeCommandWait(wait), origin, done);
+    else calls.read(batch, origin, (response) => this.#complete(batch, origin, response, done));
+  }
+
+  get #hasGroups(): boolean {
+    return this.#options.calls.hello()?.keyGroups?.isEmpty === false;
+  }
+
+  get #shards(): NodeShards {
+    this.#nodeShards ??= new NodeShards(this.#options.calls);
+    return this.#nodeShards;
+  }
+
+  #complete(batch: ReadBatch, origin: Origin, response: ReadResponse, done: Respond): void {
+    const { calls, onBug, repeatsEarlyReads } = this.#options;
+    const { results } = response;
+    const decoded = results.some((one) => one.code === Code.WRONG_GROUP || isCrossSlotResult(one))
+      ? decodeOps(batch.ops, { kind: 'read', limits: wholeEntryLimitsMax })
+      : undefined;
+    if (decoded?.kind !== 'ops') {
+      done(response);
+      return;
+    }
+    const mayRelay = repeatsEarlyReads || batch.afterSequence === 0;
+    const ops = decoded.ops.map((op, at) => {
+      if (op === undefined || results[at]?.code !== Code.WRONG_GROUP) return op;
+      return mayRelay && this.#wasRedirected(op) ? op : undefined;
+    });
+    new ReadRelay({ calls, shards: this.#shards, origin, batch }, response)
+      .complete(ops)
+      .catch((error: unknown) => {
+        onBug(error);
+        return response;
+      })
+      .then(done)
+      .catch(onBug);
+  }
+
+  #wasRedirected({ key }: Op): boolean {
+    const [slot, nowMs] = [slotOfKey(key), this.#options.calls.deadlineClockMs()];
+    this.#relaysUntilMs ??= new Float64Array(SLOT_COUNT);
+    if (nowMs < this.#relaysUntilMs[slot]!) return true;
+    this.#relaysUntilMs[slot] = nowMs + REDIRECT_INTERVAL_MS;
+    return false;
+  }
+
+  /** Takes the long poll of a blocked command to its keys, and a cancellation to its waiter. */
+  #poll(batch: ReadBatch, wait: CommandWait, origin: Origin, done: Respond): void {
+    const { calls } = this.#options;
+    const groups = this.#waiterGroups;
+    const { database, id, keys } = wait;
+    if (keys.length === 0) {
+      const group = groups.get(id) ?? batch.group;
+      groups.delete(id);
+      calls.read({ ...batch, group }, origin, done);
+      return;
+    }
+    const group = this.#shards.shardOf(this.#shards.slotOf(keys[0], database));
+    const [oldest = ''] = groups.set(id, group).keys();
+    if (groups.size > WAITERS_MAX) groups.delete(oldest);
+    calls.read({ ...batch, group }, origin, (response) => {
+      // During a migration, the client may know better than the node.
+      const isMoved = response.code === Code.WRONG_GROUP && group !== batch.group;
+      if (isMoved && groups.delete(id)) calls.read(batch, origin, done);
+      else done(response);
+    });
+  }
+}

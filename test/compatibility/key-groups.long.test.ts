@@ -1,0 +1,138 @@
+// Released SDKs keep one route per hash slot. Here each slot has keys in three shards.
+import { join } from 'node:path';
+import { ClusterProcess, waitUntil } from '@cashe/bench';
+import { type Cashe, connect } from '@cashe/client';
+import { slotOfKey } from '@cashe/codec';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { builtRelease, releases } from './releases.js';
+
+const timeoutMs = 60_000;
+jest.setTimeout(400_000);
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const [LOW, MIDDLE] = [0, 1].map((third) =>
+  range(99)
+    .map((at) => `k${at}:`)
+    .find((prefix) => Math.floor(slotOfKey(prefix) / 342) === third),
+);
+function inSlot(prefix: string, slot: number): string {
+  for (let at = 0; ; at++) if (slotOfKey(prefix + at) === slot) return prefix + at;
+}
+const KEYS = [1000, 1001].flatMap((slot) => [LOW, MIDDLE, 'k-'].map((one) => inSlot(one, slot)));
+let cluster: ClusterProcess;
+let other: Cashe;
+
+const settled = () =>
+  waitUntil('the migration', 200_000, async () => {
+    return (await other.admin.listMembers({})).splitting === undefined || undefined;
+  });
+
+beforeAll(async () => {
+  const config = { cluster: { key_groups: `${LOW}*, ${MIDDLE}*` } };
+  cluster = await ClusterProcess.start({ config });
+  other = await connect({ endpoints: cluster.endpoints, timeoutMs });
+  await other.admin.splitGroup({ group: 0, into: 3 });
+  await settled();
+});
+beforeEach(() => other.commands.flushall());
+afterAll(async () => {
+  await other?.close();
+  await cluster?.stop('kill');
+});
+
+async function beside(load: () => Promise<unknown>, work: () => Promise<void>): Promise<void> {
+  let isOver = false;
+  const repeat = async () => {
+    while (!isOver) await load();
+  };
+  const end = () => {
+    isOver = true;
+  };
+  await Promise.all([repeat(), work().finally(end)]);
+}
+
+describe.each(releases)('with key groups, the SDK of %s', (release) => {
+  let cashe: Cashe;
+  beforeAll(async () => {
+    const { createRequire } = process.getBuiltinModule('node:module');
+    const sdk = createRequire(join(builtRelease(release), 'package.json'))('@cashe/client');
+    cashe = await sdk.connect({ endpoints: cluster.endpoints, timeoutMs });
+  });
+  afterAll(() => cashe.close());
+  const mset = (keys, value) =>
+    cashe.commands.execute(['MSET', ...keys.flatMap((key) => [key, value(key)])]);
+
+  it('runs commands on many keys', async () => {
+    const many = range(900).map((at) => `${[LOW, MIDDLE, 'k-'][at % 3]}x${at}`);
+    for (const keys of [KEYS, many]) {
+      await mset(keys, String);
+      expect(await cashe.commands.mget(...keys, 'none')).toEqual([...keys, null]);
+      expect(await cashe.getMany(keys)).toEqual(keys);
+      expect(await cashe.commands.exists(...keys)).toBe(keys.length);
+      expect(await cashe.commands.del(...keys)).toBe(keys.length);
+    }
+    expect(await cashe.commands.dbsize()).toBe(0);
+  });
+
+  it('reads values that do not fit into one response', async () => {
+    const values = KEYS.map((key) => key.padEnd(600_000));
+    await other.setMany(KEYS.map((key, at) => ({ key, value: values[at] })));
+    expect(await cashe.getMany(KEYS)).toEqual(values);
+    expect(await cashe.commands.mget(...KEYS)).toEqual(values);
+  });
+
+  it('reads a key while it keeps using others of the slot', async () => {
+    await other.set(KEYS[0], 'v');
+    await beside(
+      () => Promise.all([cashe.get(KEYS[1]), cashe.set(KEYS[2], 'x')]),
+      async () => {
+        for (const _ of range(15)) {
+          expect([await cashe.get(KEYS[0]), await cashe.commands.get(KEYS[0])]).toEqual(['v', 'v']);
+        }
+      },
+    );
+  });
+
+  it('keeps the order of pipelined calls, and fails none', async () => {
+    const counts = async (key) => {
+      for (const done of [0, 3, 6, 9]) {
+        const [first, second, third, read] = await Promise.all([
+          cashe.commands.incr(key),
+          cashe.increment(key),
+          cashe.commands.incr(key),
+          cashe.get(key),
+        ]);
+        expect([first, second.count, third, Number(read)]).toEqual(
+          [1, 2, 3, 3].map((by) => done + by),
+        );
+      }
+    };
+    const tagged = KEYS.map((key) => `{${key}}`);
+    await Promise.all(KEYS.map((key) => cashe.delete(key)));
+    await Promise.all(KEYS.map(counts));
+    await other.commands.del(...KEYS);
+    await beside(
+      () => mset(tagged, String),
+      async () => void (await Promise.all(KEYS.map(counts))),
+    );
+  });
+
+  it('gets elements in blocked pops', async () => {
+    const pops = KEYS.map((key) => cashe.commands.blpop([key], 0));
+    await cashe.commands.dbsize();
+    for (const key of KEYS) await cashe.commands.rpush(key, key);
+    expect(await Promise.all(pops)).toEqual(KEYS.map((key) => ({ key, element: key })));
+  });
+
+  it('clears only the keys that were written before the call', async () => {
+    const old = range(4_500).map((at) => `${at % 9 === 0 ? 'k-' : LOW}${10_000 + at}`);
+    await other.setMany(old.map((key) => ({ key, value: 'old' })));
+    const watch = other.watch({ key: old[1] });
+    await watch.ready;
+    const cleared = cashe.clear({ prefix: 'k' });
+    for await (const _ of watch) break;
+    const newer = range(30).map((at) => `${[LOW, MIDDLE, 'kz'][at % 3]}z${at}`);
+    await other.setMany(newer.map((key) => ({ key, value: 'new' })));
+    await cleared;
+    expect((await other.commands.keys('*')).sort()).toEqual(newer.sort());
+  });
+});
