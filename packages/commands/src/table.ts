@@ -49,6 +49,7 @@ const shardCommand: Command = {
 const stampCommand: Command = {
   ...shardCommand,
   name: STAMP_COMMAND,
+  arity: -1,
   summary: "Returns when a transaction across shards last changed this transaction's keys.",
   reply: 'any',
   run: (context) => context.stamp(),

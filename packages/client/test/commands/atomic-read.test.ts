@@ -20,6 +20,7 @@ function read(passes, known = []) {
       if (!isTransaction) return ['plain'];
       const pass = count++ >> 1;
       const stamp = passes[pass]?.split(', ')[slot].split(' ');
+      if (stamp?.[0] === 'none') return null;
       if (stamp !== undefined) return [stamp, commands[1].slice(1).map(() => pass)];
       const cause = "ERR unknown command 'cashe.stamp', with args beginning with: ";
       return errorReply(`EXECABORT Transaction discarded because of: ${cause}`);
@@ -39,9 +40,18 @@ it('reads again if a transaction may have come between its parts', async () => {
   expect(await read(['1 8 0 1.1, 1 9 0 1.1', '1 9 0 1.1'])).toEqual([1, 1]);
 });
 
-it('runs as a transaction if its keys keep changing', async () => {
-  const passes = [1, 2, 3, 4, 5, 6].map((at) => `1 ${at} ${at} 1.${at}, 2 1 0 `);
-  expect(await read(passes)).toBe('coordinated');
+const CONFLICTS = ['1 1 1 1.1, 2 1 0 ', '1 2 2 1.2, 2 1 0 '];
+const VERSIONS = ['1 9 0 1.3, 2 9 0 1.4', '1 9 0 1.3, 2 9 0 1.4'];
+
+it('uses versions if its keys keep changing, unless slots arrive meanwhile', async () => {
+  expect(await read([...CONFLICTS, ...VERSIONS])).toEqual([3, 3]);
+  const arrived = '1 9 5 1.3, 2 9 0 1.4';
+  expect(await read([...CONFLICTS, arrived, arrived, arrived, arrived])).toEqual([5, 5]);
+  expect(await read([...CONFLICTS, VERSIONS[0], arrived, arrived, arrived])).toEqual([5, 5]);
+});
+
+it('runs as a transaction if a leader never keeps its versions', async () => {
+  expect(await read([...CONFLICTS, ...new Array(28).fill('1 9 0 1.3, none')])).toBe('coordinated');
 });
 
 it('reads without stamps from an older release', async () => {

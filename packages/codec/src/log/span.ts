@@ -52,5 +52,8 @@ export interface ReadStamp {
   readonly span: string;
 }
 
-/** At the start of a transaction, returns its shard and the `ReadStamp` of its keys. */
+/**
+ * At the start of a transaction, returns its shard and the `ReadStamp` of its keys. With arguments,
+ * the leader keeps or returns earlier replies; see host/src/commands/read-versions.ts.
+ */
 export const STAMP_COMMAND = 'cashe.stamp';

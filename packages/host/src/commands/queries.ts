@@ -13,6 +13,7 @@ import type { Evaluator, RequestContext } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongRun } from '../pauses/long-runs.js';
+import { usesVersions } from './read-versions.js';
 import { type ReplicaCommands, requestOf } from './replica-commands.js';
 import type { SharedEvaluator } from './shared-evaluator.js';
 import { BatchBudget } from './work-budget.js';
@@ -82,7 +83,8 @@ export class Queries {
     if (isStuck && this.#longRun === undefined) this.needsLongRun = true;
     this.#commands.makeRoomFor(evaluated.bytes);
     this.#commands.evaluated(request, evaluated.replies.length);
-    return evaluated;
+    if (!usesVersions(request) || this.metUnloggedExpiry) return evaluated;
+    return this.#commands.versions.serve(request, evaluated, this.#commands.nowMs());
   }
 
   /** Serves a `query` op, whose request and result are encoded. */

@@ -35,6 +35,7 @@ import type { LongRun } from '../pauses/long-runs.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
 import { KeyFeed } from './key-feed.js';
 import { LongRead } from './long-read.js';
+import { ReadVersions } from './read-versions.js';
 import { UnitLimit } from './unit-limit.js';
 import { Waiters } from './waiters.js';
 import { WatchRegistry } from './watch-registry.js';
@@ -60,6 +61,7 @@ interface CommandsOwner extends ReplicaView {
 
 export class ReplicaCommands {
   readonly clears: ClearStarts;
+  readonly versions: ReadVersions;
   readonly keyChanges: KeyChanges;
   readonly keyFeed: KeyFeed;
   #wasSettled = false;
@@ -79,6 +81,7 @@ export class ReplicaCommands {
     this.#context = context;
     this.#slotCount = replica.store.slots.count;
     this.clears = new ClearStarts(replica);
+    this.versions = new ReadVersions(replica);
     this.keyChanges = new KeyChanges(() => replica.store);
     this.keyFeed = new KeyFeed(replica, this.keyChanges);
     this.#watches = new WatchRegistry(replica, this.keyChanges, context.config.payloadBytesDefault);
@@ -215,6 +218,7 @@ export class ReplicaCommands {
   /** Called after entries are applied. */
   applied(): void {
     this.waiters.applied();
+    this.versions.applied(this.#loggedEvaluator);
     const { count } = this.#replica.store.slots;
     // A merge may return the slots, and their keys may have changed in the other shard.
     if (count < this.#slotCount)
@@ -227,6 +231,7 @@ export class ReplicaCommands {
     this.staleStepsLeft = STALE_STEPS_PER_TICK;
     this.#watches.tick(nowMs);
     this.waiters.tick(nowMs);
+    this.versions.expire(nowMs);
     this.keyFeed.tick(nowMs);
     const { isSettled } = this.#replica;
     const publishesEvents = isSettled && pubsub?.wantsEvents === true;
@@ -238,6 +243,7 @@ export class ReplicaCommands {
 
   stepDown(): void {
     this.#watches.clear();
+    this.versions.expire(Infinity);
     this.keyFeed.end();
     if (this.#context.commands.pubsub?.wantsEvents === true) this.reportGap();
     this.keyChanges.listen(this.#notify, false);
@@ -260,6 +266,8 @@ export class ReplicaCommands {
     if (Math.abs(offsetMs - this.#wallOffsetMs) > WALL_DRIFT_MS_MAX) this.#wallOffsetMs = offsetMs;
     return this.#wallOffsetMs;
   }
+
+  readonly #loggedEvaluator = (): Evaluator => this.evaluator(0, undefined);
 
   readonly #holdSplits = (): void => this.#context.holdSplits(SplitHold.SPANNED_SLOTS);
 

@@ -1,6 +1,7 @@
 /** Decides which linearizable reads a follower serves itself. It forwards all others. */
 import { type CommandRequest, type DecodedOp, isCommandWait, opRule } from '@cashe/codec';
 import { type Command, commandNamed } from '@cashe/commands';
+import { usesVersions } from '../commands/read-versions.js';
 import { requestOf } from '../commands/replica-commands.js';
 import { CommandRead } from './command-read.js';
 import type { QueuedRead } from './reads.js';
@@ -17,8 +18,9 @@ export function mayFollowerServe(read: QueuedRead | CommandRead): boolean {
   return !read.ops.some((op) => op && isForLeader(op));
 }
 
-function needsLeader({ units }: CommandRequest): boolean {
-  for (const { commands, watches } of units) {
+function needsLeader(request: CommandRequest): boolean {
+  if (usesVersions(request)) return true;
+  for (const { commands, watches } of request.units) {
     if (watches.length > 0) return true;
     for (const args of commands) {
       if (LEADER_GROUPS.has(commandNamed(args[0] ?? '')?.group)) return true;

@@ -6,8 +6,11 @@ import {
   FeatureFormat,
   groupOfKey,
   opFor,
+  unitOf,
 } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
+import { infoOf } from '../../../client/src/commands/command-info.js';
+import { runUnit } from '../../../client/src/commands/routing/driver.js';
 import { execute, multi, query, repliesOf } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
@@ -186,6 +189,22 @@ describe('a transaction across shards', () => {
     expect(count).toBeGreaterThan(3);
   });
 
+  it('takes at most three times the virtual time of one within a shard', async () => {
+    const { sim, client, one } = await start();
+    const countOf = async (sender, op) => {
+      let [count, isOver] = [0, false];
+      const next = () => sender.send(sim.nodes[0], [op], () => isOver || next(count++));
+      next();
+      await sim.time.run(500);
+      isOver = true;
+      await sim.time.run(100);
+      return count;
+    };
+    const within = await countOf(one, execute(multi([`INCR ${IN_1}`, `INCR {${IN_1}}x`])));
+    const across = await countOf(client, coordinated(BOTH));
+    expect(within / across).toBeLessThanOrEqual(3);
+  });
+
   it('leaves a single writer half of its rate', async () => {
     const { sim, client, one } = await start();
     const repeat = (sender, node, op, counter) =>
@@ -207,6 +226,52 @@ describe('a transaction across shards', () => {
     const [, record] = sim.nodes[0].replica.store.nodes();
     Object.assign(record, { formatVersionMax: FeatureFormat.spans - 1 });
     expect(await run(BOTH)).toMatch(/^CROSSSLOT .* upgrade node/);
+  });
+});
+
+describe('an MGET with a transaction between all its parts', () => {
+  async function mget({ sim, one, two, run }, beforePart = async (_: number) => {}) {
+    const keys = [IN_1, IN_2];
+    let parts = 0;
+    let last: Promise<unknown> = Promise.resolve();
+    const send = async (unit, at) => {
+      await beforePart(parts++);
+      while ((await run(BOTH)) === undefined);
+      const op = { ...query(unit), key: keys[at] };
+      return repliesOf(await [one, two][at].read(sim.nodes[0], [op]))[0];
+    };
+    const values = await runUnit(unitOf(['MGET', ...keys]), {
+      isSharded: true,
+      traitsOf: infoOf,
+      slotOf: (key) => keys.indexOf(key),
+      shardOf: (slot) => slot + 1,
+      revisions: new Map(),
+      coordinate: async () => 'coordinated',
+      run: (unit, at) => {
+        last = last.then(() => send(unit, at));
+        return last;
+      },
+    });
+    return { values, passes: parts / 2 };
+  }
+
+  it('finishes in four passes, without the coordinator', async () => {
+    const cluster = await start();
+    expect(await mget(cluster)).toEqual({ values: ['6', '6'], passes: 4 });
+    expect(await mget(cluster)).toEqual({ values: ['14', '14'], passes: 4 });
+  });
+
+  it('starts over if the leader with its versions has not led all the time', async () => {
+    const cluster = await start();
+    const { sim, run } = cluster;
+    const result = await mget(cluster, async (part) => {
+      for (const node of part === 6 ? [sim.nodes[2], sim.nodes[1]] : []) {
+        await admin(sim, node, { kind: 'transferLeadership', group: 1, nodeId: node.nodeId });
+        await sim.time.run(200);
+        while ((await run(BOTH)) === undefined);
+      }
+    });
+    expect(result).toEqual({ values: ['12', '12'], passes: 6 });
   });
 });
 

@@ -83,8 +83,16 @@ export const spanMutants: readonly Mutant[] = [
     name: 'span-read-sees-half',
     breaks: 'MGET does not check that its parts fit together',
     test: 'reads again if a transaction may have come between its parts',
-    find: 'if (revisions.size < 2) return true;',
-    put: 'if (revisions.size > 0) return true;',
+    find: 'return areUnchanged(stamps, known);',
+    put: 'return areUnchanged([], known);',
+  },
+  {
+    name: 'span-read-skips-version',
+    breaks: 'a contended MGET gets the present state of a shard instead of an earlier one',
+    test: 'finishes in four passes',
+    find: 'decodeReply(version?.reply ?? present)',
+    put: 'decodeReply(present ?? version?.reply)',
+    isSimulated: false,
   },
   {
     name: 'span-backup-passes-cut',

@@ -4,6 +4,7 @@
  */
 import {
   type CommandUnit,
+  compareSpans,
   errorReply,
   errorTextOf,
   type ReadStamp,
@@ -16,58 +17,101 @@ interface Stamp extends ReadStamp {
   readonly shard: number;
 }
 
+type Read = (shards: Shards) => Promise<Reply>;
+
+interface Pass {
+  readonly reply: Reply;
+  readonly stamps: ReadonlyMap<CommandUnit, Stamp>;
+  /** A leader could not keep or return the versions of a part. */
+  readonly lacksVersions: boolean;
+}
+
+/** After a single transaction the second attempt fits. Later ones use versions. */
+const PLAIN_ATTEMPTS = 2;
+
 /**
  * Repeats `read`, which must send single commands, until its parts fit together. Returns undefined
- * if transactions have changed its keys during each of the passes.
+ * if no attempt succeeds, because shards keep changing or the versions exceed their limits.
  */
 export async function readAtomically(
   shards: Shards,
-  passesMax: number,
-  read: (shards: Shards) => Promise<Reply>,
+  attemptsMax: number,
+  read: Read,
 ): Promise<Reply | undefined> {
-  const { revisions } = shards;
   const owners = new Map<number, number>();
   const shardOf = (slot: number): number => owners.get(slot) ?? shards.shardOf(slot);
-  for (let pass = 0; pass < passesMax; pass++) {
-    const known = new Map(revisions);
-    const stamps = new Map<CommandUnit, Stamp>();
-    const run: Shards['run'] = (unit, slot) => runStamped(unit, slot, shards, stamps);
-    const reply = await read({ ...shards, shardOf, run });
-    for (const { revision, shard } of stamps.values()) {
-      revisions.set(shard, Math.max(revision, revisions.get(shard) ?? 0));
+  const routed = { ...shards, shardOf };
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const known = new Map(shards.revisions);
+    const isPlain = attempt < PLAIN_ATTEMPTS;
+    const first = await runPass(routed, read, isPlain ? [] : ['keep']);
+    if (errorTextOf(first.reply) !== undefined) return first.reply;
+    const stamps = [...first.stamps.values()];
+    if (isPlain) {
+      if (hasOneStatePerShard(first) && fitTogether(stamps, known)) return first.reply;
+    } else {
+      const second = await runPass(routed, read, latestSpanOf(stamps));
+      if (areVersionsOf(first, second) && areUnchanged(stamps, known)) return second.reply;
     }
-    if (errorTextOf(reply) !== undefined || fitTogether([...stamps.values()], known)) return reply;
-    for (const [unit, { shard }] of stamps) {
+    for (const [unit, { shard }] of first.stamps) {
       for (const key of keysIn(unit, shards)) owners.set(shards.slotOf(key), shard);
     }
   }
   return undefined;
 }
 
-async function runStamped(
-  unit: CommandUnit,
-  slot: number,
-  shards: Shards,
-  stamps: Map<CommandUnit, Stamp>,
-): Promise<Reply> {
-  const commands = [[STAMP_COMMAND], ...unit.commands];
-  const replies = await shards.run({ commands, isTransaction: true, watches: [] }, slot);
-  const error = errorTextOf(replies)?.replace(ABORTED, '');
-  // While a member has a release without stamps, no transaction spans shards.
-  if (error?.startsWith(`ERR unknown command '${STAMP_COMMAND}'`)) return shards.run(unit, slot);
-  if (error !== undefined) return errorReply(error);
-  const [stamp = null, reply = null] = itemsOf(replies);
-  const [shard = 0, revision = 0, changedAt = 0] = itemsOf(stamp).map(Number);
-  stamps.set(unit, { shard, revision, changedAt, span: String(itemsOf(stamp)[3]) });
-  return reply;
+async function runPass(shards: Shards, read: Read, stampArgs: readonly string[]): Promise<Pass> {
+  const stamps = new Map<CommandUnit, Stamp>();
+  let lacksVersions = false;
+  const run: Shards['run'] = async (unit, slot) => {
+    const commands = [[STAMP_COMMAND, ...stampArgs], ...unit.commands];
+    const replies = await shards.run({ commands, isTransaction: true, watches: [] }, slot);
+    const error = errorTextOf(replies)?.replace(ABORTED, '');
+    // While a member has a release without stamps, no transaction spans shards.
+    if (error?.startsWith(`ERR unknown command '${STAMP_COMMAND}'`)) return shards.run(unit, slot);
+    if (error !== undefined) return errorReply(error);
+    lacksVersions ||= replies === null;
+    if (replies === null) return null;
+    const [stamp = null, reply = null] = itemsOf(replies);
+    const [shard = 0, revision = 0, changedAt = 0] = itemsOf(stamp).map(Number);
+    stamps.set(unit, { shard, revision, changedAt, span: String(itemsOf(stamp)[3]) });
+    shards.revisions.set(shard, Math.max(revision, shards.revisions.get(shard) ?? 0));
+    return reply;
+  };
+  const reply = await read({ ...shards, run });
+  return { reply, stamps, lacksVersions };
+}
+
+/** A transaction within one shard may have come between two parts that it served. */
+function hasOneStatePerShard(pass: Pass): boolean {
+  const stamps = [...pass.stamps.values()];
+  const revisions = new Map(stamps.map(({ shard, revision }) => [shard, revision]));
+  return stamps.every(({ shard, revision }) => revisions.get(shard) === revision);
+}
+
+function fitTogether(stamps: readonly Stamp[], known: ReadonlyMap<number, number>): boolean {
+  if (stamps.every(({ shard }) => shard === stamps[0]!.shard)) return true;
+  if (stamps.every(({ span }) => span !== '' && span === stamps[0]!.span)) return true;
+  return areUnchanged(stamps, known);
 }
 
 /** `known` has a revision that each shard had reached before any part was sent. */
-function fitTogether(stamps: readonly Stamp[], known: ReadonlyMap<number, number>): boolean {
-  const revisions = new Map(stamps.map(({ shard, revision }) => [shard, revision]));
-  // A transaction within one shard may have come between two parts that it served.
-  if (stamps.some(({ shard, revision }) => revisions.get(shard) !== revision)) return false;
-  if (revisions.size < 2) return true;
-  if (stamps.every(({ span }) => span !== '' && span === stamps[0]!.span)) return true;
+function areUnchanged(stamps: readonly Stamp[], known: ReadonlyMap<number, number>): boolean {
   return stamps.every(({ shard, changedAt }) => changedAt <= (known.get(shard) ?? 0));
+}
+
+function latestSpanOf(stamps: readonly Stamp[]): string[] {
+  const spans = stamps.map(({ span }) => {
+    const [term = 0, number = 0] = span.split('.').map(Number);
+    return { term, number };
+  });
+  const { term = 0, number = 0 } = spans.sort(compareSpans).at(-1) ?? {};
+  return [`${term}`, `${number}`];
+}
+
+/** Another reader may have had the same part kept, by a shard to which its slots have moved. */
+function areVersionsOf(kept: Pass, taken: Pass): boolean {
+  if (kept.lacksVersions || taken.lacksVersions || !hasOneStatePerShard(taken)) return false;
+  const arrivals = new Map([...kept.stamps.values()].map((one) => [one.shard, one.changedAt]));
+  return [...taken.stamps.values()].every((one) => arrivals.get(one.shard) === one.changedAt);
 }
