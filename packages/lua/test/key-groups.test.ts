@@ -39,6 +39,13 @@ describe('with one shard', () => {
     expect(seen).toEqual(['a unused b', 'high low']);
   });
 
+  it('a common prefix does not hide a different hash tag', () => {
+    const { server, seen } = observed('q:*');
+    server.run('sunion', 'q:1', 'q:2', 'q:{a}', 'aq:');
+    server.run('sunion', 'x{b}1', 'x{b}2{c}', 'y{b}', 'x{bc}');
+    expect(seen).toEqual(['q:1 a aq:', 'b bc']);
+  });
+
   it('keys to which the caller has no access are not reported', () => {
     const { server, seen } = observed();
     server.authorizer = granting({ read: 'own', write: 'own' });

@@ -24,7 +24,6 @@ export class ForeignSlot {}
 
 /** A command's further keys are learned from its next call. */
 const APART_KEYS_MAX = 128;
-const OPEN_BRACE = 0x7b;
 const REGROUPING = 'TRYAGAIN the key is joining or leaving a key group';
 
 export class KeyScope {
@@ -47,8 +46,9 @@ export class KeyScope {
   /** The latest key, which commands often use several times in a row. */
   #lastKey: Bytes | undefined;
   #lastDatabase = 0;
-  /** The prefix of the first key's group, once a second key has needed it. */
+  /** The first key through its hash tag, or else its group's prefix, once a second key needs it. */
   #prefix: Bytes | undefined;
+  #prefixHasTag = false;
   #hasHashTag = false;
   /** The keys that are not together with the command's first. */
   #apart: UsedKey[] | undefined;
@@ -166,16 +166,30 @@ export class KeyScope {
 
   #observe(key: Bytes, database: number, { groups }: KeyObserver): void {
     if (this.#key === undefined || this.#fansOut) return;
-    const prefix = this.#prefix;
-    if (prefix !== undefined && database === this.#database && isPlainlyUnder(prefix, key)) return;
+    if (database === this.#database && this.#hasPrefix(key)) return;
     const first = hashTag(this.#key);
+    const rule = groups.ruleOf(first, this.#database);
+    if (this.#prefix === undefined) {
+      this.#notePrefix(this.#key, first, rule);
+      if (database === this.#database && this.#hasPrefix(key)) return;
+    }
     const tag = hashTag(key);
     this.#hasHashTag ||= tag === this.#key && key !== tag;
     const group = groups.ruleOf(tag, database)?.group;
-    const rule = groups.ruleOf(first, this.#database);
-    if (rule?.kind === 'prefix') this.#prefix = rule.text;
     const isTogether = (group !== undefined || tag === first) && group === rule?.group;
     if (!isTogether) this.#setApart(tag, database);
+  }
+
+  #notePrefix(key: Bytes, tag: Bytes, rule: ReturnType<KeyGroups['ruleOf']>): void {
+    this.#prefixHasTag = tag.length < key.length;
+    if (this.#prefixHasTag) this.#prefix = key.slice(0, key.indexOf('{') + tag.length + 2);
+    else if (rule?.kind === 'prefix') this.#prefix = rule.text;
+  }
+
+  /** Keys are slices of their request, on which `indexOf` is much faster than a loop. */
+  #hasPrefix(key: Bytes): boolean {
+    if (this.#prefix === undefined || key.indexOf(this.#prefix) !== 0) return false;
+    return this.#prefixHasTag || !key.includes('{');
   }
 
   #setApart(tag: Bytes, database: number): void {
@@ -194,15 +208,4 @@ export class KeyScope {
     const group = family === undefined ? `db=${this.#database}` : groupText(family);
     throw new LimitError(`${CROSS_SLOT}: add the key group '${group}' to cluster.key_groups`);
   }
-}
-
-/** Whether the key has the prefix and no hash tag. */
-function isPlainlyUnder(prefix: Bytes, key: Bytes): boolean {
-  if (key.length < prefix.length) return false;
-  for (let at = 0; at < key.length; at++) {
-    const byte = key.charCodeAt(at);
-    if (byte === OPEN_BRACE) return false;
-    if (at < prefix.length && byte !== prefix.charCodeAt(at)) return false;
-  }
-  return true;
 }
