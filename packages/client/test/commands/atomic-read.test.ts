@@ -1,7 +1,6 @@
-import { errorReply, unitOf } from '@cashe/codec';
+import { errorReply } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { infoOf } from '../../src/commands/command-info.js';
-import { runUnit } from '../../src/commands/routing/driver.js';
+import { mgetAcross } from '../support/driver.js';
 
 /**
  * Reads `a` from shard 1 and `b` from shard 2. A pass has their stamps: the shard, its revision,
@@ -9,23 +8,16 @@ import { runUnit } from '../../src/commands/routing/driver.js';
  */
 function read(passes, known = []) {
   let count = 0;
-  return runUnit(unitOf(['MGET', 'a', 'b']), {
-    isSharded: true,
-    traitsOf: infoOf,
-    slotOf: (key) => 'ab'.indexOf(key),
-    shardOf: (slot) => slot + 1,
-    revisions: new Map(known),
-    coordinate: async () => 'coordinated',
-    run: async ({ commands, isTransaction }, slot) => {
-      if (!isTransaction) return ['plain'];
-      const pass = count++ >> 1;
-      const stamp = passes[pass]?.split(', ')[slot].split(' ');
-      if (stamp?.[0] === 'none') return null;
-      if (stamp !== undefined) return [stamp, commands[1].slice(1).map(() => pass)];
-      const cause = "ERR unknown command 'cashe.stamp', with args beginning with: ";
-      return errorReply(`EXECABORT Transaction discarded because of: ${cause}`);
-    },
-  });
+  const run = async ({ commands, isTransaction }, slot) => {
+    if (!isTransaction) return ['plain'];
+    const pass = count++ >> 1;
+    const stamp = passes[pass]?.split(', ')[slot].split(' ');
+    if (stamp?.[0] === 'none') return null;
+    if (stamp !== undefined) return [stamp, commands[1].slice(1).map(() => pass)];
+    const cause = "ERR unknown command 'cashe.stamp', with args beginning with: ";
+    return errorReply(`EXECABORT Transaction discarded because of: ${cause}`);
+  };
+  return mgetAcross(['a', 'b'], run, known);
 }
 
 it('reads once if no transaction is new, or all shards have the same one', async () => {

@@ -6,11 +6,9 @@ import {
   FeatureFormat,
   groupOfKey,
   opFor,
-  unitOf,
 } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
-import { infoOf } from '../../../client/src/commands/command-info.js';
-import { runUnit } from '../../../client/src/commands/routing/driver.js';
+import { mgetAcross } from '../../../client/test/support/driver.js';
 import { execute, multi, query, repliesOf } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
@@ -240,17 +238,9 @@ describe('an MGET with a transaction between all its parts', () => {
       const op = { ...query(unit), key: keys[at] };
       return repliesOf(await [one, two][at].read(sim.nodes[0], [op]))[0];
     };
-    const values = await runUnit(unitOf(['MGET', ...keys]), {
-      isSharded: true,
-      traitsOf: infoOf,
-      slotOf: (key) => keys.indexOf(key),
-      shardOf: (slot) => slot + 1,
-      revisions: new Map(),
-      coordinate: async () => 'coordinated',
-      run: (unit, at) => {
-        last = last.then(() => send(unit, at));
-        return last;
-      },
+    const values = await mgetAcross(keys, (unit, at) => {
+      last = last.then(() => send(unit, at));
+      return last;
     });
     return { values, passes: parts / 2 };
   }

@@ -8,7 +8,7 @@ import { readAtomically } from './atomic-read.js';
 import { isCrossSlot, keysIn, type Shards } from './shards.js';
 import { runPerShard } from './split-keys.js';
 
-/** A contended read that is too large for the leaders to keep its versions runs as a transaction. */
+/** A contended read whose versions the leaders cannot keep runs as a transaction. */
 const ATTEMPTS_MAX = 16;
 /** A caller that may not write cannot do so. Its deadline normally ends its attempts first. */
 const READER_ATTEMPTS_MAX = 1_000;

@@ -1,7 +1,7 @@
 /**
  * The calls of a Session stream whose client ignores key groups. Two keys with one hash slot keep
- * changing that slot's route, so a read could be redirected forever. The node relays it instead. See
- * docs/internals/sharding.md#clients-that-ignore-key-groups.
+ * changing that slot's route, so a read could be redirected forever. The node relays it instead.
+ * See docs/internals/sharding.md#clients-that-ignore-key-groups.
  */
 import {
   type Bytes,

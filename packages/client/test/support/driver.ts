@@ -1,0 +1,17 @@
+/** Runs a command through the SDK's driver, where each of its keys has a shard of its own. */
+import { unitOf } from '@cashe/codec';
+import { infoOf } from '../../src/commands/command-info.js';
+import { runUnit } from '../../src/commands/routing/driver.js';
+
+/** `run` gets each part and the position of its key. `known` has the revisions seen before. */
+export function mgetAcross(keys, run, known = []) {
+  return runUnit(unitOf(['MGET', ...keys]), {
+    isSharded: true,
+    traitsOf: infoOf,
+    slotOf: (key) => keys.indexOf(key),
+    shardOf: (slot) => slot + 1,
+    revisions: new Map(known),
+    coordinate: async () => 'coordinated',
+    run,
+  });
+}
