@@ -17,6 +17,17 @@ function withOwnLocation({ path }) {
   return { contents };
 }
 
+/** A node that lives for a minute would spend a third of its CPU time on optimizing early. */
+function optimizingLate() {
+  const contents = "export const optimizeEarly = () => require('./late-optimization.cjs');";
+  return { contents, resolveDir: join(root, 'test/jest') };
+}
+
+function setup({ onLoad }) {
+  onLoad({ filter: /\/early-optimization\.js$/ }, optimizingLate);
+  onLoad({ filter: /\.[cm]?js$/ }, withOwnLocation);
+}
+
 rmSync(outdir, { recursive: true, force: true });
 await build({
   entryPoints: [join(root, 'packages/server/bin/cashe.mjs')],
@@ -29,8 +40,6 @@ await build({
   banner: {
     js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);",
   },
-  plugins: [
-    { name: 'locations', setup: ({ onLoad }) => onLoad({ filter: /\.[cm]?js$/ }, withOwnLocation) },
-  ],
+  plugins: [{ name: 'test-build', setup }],
 });
 console.log(join(outdir, 'cashe.js'));
