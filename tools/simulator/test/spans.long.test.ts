@@ -4,9 +4,13 @@ import { planOf } from '../src/run/run-plan.js';
 import { Simulation } from '../src/run/simulation.js';
 
 it.each([
-  ['three shards', { shardCount: 3, splitGapMs: 0, mergeGapMs: 0 }],
-  ['shards that split and merge', { shardCount: 1, splitGapMs: 500, mergeGapMs: 1_000 }],
-])('keeps transactions across %s strictly serializable', async (_, shards) => {
+  ['three shards', { shardCount: 3, splitGapMs: 0, mergeGapMs: 0 }, ['cross-shard commits']],
+  [
+    'shards that split and merge',
+    { shardCount: 1, splitGapMs: 200, mergeGapMs: 200, keyGroups: 'k0 k2', regroupGapMs: 1_500 },
+    ['commits during splits', 'commits during merges'],
+  ],
+])('keeps transactions across %s strictly serializable', async (_, shards, events) => {
   const cluster = {
     nodeCount: 3,
     replicationFactor: 3,
@@ -16,8 +20,13 @@ it.each([
   const clients = { spanClients: 6, spanKeys: 6, thinkMs: 50, ttls: 0.2, ttlsMs: [30, 1_000] };
   const load = { steady: true, safetyMs: 5_000, clientCount: 2, callersPerClient: 1 };
   const fixed = { ...cluster, ...clients, ...shards };
-  const simulation = new Simulation({ ...planOf(1), ...load, fixed }, undefined);
-  await simulation.run();
-  const { commits, aborts } = simulation.groups.spans.counts;
-  expect(Math.min(commits, aborts)).toBeGreaterThan(0);
+  // Any change of timing alters what a seed reaches.
+  let unseen = ['commits', 'aborts', ...events];
+  for (let seed = 1; seed <= 8 && unseen.length > 0; seed++) {
+    const simulation = new Simulation({ ...planOf(seed), ...load, fixed }, undefined);
+    const { stats } = await simulation.run();
+    const counts = { ...simulation.groups.spans.counts, ...Object.fromEntries(stats.sharding) };
+    unseen = unseen.filter((name) => !(counts[name] > 0));
+  }
+  expect(unseen).toEqual([]);
 });

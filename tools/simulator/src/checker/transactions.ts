@@ -3,8 +3,8 @@
  * commit, only what the clients saw and the order of each key's values.
  *
  * - A transaction writes all of its keys once, or none, as its outcome says.
- * - The dependencies between transactions and their order in real time form no cycle, so the
- *   history is strictly serializable.
+ * - The dependencies between transactions and their order in real time and in pipelines form no
+ *   cycle, so the history is strictly serializable.
  * - A read that is no transaction, such as MGET, is linearizable per key, and sees all writes of a
  *   transaction to its keys or none.
  */
@@ -27,6 +27,8 @@ export interface MultiKeyCall {
   readonly writes: readonly string[];
   /** What the call saw of each key, before its own write. */
   readonly reads: Map<string, string | null>;
+  /** The transaction that ran before this one in the same pipeline. */
+  follows?: string | undefined;
   returnedAt: number;
   outcome: 'committed' | 'notCommitted' | 'unknown';
 }
@@ -58,6 +60,7 @@ export function checkTransactions(
     const seen = [...call.reads].map(([key, value]) => seenBy(call, key, value, versions));
     const error = checkWrites(call, versions) ?? checkReads(call, seen, versions);
     if (error !== undefined) return `${call.id} ${error}`;
+    if (call.follows !== undefined) graph.add(call.follows, call.id);
     const nodes = call.isTransaction ? [call.id] : seen.map(({ key }) => `${call.id} on ${key}`);
     for (const node of nodes) {
       graph.add(`@${call.calledAt}`, node);

@@ -3,12 +3,17 @@
  * core of a key-value client. `SpanHistory` checks what it sees.
  */
 import { UnitRunner } from '@cashe/client/commands';
-import { CasheError, type Core, type OpCall, slotRanges } from '@cashe/client/core';
+import { type Caller, CasheError, type Core, type OpCall, slotRanges } from '@cashe/client/core';
 import {
+  COORDINATOR_KEY,
   type CommandArgs,
   type CommandUnit,
+  decodeCommandResult,
+  decodeReply,
+  encodeCommandRequest,
   errorTextOf,
   isArrayReply,
+  opFor,
   packSlots,
   type Reply,
   unitOf,
@@ -23,6 +28,7 @@ type Ports = ConstructorParameters<typeof UnitRunner>[0];
 type Listener = Parameters<Core['onStatus']>[0];
 
 const THINK_MS_MAX = 50;
+const TIMEOUTS_MS: readonly number[] = [100, 1_000, 3_000];
 const REJECTED = /^(OOM|NOPERM|EXECABORT .*NOPERM)/;
 const REGROUPING = /^(EXECABORT .*)?TRYAGAIN the key is joining or leaving/;
 
@@ -31,6 +37,7 @@ export class SpanClient {
   readonly #world: World;
   readonly #name: string;
   readonly #random: SeededRandom;
+  readonly #core: Core;
   readonly #runner: UnitRunner;
   readonly #listeners: Listener[] = [];
   #ops: OpCall[] = [];
@@ -52,7 +59,7 @@ export class SpanClient {
         return core.onStatus(listener);
       },
     };
-    const observed = new Proxy(core, {
+    this.#core = new Proxy(core, {
       get: (_, name: keyof Core) => {
         const member = own[name] ?? core[name];
         return typeof member === 'function' ? member.bind(core) : member;
@@ -63,7 +70,7 @@ export class SpanClient {
       started: () => undefined,
       settled: () => undefined,
     };
-    this.#runner = new UnitRunner({ core: observed, time, ownWrites } as Ports);
+    this.#runner = new UnitRunner({ core: this.#core, time, ownWrites } as Ports);
   }
 
   /** Whether an op has settled since the last call, so that the driver's promises can continue. */
@@ -96,9 +103,9 @@ export class SpanClient {
   async #call(): Promise<void> {
     const random = this.#random;
     if (random.chance(0.2)) this.#learnSlots();
-    const id = `${this.#name}#${++this.#count}`;
-    const pick = (): string => SPAN_PREFIX + random.below(this.#world.swarm.spanKeys);
-    const keys = [...new Set(Array.from({ length: 2 + random.below(3) }, pick))];
+    if (this.#runner.isSharded && random.chance(0.1)) return this.#pipeline();
+    const id = this.#nextId();
+    const keys = this.#someKeys(2 + random.below(3));
     const kind = random.pick(['MGET', 'MGET', 'MSET', 'MSETNX', 'MULTI', 'MULTI', 'WATCH']);
     if (kind === 'MULTI' || kind === 'WATCH') return this.#transact(id, keys, kind === 'WATCH');
     const isRead = kind === 'MGET';
@@ -106,6 +113,63 @@ export class SpanClient {
     const call = this.#begin(id, isRead ? [] : keys);
     return this.#finish(call, unitOf([kind, ...args]), (reply) => {
       if (kind !== 'MSET') noteReads(call, keys, isRead ? reply : keys.map(() => null));
+    });
+  }
+
+  #nextId(): string {
+    return `${this.#name}#${++this.#count}`;
+  }
+
+  #someKeys(length: number): string[] {
+    const pick = (): string => SPAN_PREFIX + this.#random.below(this.#world.swarm.spanKeys);
+    return [...new Set(Array.from({ length }, pick))];
+  }
+
+  /** Sends the coordinator several units, as the Redis port does. Only the first ones may run. */
+  async #pipeline(): Promise<void> {
+    const { spans } = this.#world.groups;
+    const calls = Array.from({ length: 2 + this.#random.below(4) }, () =>
+      this.#begin(this.#nextId(), this.#someKeys(1 + this.#random.below(2))),
+    );
+    const units = calls.map(({ id, writes }) => {
+      const commands = [['MGET', ...writes], ...writes.map((key) => this.#write(key, ` ${id}`))];
+      return { commands, isTransaction: true, watches: [] };
+    });
+    const replies = await this.#coordinate(units).catch((error: CasheError) => {
+      for (const call of calls) spans.end(call, error.outcome);
+      throw error;
+    });
+    let previous: string | undefined;
+    for (const [at, call] of calls.entries()) {
+      this.#settle(call, replies[at] ?? null, (reply) => {
+        noteReads(call, call.writes, (reply as readonly Reply[])[0] ?? null);
+        call.follows = previous;
+        previous = call.id;
+      });
+    }
+  }
+
+  #coordinate(units: readonly CommandUnit[]): Promise<Reply[]> {
+    const request = {
+      database: 0,
+      protocol: 3,
+      units,
+      scripts: [],
+      suppliesScripts: false,
+    } as const;
+    return new Promise((resolve, reject) => {
+      const caller: Caller = {
+        deadlineMs: this.#world.time.nowMs + this.#random.pick(TIMEOUTS_MS),
+        isStale: false,
+        isUnordered: true,
+        onWritten: (_index, _revision, _found, _isApplied, payload) => {
+          const { replies } = decodeCommandResult(payload?.result ?? new Uint8Array(0));
+          resolve(replies.map((reply) => decodeReply(reply)));
+        },
+        onRead: () => fail('a write got the result of a read'),
+        onFailed: (_index, error) => reject(error),
+      };
+      this.#core.submit(caller, opFor.execute(COORDINATOR_KEY, encodeCommandRequest(request)), 0);
     });
   }
 
@@ -147,6 +211,10 @@ export class SpanClient {
       throw error;
     });
     this.#world.trace(() => `${call.id} ${JSON.stringify([unit.commands, reply])}`);
+    this.#settle(call, reply, saw);
+  }
+
+  #settle(call: MultiKeyCall, reply: Reply, saw: (reply: Reply) => void): void {
     const error = errorTextOf(reply);
     const isRegrouping = this.#world.swarm.regroupGapMs > 0 && REGROUPING.test(error ?? '');
     if (error !== undefined && !REJECTED.test(error) && !isRegrouping) {
@@ -154,14 +222,14 @@ export class SpanClient {
     }
     const hasRun = error === undefined && reply !== null && reply !== 0;
     if (hasRun) saw(reply);
-    spans.end(call, hasRun ? 'committed' : 'notCommitted');
+    this.#world.groups.spans.end(call, hasRun ? 'committed' : 'notCommitted');
   }
 
   #run(unit: CommandUnit): Promise<Reply> {
-    return this.#runner.run(unit, { timeoutMs: this.#random.pick([100, 1_000, 3_000]) });
+    return this.#runner.run(unit, { timeoutMs: this.#random.pick(TIMEOUTS_MS) });
   }
 
-  /** The simulated connections carry no topology, so the client takes some node's slot map. */
+  /** Takes any node's slot map, which may be outdated. */
   #learnSlots(): void {
     const map = this.#random
       .pick([...this.#world.nodes])

@@ -52,6 +52,13 @@ it.each([
   ],
   ['two orders', [call('T', 'ab'), call('U', 'ab')], 'TU', 'UT', /no serial order/],
   [
+    'a reordered pipeline',
+    [call('T', 'a'), call('U', 'a', {}, { follows: 'T' })],
+    'UT',
+    '',
+    /no serial order/,
+  ],
+  [
     'write skew',
     [call('T', 'a', { b: null }), call('U', 'b', { a: null })],
     'T',
