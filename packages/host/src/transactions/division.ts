@@ -65,9 +65,9 @@ export class Division {
 
   /** Returns the reply of the whole transaction if the part's reply stops it from taking effect. */
   failureIn(part: Part, reply: Reply): { readonly reply: Reply } | undefined {
-    // A script that fails keeps its writes.
-    if (this.parts.size === 1) return undefined;
     if (!part.isTransaction) {
+      // A script that fails keeps its writes.
+      if (this.parts.size === 1) return undefined;
       const isUnmet = reply === 0 && part.commands[0]![0]!.toLowerCase() === 'msetnx';
       return isUnmet || errorTextOf(reply) !== undefined ? { reply } : undefined;
     }

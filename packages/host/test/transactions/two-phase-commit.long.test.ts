@@ -150,6 +150,14 @@ describe('a transaction across shards', () => {
     expect(await values()).toEqual(['1', '1']);
   });
 
+  it('is aborted by WATCH also if all its keys turn out to be in one shard', async () => {
+    const { send, until, values } = await start();
+    const sent = send(multi([`INCR ${IN_2}`], [`gone 0${IN_2}`]));
+    await until(() => sent.response !== undefined);
+    expect(decodeCommandResult(sent.response.exceptions[0].result).replies).toEqual(['*-1\r\n']);
+    expect(await values()).toEqual([null, null]);
+  });
+
   it('changes no shard if one of them is full', async () => {
     const { run, values } = await start({ settings: { eviction: 'noeviction', entriesMax: 2 } });
     expect(await run(`MSET ${IN_1} 1 ${IN_2} 1 {${IN_2}}x 1`)).toMatch(/^OOM/);

@@ -145,4 +145,11 @@ export const spanMutants: readonly Mutant[] = [
     find: 'committed .map((position) => this.preparedEffects[position] ?? [])',
     put: 'this.preparedEffects',
   },
+  {
+    name: 'span-joins-failed-part',
+    breaks: 'a transaction with a single part counts as committed although that part failed',
+    test: 'is aborted by WATCH also if all its keys',
+    find: 'if (!isArrayReply(reply)) return { reply };',
+    put: 'if (!isArrayReply(reply)) return this.parts.size > 1 ? { reply } : undefined;',
+  },
 ];
