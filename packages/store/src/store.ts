@@ -57,6 +57,7 @@ import { keyspaceOf } from './engine/keyspace.js';
 import { serveRead, useAll } from './engine/ops.js';
 import type { PageMemory } from './engine/page-memory.js';
 import { rewritesString, rewrittenBytes } from './engine/patches.js';
+import { compactRecords } from './engine/record-compaction.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
@@ -205,6 +206,7 @@ export class Store implements StateMachine {
     if (addsKeys) this.keepRoundFormat(header.formatVersion);
     if (header.restartLeases || prepared?.restartsLeases) engine.restartLeases();
     engine.maintain();
+    compactRecords(engine);
     engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
     expireFields(engine, EXPIRE_PER_ENTRY_MAX);
     engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);

@@ -49,7 +49,6 @@ import type { PageMemory } from './page-memory.js';
 import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
 import { RecencyList } from './recency-list.js';
-import { compactRecords } from './record-compaction.js';
 import { RecordDigests } from './record-digests.js';
 import { Counter, NONE, Records, STRING_TYPE } from './records.js';
 import { RestoreOrder } from './restore-order.js';
@@ -505,13 +504,12 @@ export class Engine {
 
   /**
    * Does a bounded amount of housekeeping per log entry: resetting TTLs after a restart, finding
-   * the next eviction victim ahead of need, freeing what snapshots retained, and compaction.
+   * the next eviction victim ahead of need, freeing what snapshots retained, and compacting pages.
    */
   maintain(): void {
     if (this.restart.isInProgress) this.restart.walk();
     if (this.capacity.evictsOnlyTtls) this.list.coldest(true, PINNED_SKIPS_PER_ENTRY_MAX);
     this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
-    compactRecords(this, this.freeRecordsMin);
     this.pages.clean(VALUES_MOVED_PER_ENTRY_MAX);
     this.collections.reclaim();
   }

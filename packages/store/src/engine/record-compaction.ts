@@ -10,9 +10,9 @@ import { NONE } from './records.js';
 const FREE_PART = 1 / 32;
 
 /** Each step gives up one free record, so the work is at most that of the deletions before it. */
-export function compactRecords(engine: Engine, freeMin: number): void {
+export function compactRecords(engine: Engine): void {
   const { records } = engine;
-  const endMax = 1 + records.count * (1 + FREE_PART) + freeMin;
+  const endMax = 1 + records.count * (1 + FREE_PART) + engine.freeRecordsMin;
   while (records.end > endMax) {
     const last = records.end - 1;
     if (records.pageOf(last) !== 0) move(engine, last);
@@ -20,7 +20,7 @@ export function compactRecords(engine: Engine, freeMin: number): void {
   }
 }
 
-/** Moves a key's record or a pre-image. Everything that keeps record numbers must be listed here. */
+/** Moves a key's record or a pre-image. Whatever keeps record numbers must be listed here. */
 function move(engine: Engine, from: number): void {
   const { records, slotCounts } = engine;
   const to = records.allocate();
