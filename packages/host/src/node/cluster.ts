@@ -121,6 +121,7 @@ export class Cluster {
       clock: ports.clock,
       log: ports.log,
       freeBytes: ports.commands?.freeBytes,
+      appliedBytes: () => replicas.appliedBytes,
       replicaOf,
     });
     this.#holds = new HoldReporter(this.#meta(), ports.clock, (holds) => {

@@ -49,6 +49,11 @@ export class LocalReplicas {
     this.#host = host;
   }
 
+  /** The size of all log entries that the replicas have applied. */
+  get appliedBytes(): number {
+    return this.#slot.appliedBytes;
+  }
+
   /** Loads all replicas from the WAL. */
   async load(): Promise<void> {
     const { wal, snapshots, scheduler, configurationCodec, config, onApplied } = this.#ports;

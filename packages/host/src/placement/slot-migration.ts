@@ -25,6 +25,8 @@ type MovingReplica = Pick<
 interface MigrationParts extends MoveSizePorts {
   /** Returns this node's replica of a group. */
   readonly replicaOf: (group: number) => MovingReplica | undefined;
+  /** The size of all log entries that this node has applied. */
+  readonly appliedBytes: () => number;
 }
 
 interface Job {
@@ -70,11 +72,13 @@ interface Walk {
 const CHUNKS_IN_FLIGHT_MAX = 2;
 /**
  * A busy node has few loop iterations, in each of which it may write more keys than one step
- * visits. So the walk gets an extra step for every so many written keys, and more chunks in flight.
+ * visits. So the walk gets an extra step for every so many keys that its shard has written, or
+ * bytes that the node has, and more chunks in flight.
  */
 const ARRIVALS_PER_STEP = 64;
+const APPLIED_BYTES_PER_STEP = 64 * 1024;
 const EXTRA_STEPS_MAX = 32;
-const BUSY_CHUNKS_IN_FLIGHT_MAX = 12;
+const BUSY_CHUNKS_IN_FLIGHT_MAX = 24;
 /** How long a split waits for a reused shard to move to the source's nodes. One may be down. */
 const ALIGN_MS_MAX = 30_000;
 
@@ -86,6 +90,8 @@ export class SlotMigration {
   /** Whether a migration control op is in flight. */
   #isWaiting = false;
   #extraSteps = 0;
+  /** `appliedBytes` at the last step, plus the migration's own chunks since. */
+  #seenBytes = 0;
   #aligning = { reshard: 0, untilMs: 0 };
 
   constructor(parts: MigrationParts) {
@@ -98,13 +104,17 @@ export class SlotMigration {
    * immediately.
    */
   step(): boolean {
+    const writtenBytes = Math.max(0, this.#parts.appliedBytes() - this.#seenBytes);
+    this.#seenBytes += writtenBytes;
     const job = this.#job();
     if (this.#walk !== undefined && (job === undefined || !isGoingOn(this.#walk))) this.#stop();
     if (job === undefined || this.#isWaiting) return false;
     if (this.#walk === undefined) return this.#begin(job);
     this.#budget.rebalance(job.source, job.target);
     const walk = this.#walk;
-    const earned = walk.walk.takeArrivals() / ARRIVALS_PER_STEP;
+    const earned =
+      walk.walk.takeArrivals() / ARRIVALS_PER_STEP +
+      Math.floor(writtenBytes / APPLIED_BYTES_PER_STEP);
     this.#extraSteps = Math.min(EXTRA_STEPS_MAX, this.#extraSteps + earned);
     for (; this.#proceed(walk, job); this.#extraSteps -= 1) {
       const isWalking = this.#walk === walk && !this.#isWaiting && isGoingOn(walk);
@@ -268,7 +278,8 @@ export class SlotMigration {
     const control = { kind: 'moveKeys', attempt, portion: portions, keys } as const;
     const isQueued = into.proposeControl(control, Infinity, ({ code }) => {
       walk.inFlight -= 1;
-      if (code !== Code.OK) walk.hasFailed = true;
+      if (code === Code.OK) this.#seenBytes += keys.length;
+      else walk.hasFailed = true;
     });
     if (!isQueued) return false;
     walk.inFlight += 1;

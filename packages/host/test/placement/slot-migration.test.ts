@@ -26,6 +26,7 @@ const idle = {
 class World {
   nowMs = 0;
   arrivals = 0;
+  appliedBytes = 0;
   readonly keys: (Uint8Array | 'more')[] = [];
   readonly reported: unknown[] = [];
   readonly migration: SlotMigration;
@@ -40,6 +41,7 @@ class World {
     this.migration = new SlotMigration({
       clock: { nowMs: () => this.nowMs, wallMs: () => 0 },
       log: { ...log, info: (_message, fields) => this.reported.push(fields) },
+      appliedBytes: () => this.appliedBytes,
       replicaOf: (group) => replicas[group],
     });
   }
@@ -130,6 +132,21 @@ describe('migrating slots', () => {
       world.migration.step();
     }
     expect(steps(world.sent(1))).toEqual(['give']);
+  });
+
+  it.each([
+    ['faster while clients write large values', 2 ** 20, 16],
+    ['no faster for their own chunks', 0, 1],
+  ])('are copied %s', (_, writtenBytes, chunks) => {
+    const world = new World();
+    world.migration.step();
+    world.applied(world.sent(2)[0], 5);
+    world.keys.push(...Array(100).fill(new Uint8Array(2 ** 17)));
+    world.migration.step();
+    world.applied(world.sent(2)[0], 6);
+    world.appliedBytes += 2 ** 17 + writtenBytes;
+    world.migration.step();
+    expect(world.sent(2)).toHaveLength(chunks);
   });
 
   it('open in the turn of the last chunk, and are unavailable until then', () => {
