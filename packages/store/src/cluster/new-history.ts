@@ -32,6 +32,8 @@ export interface ClusterStart {
    */
   readonly accessRevision: number;
   readonly settingsRevision: number;
+  /** The newest `cluster.key_groups` of any group, because its keys are placed by them. */
+  readonly keyGroups?: string | undefined;
 }
 
 export function beginHistory(machine: StateMachine, start: HistoryStart): void {
@@ -60,8 +62,9 @@ function beginCluster(machine: Store, { nodes, placement, ...start }: ClusterSta
   nodeTable.records = nodes;
   nodeTable.placement.replicas = placement;
   accessTable.revision = start.accessRevision;
+  const { keyGroups = machine.settings().keyGroups } = start;
   // The single remaining node hosts every group, so all groups share its capacity.
-  const changes = { groupsPerNode: 0, slotsPerNode: 0 };
+  const changes = { groupsPerNode: 0, slotsPerNode: 0, keyGroups, nextKeyGroups: '' };
   machine.changeSettings({ kind: 'changeSettings', changes, revision: 0 });
   settingsTable.revision = start.settingsRevision;
 }

@@ -125,12 +125,16 @@ function clusterOf(
     const { replicaId } = starts[at] as Start;
     return group === 0 ? [] : [{ group, nodeUid: own.nodeUid, replicaId, leaving: false }];
   });
+  const newest = groups
+    .map(({ store }) => store)
+    .reduce((one, other) => (other.settingsRevision() > one.settingsRevision() ? other : one));
   return {
     // The sole survivor stays a member even if it was leaving.
     nodes: [{ ...own, leaving: false }],
     placement,
     accessRevision: 1 + Math.max(...groups.map(({ store }) => store.accessRevision())),
-    settingsRevision: 1 + Math.max(...groups.map(({ store }) => store.settingsRevision())),
+    settingsRevision: 1 + newest.settingsRevision(),
+    keyGroups: newest.settings().keyGroups,
   };
 }
 
