@@ -180,8 +180,8 @@ export const hostMutants: readonly Mutant[] = [
     name: 'replaced-leader-denies',
     breaks: 'a deposed leader denies writes based on its outdated access policy',
     test: 'is never enforced by a deposed leader that is unaware of it',
-    find: 'rejectForbidden(replica, quotas, write); else',
-    put: 'done(rejectionOf(replica.access.permit(write))); else',
+    find: 'rejectForbidden(replica, quotas, write); return;',
+    put: 'done(rejectionOf(replica.access.permit(write))); return;',
   },
   {
     name: 'policy-when-queued',
