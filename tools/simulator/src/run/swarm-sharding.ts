@@ -29,7 +29,7 @@ function withBusySpans(random: SeededRandom, swarm: Swarm): Swarm {
   return {
     ...withLargeBlocks(swarm),
     spanClients: random.pick([3, 6]),
-    spanKeys: random.pick([4, 12, 40]),
+    spanKeys: random.pick([6, 12, 40]),
     splitGapMs: reshardGapMs,
     mergeGapMs: reshardGapMs,
     nodeCount: Math.min(swarm.nodeCount, 4),

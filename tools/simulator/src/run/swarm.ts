@@ -204,7 +204,7 @@ function withSpans(random: SeededRandom, swarm: Swarm): Swarm {
   const isSharded = swarm.splitGapMs > 0 || swarm.shardCount > 1;
   if (swarm.commandClients === 0 || !isSharded || !random.chance(0.75)) return swarm;
   const faults: readonly FaultKind[] = [...swarm.faults, 'faultInSpan', 'faultInSpan'];
-  return { ...swarm, faults, spanClients: random.pick([2, 6]), spanKeys: random.pick([4, 12]) };
+  return { ...swarm, faults, spanClients: random.pick([2, 6]), spanKeys: random.pick([6, 12]) };
 }
 
 /** In a third of all runs, ordinary entries count as large, and are logged in parts. */
