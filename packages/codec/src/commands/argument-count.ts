@@ -12,7 +12,7 @@ export function countArguments(bytes: Uint8Array, start: number, end: number, de
     const tag = readVarint(cursor, end);
     const hasLength = tag % 8 === 2;
     const number = hasLength ? readLength(cursor, end) : readVarint(cursor, end);
-    if (tag < 0 || number < 0) break;
+    if (tag <= 0 || number < 0) break;
     if (!hasLength) continue;
     const isNested = tag === PATH[depth] && depth < PATH.length - 1;
     const inner = isNested ? countArguments(bytes, cursor.pos, cursor.pos + number, depth + 1) : 1;

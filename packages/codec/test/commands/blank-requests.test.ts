@@ -29,7 +29,8 @@ it('a batch with its blanks filled in has the encoded requests and the same CRC'
       const requests = sent.map(([one, isOwn]) => (isOwn ? one : undefined));
       const encoded = sent.map(([one]) => encodeCommandRequest(one));
       const values = requests.map((one, at) => (one === undefined ? encoded[at] : blankFor(one)));
-      const { ops } = fillBlanks({ ops: opsOf(values, nonce), requests }, crc32);
+      const ops = opsOf(values, nonce);
+      for (let sends = 0; sends < 2; sends++) fillBlanks({ ops, requests }, crc32);
       expect(Buffer.compare(ops.subarray(0, -4), opsOf(encoded, nonce).subarray(0, -4))).toBe(0);
       expect(crc32(ops)).toBe(crc32(opsOf(values, nonce)));
     }),

@@ -223,7 +223,8 @@ export class NodeCalls implements Calls {
     } else {
       const { reads } = this.#cluster?.replicas.get(batch.group) ?? {};
       const recencyHints = batch.ops.length <= HINTED_BYTES_MAX ? reads?.takeHints() : undefined;
-      const filled = fillBlanks(batch, this.#ports.crc32);
+      fillBlanks(batch, this.#ports.crc32);
+      const filled = { ...batch, requests: [] };
       target.forward({ kind: 'write', batch: filled, origin, recencyHints }, (response) => {
         if (response?.kind === 'write') done(response);
         else done({ ...rejectedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
