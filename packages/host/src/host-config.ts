@@ -45,6 +45,8 @@ export interface HostConfig extends CoreConfig {
   readonly readAnswerBytesMax: number;
   /** How long a read batch waits for its session's earlier writes before it gets RETRY. */
   readonly readWaitMs: number;
+  /** If commits can be quicker than this, commands wait for the round in flight. */
+  readonly quickCommitMs?: number;
   /** Size limit of the change history kept for watches, including waiting polls, per replica. */
   readonly changeBytesMax: number;
   /** The disk counts as stalled once a WAL write has waited this long for its fsync. */
@@ -139,6 +141,7 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     readOpsPerStepMax: 16_384,
     readAnswerBytesMax: 4 * MIB,
     readWaitMs: 50,
+    quickCommitMs: 2,
     changeBytesMax: 64 * MIB,
     slowSyncMs: 1000,
     clockEntryMs: 60_000,

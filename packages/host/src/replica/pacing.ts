@@ -15,15 +15,21 @@ const NEAR_FOR_MS = 10_000;
 
 export class Pacing {
   readonly #enough: number;
+  readonly #quickMs: number;
   #isDue = false;
+  #quickUntilMs = Number.NEGATIVE_INFINITY;
   #nearUntilMs = Number.NEGATIVE_INFINITY;
   #startedCount = 0;
   /** The request being timed, as the value of `#startedCount` after it; 0 if there is none. */
   #timedCount = 0;
   #timedSinceMs = 0;
 
-  /** An entry or a round of size `enough`, in the unit of `queued`, gains little by growing. */
-  constructor(enough: number) {
+  /**
+   * An entry or a round of size `enough`, in the unit of `queued`, gains little by growing. A
+   * quorum that responds in under `quickMs` is worth waiting for, however few are in flight.
+   */
+  constructor(enough: number, quickMs = 0) {
+    this.#quickMs = quickMs;
     this.#enough = enough;
   }
 
@@ -35,9 +41,10 @@ export class Pacing {
   holds(inFlight: number, queued: number, nowMs: number): boolean {
     if (this.#timedCount > 0 && this.#startedCount - inFlight >= this.#timedCount) {
       if (nowMs - this.#timedSinceMs <= NEAR_MS) this.#nearUntilMs = nowMs + NEAR_FOR_MS;
+      if (nowMs - this.#timedSinceMs < this.#quickMs) this.#quickUntilMs = nowMs + NEAR_FOR_MS;
       this.#timedCount = 0;
     }
-    const isBusy = inFlight >= BUSY_MIN && queued < this.#enough;
+    const isBusy = inFlight >= (nowMs < this.#quickUntilMs ? 1 : BUSY_MIN) && queued < this.#enough;
     if (isBusy && !this.#isDue && nowMs < this.#nearUntilMs) return true;
     this.#isDue = false;
     return false;

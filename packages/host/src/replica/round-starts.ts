@@ -20,7 +20,7 @@ interface Leader extends ReplicaView {
 }
 
 export class RoundStarts {
-  readonly pacing: Pacing = new Pacing(Number.POSITIVE_INFINITY);
+  readonly pacing: Pacing;
   readonly #leader: Leader;
   readonly #context: ReplicaContext;
   readonly #writes: Writes;
@@ -30,6 +30,7 @@ export class RoundStarts {
   #backoffRounds = 1;
 
   constructor(leader: Leader, context: ReplicaContext, writes: Writes) {
+    this.pacing = new Pacing(Number.POSITIVE_INFINITY, context.config.quickCommitMs);
     this.#leader = leader;
     this.#context = context;
     this.#writes = writes;

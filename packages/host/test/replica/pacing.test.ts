@@ -1,5 +1,6 @@
 import { Code } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
+import { Pacing } from '../../src/replica/pacing.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 
@@ -38,6 +39,20 @@ it('proposes one entry per tick while many batches wait for their commit', async
   const entries = await entriesAfter(10);
   expect(entries).toBeGreaterThanOrEqual(4);
   expect(entries).toBeLessThanOrEqual(5);
+});
+
+it.each([
+  [1, 5, true],
+  [1, 20_000, false],
+  [3, 5, false],
+])('after a commit of %i ms, at %i ms a single round holds the next: %s', (ms, nowMs, holds) => {
+  const pacing = new Pacing(Infinity, 2);
+  pacing.started(1, 0);
+  expect(pacing.holds(0, 0, ms)).toBe(false);
+  pacing.started(1, nowMs);
+  expect(pacing.holds(1, 0, nowMs)).toBe(holds);
+  pacing.tick();
+  expect(pacing.holds(1, 0, nowMs)).toBe(false);
 });
 
 it.each([

@@ -388,6 +388,8 @@ function storageOf(random: SeededRandom, valueBytes: number): Pick<Swarm, Storag
         (2 * 1024 + 32 * valueBytes) * random.pick([4, 16, valueBytes > 1_000 ? 32 : 256]),
       appendBytesMax: random.pick([1024, 16 * 1024]),
       inflightAppendsMax: random.pick([2, 8, 64]),
+      // Start rounds early on fast networks too.
+      quickCommitMs: 0,
       entryOpsMax: random.pick([4, 64, valueBytes > 100 ? 128 : 512]),
       entriesPerStepMax: random.pick([1, 16]),
       snapshotTriggerBytes: random.pick([2 * 1024, 8 * 1024, 64 * 1024, 256 * 1024 * 1024]),
