@@ -8,9 +8,10 @@
 import type { AccessPolicy } from './access/access-policy.js';
 import type { SettingsChanges } from './cluster/settings.js';
 import type { Code, Consistency, Outcome } from './code.js';
-import type { CommandRequest } from './commands/request.js';
+import type { CommandRequest, CommandResult } from './commands/request.js';
 import type { SpanStep } from './log/span.js';
 import type { Count } from './ops/counter.js';
+import type { DecodedOp } from './ops/decoded-op.js';
 import type { KeySpan } from './ops/key-span.js';
 
 /** The rejection of one op, decided by the leader before it proposes the batch. */
@@ -272,6 +273,8 @@ export interface OpException extends OpPayload {
 }
 
 export interface ReadResult {
+  /** In place of `value`, for a query among `ReadBatch.ownOps`. */
+  readonly commands?: CommandResult;
   readonly found: boolean;
   readonly value: Uint8Array;
   /**
@@ -326,6 +329,8 @@ export interface WriteBatch {
 }
 export interface ReadBatch {
   readonly kind: 'read';
+  /** In place of `ops`, from the node's own frontends. Such a batch is never forwarded. */
+  readonly ownOps?: readonly DecodedOp[];
   readonly transmission: number;
   readonly group: number;
   readonly session: number;
@@ -334,7 +339,7 @@ export interface ReadBatch {
   readonly remainingMs: number;
   readonly ops: Uint8Array;
   /** Trace context of the client's span, if sampled. */
-  readonly traceparent?: string;
+  readonly traceparent?: string | undefined;
 }
 export interface OpenSession {
   readonly kind: 'open';

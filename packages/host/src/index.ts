@@ -69,11 +69,11 @@ export {
   type Calls,
   type GroupView,
   type HelloView,
-  type LocalRead,
   type NodeView,
   type TopologyView,
 } from './requests/calls.js';
 export { notServed, transmissionOf } from './requests/forward-rejections.js';
+export { queryLocally, readLocally } from './requests/local-reads.js';
 export { NodeCalls } from './requests/node-calls.js';
 export { restoreSnapshot } from './snapshot/restore.js';
 export { verifySnapshot, writeSnapshot } from './snapshot/write.js';

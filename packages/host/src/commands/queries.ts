@@ -9,7 +9,7 @@ import {
   type Origin,
   type ReadResult,
 } from '@cashe/codec';
-import type { Evaluator, RequestContext } from '@cashe/commands';
+import { type Evaluator, firstKeyOf, type RequestContext } from '@cashe/commands';
 import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { LongRun } from '../pauses/long-runs.js';
@@ -76,7 +76,7 @@ export class Queries {
     return this.#evaluator.metUnloggedExpiry;
   }
 
-  evaluate(request: CommandRequest): CommandResult {
+  #evaluate(request: CommandRequest): CommandResult {
     const evaluated = this.#evaluator.evaluate(request, this.#caller, this.#budget);
     // After some replies, or after the long run was used, the client sends the rest again.
     const isStuck = evaluated.needsLongRun && evaluated.replies.length === 0;
@@ -87,8 +87,14 @@ export class Queries {
     return this.#commands.versions.serve(request, evaluated, this.#commands.nowMs());
   }
 
-  /** Serves a `query` op, whose request and result are encoded. */
+  /** Serves a `query` op. If its request was not encoded, neither is its result. */
   serve(op: DecodedOp): ReadResult {
+    if (op.request !== undefined && op.bytes.length === 0) {
+      const found = this.#commands.ownsKey(firstKeyOf(op.request), op.request.database);
+      if (!found) return resultOf(Code.WRONG_GROUP, '', noValue, 0);
+      const commands = this.#evaluate(op.request);
+      return Object.assign(resultOf(Code.UNSPECIFIED, '', noValue, 0), { commands });
+    }
     const owner = this.#commands.otherOwnerOf(op);
     if (owner !== undefined) return resultOf(Code.WRONG_GROUP, '', noValue, owner);
     if (this.needsLongRun || this.#budget.isOverdue()) {
@@ -101,7 +107,7 @@ export class Queries {
     }
     const keyOwner = this.#commands.otherOwnerOf(op, request);
     if (keyOwner !== undefined) return resultOf(Code.WRONG_GROUP, '', noValue, keyOwner);
-    const result = encodeCommandResult(this.evaluate(request));
+    const result = encodeCommandResult(this.#evaluate(request));
     return resultOf(Code.UNSPECIFIED, '', bytesOfBinary(result), 0);
   }
 }

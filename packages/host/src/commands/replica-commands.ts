@@ -171,11 +171,6 @@ export class ReplicaCommands {
     this.#context.activity?.evaluated(request, unitCount);
   }
 
-  /** Reports, for statistics, that a request that arrived at `sinceMs` has been served. */
-  served(request: CommandRequest, sinceMs: number): void {
-    this.#context.activity?.servedCommands(request, this.nowMs() - sinceMs);
-  }
-
   /** A command without a key belongs to the owner of slot 0. */
   ownsKey(key: Bytes | undefined, database: number): boolean {
     const { isPartial, keys, state } = this.#replica.store.slots;

@@ -3,7 +3,6 @@ import { type CommandRequest, type DecodedOp, isCommandWait, opRule } from '@cas
 import { type Command, commandNamed } from '@cashe/commands';
 import { usesVersions } from '../commands/read-versions.js';
 import { requestOf } from '../commands/replica-commands.js';
-import { CommandRead } from './command-read.js';
 import type { QueuedRead } from './reads.js';
 
 /** Only the leader has the registry of WATCHed keys, and the scripts that all nodes have loaded. */
@@ -13,8 +12,7 @@ const LEADER_GROUPS: ReadonlySet<Command['group'] | undefined> = new Set([
   'pubsub',
 ]);
 
-export function mayFollowerServe(read: QueuedRead | CommandRead): boolean {
-  if (read instanceof CommandRead) return !needsLeader(read.request);
+export function mayFollowerServe(read: QueuedRead): boolean {
   return !read.ops.some((op) => op && isForLeader(op));
 }
 
@@ -32,6 +30,6 @@ function needsLeader(request: CommandRequest): boolean {
 function isForLeader(op: DecodedOp): boolean {
   // A scan would make every replica build the ordered key index, and keep it in memory.
   if (op.kind !== 'query') return opRule(op.kind).isRange === true;
-  const request = isCommandWait(op.value) ? undefined : requestOf(op);
+  const request = !op.request && isCommandWait(op.value) ? undefined : requestOf(op);
   return request === undefined || needsLeader(request);
 }

@@ -180,7 +180,7 @@ export function serveRead(
     transmission: read.batch.transmission,
     code: Code.OK,
     message: '',
-    revision: view.store.stats().revision,
+    revision: view.store.revision,
     ageMs: 0,
     results,
   };

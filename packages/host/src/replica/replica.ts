@@ -34,7 +34,6 @@ import type { ReplicaContext, ReplicaView } from '../context/replica-context.js'
 import { SizeLimits } from '../context/size-limits.js';
 import { knownToAll } from '../context/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
-import { CommandRead } from '../reads/command-read.js';
 import { mayFollowerServe } from '../reads/follower-reads.js';
 import { type BarrierDone, BatchRead, type QueuedRead } from '../reads/reads.js';
 import { type SnapshotPorts, Snapshots } from '../snapshot/snapshots.js';
@@ -261,9 +260,9 @@ export class Replica implements ReplicaView {
   }
 
   /** The entry for clients' linearizable reads. Returns false if only the leader can serve it. */
-  read(read: QueuedRead | CommandRead): boolean {
+  read(read: QueuedRead): boolean {
     if (!this.leads && !(this.reads.servesAsFollower && mayFollowerServe(read))) return false;
-    const pending = read instanceof CommandRead ? read : new BatchRead(this.#reporter.traced(read));
+    const pending = new BatchRead(this.#reporter.traced(read));
     if (!this.reads.submit(pending)) pending.fail(Code.BUSY, this.readQuotaMessage);
     return true;
   }

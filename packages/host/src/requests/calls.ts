@@ -8,12 +8,10 @@ import type {
   GroupLeader,
   KeyGroups,
   Limits,
-  Op,
   OpenSession,
   Origin,
   ReadBatch,
   ReadResponse,
-  ReadResult,
   SessionCallResponse,
   Settings,
   SpanId,
@@ -36,7 +34,6 @@ import type {
   MemberView,
   ReplicaPlace,
 } from '../ports.js';
-import type { LocalCommands } from '../reads/command-read.js';
 import type { SlotHistory } from '../watch/slot-history.js';
 import type { BackupResult } from './backup.js';
 
@@ -120,21 +117,6 @@ export interface TopologyView {
   readonly slots: readonly number[];
 }
 
-/**
- * A linearizable read by one of this node's own frontends. `done(undefined)` declines it: the
- * frontend must then send it as a batch, which can be forwarded, redirected and retried.
- */
-export type LocalRead =
-  | LocalCommands
-  | {
-      readonly kind: 'ops';
-      readonly origin: Origin;
-      readonly deadlineMs: number;
-      readonly ops: readonly Op[];
-      readonly traceparent: string | undefined;
-      done(results: readonly ReadResult[] | undefined): void;
-    };
-
 export interface Calls {
   hello(): HelloView | undefined;
   /** The groups that may currently own `slot`, or any slot if it is undefined. */
@@ -158,12 +140,8 @@ export interface Calls {
   holdSplits(holds: number): void;
   /** Executes locally if this node leads the group, and otherwise forwards to the leader once. */
   write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void;
+  /** With a lease, `done` may be called before this method returns. */
   read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void;
-  /**
-   * Waits for a read barrier on the local replica, and evaluates the read against it. With a lease,
-   * `done` is called before this method returns.
-   */
-  readLocal(read: LocalRead): void;
   open(open: OpenSession, origin: Origin, done: (response: SessionCallResponse) => void): void;
   close(close: CloseSession, origin: Origin, done: (response: SessionCallResponse) => void): void;
   /** Aborting `signal` ends the wait, but a change that has already started continues. */

@@ -1,45 +1,84 @@
 /**
- * Reads that this node's own frontends pass as objects. They are served by the local replica of
- * their shard, or declined. See docs/internals/reads.md#linearizable-reads.
+ * Builds the read batches of this node's own frontends, whose ops are not encoded. The local
+ * replica serves or declines them. See docs/internals/reads.md#linearizable-reads.
  */
 
 import {
   Code,
+  type CommandRequest,
+  type CommandResult,
   DecodedOp,
   type KeyGroups,
+  noKeyGroups,
   type Op,
+  type Origin,
   opRule,
+  type ReadBatch,
   type ReadResponse,
   type ReadResult,
   validateKey,
 } from '@cashe/codec';
-import { CommandRead, type LocalCommands } from '../reads/command-read.js';
+import { firstKeyOf } from '@cashe/commands';
 import { BARRIER } from '../reads/reads.js';
-import type { Replica } from '../replica/replica.js';
-import type { LocalRead } from './calls.js';
+import type { Calls } from './calls.js';
 
-/** Submits the read to the local replica of its shard. Returns false if that cannot serve it. */
-export function submitLocalRead(replicas: ReadonlyMap<number, Replica>, read: LocalRead): boolean {
-  const meta = replicas.get(0);
-  if (meta === undefined) return false;
-  const { count, slots } = meta.store.groups();
-  const { groups } = meta.store.slots.keys;
-  if (read.kind === 'commands') {
-    const replica = count === 1 ? meta : replicas.get(slots[slotOf(read, groups)]!);
-    return replica?.read(new CommandRead(read)) === true;
-  }
-  const group = groupOfOps(read.ops, slots, groups);
-  const replica = group === undefined ? undefined : replicas.get(group);
-  if (replica === undefined || read.ops.length > replica.limits.batchOpsMax) return false;
-  const { origin, deadlineMs, traceparent } = read;
-  const ops = read.ops.map(DecodedOp.of);
-  const batch = traceparent === undefined ? BARRIER : { ...BARRIER, traceparent };
-  const done = replica.observed(ops, (response: ReadResponse) => read.done(finalResults(response)));
-  return replica.read({ batch, origin, ops, rejections: [], deadlineMs, done });
+type Node = Pick<Calls, 'hello' | 'read' | 'slotHistory'>;
+
+/** `done(undefined)` declines the read, which then needs a core to forward and retry it. */
+interface LocalRead<Result> {
+  readonly origin: Origin;
+  readonly remainingMs: number;
+  readonly traceparent?: string | undefined;
+  done(result: Result | undefined): void;
 }
 
-function slotOf({ key, request }: LocalCommands, groups: KeyGroups): number {
-  return key === undefined ? 0 : groups.slotOf(key, request.database);
+export function queryLocally(
+  node: Node,
+  request: CommandRequest,
+  read: LocalRead<CommandResult>,
+): void {
+  const { count, slots } = node.slotHistory().groups;
+  const key = count === 1 ? undefined : firstKeyOf(request);
+  const slot =
+    key === undefined ? 0 : (node.hello()?.keyGroups ?? noKeyGroups).slotOf(key, request.database);
+  const op = new DecodedOp('query', BARRIER.ops);
+  op.request = request;
+  node.read(batchOf(slots[slot]!, [op], read), read.origin, ({ results }) =>
+    read.done(results[0]?.commands),
+  );
+}
+
+export function readLocally(
+  node: Node,
+  ops: readonly Op[],
+  read: LocalRead<readonly ReadResult[]>,
+): void {
+  const { keyGroups = noKeyGroups, limits } = node.hello() ?? {};
+  const group = groupOfOps(ops, node.slotHistory().groups.slots, keyGroups);
+  const done = (response: ReadResponse): void => read.done(finalResults(response));
+  if (group === undefined || ops.length > (limits?.batchOpsMax ?? 0)) read.done(undefined);
+  else node.read(batchOf(group, ops.map(DecodedOp.of), read), read.origin, done);
+}
+
+function batchOf(
+  group: number,
+  ownOps: DecodedOp[],
+  { remainingMs, traceparent }: LocalRead<never>,
+): ReadBatch {
+  // A spread would be several times as slow.
+  const { kind, consistency, ops } = BARRIER;
+  return {
+    kind,
+    transmission: 0,
+    group,
+    session: 0,
+    afterSequence: 0,
+    consistency,
+    remainingMs,
+    ops,
+    ownOps,
+    traceparent,
+  };
 }
 
 /**

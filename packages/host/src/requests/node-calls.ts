@@ -50,14 +50,13 @@ import type { Replica } from '../replica/replica.js';
 import { SlotHistory } from '../watch/slot-history.js';
 import { type ControlResult, rejectedWrite } from '../writes/writes.js';
 import { type BackupResult, openBackup } from './backup.js';
-import type { Calls, HelloView, LocalRead, NodeView, TopologyView } from './calls.js';
+import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
 import { ExpectedSilence } from './expected-silence.js';
 import { notServed } from './forward-rejections.js';
 import { GroupQuotas } from './group-quotas.js';
 import { pausingIfLarge } from './large-responses.js';
 import { requestCut } from './leader-calls.js';
 import type { Leaderless } from './leaderless.js';
-import { submitLocalRead } from './local-reads.js';
 import {
   type SubmitContext,
   submitOpen,
@@ -233,7 +232,8 @@ export class NodeCalls implements Calls {
   }
 
   read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void {
-    if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 0, done);
+    if (this.#isStopped && batch.ownOps) done(rejectedRead(batch, Code.UNAVAILABLE, ''));
+    else if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 0, done);
   }
 
   /** Returns false if this node has no follower that can serve the read. */
@@ -253,12 +253,6 @@ export class NodeCalls implements Calls {
     });
   }
 
-  readLocal(read: LocalRead): void {
-    const replicas = this.#isStopped ? undefined : this.#cluster?.replicas;
-    if (replicas && submitLocalRead(replicas, read)) return;
-    read.done(undefined);
-  }
-
   #read(
     batch: ReadBatch,
     origin: Origin,
@@ -272,6 +266,8 @@ export class NodeCalls implements Calls {
       done(rejectedRead(batch, target.code, target.message));
     } else if (target.kind === 'local') {
       submitRead(target.replica, this.#submitContext(target.replica), batch, origin, done);
+    } else if (batch.ownOps !== undefined) {
+      done(rejectedRead(batch, Code.NOT_LEADER, ''));
     } else {
       target.forward({ kind: 'read', batch, origin }, (response) => {
         if (response?.kind === 'read') pausingIfLarge(this, done)(response);

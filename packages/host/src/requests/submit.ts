@@ -187,7 +187,9 @@ export function submitRead(
     return true;
   }
   const done = unlessTokenRemoved(replica, batch, origin, respond);
-  const decoded = decodeInGroup('read', replica, batch, context);
+  const decoded = batch.ownOps
+    ? ({ kind: 'own', ops: batch.ownOps, rejections: [] } as const)
+    : decodeInGroup('read', replica, batch, context);
   if (decoded.kind === 'rejected') {
     if (asFollower) return false;
     done(rejectedRead(batch, decoded.code, decoded.message));
@@ -200,7 +202,10 @@ export function submitRead(
     replica.changes.read(read);
     return true;
   }
-  if (!asFollower && ops.some((op) => op?.kind === 'query' && isCommandWait(op.value))) {
+  if (
+    !asFollower &&
+    ops.some((op) => op?.kind === 'query' && !op.request && isCommandWait(op.value))
+  ) {
     replica.commands.waiters.read(read);
     return true;
   }

@@ -6,8 +6,6 @@ import type { Clock } from '../ports.js';
 export interface ActivityObserver {
   /** A batch was executed, `ms` after it reached this replica. Rejected ops are undefined. */
   served(ops: readonly (DecodedOp | undefined)[], ms: number): void;
-  /** Like `served`, for Redis commands that were not part of a batch. */
-  servedCommands(request: CommandRequest, ms: number): void;
   /**
    * The request's first `unitCount` Redis commands were evaluated. A MULTI transaction counts as
    * one.

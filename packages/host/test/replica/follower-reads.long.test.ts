@@ -2,6 +2,7 @@
 import { Code, decodeReply, openPolicy, unitOf } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous, originOf } from '../../../server/test/support/origins.js';
+import { queryLocally } from '../../src/requests/local-reads.js';
 import { query, startCommands } from '../support/command-client.js';
 import { set } from '../support/host-client.js';
 import { groupsOf, split, untilSplit } from '../support/splits.js';
@@ -19,13 +20,10 @@ async function start(options = {}) {
     const args = command.split(' ');
     const units = [unitOf(args)];
     const replies = [];
-    node.calls.readLocal({
-      kind: 'commands',
+    const request = { database: 0, protocol: 2, units, scripts: [], suppliesScripts: false };
+    queryLocally(node.calls, request, {
       origin: anonymous,
-      deadlineMs: sim.time.nowMs + 5_000,
-      startedMs: sim.time.nowMs,
-      key: args[1],
-      request: { database: 0, protocol: 2, units, scripts: [], suppliesScripts: false },
+      remainingMs: 5_000,
       done: (result) => replies.push(result ? decodeReply(result.replies[0]) : DECLINED),
     });
     return replies;

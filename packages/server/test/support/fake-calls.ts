@@ -190,13 +190,13 @@ export class FakeCalls implements Calls {
   }
 
   read(batch: ReadBatch, { principal }: Origin, done: (response: ReadResponse) => void): void {
+    if (batch.ownOps !== undefined) {
+      done({ code: Code.NOT_LEADER, results: [] });
+      return;
+    }
     this.principals.add(principal);
     this.reads.push(batch);
     this.#later(() => done(this.#executeRead(batch)));
-  }
-
-  readLocal(read): void {
-    read.done(undefined);
   }
 
   backup(_group: number, _origin: Origin, _ms: number, done: (response: BackupResult) => void) {

@@ -3,6 +3,7 @@
  * or follower. It sits on that node, so it also reads from nodes that are cut off.
  */
 import { type CommandResult, unitOf } from '@cashe/codec';
+import { queryLocally } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { tagOf } from '../reference/command-ledger.js';
@@ -48,7 +49,7 @@ export class DirectReader {
     this.#isStopped = true;
   }
 
-  #read({ calls, clock }: SimulatedNode): void {
+  #read({ calls }: SimulatedNode): void {
     const { groups, swarm } = this.#world;
     const tag = tagOf(this.#random.below(swarm.commandTags));
     const database = this.#random.pick(DATABASES);
@@ -66,14 +67,14 @@ export class DirectReader {
         this.#world.fail(error);
       }
     };
-    calls?.readLocal({
-      kind: 'commands',
-      origin: { principal: principalOf(this.#name), address: `${this.#name}:6379` },
-      startedMs: clock.nowMs(),
-      deadlineMs: clock.nowMs() + DEADLINE_MS,
-      key: args[1],
-      request: { database, protocol: 2, units: [unit], scripts: [], suppliesScripts: false },
-      done,
-    });
+    const origin = { principal: principalOf(this.#name), address: `${this.#name}:6379` };
+    const request = {
+      database,
+      protocol: 2,
+      units: [unit],
+      scripts: [],
+      suppliesScripts: false,
+    } as const;
+    if (calls) queryLocally(calls, request, { origin, remainingMs: DEADLINE_MS, done });
   }
 }

@@ -4,6 +4,7 @@
  */
 import { type Core, coreDefaults, createCore, type OpCall } from '@cashe/client/core';
 import { Code, isWrite, type Op, type ReadResult } from '@cashe/codec';
+import { readLocally } from '@cashe/host';
 import { defaultSessionLimits, localConnector } from '@cashe/server/simulation';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { World } from '../run/world.js';
@@ -169,18 +170,16 @@ export class UnaryClient implements RunClient {
 
 /** Tries the node's own replica first, as its frontends do. `submit` takes over any failure. */
 function readDirectly(
-  { calls, clock }: SimulatedNode,
+  { calls }: SimulatedNode,
   ops: readonly Op[],
   waitMs: number,
   onRead: (at: number, result: ReadResult) => void,
   submit: () => void,
 ): void {
-  calls?.readLocal({
-    kind: 'ops',
+  if (calls === undefined) return;
+  readLocally(calls, ops, {
     origin: { principal: UNARY, address: '' },
-    deadlineMs: clock.nowMs() + waitMs,
-    ops,
-    traceparent: undefined,
+    remainingMs: waitMs,
     done: (results) => {
       if (results === undefined || results.some(({ code }) => code !== Code.UNSPECIFIED)) submit();
       else for (const [at, result] of results.entries()) onRead(at, result);

@@ -1,6 +1,6 @@
 /**
- * Sends one request of a connection at a time: reads to the local replica if possible, and others through
- * the principal's proxy session. A unit that needs more than one op is left to the driver.
+ * Sends one request of a connection at a time: reads to the local replica if possible, and others
+ * through the principal's proxy session. A unit that needs several ops is left to the driver.
  */
 import { awaitApplied, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
@@ -21,7 +21,7 @@ import {
   STALLING_BYTES_MIN,
   transferMs,
 } from '@cashe/codec';
-import type { LocalRead } from '@cashe/host';
+import { queryLocally } from '@cashe/host';
 import { errorText } from '../../system/errors.js';
 import { realClock } from '../../system/real-time.js';
 import { resultOf } from '../shared/commands/node-shards.js';
@@ -69,7 +69,7 @@ export class RequestSender implements Caller {
   #core: Core | undefined;
   // At most one of these three is set, depending on where the request is.
   #call: OpCall | undefined;
-  #localRead: LocalRead | undefined;
+  #localRead: CommandRequest | undefined;
   #cancels: (() => void)[] | undefined;
 
   constructor(owner: PipelineOwner, listener: RequestListener) {
@@ -164,23 +164,14 @@ export class RequestSender implements Caller {
   }
 
   async #readAll(units: readonly PendingUnit[]): Promise<CommandResult> {
-    const { dispatcher, shards } = this.#port;
-    const { database, origin } = this.#owner;
-    const { deadlineMs, startedMs } = this;
+    const { shards } = this.#port;
+    const { database } = this.#owner;
     const ownerOf = (key: Bytes): number => shardOf({ key }, this.#owner);
     const replies = await readInOrder(units, ownerOf, async (part, key) => {
       const request = this.#requestOf(part);
-      const local = await new Promise<CommandResult | undefined>((done) => {
-        dispatcher.calls.readLocal({
-          kind: 'commands',
-          origin,
-          deadlineMs,
-          startedMs,
-          key,
-          request,
-          done,
-        });
-      });
+      const local = await new Promise<CommandResult | undefined>((done) =>
+        this.#query(request, done),
+      );
       if (local !== undefined) return local.replies;
       const op = opFor.query(shards.routingKeyOf(key, database), encodeCommandRequest(request));
       return decodeCommandResult(resultOf(await this.#run(op))).replies;
@@ -222,22 +213,23 @@ export class RequestSender implements Caller {
   }
 
   #readLocally(units: readonly PendingUnit[]): void {
-    const read: LocalRead = {
-      kind: 'commands',
+    const request = this.#requestOf(units);
+    this.#localRead = request;
+    this.#query(request, (result) => {
+      if (this.#localRead !== request) return;
+      this.#localRead = undefined;
+      if (result !== undefined) this.#report(result);
+      else if (!this.#failIfLate()) this.#submit(units);
+    });
+  }
+
+  #query(request: CommandRequest, done: (result: CommandResult | undefined) => void): void {
+    const remainingMs = this.deadlineMs - realClock.nowMs();
+    queryLocally(this.#port.dispatcher.calls, request, {
       origin: this.#owner.origin,
-      deadlineMs: this.deadlineMs,
-      startedMs: this.startedMs,
-      key: units[0]!.key,
-      request: this.#requestOf(units),
-      done: (result) => {
-        if (this.#localRead !== read) return;
-        this.#localRead = undefined;
-        if (result !== undefined) this.#report(result);
-        else if (!this.#failIfLate()) this.#submit(units);
-      },
-    };
-    this.#localRead = read;
-    this.#port.dispatcher.calls.readLocal(read);
+      remainingMs,
+      done,
+    });
   }
 
   #submit(units: readonly PendingUnit[]): void {

@@ -23,10 +23,10 @@ import {
   opRule,
   type ReadResult,
 } from '@cashe/codec';
-import { type Calls, Quotas } from '@cashe/host';
+import { type Calls, Quotas, readLocally } from '@cashe/host';
 import type { CallLimits, SessionLimits } from '../../config/call-limits.js';
 import type { RejectionReporter } from '../../net/rejections.js';
-import { realRandom, realScheduler } from '../../system/real-time.js';
+import { realClock, realRandom, realScheduler } from '../../system/real-time.js';
 import { CallError, notInCluster, rejectedCall } from './failure.js';
 import { localConnector } from './local-link.js';
 import type { SettledOp } from './ops.js';
@@ -98,7 +98,7 @@ export class ProxySessions {
     const isReadOnly = ops.every(onlyReads);
     if (!isReadOnly || options.isStale) return this.#submit(origin, ops, options, isReadOnly);
     this.#requireServing();
-    return readLocally(this.#options.calls, origin, ops, options).then(
+    return settleLocally(this.#options.calls, origin, ops, options).then(
       (settled) => settled ?? this.#submit(origin, ops, options, true),
     );
   }
@@ -142,7 +142,7 @@ function onlyReads({ kind }: Op): boolean {
 }
 
 /** Resolves to undefined if the local replica declines the read. */
-function readLocally(
+function settleLocally(
   calls: Calls,
   origin: Origin,
   ops: readonly Op[],
@@ -151,14 +151,8 @@ function readLocally(
   return new Promise((resolve) => {
     const done = (results: readonly ReadResult[] | undefined): void =>
       resolve(results?.map((result, at) => settledRead(result, ops[at]!.key)));
-    calls.readLocal({
-      kind: 'ops',
-      origin,
-      deadlineMs,
-      ops,
-      traceparent: trace?.traceparent,
-      done,
-    });
+    const remainingMs = deadlineMs - realClock.nowMs();
+    readLocally(calls, ops, { origin, remainingMs, traceparent: trace?.traceparent, done });
   });
 }
 

@@ -24,8 +24,8 @@ interface SlowBatch {
   readonly opCount: number;
 }
 
-/** An op, or commands that were not encoded as one. Undefined stands for a rejected op. */
-type BatchPart = DecodedOp | CommandRequest | undefined;
+/** Undefined stands for a rejected op. */
+type BatchPart = DecodedOp | undefined;
 
 const BATCHES_PER_MINUTE_MAX = 10;
 const MINUTES_MAX = 5;
@@ -71,13 +71,13 @@ function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
   let opCount = 0;
   for (const op of ops) {
     if (op === undefined) continue;
-    if ('kind' in op && !opRule(op.kind).isEvaluated) {
+    if (!opRule(op.kind).isEvaluated) {
       names.add(op.kind);
       key ??= binaryOf(op.bytes, op.keyStart, op.keyEnd);
       opCount += 1;
       continue;
     }
-    const { database, units } = 'kind' in op ? commandsOf(op) : op;
+    const { database, units } = commandsOf(op);
     for (const given of units.flatMap(({ commands }) => commands)) {
       const args = given[0] === WOKEN_COMMAND ? given.slice(2) : given;
       const command = commandNamed(args[0] ?? '');

@@ -67,12 +67,6 @@ export class Traffic implements ActivityObserver {
     if (ms > this.slowBatches.thresholdMs) this.slowBatches.add(ops, ms, this.#ports.wallMs());
   }
 
-  servedCommands(request: CommandRequest, ms: number): void {
-    this.#latencies.add(ms);
-    if (ms > this.slowBatches.thresholdMs)
-      this.slowBatches.add([request], ms, this.#ports.wallMs());
-  }
-
   paused(pause: Pause): void {
     this.pauses.add(pause);
   }
