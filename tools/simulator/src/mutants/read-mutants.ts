@@ -41,7 +41,7 @@ export const readMutants: readonly Mutant[] = [
     name: 'local-unlogged-expiry',
     breaks: 'a direct read reports an expiry that a later leader could undo',
     test: 'reports an expiry only once the log has it',
-    find: "if (queries.metUnloggedExpiry) return 'unloggedExpiry';",
+    find: "if (queries?.metUnloggedExpiry) return 'unloggedExpiry';",
     put: '',
   },
   {
@@ -55,8 +55,8 @@ export const readMutants: readonly Mutant[] = [
     name: 'local-read-of-moved-slot',
     breaks: 'a direct read stays with a shard that no longer owns its slot',
     test: 'is declined if its slot has moved by its read index',
-    find: 'if (!isOwned || !access',
-    put: 'if (!access',
+    find: "if (!found) return resultOf(Code.WRONG_GROUP, '', noValue, 0);",
+    put: '',
   },
   {
     name: 'follower-hits-lost',
