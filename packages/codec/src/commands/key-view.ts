@@ -101,8 +101,8 @@ export interface KeyView {
   scan(database: number, cursor: number, count: number, prefix?: Bytes): KeyPage;
   /** The database's number of keys, in O(1) time. It may include expired keys not yet removed. */
   size(database: number): number;
-  /** A revision after which the key has not been created. Replicas may differ. */
-  createdBy?(key: Bytes): number;
+  /** A revision since which the key has kept its TTL, or was never created. Replicas may differ. */
+  traceOf?(key: Bytes, exists: boolean): number;
   /** Takes keys without their database. Absent in a store that is never sharded. */
   stampOf?(keys: readonly Bytes[]): ReadStamp;
   readonly libraries: LibraryTable;

@@ -393,9 +393,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.charge(2);
     const stored = storedKeyOf(this.keyspace.index, key);
     const value = view.lookup(stored, false);
-    if (value === undefined) return `${group}-${view.createdBy?.(stored)}`;
+    const trace = `${group}-${view.traceOf?.(stored, value !== undefined)}`;
+    if (value === undefined) return trace;
     const timeMs = value.hasExpiredFields ? view.nowMs : value.expireAtMs;
-    return `${group}+${value.metadata?.().revision}@${timeMs}`;
+    return `${trace}+${value.metadata?.().revision}@${timeMs}`;
   }
 
   shard(): number[] {

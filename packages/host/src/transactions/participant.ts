@@ -67,7 +67,7 @@ export class Participant implements SpanRole {
   #logging: SpanStep | undefined;
   /** What each transaction publishes, if this leader has prepared the span that holds the shard. */
   #publicationsOf: ((position: number) => readonly Publication[]) | undefined;
-  /** Likewise, the `writer` of each position that has one. */
+  /** The `writer` of each position that has one, in the span that this leader last prepared. */
   readonly #writers = new Map<number, number>();
   #inquiryMs = 0;
   #inquiries = 0;

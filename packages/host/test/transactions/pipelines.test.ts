@@ -20,10 +20,11 @@ it('commits only the start of a pipeline if a shard skips a unit, and that once'
   expect(repliesOf(await one.read(await leaderOf(sim, 1), [query(`GET ${IN_1}`)]))).toEqual(['2']);
 });
 
-it("changes a key's version with each write to it, even if it is missing again", async () => {
+it("changes a key's version with each write to it, even if the next undoes it", async () => {
   const { read, write } = await startCommands();
   const versions = await read('cashe.versions k');
-  for (const commands of [['SET k 1', 'DEL k'], ['SADD k 1'], ['SADD k 2'], ['EXPIRE k 900']]) {
+  const steps = [['SET k 1', 'DEL k'], ['SADD k 1'], ['SADD k 2'], ['EXPIRE k 900', 'PERSIST k']];
+  for (const commands of steps) {
     await write('INCR other');
     expect(await read('cashe.versions k')).toEqual(versions.slice(-1));
     await write(...commands);

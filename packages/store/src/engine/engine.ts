@@ -59,7 +59,7 @@ import { TtlTable } from './ttl-table.js';
 import { Victims } from './victims.js';
 import { type Content, hashContent, type RestoredRecord, type Write } from './written.js';
 
-const CREATION_MASK = 0x3fff;
+const TRACES = 16_384;
 
 export class Engine {
   /**
@@ -113,8 +113,8 @@ export class Engine {
   private inEffects = false;
   /** A scratch buffer that is large enough for any key. */
   private readonly keyBuffer: Uint8Array = new Uint8Array(KEY_BYTES_MAX + 2);
-  /** The last revision that created a key, by hash. Local to this replica, and kept on demand. */
-  private creations: Float64Array | undefined = undefined;
+  /** By key hash, the last revisions of creation and then of TTL changes. Local, and on demand. */
+  private traces: Float64Array | undefined = undefined;
   walk: KeyWatcher | undefined = undefined;
   /** Lets the store change its own replicated state just before a database is flushed. */
   onFlush: ((database: number) => void) | undefined = undefined;
@@ -214,11 +214,12 @@ export class Engine {
     return this.indexAt(keyBuffer, 0).find(this.hashes.at(keyBuffer, 0, end), keyBuffer, 0, end);
   }
 
-  createdBy(key: Bytes): number {
+  traceOf(key: Bytes, exists: boolean): number {
     if (key.length > this.keyBuffer.length) return 0;
-    this.creations ??= new Float64Array(CREATION_MASK + 1).fill(this.revision);
+    this.traces ??= new Float64Array(2 * TRACES).fill(this.revision);
     const end = writeBinary(key, this.keyBuffer, 0);
-    return this.creations[this.hashes.at(this.keyBuffer, 0, end) & CREATION_MASK]!;
+    const bucket = this.hashes.at(this.keyBuffer, 0, end) & (TRACES - 1);
+    return this.traces[exists ? TRACES + bucket : bucket]!;
   }
 
   indexOf(database: number): KeyIndex {
@@ -312,7 +313,7 @@ export class Engine {
     if (old === NONE) {
       const record = this.records.create();
       index.insert(keyHash, record);
-      if (this.creations !== undefined) this.creations[keyHash & CREATION_MASK] = this.revision;
+      if (this.traces) this.traces[keyHash & (TRACES - 1)] = this.revision;
       if (this.inEffects) this.setDatabase(record, write);
       this.write(record, write, content, this.ttlOf(write), 0);
       if (this.inEffects) this.databases.added(record);
@@ -375,6 +376,7 @@ export class Engine {
     if (!isKept && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
     this.renew(record, ttlMs);
+    if (this.traces) this.traces[TRACES + (this.hashes.of(key) & (TRACES - 1))] = this.revision;
     this.keyListener?.('touch', key, this.inEffects);
     this.makeRoom();
     return Code.OK;

@@ -91,9 +91,9 @@ export class EngineView implements KeyView {
     return this.engine.spans.marks.stampOf(keys, this.engine.revision);
   }
 
-  createdBy(key: Bytes): number {
+  traceOf(key: Bytes, exists: boolean): number {
     // The key's slot may have been in another shard meanwhile.
-    return Math.max(this.engine.createdBy(key), this.stampOf([]).changedAt);
+    return Math.max(this.engine.traceOf(key, exists), this.stampOf([]).changedAt);
   }
 
   get libraries(): LibraryTable {
