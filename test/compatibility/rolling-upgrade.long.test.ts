@@ -12,6 +12,7 @@ import { type Cashe, connect } from '@cashe/client';
 import { FORMAT_VERSION } from '@cashe/codec';
 import { AutoSplit } from '@cashe/proto';
 import { afterEach, expect, it } from '@jest/globals';
+import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
 import { CheckedLoad, evictingLane, keyValueLane, redisLane, sdkLane } from './checked-load.js';
@@ -177,6 +178,22 @@ it('moves shards between the releases', async () => {
   const { cluster, step, oldSdk } = await startLoaded(old, 2);
   await step(async () => {}, 25);
   await step(() => cluster.upgrade('a'));
+  const keys = Array.from({ length: 8 }, (_, at) => `spread:${at}`);
+  const spread = async (): Promise<unknown[]> => {
+    const client = new RespClient(cluster.redis.get('a') ?? '');
+    const transaction = ['MULTI', ...keys.map((key) => `INCR ${key}`), 'EXEC'];
+    const mset = ['MSET', ...keys.flatMap((key) => [key, 1])];
+    const replies = client.pipeline(mset, ...transaction, ['MGET', ...keys]);
+    return (await replies.finally(() => client.close())).slice(-2);
+  };
+  const regroup = () =>
+    changeSettings(cluster.hand.place('a').client, { keyGroups: 'job:*' }, WAIT_MS);
+  for (const coordinator of ['a', 'b']) {
+    await cluster.lead(coordinator);
+    const rejection = expect.stringMatching(/^-CROSSSLOT .*upgrade/);
+    expect(await spread()).toEqual([rejection, keys.map(() => '1')]);
+    await expect(regroup()).rejects.toThrow(/upgrade/);
+  }
   await step(() => oldSdk.admin.splitGroup({ group: 1, into: 2 }));
   await step(async () => {
     const joined = await cluster.start('d', current);
@@ -184,7 +201,11 @@ it('moves shards between the releases', async () => {
   });
   for (const id of ['b', 'c']) await step(() => cluster.upgrade(id));
   await expectUpgraded(cluster, oldSdk);
-  await step(async () => {}, 25);
+  await step(regroup, 25);
+  expect(await spread()).toEqual([keys.map(() => 2), keys.map(() => '2')]);
+  await oldSdk.set('job:1', 'v');
+  await oldSdk.commands.rename('job:1', 'job:2');
+  expect(await oldSdk.commands.mget('job:1', 'job:2', 'spread:0')).toEqual([null, 'v', '2']);
 });
 
 it('merges the shards that the old release split, under the SDKs of all releases', async () => {
