@@ -27,10 +27,14 @@ interface KeptRead {
   readonly versions: { readonly before: SpanId; readonly reply: Bytes }[];
   since: SpanId;
   readers: number;
+  /** The spans since its last reader took a version. */
+  idleSpans: number;
   untilMs: number;
 }
 
 const KEEP_MS = 5_000;
+/** A batch is evaluated again if a later op meets a held key, so a version may be taken twice. */
+const IDLE_SPANS_MAX = 2;
 const VERSIONS_MAX = 1024;
 /** The limit on one shard's requests and versions, and what each counts besides its length. */
 const BYTES_MAX: number = 16 * 1024 * 1024;
@@ -91,8 +95,11 @@ export class ReadVersions {
     for (const [name, read] of this.#reads) {
       const { request, versions } = read;
       if (compareSpans(before, versions.at(-1)?.before ?? read.since) <= 0) continue;
+      const isUnused = read.readers === 0 && ++read.idleSpans > IDLE_SPANS_MAX;
       const [reply] =
-        evaluator.steps > STEPS_MAX ? [] : evaluator.evaluate(request, anyone, budget).replies;
+        isUnused || evaluator.steps > STEPS_MAX
+          ? []
+          : evaluator.evaluate(request, anyone, budget).replies;
       if (reply?.[0] !== '*') {
         this.#drop(name, read);
         continue;
@@ -119,7 +126,7 @@ export class ReadVersions {
     if (read === undefined) {
       const bytes = requestBytes(name);
       if (!leads || this.#bytes + bytes > BYTES_MAX) return null;
-      read = { request, arrivedAt, versions: [], since, readers: 0, untilMs: 0 };
+      read = { request, arrivedAt, versions: [], since, readers: 0, idleSpans: 0, untilMs: 0 };
       this.#reads.set(name, read);
       this.#bytes += bytes;
     }
@@ -134,7 +141,8 @@ export class ReadVersions {
     if (read === undefined) return null;
     const isCovered = compareSpans(read.since, last) <= 0;
     const version = read.versions.find(({ before }) => compareSpans(before, last) > 0);
-    if (--read.readers === 0) this.#drop(name, read);
+    read.readers = Math.max(0, read.readers - 1);
+    read.idleSpans = 0;
     if (!isCovered) return null;
     const [stamp = [], ...replies] = decodeReply(version?.reply ?? present) as Reply[][];
     return [stamp.with(2, read.arrivedAt), ...replies];

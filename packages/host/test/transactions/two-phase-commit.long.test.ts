@@ -259,6 +259,24 @@ describe('an MGET with a transaction between all its parts', () => {
     expect(await mget(cluster)).toEqual({ values: ['14', '14'], passes: 4 });
   });
 
+  it('can take a version again, as a repeated batch does, but not for long', async () => {
+    const { sim, one, run } = await start();
+    const part = async (args) => {
+      const op = { ...query(multi([`cashe.stamp ${args}`, `GET ${IN_1}`])), key: IN_1 };
+      return repliesOf(await one.read(sim.nodes[1], [op]))[0];
+    };
+    await run(BOTH);
+    const span = (await part('keep'))[0][3].replace('.', ' ');
+    for (const [spans, value] of [
+      [3, '1'],
+      [1, '1'],
+      [3, undefined],
+    ]) {
+      for (let count = 0; count < spans; count++) await run(BOTH);
+      expect((await part(span))?.[1]).toBe(value);
+    }
+  });
+
   it('starts over if the leader with its versions has not led all the time', async () => {
     const cluster = await start();
     const { sim, run } = cluster;
