@@ -1,6 +1,6 @@
 /** Operations on a whole data set that benchmarks run while clients write. */
 import { execFile } from 'node:child_process';
-import { rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { GroupStatus } from '@cashe/proto';
@@ -61,7 +61,7 @@ async function runCli(cluster: ClusterProcess, ...args: string[]): Promise<strin
 export async function takeBackup(cluster: ClusterProcess): Promise<void> {
   const file = join(cluster.dir, 'backup');
   await runCli(cluster, 'backup', file);
-  rmSync(file);
+  await rm(file);
 }
 
 /** Runs `cashe scan` with its default timeout. The first scan builds the ordered index. */
