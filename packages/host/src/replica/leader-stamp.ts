@@ -96,9 +96,11 @@ export class LeaderStamp {
 
   /** Called after applying entries. Returns true if the leader has just become able to propose. */
   applied(index: LogIndex): boolean {
-    const { clusterClock, raft } = this.#replica;
+    const { clusterClock, raft, store } = this.#replica;
     if (clusterClock.isUnsettled && raft.status().ownTermCommitted) clusterClock.settle();
-    if (this.#restartIndex !== 0 && index >= this.#restartIndex) clusterClock.confirm();
+    const isLogged = this.#restartIndex !== 0 && index >= this.#restartIndex;
+    // A held shard restarts its TTLs only with the decision.
+    if (isLogged && !store.spans.prepared?.restartsLeases) clusterClock.confirm();
     if (this.#isSettled || !this.#replica.leads) return false;
     const { commitIndex, ownTermCommitted } = raft.status();
     this.#isSettled = ownTermCommitted && index >= commitIndex;

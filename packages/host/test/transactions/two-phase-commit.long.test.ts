@@ -117,6 +117,27 @@ describe('a transaction across shards', () => {
     expect(op.results[0].found).toBe(true);
   });
 
+  it('hides no key by a new clock while it delays the restart of TTLs', async () => {
+    const { sim, two, commitUnheard, until } = await start();
+    await two.write(sim.nodes[2], [execute(`SET {${IN_2}}x 1 PX 60000`)]);
+    await commitUnheard();
+    for (const node of sim.nodes) node.crash();
+    sim.cut(sim.nodes[0], sim.nodes[2], false);
+    const deafened = [];
+    for (const node of sim.nodes) {
+      await node.start();
+      deafened.push(jest.spyOn(replicaOf(node, 0), 'receive').mockReturnValue());
+    }
+    const { clusterClock, spans, store } = replicaOf(await leaderOf(sim, 2), 2);
+    // A leader that has not applied the prepare yet logs the restart at once.
+    const unaware = jest.spyOn(spans, 'holdsLog', 'get').mockReturnValue(false);
+    await until(() => store.spans.prepared.restartsLeases);
+    unaware.mockRestore();
+    expect(clusterClock.hiddenUntil(sim.time.nowMs)).toBe(0);
+    for (const spy of deafened) spy.mockRestore();
+    await until(() => !clusterClock.isProvisional);
+  });
+
   it('is not given up by a shard that inquires while another is slow', async () => {
     const { sim, send, until, values } = await start();
     const slow = jest.spyOn(replicaOf(sim.nodes[2], 2), 'applyAndServe').mockReturnValue(false);

@@ -152,4 +152,11 @@ export const spanMutants: readonly Mutant[] = [
     find: 'if (!isArrayReply(reply)) return { reply };',
     put: 'if (!isArrayReply(reply)) return this.parts.size > 1 ? { reply } : undefined;',
   },
+  {
+    name: 'span-trusts-new-clock',
+    breaks: 'stale reads of a held shard miss keys whose TTLs are about to restart',
+    test: 'hides no key by a new clock',
+    find: 'isLogged && !store.spans.prepared?.restartsLeases',
+    put: 'isLogged',
+  },
 ];
