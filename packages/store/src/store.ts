@@ -295,15 +295,18 @@ export class Store implements StateMachine {
   }
 
   isDue(op: DecodedOp, clusterTimeMs: number): boolean {
-    const { heldKeys } = this.engine.spans;
+    const { engine } = this;
+    const { heldKeys } = engine.spans;
     if (heldKeys?.size) {
       const key = binaryOf(op.bytes, op.keyStart, op.keyEnd);
       if (opRule(op.kind).isRange || heldKeys.has(key)) return true;
     }
-    if (this.engine.nextExpiryMs() > clusterTimeMs) return false;
-    if (opRule(op.kind).isRange) return this.engine.nowMs < clusterTimeMs;
-    const record = this.engine.find(op, this.engine.nowMs);
-    return record !== NONE && this.engine.isExpired(record, clusterTimeMs);
+    const atMs = heldKeys === undefined ? clusterTimeMs : Math.max(clusterTimeMs, engine.nowMs);
+    if (engine.nextExpiryMs() > atMs) return false;
+    if (opRule(op.kind).isRange) return heldKeys !== undefined || engine.nowMs < clusterTimeMs;
+    const record = engine.stored(op);
+    if (record === NONE || !engine.isExpired(record, atMs)) return false;
+    return !engine.isExpired(record, engine.nowMs) || engine.mayRevive(record);
   }
 
   nextExpiryMs(): number {

@@ -200,6 +200,12 @@ export class Engine {
     return this.expiryOf(record) <= atMs;
   }
 
+  /** A held shard reclaims nothing, so a restart of TTLs could still revive an expired record. */
+  mayRevive(record: number): boolean {
+    if (this.spans.prepared === undefined || this.records.ttlIdOf(record) === NONE) return false;
+    return this.expiryOf(record) <= this.nowMs;
+  }
+
   /** Returns the key's record even if it has expired, or NONE. */
   stored(key: KeySpan): number {
     const { bytes, keyStart, keyEnd } = key;

@@ -145,7 +145,7 @@ export class EngineView implements KeyView {
   private isLive(record: number): boolean {
     const { engine } = this;
     if (!engine.isExpired(record, this.nowMs)) return true;
-    if (!engine.isExpired(record, engine.nowMs)) this.metUnloggedExpiry = true;
+    this.metUnloggedExpiry ||= !engine.isExpired(record, engine.nowMs) || engine.mayRevive(record);
     return false;
   }
 }

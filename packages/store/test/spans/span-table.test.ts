@@ -1,4 +1,4 @@
-import { bytesOfBinary, Code, CodecError, FeatureFormat } from '@cashe/codec';
+import { bytesOfBinary, Code, CodecError, DecodedOp, FeatureFormat, opFor } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { decodeEntry, encodeEntry } from '../../src/log/entry.js';
 import { Driver, headerOf, restore, scanAll } from '../support/driver.js';
@@ -51,6 +51,25 @@ it('keeps a prepared span, and a restart of TTLs that it has delayed, in a snaps
   Object.assign(driver, { machine });
   driver.entry({ formatVersion, clusterTimeMs: 1_000, span: decision(5, [0, 1]) });
   expect(['a', 'b', 'soon'].map((key) => driver.get(key)?.length)).toEqual([3, 200_000, 1]);
+});
+
+it('makes reads wait for a key that has expired by the time of the prepare', () => {
+  const driver = new Driver();
+  driver.open();
+  driver.set('soon', 'x', 100);
+  driver.set('later', 'x', 5_000);
+  const { machine } = driver;
+  const waits = (key) => {
+    const view = machine.keyView(1_000);
+    view.lookup(key, false);
+    return [view.metUnloggedExpiry, machine.isDue(DecodedOp.of(opFor.get(key)), 1_000)];
+  };
+  const id = { term: 1, number: 5, evaluatedAfter: machine.appliedIndex };
+  const span = { kind: 'prepare', ...id, changes: [] };
+  driver.entry({ formatVersion, clusterTimeMs: 1_000, span });
+  expect([...waits('soon'), ...waits('later')]).toEqual([true, true, false, false]);
+  driver.entry({ formatVersion, clusterTimeMs: 1_000, restartLeases: true, span: decision(5, []) });
+  expect([driver.get('soon'), ...waits('soon')]).toEqual(['x', false, false]);
 });
 
 it('ignores a prepare that is repeated, or was evaluated against another state', () => {

@@ -159,4 +159,11 @@ export const spanMutants: readonly Mutant[] = [
     find: 'isLogged && !store.spans.prepared?.restartsLeases',
     put: 'isLogged',
   },
+  {
+    name: 'span-reads-revivable-key',
+    breaks: 'a held shard reports an expiry that a restart of TTLs then undoes',
+    test: 'makes reads wait for a key that has expired by the time',
+    find: 'return this.expiryOf(record) <= this.nowMs;',
+    put: 'return false;',
+  },
 ];
