@@ -14,6 +14,7 @@ import { SlotsBetween } from '../reference/reference-slots.js';
 import type { ReferenceGenesis } from '../reference/reference-store.js';
 import { Removals } from '../reference/removals.js';
 import { SpanHistory } from '../reference/span-history.js';
+import { TtlCheck } from '../reference/ttl-check.js';
 import { ShardCoverage } from '../run/shard-coverage.js';
 import { CanonicalHistory } from './canonical-history.js';
 
@@ -37,9 +38,7 @@ export class Groups {
   readonly #removals: Removals;
   readonly #history: History;
   readonly #sets: Map<string, Executed> = new Map();
-  /** Total drift that faults have injected into the clocks of all nodes. */
-  clockErrorMs: () => number = () => 0;
-  wallErrorMs: () => number = () => 0;
+  readonly ttlCheck: TtlCheck = new TtlCheck();
 
   constructor(
     genesis: Omit<ReferenceGenesis, 'group' | 'between'>,
@@ -79,10 +78,9 @@ export class Groups {
         sets: this.#sets,
         commands: this.commands,
         spans: this.spans,
+        ttlCheck: this.ttlCheck,
       };
       const ledger = new Ledger(next, shared);
-      ledger.ttlCheck.clockErrorMs = () => this.clockErrorMs();
-      ledger.ttlCheck.wallErrorMs = () => this.wallErrorMs();
       this.#all.push({ group: next.group, canon: new CanonicalHistory(next.group), ledger });
     }
     return this.#all[group] as WatchedGroup;

@@ -23,7 +23,7 @@ import {
 import type { Removals } from './removals.js';
 import { SPAN_PREFIX, type SpanHistory } from './span-history.js';
 import { Timeline } from './timeline.js';
-import { TtlCheck } from './ttl-check.js';
+import type { TtlCheck } from './ttl-check.js';
 
 /** A write that took effect. */
 export interface Executed {
@@ -43,6 +43,7 @@ interface Shared {
   readonly sets: Map<string, Executed>;
   readonly commands: CommandLedger;
   readonly spans: SpanHistory;
+  readonly ttlCheck: TtlCheck;
 }
 
 /**
@@ -75,7 +76,7 @@ export class Ledger {
   /** Term of the entry at `index`. */
   term = 0;
   readonly timeline: Timeline = new Timeline();
-  readonly ttlCheck: TtlCheck = new TtlCheck();
+  readonly ttlCheck: TtlCheck;
   /** All changes that watchers must receive. */
   readonly changes: Effect[] = [];
   readonly #history: History;
@@ -107,7 +108,9 @@ export class Ledger {
   #principal = '';
   #nowMs = 0;
 
-  constructor(genesis: ReferenceGenesis, { history, removals, sets, commands, spans }: Shared) {
+  constructor(genesis: ReferenceGenesis, shared: Shared) {
+    const { history, removals, sets, commands, spans, ttlCheck } = shared;
+    this.ttlCheck = ttlCheck;
     this.#spans = spans;
     this.group = genesis.group;
     this.#sets = sets;
@@ -126,6 +129,7 @@ export class Ledger {
       },
       onEvaluated: (op) =>
         spans.hasResult(op.result) ? op.applyEffects() : commands.evaluated(this.group, op),
+      onArrived: (key) => ttlCheck.moved(key),
       onHeld: (event) => {
         spans.counts[event] += 1;
       },

@@ -91,6 +91,8 @@ interface ReferenceListener {
   onTransaction(revision: number, result: Uint8Array): void;
   /** Called for each committed request of Redis commands. It must call `op.applyEffects`. */
   onEvaluated(op: EvaluatedOp): void;
+  /** Called for each key of the slots that the group opens. */
+  onArrived?(key: string): void;
   onEarlyRound?(isAccepted: boolean): void;
   /** Called for each entry that meets a prepared span. */
   onHeld?(event: 'commits' | 'aborts' | 'voided'): void;
@@ -370,12 +372,16 @@ export class ReferenceStore {
     const cache = this.#cache;
     const lost = this.slots.lost(control, cache.records);
     const { wasFlushed, removedAtSource } = this.#genesis.between;
+    const copies = [...cache.records.keys()].filter((key) => this.slots.takes(key));
     const code = this.slots.apply(control, index, cache.records);
     if (code !== Code.OK) return code;
     if (control.step === 'take' && control.revision > cache.revision) {
       throw new SimulationFailure('safety', `a target never had revision ${control.revision}`);
     }
-    if (control.step === 'open') cache.revision = Math.max(cache.revision, control.revision);
+    if (control.step === 'open') {
+      cache.revision = Math.max(cache.revision, control.revision);
+      for (const key of copies) this.#listener.onArrived?.(key);
+    }
     if (control.step === 'open' || control.step === 'clean') this.#endImport();
     // To clients, keys lost in the migration look like evictions that happen now.
     const { revision } = cache;

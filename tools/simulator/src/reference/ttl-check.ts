@@ -65,6 +65,12 @@ export class TtlCheck {
     if (lease?.revision === revision) this.#ttls.set(key, { ...lease, calledMs: invokedMs });
   }
 
+  /** The key has migrated, and its new shard has rounded its own time down to a millisecond. */
+  moved(key: string): void {
+    const lease = this.#ttls.get(key);
+    if (lease !== undefined) this.#ttls.set(key, { ...lease, calledMs: lease.calledMs - 1 });
+  }
+
   onEffect(effect: Effect, term: number, nowMs: number): void {
     const { kind, key, record } = effect;
     const lease = this.#ttls.get(key);

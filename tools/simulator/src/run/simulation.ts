@@ -141,10 +141,10 @@ export class Simulation implements World {
     const { shardCount } = this.swarm;
     const genesis = { groupCount: shardCount === 1 ? 1 : shardCount + 1, settings, access };
     this.groups = new Groups(genesis, nodeCount, this.history);
-    this.groups.clockErrorMs = () => {
+    this.groups.ttlCheck.clockErrorMs = () => {
       return this.nodes.reduce((sum, { clock }) => sum + clock.errorMs(), 0);
     };
-    this.groups.wallErrorMs = () => {
+    this.groups.ttlCheck.wallErrorMs = () => {
       if (settings.ttlAfterRestart === 'reset') return 0;
       return this.nodes.reduce((sum, { clock }) => sum + clock.wallErrorMs, 0);
     };

@@ -205,7 +205,12 @@ function controlOf(step: Step, session: number): ControlOp | undefined {
 
 function ledgerOf(given: Settings, group: number = 0): Ledger {
   const groups = { group, groupCount: group + 1, between: new SlotsBetween() };
-  const shared = { history: new History(), removals: new Removals(1), sets: new Map() };
+  const shared = {
+    history: new History(),
+    removals: new Removals(1),
+    sets: new Map(),
+    ttlCheck: new TtlCheck(),
+  };
   return new Ledger({ ...groups, settings: given, access: openPolicy }, shared);
 }
 
