@@ -122,6 +122,10 @@ export class GroupWatch {
     this.#poll({ after: this.#position, waitMs: WAIT_MS }, consistency);
   }
 
+  get position(): ChangePosition | undefined {
+    return this.#position;
+  }
+
   isOverdue(nowMs: number): boolean {
     return nowMs - this.#polledMs > OVERDUE_MS;
   }

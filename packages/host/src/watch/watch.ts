@@ -79,6 +79,8 @@ export class Watch {
   readonly #draining = new Set<number>();
   /** The groups that were read to their end, each with the id of the move that emptied it. */
   readonly #drained = new Map<number, number>();
+  /** Where the watch stopped reading each drained group. */
+  readonly #ends = new Map<number, ChangePosition | undefined>();
   /** The id of the latest move whose groups the watch has accounted for. */
   #followedId = 0;
   /** The id of the latest move that this node knew when the watch started. */
@@ -216,11 +218,12 @@ export class Watch {
     }
   }
 
-  /** The position after `revision`, unless the watcher has resumed at a later one. */
+  /** The position after `revision`, unless the watcher has already reached a later one. */
   #startOf(group: number, revision: number): ChangePosition {
-    const resumed = this.#query.positions.find((one) => one.group === group);
-    const isLater = resumed && resumed.revision > revision && resumed.revision <= DRAINED_ABOVE;
-    return isLater ? resumed : { revision: revision + 1, ordinal: 0 };
+    const reached =
+      this.#ends.get(group) ?? this.#query.positions.find((one) => one.group === group);
+    const isLater = reached && reached.revision > revision && reached.revision <= DRAINED_ABOVE;
+    return isLater ? reached : { revision: revision + 1, ordinal: 0 };
   }
 
   /**
@@ -259,6 +262,7 @@ export class Watch {
     }
     this.#groups.delete(group);
     this.#drained.set(group, id);
+    this.#ends.set(group, watch.position);
     watch.finish();
     this.#queuePosition(group, this.#drainedAt(id));
   }

@@ -1,6 +1,7 @@
 import { Code, INTEGER_MAX, opFor, slotOfKey } from '@cashe/codec';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
+import { SlotHistory } from '../../src/watch/slot-history.js';
 import { CountingClient } from '../support/counting-client.js';
 import { leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
@@ -126,6 +127,24 @@ describe('a watch during merges', () => {
     await sim.time.run(1_000);
     for (const watcher of [all, one]) await watcher.at(sim.nodes[2]);
     await sim.time.run(500);
+    await check();
+  });
+
+  it('does not go back in a reused shard whose split records an earlier revision', async () => {
+    const { sim, check } = await halved();
+    const [node] = sim.nodes;
+    await merge(sim, node, 2, 1);
+    await untilShards(sim, 1);
+    await sim.time.run(500);
+    const { lastId } = node.calls.slotHistory();
+    jest.spyOn(node.calls, 'slotHistory').mockImplementation(() => {
+      const groups = node.replica.store.groups();
+      const earlier = (move) =>
+        move.id > lastId ? { ...move, revision: move.revision - 3 } : move;
+      return new SlotHistory(groups, groups.moves.map(earlier));
+    });
+    await split(sim, node, 1, 2);
+    await untilShards(sim, 2);
     await check();
   });
 

@@ -100,4 +100,11 @@ export const mergeMutants: readonly Mutant[] = [
     find: 'target >= initialCount &&',
     put: '',
   },
+  {
+    name: 'watch-rereads-reused-shard',
+    breaks: "a watch's position goes back when a split reuses a retired shard",
+    test: 'does not go back in a reused shard',
+    find: 'this.#ends.set(group, watch.position);',
+    put: '',
+  },
 ];
