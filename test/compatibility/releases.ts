@@ -2,6 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { runInThisContext } from 'node:vm';
+import { connect } from '@cashe/client';
 import { casheCommand, repositoryRoot } from '../processes/support/server-process.js';
 
 const commits: Record<string, string> = JSON.parse(
@@ -23,3 +25,11 @@ export function builtRelease(release: string): string {
 
 export const commandOf = (checkout: string): string =>
   checkout === repositoryRoot ? casheCommand : join(checkout, 'packages/cli/bin/cashe.mjs');
+
+/** Loads a built SDK outside Jest, whose `createRequire` would return the current sources. */
+export function sdkOf(checkout: string): { connect: typeof connect } {
+  const { createRequire } = runInThisContext('process').getBuiltinModule('node:module');
+  const sdk = createRequire(join(checkout, 'package.json'))('@cashe/client');
+  if (sdk.connect === connect) throw new Error(`Jest has replaced the SDK of ${checkout}`);
+  return sdk;
+}

@@ -1,6 +1,5 @@
 // Upgrades a full cache of real processes from the previous release, under checked load from both
 // releases' SDKs and from Redis clients. Runs on dist: build first.
-import { join } from 'node:path';
 import {
   changeSettings,
   freePorts,
@@ -16,7 +15,7 @@ import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
 import { CheckedLoad, evictingLane, keyValueLane, redisLane, sdkLane } from './checked-load.js';
-import { builtRelease, commandOf, current, previousRelease, releases } from './releases.js';
+import { builtRelease, commandOf, current, previousRelease, releases, sdkOf } from './releases.js';
 
 const WAIT_MS = 200_000;
 const SEGMENT_BYTES = 32 * 1024 * 1024;
@@ -102,12 +101,6 @@ const closers: (() => unknown)[] = [];
 afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()));
 });
-
-/** Node.js loads the release's ES modules itself, which Jest's `require` cannot. */
-function sdkOf(checkout: string): { connect: typeof connect } {
-  const { createRequire } = process.getBuiltinModule('node:module');
-  return createRequire(join(checkout, 'package.json'))('@cashe/client');
-}
 
 async function startLoaded(old: string, groups: number) {
   const hand = await ByHand.plan(...ids);

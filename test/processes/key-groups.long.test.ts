@@ -5,7 +5,7 @@ import { connect } from '@cashe/client';
 import { slotOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/server/test/cli/support/command.js';
-import { builtRelease, current, releases } from '../compatibility/releases.js';
+import { builtRelease, current, releases, sdkOf } from '../compatibility/releases.js';
 
 const timeoutMs = 100_000;
 const names = (prefix: string, length: number) =>
@@ -82,9 +82,7 @@ it('a later command gets the group that fixes it, and is counted', async () => {
 it.each([...releases, 'this'])(
   'the SDK of %s release reaches every key',
   async (release) => {
-    const { createRequire } = process.getBuiltinModule('node:module');
-    const checkout = release === 'this' ? current : builtRelease(release);
-    const sdk = createRequire(join(checkout, 'package.json'))('@cashe/client');
+    const sdk = sdkOf(release === 'this' ? current : builtRelease(release));
     const cashe = await sdk.connect({ endpoints: clusters[0].endpoints, timeoutMs });
     try {
       // Each grouped key has a twin with the same hash, so an older SDK's routes keep changing.
