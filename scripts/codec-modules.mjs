@@ -67,7 +67,10 @@ const sessionBodies = {
         knowsKeyGroups: omittedIfZero,
       },
     },
-    WriteBatch: { kind: 'write', fields: { traceparent, ignoresKeyGroups: omittedIfZero } },
+    WriteBatch: {
+      kind: 'write',
+      fields: { traceparent, ignoresKeyGroups: omittedIfZero, repeatsEarlyReads: omittedIfZero },
+    },
     ReadBatch: {
       kind: 'read',
       fields: { traceparent, consistency: { decode: 'readConsistency' } },

@@ -321,6 +321,8 @@ export interface WriteBatch {
   readonly traceparent?: string;
   /** The cluster has key groups, but the client routes by the plain hash of each key. */
   readonly ignoresKeyGroups?: boolean;
+  /** With `ignoresKeyGroups`: the client repeats the reads that follow a redirected write. */
+  readonly repeatsEarlyReads?: boolean;
   /**
    * Within one process only: each op's commands, if they are at hand. A leader in that process
    * uses them in place of the op's value, which may be a blank; see `blankFor`.

@@ -53,7 +53,8 @@ export class HashRoutedWrites {
     const { group, store } = this.#leader;
     if (!store.slots.isPartial || store.slots.count === SLOT_COUNT) return write;
     const own: Redirects = new Map();
-    const unheard = [...this.#earlierRedirects(write), own];
+    // SDK 0.3.0 fails no overtaken write, and its reads would miss one that the owner sent away.
+    const unheard = write.batch.repeatsEarlyReads ? [...this.#earlierRedirects(write), own] : [];
     const targets = new Map<number, number>();
     const ops = write.ops.map((op, index) => {
       if (op === undefined || opRule(op.kind).isForAll) return op;

@@ -75,6 +75,7 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
   let ops$: Uint8Array = noBytes;
   let traceparent$: string = '';
   let ignoresKeyGroups$: boolean | undefined;
+  let repeatsEarlyReads$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -104,6 +105,9 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
       case 72:
         ignoresKeyGroups$ = reader.bool();
         break;
+      case 80:
+        repeatsEarlyReads$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -121,6 +125,7 @@ export function readWriteBatch(reader: WireReader): WriteBatch {
   };
   if (traceparent$) message.traceparent = checkedTraceparent(traceparent$);
   if (ignoresKeyGroups$) message.ignoresKeyGroups = ignoresKeyGroups$;
+  if (repeatsEarlyReads$) message.repeatsEarlyReads = repeatsEarlyReads$;
   return message;
 }
 
@@ -137,6 +142,9 @@ export function writeWriteBatch(writer: WireWriter, message: WriteBatchInput): v
   }
   if (message.ignoresKeyGroups !== undefined) {
     writer.bool(9, message.ignoresKeyGroups);
+  }
+  if (message.repeatsEarlyReads !== undefined) {
+    writer.bool(10, message.repeatsEarlyReads);
   }
 }
 
@@ -622,6 +630,7 @@ interface WriteBatch {
   readonly ops: Uint8Array;
   traceparent?: ReturnType<typeof checkedTraceparent>;
   ignoresKeyGroups?: boolean;
+  repeatsEarlyReads?: boolean;
 }
 
 const noBytes: Uint8Array = new Uint8Array(0);
@@ -636,6 +645,7 @@ interface WriteBatchInput {
   readonly ops: Uint8Array;
   readonly traceparent?: ReturnType<typeof checkedTraceparent> | undefined;
   readonly ignoresKeyGroups?: boolean | undefined;
+  readonly repeatsEarlyReads?: boolean | undefined;
 }
 
 interface ReadBatch {

@@ -49,8 +49,11 @@ export class HashRoutedCalls {
   }
 
   write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
-    const marked = this.#hasGroups ? { ...batch, ignoresKeyGroups: true } : batch;
-    this.#options.calls.write(marked, origin, done);
+    const { calls, repeatsEarlyReads } = this.#options;
+    const marked = this.#hasGroups
+      ? { ...batch, ignoresKeyGroups: true, repeatsEarlyReads }
+      : batch;
+    calls.write(marked, origin, done);
   }
 
   read(batch: ReadBatch, origin: Origin, done: Respond): void {

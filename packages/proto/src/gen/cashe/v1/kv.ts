@@ -1649,7 +1649,11 @@ export interface WriteBatch {
    */
   traceparent: string;
   /** Set by the node that receives the batch; see ClientHello.knows_key_groups. */
-  ignoresKeyGroups?: boolean | undefined;
+  ignoresKeyGroups?:
+    | boolean
+    | undefined;
+  /** Set with ignores_key_groups if the client repeats the reads that follow a redirected write. */
+  repeatsEarlyReads?: boolean | undefined;
 }
 
 /** ReadBatch is a batch of reads; never logged. */
@@ -11342,6 +11346,7 @@ function createBaseWriteBatch(): WriteBatch {
     ops: new Uint8Array(0),
     traceparent: "",
     ignoresKeyGroups: undefined,
+    repeatsEarlyReads: undefined,
   };
 }
 
@@ -11373,6 +11378,9 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     }
     if (message.ignoresKeyGroups !== undefined) {
       writer.uint32(72).bool(message.ignoresKeyGroups);
+    }
+    if (message.repeatsEarlyReads !== undefined) {
+      writer.uint32(80).bool(message.repeatsEarlyReads);
     }
     return writer;
   },
@@ -11462,6 +11470,14 @@ export const WriteBatch: MessageFns<WriteBatch> = {
             message.ignoresKeyGroups = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.repeatsEarlyReads = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11497,6 +11513,11 @@ export const WriteBatch: MessageFns<WriteBatch> = {
         : isSet(object.ignores_key_groups)
         ? globalThis.Boolean(object.ignores_key_groups)
         : undefined,
+      repeatsEarlyReads: isSet(object.repeatsEarlyReads)
+        ? globalThis.Boolean(object.repeatsEarlyReads)
+        : isSet(object.repeats_early_reads)
+        ? globalThis.Boolean(object.repeats_early_reads)
+        : undefined,
     };
   },
 
@@ -11529,6 +11550,9 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     if (message.ignoresKeyGroups !== undefined) {
       obj.ignoresKeyGroups = message.ignoresKeyGroups;
     }
+    if (message.repeatsEarlyReads !== undefined) {
+      obj.repeatsEarlyReads = message.repeatsEarlyReads;
+    }
     return obj;
   },
 
@@ -11546,6 +11570,7 @@ export const WriteBatch: MessageFns<WriteBatch> = {
     message.ops = object.ops ?? new Uint8Array(0);
     message.traceparent = object.traceparent ?? "";
     message.ignoresKeyGroups = object.ignoresKeyGroups ?? undefined;
+    message.repeatsEarlyReads = object.repeatsEarlyReads ?? undefined;
     return message;
   },
 };
