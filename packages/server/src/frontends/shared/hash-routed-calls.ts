@@ -86,10 +86,9 @@ export class HashRoutedCalls {
       done(response);
       return;
     }
-    const mayRelay = repeatsEarlyReads || batch.afterSequence === 0;
     const ops = decoded.ops.map((op, at) => {
       if (op === undefined || results[at]?.code !== Code.WRONG_GROUP) return op;
-      return mayRelay && this.#wasRedirected(op) ? op : undefined;
+      return repeatsEarlyReads && this.#wasRedirected(op) ? op : undefined;
     });
     new ReadRelay({ calls, shards: this.#shards, origin, batch }, response)
       .complete(ops)
