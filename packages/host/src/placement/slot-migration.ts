@@ -9,7 +9,7 @@
  * See docs/internals/sharding.md#shards-and-slots.
  */
 import { bytesOfBinary, Code, type ControlOp, encodeLibraries, type SlotStep } from '@cashe/codec';
-import type { KeyWalk, SlotPart, StateMachine } from '@cashe/store';
+import type { KeyWalk, NodeRecord, SlotPart, StateMachine } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
 import { MoveSize, type MoveSizePorts } from './move-size.js';
 import { hostsOf } from './replica-hosts.js';
@@ -204,8 +204,12 @@ export class SlotMigration {
     if (this.#aligning.reshard !== reshard) {
       this.#aligning = { reshard, untilMs: nowMs + ALIGN_MS_MAX };
     }
-    const uids = new Set(hostsOf(meta, source.group).map(({ nodeUid }) => nodeUid));
-    const isApart = hostsOf(meta, target.group).some(({ nodeUid }) => !uids.has(nodeUid));
+    const [sources, targets] = [hostsOf(meta, source.group), hostsOf(meta, target.group)];
+    const outside = (hosts: readonly NodeRecord[], others: readonly NodeRecord[]) =>
+      hosts.filter(({ nodeUid }) => !others.some((other) => other.nodeUid === nodeUid));
+    // A cordoned node takes no replica, so waiting for it would be in vain.
+    const canMove = outside(sources, targets).some(({ cordoned }) => !cordoned);
+    const isApart = outside(targets, sources).some(({ leaving }) => leaving || canMove);
     return isApart && nowMs < this.#aligning.untilMs;
   }
 

@@ -33,9 +33,11 @@ class World {
   readonly #sent: Map<number, Sent[]> = new Map();
   readonly #states: Map<number, SlotState> = new Map();
 
-  constructor() {
+  /** `overrides` replace members of every group's store. */
+  constructor(overrides: object = {}) {
     for (const group of [1, 2]) this.become(group, {});
     const replicas = [0, 1, 2].map((group) => this.#replica(group));
+    for (const { store } of replicas) Object.assign(store, overrides);
     const ignore = (): void => undefined;
     const log = { error: ignore, warn: ignore, debug: ignore };
     this.migration = new SlotMigration({
@@ -201,4 +203,24 @@ describe("a predecessor's migration", () => {
       world.applied(sent[0]);
     }
   });
+});
+
+it.each([
+  [false, []],
+  [true, ['take']],
+])('waits for a reused shard to reach a node unless that is cordoned: %s', (cordoned, expected) => {
+  const on = (group, uids) => [...uids].map((nodeUid) => ({ group, nodeUid, leaving: false }));
+  const node = (nodeUid) => ({
+    nodeUid,
+    cordoned: cordoned && nodeUid === 'b',
+    formatVersionMax: 14,
+  });
+  const world = new World({
+    groups: () => ({ split: { id: 7, group: 1, parts: [{ group: 2, first: 0, end: SLOTS }] } }),
+    nodes: () => [...'abc'].map(node),
+    placement: () => [...on(1, 'ab'), ...on(2, 'ac')],
+    slots: { count: 0, state: { ...idle, map: new Uint16Array(SLOTS).fill(1) } },
+  });
+  world.migration.step();
+  expect(steps(world.sent(2))).toEqual(expected);
 });
