@@ -177,6 +177,11 @@ export class Watch {
     }
     this.#followedId = Math.min(this.#followedId, this.#firstMissedId(history) - 1);
     this.#addTargets(history, current);
+    // A lagging node also watches new groups that turn out to have none of the keys.
+    for (const { group } of history.hasMerged ? this.#query.positions : []) {
+      const isIgnored = !this.#groups.has(group) && !this.#drained.has(group);
+      if (isIgnored && history.knows(group)) this.#drained.set(group, history.lastId);
+    }
   }
 
   /**

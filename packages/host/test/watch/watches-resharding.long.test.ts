@@ -190,6 +190,16 @@ describe('a watch during merges', () => {
     expect(await resume(watcher)).toEqual([`set ${mover}=2`]);
   });
 
+  it('ends a resumed position in a shard that never had the key', async () => {
+    const { sim, node, resume } = await cameAndWent();
+    const watcher = new Watcher(sim, { prefix: mover, isKey: true });
+    await watcher.at(node);
+    watcher.goOnFrom([{ group: 1, revision: 1, ordinal: 0 }]);
+    await resume(watcher);
+    expect(watcher.positions.find(({ group }) => group === 1).revision).toBeGreaterThan(2 ** 52);
+    expect(await resume(watcher)).toEqual([`set ${mover}=2`, `set ${mover}=3`]);
+  });
+
   it('reports a gap for changes that a retired shard no longer has', async () => {
     const sim = await HostCluster.start({ nodes: 1, groups: 2 });
     const node = await sim.waitForLeader();
