@@ -245,6 +245,8 @@ describe('the leader’s recency hints', () => {
 
   it('omit keys written, removed or evicted since', () => {
     const driver = new Driver({ entriesMax: 4 });
+    // A record that is moved loses its hint too.
+    driver.machine.engine.freeRecordsMin = Infinity;
     driver.write(['a', 'b', 'c', 'd'].map((key) => setOp(key, '1')));
     const hints = new RecencyHints();
     for (const key of ['a', 'b', 'c', 'd', 'none']) driver.machine.read(getOp(key), 0, hints);
