@@ -3,6 +3,7 @@ import { errorReply, errorTextOf, OK_REPLY, SLOT_COUNT, slotOfBinary, unitOf } f
 import { expect, it } from '@jest/globals';
 import { failureOfReply } from '../src/commands/reply-errors.js';
 import { runOnAllShards } from '../src/commands/routing/all-shards.js';
+import { KnownOwners } from '../src/commands/routing/known-owners.js';
 import { runPerShard } from '../src/commands/routing/split-keys.js';
 import { CasheError } from '../src/core/error.js';
 
@@ -16,7 +17,7 @@ function scripted(...responses) {
     if (response instanceof Error) throw response;
     return response;
   };
-  return { slotOf: slotOfBinary, shardOf: (slot) => slot, run };
+  return { slotOf: slotOfBinary, owners: new KnownOwners((slot) => slot), run };
 }
 
 it.each([

@@ -25,6 +25,7 @@ export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
 export { awaitApplied } from './routing/across-shards.js';
 export { mayRunAcross, runUnit, spansShards } from './routing/driver.js';
+export { KnownOwners } from './routing/known-owners.js';
 export { sendUnit, type UnitSettings } from './routing/send-unit.js';
 export type { CommandTraits, Routing, Shards } from './routing/shards.js';
 export { runPerShard } from './routing/split-keys.js';

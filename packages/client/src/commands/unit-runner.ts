@@ -32,6 +32,7 @@ import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
 import { lacksCoordinator } from './routing/across-shards.js';
 import { mayRunAcross, runUnit } from './routing/driver.js';
+import { KnownOwners } from './routing/known-owners.js';
 import { hasReply, type ResendAfter, type ScriptSource, sendUnit } from './routing/send-unit.js';
 import { keysIn, type Shards } from './routing/shards.js';
 
@@ -98,14 +99,18 @@ export class UnitRunner {
   readonly #loaded = new Set<string>();
   readonly #revisions = new Map<number, number>();
   #ranges: readonly SlotRange[];
+  #owners: KnownOwners;
   #closing: AbortSignal | undefined;
 
   constructor(ports: CommandPorts) {
     this.#ports = ports;
     this.#ranges = ports.core.status().topology?.slots ?? [];
+    this.#owners = ownersIn(this.#ranges);
     ports.core.onStatus((event) => {
-      if (event.kind === 'topology') this.#ranges = event.topology.slots;
-      else if (event.kind === 'leader') this.#loaded.clear();
+      if (event.kind === 'leader') this.#loaded.clear();
+      if (event.kind !== 'topology') return;
+      this.#ranges = event.topology.slots;
+      this.#owners = ownersIn(this.#ranges);
     });
   }
 
@@ -157,7 +162,7 @@ export class UnitRunner {
       isSharded: this.isSharded,
       traitsOf: infoOf,
       slotOf: (key) => core.keyGroups.current.slotOf(key, database),
-      shardOf: (slot) => this.#shardOf(slot),
+      owners: this.#owners,
       revisions: this.#revisions,
       coordinate: (whole) => {
         const slots = [...new Set(keysIn(whole, shards).map(shards.slotOf))];
@@ -213,15 +218,11 @@ export class UnitRunner {
     send: (isLoaded: boolean) => Promise<Reply>,
   ): Promise<Reply> {
     if (source.length <= INLINE_SCRIPT_BYTES_MAX) return send(false);
-    const name = `${this.#shardOf(slot)} ${digest}`;
+    const name = `${this.#owners.shardOf(slot)} ${digest}`;
     const reply = await send(this.#loaded.has(name));
     if (this.#loaded.size >= LOADED_SCRIPTS_MAX) this.#loaded.clear();
     if (errorTextOf(reply) === undefined) this.#loaded.add(name);
     return reply;
-  }
-
-  #shardOf(slot: number): number {
-    return this.#ranges.find(({ end }) => slot < end)?.group ?? 0;
   }
 
   #submit(op: Op, order: Order, run: Run): Promise<Uint8Array> {
@@ -255,6 +256,10 @@ export class UnitRunner {
       unwatch = signal && watchSignal(signal, () => core.abort(call, 'the call was aborted'));
     }).finally(() => unwatch?.());
   }
+}
+
+function ownersIn(ranges: readonly SlotRange[]): KnownOwners {
+  return new KnownOwners((slot) => ranges.find(({ end }) => slot < end)?.group ?? 0);
 }
 
 /**

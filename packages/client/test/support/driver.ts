@@ -2,6 +2,7 @@
 import { unitOf } from '@cashe/codec';
 import { infoOf } from '../../src/commands/command-info.js';
 import { runUnit } from '../../src/commands/routing/driver.js';
+import { KnownOwners } from '../../src/commands/routing/known-owners.js';
 
 /** `run` gets each part and the position of its key. `known` has the revisions seen before. */
 export function mgetAcross(keys, run, known = []) {
@@ -9,7 +10,7 @@ export function mgetAcross(keys, run, known = []) {
     isSharded: true,
     traitsOf: infoOf,
     slotOf: (key) => keys.indexOf(key),
-    shardOf: (slot) => slot + 1,
+    owners: new KnownOwners((slot) => slot + 1),
     revisions: new Map(known),
     coordinate: async () => 'coordinated',
     run,

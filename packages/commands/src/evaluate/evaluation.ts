@@ -46,6 +46,7 @@ import { OverlayKeyspace } from './keyspace.js';
 import { MemoryRoom } from './memory-room.js';
 import type { KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
+import { ownedBounds } from './owned-slots.js';
 import { reserveCommand, takes } from './taking.js';
 import { shortLimit, type WorkLimit } from './work-limit.js';
 
@@ -403,14 +404,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const { group = 0, ownsSlot } = this.environment;
     if (ownsSlot === undefined) return [group, 0, SLOT_COUNT];
     this.charge(SLOT_COUNT / 4);
-    const shard = [group];
-    let wasOwned = false;
-    for (let slot = 0; slot <= SLOT_COUNT; slot++) {
-      const isOwned = slot < SLOT_COUNT && ownsSlot(slot);
-      if (isOwned !== wasOwned) shard.push(slot);
-      wasOwned = isOwned;
-    }
-    return shard;
+    return [group, ...ownedBounds(ownsSlot)];
   }
 
   stamp(): Reply {

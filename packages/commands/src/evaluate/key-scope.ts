@@ -15,6 +15,7 @@ import {
 } from '@cashe/codec';
 import { CROSS_SLOT, LimitError } from '../errors.js';
 import type { Environment, KeyObserver } from './environment.js';
+import { otherShardsError } from './owned-slots.js';
 
 /**
  * Thrown if the first key of a command or transaction is in a slot that another group owns. The
@@ -157,7 +158,8 @@ export class KeyScope {
     if (this.#key === undefined || this.#fansOut) {
       this.#slot = slot;
       if (ownsSlot(slot)) return;
-      throw this.#unitKey === undefined ? new ForeignSlot() : new LimitError(CROSS_SLOT);
+      if (this.#unitKey === undefined) throw new ForeignSlot();
+      throw otherShardsError(this.#environment.group ?? 0, ownsSlot);
     }
     // Two slots of this shard fail too, or programs would work by luck until the next split.
     if (slot !== this.#slot) this.#setApart(hashTag(key), database);

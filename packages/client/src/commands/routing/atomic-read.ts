@@ -38,23 +38,20 @@ export async function readAtomically(
   attemptsMax: number,
   read: Read,
 ): Promise<Reply | undefined> {
-  const owners = new Map<number, number>();
-  const shardOf = (slot: number): number => owners.get(slot) ?? shards.shardOf(slot);
-  const routed = { ...shards, shardOf };
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const known = new Map(shards.revisions);
     const isPlain = attempt < PLAIN_ATTEMPTS;
-    const first = await runPass(routed, read, isPlain ? [] : ['keep']);
+    const first = await runPass(shards, read, isPlain ? [] : ['keep']);
     if (errorTextOf(first.reply) !== undefined) return first.reply;
     const stamps = [...first.stamps.values()];
     if (isPlain) {
       if (hasOneStatePerShard(first) && fitTogether(stamps, known)) return first.reply;
     } else {
-      const second = await runPass(routed, read, latestSpanOf(stamps));
+      const second = await runPass(shards, read, latestSpanOf(stamps));
       if (areVersionsOf(first, second) && areUnchanged(stamps, known)) return second.reply;
     }
     for (const [unit, { shard }] of first.stamps) {
-      for (const key of keysIn(unit, shards)) owners.set(shards.slotOf(key), shard);
+      for (const key of keysIn(unit, shards)) shards.owners.set(shards.slotOf(key), shard);
     }
   }
   return undefined;

@@ -15,6 +15,7 @@ export async function runUnit(unit: CommandUnit, shards: Shards): Promise<Reply>
   if (!spansShards(unit, shards)) {
     const reply = await shards.run(unit, firstSlotOf(unit, shards));
     if (!isCrossSlot(reply) || !mayRunAcross(unit, shards)) return reply;
+    shards.owners.learn(reply);
   }
   return runAcrossShards(unit, shards);
 }
@@ -26,8 +27,8 @@ export function spansShards(unit: CommandUnit, routing: Routing): boolean {
   if (!routing.isSharded || !mayRunAcross(unit, routing)) return false;
   const keys = keysIn(unit, routing);
   if (keys.length < 2) return false;
-  const first = routing.shardOf(routing.slotOf(keys[0]!));
-  return keys.some((key) => routing.shardOf(routing.slotOf(key)) !== first);
+  const first = routing.owners.shardOf(routing.slotOf(keys[0]!));
+  return keys.some((key) => routing.owners.shardOf(routing.slotOf(key)) !== first);
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   watchedKeyOf,
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
+import type { KnownOwners } from './known-owners.js';
 
 export interface CommandTraits {
   /** The command can run once per shard, each time with that shard's keys. */
@@ -26,7 +27,7 @@ export interface Routing {
   traitsOf(args: CommandArgs): CommandTraits;
   /** The slot of a key in the caller's database. */
   slotOf(key: Bytes): number;
-  shardOf(slot: number): number;
+  readonly owners: KnownOwners;
 }
 
 export interface Shards extends Routing {

@@ -7,6 +7,7 @@ import {
   type Reply,
   unitOf,
 } from '@cashe/codec';
+import type { KnownOwners } from './known-owners.js';
 import {
   isCrossSlot,
   isUnknownOutcome,
@@ -16,11 +17,11 @@ import {
   type Shards,
 } from './shards.js';
 
-/** A key, with its value in MSET. */
+/** A key, and its position among the command's keys. */
 interface Item {
   readonly position: number;
   readonly slot: number;
-  readonly args: readonly Bytes[];
+  readonly key: Bytes;
 }
 
 interface Part {
@@ -44,32 +45,31 @@ export async function runPerShard(
   if (args.length < 2 || (args.length - 1) % step !== 0) {
     return shards.run(unitOf(args.slice(0, 2)), shards.slotOf(args[1] ?? ''));
   }
-  const byShard = new Map<number, Item[]>();
+  const all: Item[] = [];
   for (let at = 1; at < args.length; at += step) {
-    const slot = shards.slotOf(args[at]!);
-    const shard = shards.shardOf(slot);
-    if (!byShard.has(shard)) byShard.set(shard, []);
-    byShard.get(shard)!.push({ position: (at - 1) / step, slot, args: args.slice(at, at + step) });
+    all.push({ position: all.length, key: args[at]!, slot: shards.slotOf(args[at]!) });
   }
 
   const parts: Part[] = [];
   const failures: unknown[] = [];
   const run = async (items: readonly Item[]): Promise<void> => {
+    const own = [name];
+    for (const { key, position } of items) {
+      own.push(key);
+      if (step === 2) own.push(args[2 * position + 2]!);
+    }
     let reply: Reply;
     try {
-      reply = await shards.run(
-        unitOf([name, ...items.flatMap((item) => item.args)]),
-        items[0]!.slot,
-      );
+      reply = await shards.run(unitOf(own), items[0]!.slot);
     } catch (error) {
       failures.push(error);
       return;
     }
-    const halves = isCrossSlot(reply) ? halvesOf(items) : undefined;
-    if (halves === undefined) parts.push({ items, reply });
-    else await Promise.all(halves.map(run));
+    const smaller = isCrossSlot(reply) ? divided(items, reply, shards.owners) : [];
+    if (smaller.length < 2) parts.push({ items, reply });
+    else await Promise.all(smaller.map(run));
   };
-  await Promise.all([...byShard.values()].map(run));
+  await Promise.all(byShard(all, shards.owners).map(run));
 
   if (failures.length === 0) return merged(parts, isWrite);
   if (!isWrite) throw failures[0];
@@ -77,24 +77,28 @@ export async function runPerShard(
   throw failures.find(isUnknownOutcome) ?? failures[0];
 }
 
-/**
- * Splits keys into two halves by slot, after a CROSSSLOT reply showed that the slot map was
- * outdated and they belong to different shards. Shards own ranges of slots, so bisection finds the
- * boundaries quickly. Returns undefined for a single key.
- */
-function halvesOf(items: readonly Item[]): readonly (readonly Item[])[] | undefined {
-  const slots = [...new Set(items.map(({ slot }) => slot))].sort((a, b) => a - b);
-  if (slots.length < 2) return halvesByKey(items);
-  const middle = slots[slots.length >> 1]!;
-  return [items.filter(({ slot }) => slot < middle), items.filter(({ slot }) => slot >= middle)];
+function byShard(items: readonly Item[], owners: KnownOwners): Item[][] {
+  const parts = new Map<number, Item[]>();
+  for (const item of items) {
+    const shard = owners.shardOf(item.slot);
+    if (!parts.has(shard)) parts.set(shard, []);
+    parts.get(shard)!.push(item);
+  }
+  return [...parts.values()];
 }
 
-/** A key group that the caller does not know can separate keys with the same hash. */
-function halvesByKey(items: readonly Item[]): readonly (readonly Item[])[] | undefined {
-  const keys = [...new Set(items.map(({ args }) => args[0]))];
-  if (keys.length < 2) return undefined;
+/**
+ * Divides keys that got CROSSSLOT by the slots that the reply lists. They are halved instead if the
+ * leader's release lists none, or if the caller does not know a key group that separates them.
+ */
+function divided(items: readonly Item[], reply: Reply, owners: KnownOwners): Item[][] {
+  owners.learn(reply);
+  const parts = byShard(items, owners);
+  if (parts.length > 1) return parts;
+  const keys = [...new Set([...items].sort((a, b) => a.slot - b.slot).map(({ key }) => key))];
+  if (keys.length < 2) return parts;
   const lower = new Set(keys.slice(0, keys.length >> 1));
-  return [true, false].map((side) => items.filter(({ args }) => lower.has(args[0]) === side));
+  return [true, false].map((side) => items.filter(({ key }) => lower.has(key) === side));
 }
 
 function merged(parts: readonly Part[], isWrite: boolean): Reply {

@@ -93,10 +93,7 @@ function isSpread(unit: PendingUnit, { database, port }: PipelineOwner): boolean
 }
 
 /** The owner of a slot in migration is unknown, so it counts as a shard of its own, below 0. */
-export function shardOf(
-  { key }: Pick<PendingUnit, 'key'>,
-  { database, port }: PipelineOwner,
-): number {
+function shardOf({ key }: PendingUnit, { database, port }: PipelineOwner): number {
   if (!port.isSharded) return 0;
   const slot = port.shards.slotOf(key, database);
   const { split } = port.dispatcher.calls.slotHistory().groups;

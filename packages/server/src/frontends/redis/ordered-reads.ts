@@ -2,6 +2,7 @@
  * Runs a pipeline's reads on all their shards at once, and keeps the replies that running them one
  * by one could have given. See docs/internals/transactions.md#pipelines.
  */
+import type { Routing } from '@cashe/client/commands';
 import { type Bytes, type CommandUnit, decodeReply, unitOf } from '@cashe/codec';
 import { listedKeys, versionsCommand } from '@cashe/commands';
 
@@ -17,8 +18,29 @@ interface Part {
   unchangedCount: number;
 }
 
+/** The reads start over while they show that slots have migrated. */
+const ATTEMPTS_MAX = 4;
+
 /** Returns the replies of the first units. Each must list all its keys, and have one shard. */
 export async function readInOrder(
+  units: readonly CommandUnit[],
+  { owners, slotOf }: Pick<Routing, 'owners' | 'slotOf'>,
+  query: Query,
+): Promise<Bytes[]> {
+  const learning: Query = async (part, key) => {
+    const replies = await query(part, key);
+    if (replies[0]?.startsWith('-')) owners.learn(decodeReply(replies[0]));
+    return replies;
+  };
+  for (let attempt = 1; ; attempt++) {
+    const { changeCount } = owners;
+    const replies = await readOnce(units, (key) => owners.shardOf(slotOf(key)), learning);
+    const isFinal = replies.length === units.length || owners.changeCount === changeCount;
+    if (isFinal || attempt === ATTEMPTS_MAX) return replies;
+  }
+}
+
+async function readOnce(
   units: readonly CommandUnit[],
   shardOf: (key: Bytes) => number,
   query: Query,
@@ -45,6 +67,7 @@ export async function readInOrder(
   // A reply whose keys have the same versions later holds at this instant.
   await Promise.all(
     parts.map(async (part) => {
+      if (part.replies.length === 0) return;
       const { versions } = await read(part.keys, [], query);
       const changed = versions.findIndex((version, at) => version !== part.versions[at]);
       part.unchangedCount = changed < 0 ? versions.length : changed;

@@ -5,7 +5,6 @@
 import { awaitApplied, runUnit, type Shards } from '@cashe/client/commands';
 import type { Caller, CasheError, Core, OpCall } from '@cashe/client/core';
 import {
-  type Bytes,
   blankFor,
   COORDINATOR_KEY,
   type CommandRequest,
@@ -28,7 +27,7 @@ import { resultOf } from '../shared/commands/node-shards.js';
 import { CallError, type CallFailure, failureOf, failureOfOp } from '../shared/failure.js';
 import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
-import { type Request, shardOf } from './next-request.js';
+import type { Request } from './next-request.js';
 import { readInOrder } from './ordered-reads.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
@@ -145,7 +144,7 @@ export class RequestSender implements Caller {
     const shards = this.#shardsFor(unit);
     const reply = encodeReply(await runUnit(unit, shards), this.#owner.protocol);
     // Invalidate the client's cache first. Shards report only what they have applied.
-    if (this.#owner.tracking && !unit.isReadOnly && shards.isSharded)
+    if (this.#owner.tracking && !unit.isReadOnly && this.#port.isSharded)
       await awaitApplied(unit, shards);
     return { replies: [reply], missingScripts: [] };
   }
@@ -166,8 +165,7 @@ export class RequestSender implements Caller {
   async #readAll(units: readonly PendingUnit[]): Promise<CommandResult> {
     const { shards } = this.#port;
     const { database } = this.#owner;
-    const ownerOf = (key: Bytes): number => shardOf({ key }, this.#owner);
-    const replies = await readInOrder(units, ownerOf, async (part, key) => {
+    const replies = await readInOrder(units, shards.routing(database), async (part, key) => {
       const request = this.#requestOf(part);
       const local = await new Promise<CommandResult | undefined>((done) =>
         this.#query(request, done),

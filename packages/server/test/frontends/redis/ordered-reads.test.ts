@@ -1,8 +1,10 @@
+import { KnownOwners } from '@cashe/client/commands';
 import { encodeReply, unitOf } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { readInOrder } from '../../../src/frontends/redis/ordered-reads.js';
 
+const routing = { owners: new KnownOwners((slot) => slot), slotOf: (one) => one.charCodeAt(0) };
 const key = fc.constantFrom('a1', 'a2', 'b1', 'b2', 'c1');
 
 it('returns only replies that reads in order could have given, among writes', async () => {
@@ -28,9 +30,7 @@ it('returns only replies that reads in order could have given, among writes', as
         );
       const query = (units) => later().then(() => units.map(replyTo));
       const units = reads.map((one) => unitOf(['GET', one]));
-      const replies = await scheduler.waitFor(
-        readInOrder(units, (one) => one.charCodeAt(0), query),
-      );
+      const replies = await scheduler.waitFor(readInOrder(units, routing, query));
       expect(replies.length).toBeGreaterThanOrEqual(
         writes.some((one) => reads.includes(one)) ? 1 : reads.length,
       );

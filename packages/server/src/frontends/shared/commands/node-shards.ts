@@ -1,6 +1,7 @@
 /** The shards as this node knows them, in the form that the driver of commands needs. */
 import {
   type CommandTraits,
+  KnownOwners,
   type Routing,
   type Shards,
   sendUnit,
@@ -36,6 +37,7 @@ export class NodeShards {
   readonly #revisions = new Map<number, number>();
   #packed: readonly number[] | undefined;
   #slots: SlotMap = initialSlots(1);
+  #owners = new KnownOwners(() => 0);
 
   constructor(calls: Pick<Calls, 'hello'>) {
     this.#calls = calls;
@@ -62,19 +64,27 @@ export class NodeShards {
     return this.#calls.hello()?.keyGroups ?? noKeyGroups;
   }
 
-  readonly shardOf = (slot: number): number => {
-    const hello = this.#calls.hello();
-    if (hello !== undefined && hello.slots !== this.#packed) {
-      this.#packed = hello.slots;
-      this.#slots =
-        hello.slots.length > 0 ? unpackSlots(hello.slots) : initialSlots(hello.groupCount);
-    }
+  /** The slot's owner in the meta group's map. */
+  shardOf(slot: number): number {
+    this.#refresh();
     return this.#slots[slot]!;
-  };
+  }
 
   routing(database: number): Routing {
-    const { isSharded, shardOf } = this;
-    return { isSharded, shardOf, slotOf: (key) => this.slotOf(key, database), traitsOf };
+    this.#refresh();
+    const owners = this.#owners;
+    const isSharded = this.isSharded || owners.changeCount > 0;
+    return { isSharded, owners, slotOf: (key) => this.slotOf(key, database), traitsOf };
+  }
+
+  #refresh(): void {
+    const hello = this.#calls.hello();
+    if (hello === undefined || hello.slots === this.#packed) return;
+    const slots =
+      hello.slots.length > 0 ? unpackSlots(hello.slots) : initialSlots(hello.groupCount);
+    this.#packed = hello.slots;
+    this.#slots = slots;
+    this.#owners = new KnownOwners((slot) => slots[slot]!);
   }
 
   /** Its `run` rejects with a CasheError, or with what `target.run` throws. */
