@@ -10,7 +10,6 @@ import {
   isOpenPolicy,
   packSlots,
   type Settings,
-  SLOT_COUNT,
   SLOTS_FORMAT,
   type StepProgress,
 } from '@cashe/codec';
@@ -43,6 +42,7 @@ import { byNode, type GroupView, type HelloView, type TopologyView } from '../re
 import { callLeader } from '../requests/leader-calls.js';
 import { Leaderless } from '../requests/leaderless.js';
 import { LeadershipLog } from '../telemetry/leadership-log.js';
+import { groupsWith } from '../watch/slot-history.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
 import { type HostCondition, replicaCondition } from './condition.js';
 import { groupConfig } from './group-config.js';
@@ -569,25 +569,6 @@ function metaOf(host: Host): Replica {
   const meta = host.replicas.get(0);
   if (meta === undefined) throw new Error('this node has no replica of group 0');
   return meta;
-}
-
-/**
- * The groups that may own `slot` (any slot, if undefined), also while slots migrate. Includes
- * shards that leaders have reported (`reportedCount`) but that are not in the local slot table yet.
- */
-function groupsWith(
-  { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,
-  reportedCount: number,
-  slot: number | undefined,
-): readonly number[] {
-  const first = slot ?? 0;
-  const end = slot === undefined ? SLOT_COUNT : first + 1;
-  const groups = new Set(slots.subarray(first, end));
-  for (const part of split?.parts ?? []) {
-    if (part.first < end && part.end > first) groups.add(part.group);
-  }
-  for (let group = count; group < reportedCount; group++) groups.add(group);
-  return [...groups];
 }
 
 interface KnownGroup {

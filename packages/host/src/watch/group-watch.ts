@@ -41,11 +41,8 @@ export interface Changes {
 export type Next = (isTaken: boolean) => void;
 
 interface GroupWatchEvents {
-  /**
-   * The watch has started at `position`. `gap` is set if it could not start where requested.
-   * `reshard` is the id of the group's latest split or merge.
-   */
-  begun(position: ChangePosition, gap: GapReason | undefined, reshard: number): void;
+  /** The watch has started at `position`. `gap` is set if it could not start where requested. */
+  begun(position: ChangePosition, gap: GapReason | undefined): void;
   /** Nothing changed up to `position`. Polling continues automatically. */
   quiet(position: ChangePosition): void;
   onChanges(changes: Changes, next: Next): void;
@@ -240,7 +237,7 @@ export class GroupWatch {
     const skips = isUnknown || this.#awaitsKey(reshard);
     const position = this.#position === undefined || skips ? head : this.#position;
     this.#position = position;
-    this.#events.begun(position, isUnknown ? 'compacted' : undefined, reshard);
+    this.#events.begun(position, isUnknown ? 'compacted' : undefined);
     this.#advance(this.#position);
   }
 

@@ -3,7 +3,7 @@
  * so a group's revisions are divided into stages: each move into the group starts one, after the
  * move's `revision`. See docs/internals/events.md#watches.
  */
-import { initialSlots } from '@cashe/codec';
+import { initialSlots, SLOT_COUNT } from '@cashe/codec';
 import { type GroupsState, type RangeMove, rangeMoves } from '@cashe/store';
 
 /**
@@ -52,6 +52,20 @@ export class SlotHistory {
     return group < this.groups.count;
   }
 
+  /** The id of the split that created the group, or 0. */
+  createdBy(group: number): number {
+    return this.groups.later.find((one) => one.group === group)?.voters[0] ?? 0;
+  }
+
+  /** The id of the move that took the slots that the group began with, or else `createdBy`. */
+  firstEmptied(group: number): number {
+    const created = this.createdBy(group);
+    const next = this.moves.find(
+      ({ id, source, target }) => id > created && (source === group || target === group),
+    );
+    return next?.source === group ? next.id : created;
+  }
+
   /** Whether more slots may arrive in the group. */
   isReceiving(group: number): boolean {
     return !this.knows(group) || this.lastInto(group)?.id === this.runningId;
@@ -88,4 +102,23 @@ export class SlotHistory {
     ids.delete(group);
     return Array.from(ids, ([source, id]) => ({ group: source, id }));
   }
+}
+
+/**
+ * The groups that may own `slot` (any slot, if undefined), also while slots migrate. Includes
+ * shards that leaders have reported (`reportedCount`) but that are not in the local slot table yet.
+ */
+export function groupsWith(
+  { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,
+  reportedCount: number,
+  slot: number | undefined,
+): readonly number[] {
+  const first = slot ?? 0;
+  const end = slot === undefined ? SLOT_COUNT : first + 1;
+  const groups = new Set(slots.subarray(first, end));
+  for (const part of split?.parts ?? []) {
+    if (part.first < end && part.end > first) groups.add(part.group);
+  }
+  for (let group = count; group < reportedCount; group++) groups.add(group);
+  return [...groups];
 }

@@ -77,14 +77,12 @@ export class Watch {
   /** By group: the stage whose changes can be sent at once, because all earlier ones have been. */
   readonly #inOrder = new Map<number, number>();
   readonly #draining = new Set<number>();
-  /** The groups that were read to their end, each with the id of the move that emptied it. */
+  /** By group that is not being read: the id of a move up to which it has nothing more to send. */
   readonly #drained = new Map<number, number>();
   /** Where the watch stopped reading each drained group. */
   readonly #ends = new Map<number, ChangePosition | undefined>();
   /** The id of the latest move whose groups the watch has accounted for. */
   #followedId = 0;
-  /** The id of the latest move that this node knew when the watch started. */
-  #startId = 0;
   #watched: SlotHistory | undefined;
   #watchedSlot = 0;
   /** Whether `#pendingPositions` has the first position of a group. */
@@ -94,6 +92,7 @@ export class Watch {
   #isCoalescing = false;
   /** Groups that have not reported their starting position yet. */
   readonly #awaited = new Set<number>();
+  #isAskingAll = false;
   #unsubscribe: (() => void) | undefined;
   #isOver = false;
 
@@ -129,97 +128,82 @@ export class Watch {
 
   #begin(): void {
     const history = this.#history;
-    this.#startId = history.lastId;
-    if (this.#query.positions.length > 0) this.#resume(history);
+    const current = this.#groupsNow();
+    if (this.#query.positions.length > 0) this.#resume(history, current);
     else {
-      this.#followedId = history.lastId;
-      for (const group of this.#groupsNow()) {
+      for (const group of current) {
         this.#add(group, undefined, undefined);
         if (!history.isReceiving(group)) this.#inOrder.set(group, history.stageOf(group, Infinity));
       }
-      // Without these positions, a resumed watch would take the emptied groups for missed ones.
-      for (const { id, source } of history.hasMerged ? history.moves : []) {
-        if (!this.#groups.has(source)) this.#drained.set(source, id);
-      }
+      this.#markFollowed(history);
     }
     for (const group of this.#groups.keys()) this.#awaited.add(group);
-    for (const group of [...this.#groups.values()]) group.go();
+    this.#askForPositions();
   }
 
-  /** Interprets the watcher's positions again, after this node has learned of more moves. */
+  /**
+   * A target must start no later than its source. Otherwise the watcher could get a key's change in
+   * the source, but not its next one. So targets go first, from the newest, and then all others.
+   */
+  #askForPositions(): void {
+    const history = this.#history;
+    const targets = [...this.#awaited].filter((group) => history.isReceiving(group));
+    const asked = targets.length > 0 ? [Math.max(...targets)] : [...this.#awaited];
+    this.#isAskingAll = targets.length === 0;
+    for (const watch of asked.map((group) => this.#groups.get(group))) watch?.go();
+  }
+
+  /** Chooses the groups again, after this node has learned of more moves. */
   #beginAgain(): void {
     for (const group of this.#groups.values()) group.stop();
     for (const all of [this.#groups, this.#drained, this.#awaited, this.#pendingPositions]) {
       all.clear();
     }
-    this.#followedId = 0;
+    this.#inOrder.clear();
     this.#begin();
   }
 
-  /**
-   * A watcher gets a position for each group of a move before any position that results from the
-   * move. So the latest move that its positions reflect tells which groups it has yet to learn of.
-   */
-  #resume(history: SlotHistory): void {
-    const current = this.#groupsNow();
+  /** Each position speaks for its own group alone, because a watcher saves them independently. */
+  #resume(history: SlotHistory, current: readonly number[]): void {
     for (const { group, ...position } of this.#query.positions) {
-      const { revision } = position;
-      const given = history.moves.find(({ source }) => source === group);
-      let id: number | undefined;
-      if (revision > DRAINED_ABOVE) {
-        id = INTEGER_MAX - revision || given?.id;
-        if (id !== undefined) this.#drained.set(group, id);
-      } else if (given !== undefined || current.includes(group)) {
-        id = history.stageOf(group, revision - 1);
+      if (position.revision > DRAINED_ABOVE) {
+        this.#drained.set(group, INTEGER_MAX - position.revision);
+      } else if (history.knows(group) || current.includes(group)) {
         this.#add(group, position, undefined);
       }
-      this.#followedId = Math.max(this.#followedId, Math.min(id ?? 0, history.lastId));
     }
-    this.#followedId = Math.min(this.#followedId, this.#firstMissedId(history) - 1);
     this.#addTargets(history, current);
-    // A lagging node also watches new groups that turn out to have none of the keys.
-    for (const { group } of history.hasMerged ? this.#query.positions : []) {
-      const isIgnored = !this.#groups.has(group) && !this.#drained.has(group);
-      if (isIgnored && history.knows(group)) this.#drained.set(group, history.lastId);
-    }
   }
 
-  /**
-   * The first move from a watched group into one that the watcher has not read. A group may pass a
-   * merge's revision before that merge begins, so its position does not rule out such a move.
-   */
-  #firstMissedId({ groups, hasMerged, moves }: SlotHistory): number {
-    // A merge into one of the cluster's initial shards can have revision 0 too.
-    const initialCount = groups.count - groups.later.length;
-    const created = moves.findLast(
-      ({ revision, target }) =>
-        revision === 0 && target >= initialCount && this.#groups.has(target),
-    );
-    const seenId = Math.max(created?.id ?? 0, ...this.#drained.values());
-    const missed = moves.find(
-      ({ id, source, target }) =>
-        id > seenId && this.#groups.has(source) && !this.#groups.has(target),
-    );
-    return hasMerged && missed !== undefined ? missed.id : Infinity;
-  }
-
-  /** Starts watching the groups that have had watched keys since the last call. */
+  /** Follows the moves from the oldest, and starts reading each group at the first one missed. */
   #addTargets(history: SlotHistory, current: readonly number[]): void {
     const isCovered = (group: number, id: number): boolean =>
-      this.#groups.has(group) || (this.#drained.get(group) ?? -1) >= id;
+      this.#groups.has(group) ||
+      ((this.#drained.get(group) ?? -1) || history.firstEmptied(group)) >= id;
     for (const { id, revision, source, target } of history.moves) {
-      if (id <= this.#followedId) continue;
-      if (!isCovered(source, id)) this.#add(source, undefined, 'compacted');
+      if (id === history.createdBy(target)) {
+        // Without any position in its source, the split is older than the watch.
+        if (!isCovered(source, 0)) continue;
+      } else if (!isCovered(source, id)) this.#add(source, undefined, 'compacted');
       if (!isCovered(target, id)) this.#add(target, this.#startOf(target, revision), undefined);
     }
-    this.#followedId = Math.max(this.#followedId, history.lastId);
     for (const group of current) {
-      if (this.#groups.has(group)) continue;
-      const move = history.lastInto(group);
-      const isFollowed = move ? isCovered(move.source, move.id) : !history.knows(group);
-      // Without a position in the group or in its source, start now and report a gap.
-      if (!isFollowed || this.#drained.has(group)) this.#add(group, undefined, 'compacted');
-      else this.#add(group, this.#startOf(group, move?.revision ?? 0), undefined);
+      // The watcher may have seen the end of a move that this node still lists as running.
+      if (isCovered(group, history.runningId || Infinity)) continue;
+      if (history.knows(group)) this.#add(group, undefined, 'compacted');
+      else if (!this.#drained.has(group)) this.#add(group, this.#startOf(group, 0), undefined);
+    }
+    this.#markFollowed(history);
+  }
+
+  /** Once slots can return, earlier owners need a position, or they would pass for missed ones. */
+  #markFollowed({ hasMerged, lastId, moves }: SlotHistory): void {
+    this.#followedId = lastId;
+    for (const { id, source, target } of hasMerged ? moves : []) {
+      for (const group of [source, target]) {
+        if (this.#groups.has(group)) continue;
+        this.#drained.set(group, Math.max(id, this.#drained.get(group) ?? 0));
+      }
     }
   }
 
@@ -328,9 +312,8 @@ export class Watch {
   #add(group: number, position: ChangePosition | undefined, gap: GapReason | undefined): void {
     const { clock, scheduler } = this.#ports;
     const events = {
-      begun: (position: ChangePosition, unknown: GapReason | undefined, reshard: number) => {
-        const isResuming = this.#awaited.size > 0 && this.#query.positions.length > 0;
-        if (isResuming && reshard > this.#startId) {
+      begun: (position: ChangePosition, unknown: GapReason | undefined) => {
+        if (this.#awaited.size > 0 && this.#history.lastId > this.#followedId) {
           this.#beginAgain();
           return;
         }
@@ -339,6 +322,7 @@ export class Watch {
         if (this.#awaited.delete(group)) {
           this.#pendingPositions.set(group, position);
           if (this.#awaited.size === 0) this.#proceed();
+          else if (!this.#isAskingAll) this.#askForPositions();
         } else {
           this.#queuePosition(group, position);
           watch.go();
