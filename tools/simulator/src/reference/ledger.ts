@@ -130,6 +130,9 @@ export class Ledger {
       onEvaluated: (op) =>
         spans.hasResult(op.result) ? op.applyEffects() : commands.evaluated(this.group, op),
       onArrived: (key) => ttlCheck.moved(key),
+      onRemovedInTransit: (effect) => {
+        if (databaseOfStored(effect.key) === 0) this.changes.push(effect);
+      },
       onHeld: (event) => {
         spans.counts[event] += 1;
       },
@@ -264,7 +267,7 @@ export class Ledger {
   #onEffect(effect: Effect): void {
     const { kind, key, revision, record, before } = effect;
     const isWatched = kind !== 'touch' && kind !== 'restart' && databaseOfStored(key) === 0;
-    if (isWatched) this.changes.push(effect);
+    if (isWatched && !effect.isReported) this.changes.push(effect);
     if (key.startsWith(SPAN_PREFIX)) {
       this.#spans.changed(effect, this.group);
       return;

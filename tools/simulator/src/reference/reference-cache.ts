@@ -66,6 +66,8 @@ export interface Effect {
   readonly record: ReferenceRecord | undefined;
   /** The key's previous record. */
   readonly before?: ReferenceRecord | undefined;
+  /** Whether watchers have already been told, by the source of a migration. */
+  readonly isReported?: boolean;
 }
 
 /**

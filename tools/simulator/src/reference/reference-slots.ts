@@ -113,9 +113,11 @@ export class ReferenceSlots {
     if (this.#giving !== undefined) this.#between.wasFlushed = true;
   }
 
-  /** Called when the group evicts, expires or invalidates a key that it does not serve. */
-  removed(key: string): void {
-    if (this.#giving !== undefined) this.#between.removedAtSource.add(key);
+  /** Notes the removal of a key that the group does not serve. Returns whether it is in transit. */
+  removed(key: string): boolean {
+    if (this.#giving === undefined || !this.#isIn(this.#giving, key)) return false;
+    this.#between.removedAtSource.add(key);
+    return true;
   }
 
   get mayDrop(): boolean {

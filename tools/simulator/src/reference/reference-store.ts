@@ -93,6 +93,8 @@ interface ReferenceListener {
   onEvaluated(op: EvaluatedOp): void;
   /** Called for each key of the slots that the group opens. */
   onArrived?(key: string): void;
+  /** Called for a key that the source removes after the hand-off. Its watchers must get a gap. */
+  onRemovedInTransit?(effect: Effect): void;
   onEarlyRound?(isAccepted: boolean): void;
   /** Called for each entry that meets a prepared span. */
   onHeld?(event: 'commits' | 'aborts' | 'voided'): void;
@@ -139,8 +141,9 @@ export class ReferenceStore {
     this.#cache = new ReferenceCache(share, (effect) => {
       // Clients do not see changes to keys in slots that this group does not serve.
       if (this.slots.has(effect.key)) listener.onEffect(effect);
-      else if (['evict', 'expire', 'invalidate'].includes(effect.kind))
-        this.slots.removed(effect.key);
+      else if (['evict', 'expire', 'invalidate'].includes(effect.kind)) {
+        if (this.slots.removed(effect.key)) listener.onRemovedInTransit?.(effect);
+      }
     });
     this.#sessions = new ReferenceSessions(settings);
     this.#listener = listener;
@@ -389,7 +392,8 @@ export class ReferenceStore {
       if (cache.evictions + cache.expiries === 0 && !wasFlushed && !removedAtSource.has(key)) {
         throw new SimulationFailure('safety', `${key} was lost in a migration without a reason`);
       }
-      this.#listener.onEffect({ kind: 'evict', key, revision, record: undefined });
+      const isReported = removedAtSource.has(key);
+      this.#listener.onEffect({ kind: 'evict', key, revision, record: undefined, isReported });
     }
     cache.settings = this.#shareOf(this.#settings);
     return code;
