@@ -2,7 +2,13 @@
  * Checks the store's incrementally maintained counters, digests and structures against a full
  * recount. This visits every record, so only tests and the simulator use it.
  */
-import { DATABASE_COUNT, EXTENDED_KEY_MARK, type Settings, settingRules } from '@cashe/codec';
+import {
+  DATABASE_COUNT,
+  EXTENDED_KEY_MARK,
+  type Settings,
+  settingRules,
+  shardBytesMin,
+} from '@cashe/codec';
 import type { ElementTree } from './collections/element-tree.js';
 import { checkValue, layoutOf } from './collections/layouts.js';
 import { checkReferences, checkTree } from './collections/tree-check.js';
@@ -23,8 +29,11 @@ import type { SessionTable } from './sessions/session-table.js';
 import { Store } from './store.js';
 import type { StateMachine } from './types.js';
 
-/** Throws a StateMachineError that names the first invariant that does not hold. */
-export function checkInvariants(machine: StateMachine): void {
+/**
+ * Throws a StateMachineError that names the first invariant that does not hold. `merges` is the
+ * number of merges that the cluster has begun.
+ */
+export function checkInvariants(machine: StateMachine, merges: number = 0): void {
   if (!(machine instanceof Store))
     throw new StateMachineError('the state machine was not created by @cashe/store');
   const settings = machine.settings();
@@ -36,7 +45,9 @@ export function checkInvariants(machine: StateMachine): void {
   const isStrict = hasInitialSettings && !machine.engine.records.hasKinds;
   // A group with a grant has limits of its own, which an import can raise above the node's.
   const hasGrant = machine.slots.state.grant !== undefined;
-  if (!hasGrant && (isStrict || isKept)) checkLimits(machine.engine.capacity, settings);
+  // A shard's limits have a minimum, so two tiny shards can hold more than their merged one gets.
+  const minimums = isKept || machine.slots.state.reshard === undefined ? 0 : 2 * merges;
+  if (!hasGrant && (isStrict || isKept)) checkLimits(machine.engine.capacity, settings, minimums);
   checkSessions(machine.sessions, hasInitialSettings ? settings : undefined);
   checkSlots(machine);
   const { nodeId, nodeUid } = { nodeId: new Set<string>(), nodeUid: new Set<string>() };
@@ -250,13 +261,14 @@ function liveRecords({ capacity, list, locks, records }: Engine): number[] {
   return live;
 }
 
-function checkLimits(capacity: Capacity, settings: Settings): void {
+function checkLimits(capacity: Capacity, settings: Settings, minimums: number): void {
   const { chargedBytes: bytes, chargedEntries: entries, ttls } = capacity;
   const { bytesMax, entriesMax, eviction } = settings;
   // Under `noeviction` a touch may add a TTL to a full cache, so TTL overhead may exceed the limit.
   const excess = eviction === 'noeviction' ? TTL_BYTES * ttls : 0;
-  holds('bytesMax is respected', bytes - excess <= bytesMax);
-  holds('entriesMax is respected', entriesMax === 0 || entries <= entriesMax);
+  const bytesMin = Math.min(bytesMax, shardBytesMin(settings.valueBytesMax));
+  holds('bytesMax is respected', bytes - excess <= bytesMax + minimums * bytesMin);
+  holds('entriesMax is respected', entriesMax === 0 || entries <= entriesMax + minimums);
 }
 
 function checkRecord(engine: Engine, record: number, hashSeed: number): void {

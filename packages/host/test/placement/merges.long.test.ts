@@ -319,6 +319,19 @@ describe('memory during a merge', () => {
     expect(first.replica.store.settings().slotsPerNode).toBe(1024 / shards);
   });
 
+  it('keeps the keys of two shards whose minimum limits exceed the whole cache', async () => {
+    const settings = { entriesMax: 1, eviction: 'noeviction' };
+    const { sim, first, client } = await halved({ settings });
+    for (const key of [LOW, HIGH]) await client.run(`INCR ${key}`);
+    await merge(sim, first, 2, 1);
+    await untilShards(sim, 1);
+    await sim.time.run(1_000);
+    const { store } = replicaOf(first, 1);
+    expect([store.keyCount(), store.isWithinLimits()]).toEqual([2, false]);
+    checkInvariants(store, 1);
+    expect(() => checkInvariants(store)).toThrow('entriesMax is respected');
+  });
+
   it('moves a reused shard to the nodes of its source before it gets keys', async () => {
     const { sim, first } = await start({
       nodes: 1,

@@ -136,12 +136,12 @@ export class CanonicalHistory {
   }
 
   /** Checks the store's invariants on all replicas. Expensive: scans the whole state machine. */
-  checkStores(nodes: readonly SimulatedNode[]): void {
+  checkStores(nodes: readonly SimulatedNode[], merges: number): void {
     for (const node of nodes) {
       const replica = node.replicaOf(this.#group);
       if (replica === undefined) continue;
       try {
-        checkInvariants(replica.store);
+        checkInvariants(replica.store, merges);
       } catch (error) {
         const text = `${this.#name(node)}: ${(error as Error).message}`;
         throw new SimulationFailure('safety', text, error);

@@ -141,6 +141,6 @@ export class Groups {
   }
 
   checkStores(nodes: readonly SimulatedNode[]): void {
-    for (const { canon } of this.all) canon.checkStores(nodes);
+    for (const { canon } of this.all) canon.checkStores(nodes, this.coverage.mergesBegun);
   }
 }

@@ -17,6 +17,10 @@ export class ShardCoverage {
   /** The shards in which each transaction has written. */
   readonly #shards = new Map<string, Set<number>>();
 
+  get mergesBegun(): number {
+    return (this.counts.get('merges') ?? 0) + (this.#running === 'merges' ? 1 : 0);
+  }
+
   /** Called whenever a replica of the meta group has applied an entry. */
   applied(meta: StateMachine): void {
     if (meta.appliedIndex <= this.#index) return;
