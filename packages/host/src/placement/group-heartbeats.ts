@@ -148,7 +148,7 @@ export function settledReport(
   return report.slots === slots && !report.isMovingSlots ? report : undefined;
 }
 
-function stateOf({ group, replicaId, raft, store }: ReplicaView): GroupState {
+function stateOf({ group, isSettled, replicaId, raft, store }: ReplicaView): GroupState {
   const caughtUp = raft.ablePeers().filter((peer) => peer.state === 'replicate');
   const { grant, reshard } = store.slots.state;
   return {
@@ -160,7 +160,8 @@ function stateOf({ group, replicaId, raft, store }: ReplicaView): GroupState {
     settingsRevision: store.settingsRevision(),
     isWithinLimits: store.isWithinLimits(),
     slots: store.slots.count,
-    isMovingSlots: isMoving(store.slots.state),
+    // A new leader may have yet to apply whole splits and merges.
+    isMovingSlots: !isSettled || isMoving(store.slots.state),
     budgetSlots: grant === undefined ? 0 : grant.pool || grant.slots,
     usedSlots: Math.min(Math.ceil(store.slotsNeeded()), USED_SLOTS_MAX),
     revision: store.revision,

@@ -1,7 +1,8 @@
 // Status reports from a shard on other nodes notify the topology listeners once per change.
 import { describe, expect, it } from '@jest/globals';
-import { GroupHeartbeats } from '../../src/placement/group-heartbeats.js';
+import { GroupHeartbeats, settledReport } from '../../src/placement/group-heartbeats.js';
 import type { GroupNotice } from '../../src/ports.js';
+import { HostCluster } from '../support/host-cluster.js';
 
 function notice(term: number, voters: readonly number[]): GroupNotice {
   const configuration = { voters, votersOutgoing: [], learners: [], replicaIdMax: 9 };
@@ -36,5 +37,15 @@ describe('shard reports', () => {
     notices.receive(notice(1, [1, 2]));
     expect(reported).toEqual(['leader of 1', 'members', 'leader of 1']);
     expect(notices.of(1)?.configuration.voters).toEqual([1, 3]);
+  });
+
+  it('do not count as settled while the leader applies the entries of earlier terms', async () => {
+    const sim = await HostCluster.start({ nodes: 1 });
+    const { raft, store } = (await sim.waitForLeader()).replica;
+    const notices = new GroupHeartbeats({ nowMs: () => 0, others: () => [], onLeader: () => 0 });
+    for (const isSettled of [false, true]) {
+      notices.report({ group: 1, term: 1, raft, store, isSettled });
+      expect(settledReport(notices.of(1), 1024, 0) !== undefined).toBe(isSettled);
+    }
   });
 });
