@@ -6,6 +6,7 @@ import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { ShardedClient } from '../support/sharded-client.js';
 import { admin, groupsOf, merge, split, untilShards } from '../support/splits.js';
+import { Watcher } from '../support/watcher.js';
 
 async function start(options = {}) {
   const sim = await HostCluster.start({ config: { splitAfterMs: 500 }, ...options });
@@ -119,6 +120,26 @@ describe('a change of the key groups with several shards', () => {
     expect((await regroup('none')).result).toBe('settings');
     expect(settings()).toMatchObject({ keyGroups: '', nextKeyGroups: '' });
     expect(await keyCounts(sim)).toEqual([0, 0]);
+  });
+
+  it("gives a gap only to a watcher that lags behind a regrouped key's changes", async () => {
+    const { sim, client, regroup, halve } = await start({ nodes: 1 });
+    await halve();
+    const isLow = (key) => slotOfKey(key) < 512;
+    const key = [...'abcdef'].map((end) => `k:${end}`).find((one) => isLow(one) !== isLow('k:'));
+    const [live, away] = [new Watcher(sim), new Watcher(sim)];
+    for (const watcher of [live, away]) await watcher.at(sim.nodes[0]);
+    away.stop();
+    for (const command of ['INCR', 'DEL']) await client.run(`${command} ${key}`);
+    await regroup('k:*');
+    await client.run(`SET ${key} 2`);
+    await away.at(sim.nodes[0]);
+    await sim.time.run(500);
+    expect([live.texts, live.gaps]).toEqual([
+      [`set ${key}=1`, `delete ${key}`, `set ${key}=2`],
+      [],
+    ]);
+    expect([away.texts, away.gaps]).toEqual([[`set ${key}=2`], ['compacted']]);
   });
 
   it('lets no shard continue below a revision that another has issued', async () => {
