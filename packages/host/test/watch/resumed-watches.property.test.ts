@@ -68,6 +68,6 @@ it.each([
 ])('a watch of %s gets each change once through splits, merges and reconnects', (_, isKey) => {
   void fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => run(seed, isKey)),
-    { numRuns: 100 },
+    { examples: [[16], [331]], numRuns: 100 },
   );
 });
