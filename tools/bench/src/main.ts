@@ -13,6 +13,7 @@ await runSubcommand(process.argv.slice(2), () => import('./throughput/main.js'),
   skeleton: () => import('./skeleton/main.js'),
   trace: () => import('./trace/main.js'),
   mixed: () => import('./mixed/main.js'),
+  shrink: () => import('./growth/shrink.js'),
   growth: () => import('./growth/main.js'),
   leadership: () => import('./leadership/main.js'),
 });

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ListMembersResponse } from '@cashe/proto';
+import { type GroupStatus, type ListMembersResponse, Role } from '@cashe/proto';
 import { listMembers, removeMember } from './cluster-calls.js';
 import type { ClusterProcess } from './cluster-process.js';
 import { waitUntil } from './wait-until.js';
@@ -8,6 +8,7 @@ export const balanceMsMax = 600_000;
 const callTimeoutMs = 5_000;
 /** Poll slowly: each request opens a new connection, which would disturb the measured load. */
 const pollMs = 500;
+const leadersStayMs = 5_000;
 
 /** Polls the first node's member list until it satisfies the predicate. */
 export function waitForMembers(
@@ -54,4 +55,28 @@ export async function shrinkTo(
   await Promise.all(leaving.map(({ id }) => remove(id)));
   await Promise.all(leaving.map((node) => node.kill()));
   return balanced(cluster, size);
+}
+
+/** The status of each shard's leader. */
+export async function leadersOf(cluster: ClusterProcess): Promise<readonly GroupStatus[]> {
+  const leaders = (await groupsOf(cluster)).flat().filter(({ role }) => role === Role.LEADER);
+  return leaders.filter(({ group }) => group > 0 || leaders.length === 1);
+}
+
+/** Adds nodes, then waits until splits and rebalancing are done and leadership is stable. */
+export async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
+  if (size === cluster.nodes.length) return;
+  await cluster.startJoiners(size - cluster.nodes.length);
+  await balanced(cluster, size);
+  const terms = async (): Promise<string> =>
+    (await leadersOf(cluster)).map(({ term }) => term).join();
+  await waitUntil('stable leaders', balanceMsMax, async () => {
+    const before = await terms();
+    await sleep(leadersStayMs);
+    return before === (await terms()) || undefined;
+  });
+}
+
+function groupsOf(cluster: ClusterProcess): Promise<readonly (readonly GroupStatus[])[]> {
+  return Promise.all(cluster.nodes.map(async (_, index) => (await cluster.status(index)).groups));
 }

@@ -2,17 +2,15 @@
  * `npm run bench -- growth`: measures how a sharded cluster scales with its size. The nodes share
  * one machine, so the metric is the busiest node's CPU time per op, which would limit throughput on
  * separate machines. The metric is also shown with the node's idle CPU use subtracted, because idle
- * use is a large part of the total at these low request rates. With `--shrink`, it instead compares
- * a cluster that grew and shrank with one that never grew.
+ * use is a large part of the total at these low request rates.
  */
 
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@cashe/client';
-import { type GroupStatus, Role } from '@cashe/proto';
-import { balanced, balanceMsMax, shrinkTo } from '../cluster/balance.js';
+import type { GroupStatus } from '@cashe/proto';
+import { growTo, leadersOf } from '../cluster/balance.js';
 import { ClusterProcess } from '../cluster/cluster-process.js';
-import { waitUntil } from '../cluster/wait-until.js';
 import {
   parseCommand,
   runCommand,
@@ -29,13 +27,11 @@ const usage = `usage: npm run bench -- growth [options]
 
 Grows a cluster from three nodes, and measures the busiest one at each size.
 
-  --nodes LIST     sizes, ascending from 3 (default 3,6,9; with --shrink 3,6)
+  --nodes LIST     sizes, ascending from 3 (default 3,6,9)
   --groups N       initial number of shards; they split as the cluster grows (default 1)
   --callers N      concurrent requests per shard (default 400)
   --warm-up N      warm-up seconds per op and node, as the nodes share CPUs (default 8)
-  --seconds N      duration per op and size; GC noise dominates shorter runs (default 20)
-  --shrink         grow to the last size and shrink to three nodes again, then compare the
-                   throughput with that of a cluster that never grew`;
+  --seconds N      duration per op and size; GC noise dominates shorter runs (default 20)`;
 
 const initialNodes = 3;
 const valueBytes = 64;
@@ -43,9 +39,6 @@ const valueBytes = 64;
 const maxBytes = 16 * 2 ** 20;
 const idleMs = 3_000;
 const fillStep = 2_000;
-const leadersStayMs = 5_000;
-/** The two clusters take turns, because a virtual machine's speed drifts. */
-const comparedRuns = 3;
 
 interface Options {
   readonly sizes: readonly number[];
@@ -53,7 +46,6 @@ interface Options {
   readonly callersPerGroup: number;
   readonly warmupSecondsPerNode: number;
   readonly seconds: number;
-  readonly shrinks: boolean;
 }
 
 interface Measured {
@@ -69,8 +61,9 @@ async function run(args: readonly string[]): Promise<number> {
     return 0;
   }
   process.stdout.write(`${machineText(describeMachine(tmpdir()))}\n`);
-  if (options.shrinks) return compareShrunk(options);
-  const cluster = await startCluster(options);
+  const cluster = await ClusterProcess.start({
+    args: [`--groups=${options.groups}`, `--max-bytes=${maxBytes}`],
+  });
   const load = new LoadProcess([]);
   try {
     const busiest = ['busiest µs/op', 'of the first', 'without idling', 'of the first'];
@@ -101,68 +94,6 @@ async function run(args: readonly string[]): Promise<number> {
     await cluster.stop('kill');
   }
   return 0;
-}
-
-function startCluster({ groups }: Options): Promise<ClusterProcess> {
-  return ClusterProcess.start({ args: [`--groups=${groups}`, `--max-bytes=${maxBytes}`] });
-}
-
-async function compareShrunk(options: Options): Promise<number> {
-  const { callersPerGroup: callers, seconds, sizes, warmupSecondsPerNode } = options;
-  const largest = sizes.at(-1) ?? initialNodes;
-  const sides: { cluster: ClusterProcess; load: LoadProcess }[] = [];
-  try {
-    for (const size of [largest, initialNodes]) {
-      const side = { cluster: await startCluster(options), load: new LoadProcess([]) };
-      sides.push(side);
-      // The client stays connected, so that it has to follow the splits and merges.
-      await side.load.connect(side.cluster.endpoints);
-      await side.load.fill(valueBytes);
-      await growTo(side.cluster, size);
-      await side.load.fill(valueBytes);
-      if (size > initialNodes) await shrinkTo(side.cluster, initialNodes);
-    }
-    const rows = [['op', `ops/s after 3 → ${largest} → 3`, 'ops/s of 3', 'ratio']];
-    for (const op of ['set', 'get'] as const) {
-      const rates = sides.map((): number[] => []);
-      for (let turn = 0; turn <= comparedRuns; turn++) {
-        for (const [at, { load }] of sides.entries()) {
-          const length = turn === 0 ? Math.max(1, warmupSecondsPerNode) : seconds;
-          const result = await load.run({ op, callers, valueBytes, seconds: length });
-          if (turn > 0) rates[at]?.push(result.ops / result.seconds);
-        }
-      }
-      const [shrunk = 0, small = 0] = rates.map(
-        (all) => all.sort((a, b) => a - b)[comparedRuns >> 1],
-      );
-      rows.push([op, grouped(shrunk), grouped(small), (shrunk / small).toFixed(2)]);
-    }
-    process.stdout.write(`${table(rows)}\n`);
-  } finally {
-    for (const { cluster, load } of sides) {
-      await load.stop();
-      await cluster.stop('kill');
-    }
-  }
-  return 0;
-}
-
-/** Adds nodes, then waits until splits and rebalancing are done and leadership is stable. */
-async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
-  if (size === initialNodes) return;
-  await cluster.startJoiners(size - cluster.nodes.length);
-  await balanced(cluster, size);
-  const terms = async (): Promise<string> =>
-    (await leadersOf(cluster)).map(({ term }) => term).join();
-  await waitUntil('stable leaders', balanceMsMax, async () => {
-    const before = await terms();
-    await sleep(leadersStayMs);
-    return before === (await terms()) || undefined;
-  });
-}
-
-function groupsOf(cluster: ClusterProcess): Promise<readonly (readonly GroupStatus[])[]> {
-  return Promise.all(cluster.nodes.map(async (_, index) => (await cluster.status(index)).groups));
 }
 
 async function measure(
@@ -221,12 +152,6 @@ async function entriesHeld(cluster: ClusterProcess): Promise<number> {
   }
 }
 
-/** The status of each shard's leader. */
-async function leadersOf(cluster: ClusterProcess): Promise<readonly GroupStatus[]> {
-  const leaders = (await groupsOf(cluster)).flat().filter(({ role }) => role === Role.LEADER);
-  return leaders.filter(({ group }) => group > 0 || leaders.length === 1);
-}
-
 function evictionsOf(groups: readonly GroupStatus[]): ReadonlyMap<number, number> {
   return new Map(groups.map(({ group, evictions }) => [group, evictions]));
 }
@@ -236,8 +161,7 @@ function parseOptions(args: readonly string[]): Options | undefined {
   const { values } = parseCommand({
     args: [...args],
     options: {
-      nodes: text,
-      shrink: { type: 'boolean', default: false },
+      nodes: { ...text, default: '3,6,9' },
       groups: { ...text, default: '1' },
       'warm-up': { ...text, default: '8' },
       callers: { ...text, default: '400' },
@@ -246,18 +170,12 @@ function parseOptions(args: readonly string[]): Options | undefined {
     },
   });
   if (values.help) return undefined;
-  const sizes = wholeNumbers(
-    'nodes',
-    values.nodes ?? (values.shrink ? '3,6' : '3,6,9'),
-    initialNodes,
-    12,
-  );
+  const sizes = wholeNumbers('nodes', values.nodes, initialNodes, 12);
   if (sizes.some((size, at) => size <= (sizes[at - 1] ?? 0))) {
     throw new UsageError('--nodes must be in ascending order');
   }
   return {
     sizes,
-    shrinks: values.shrink,
     groups: wholeNumber('groups', values.groups, 1, 12),
     warmupSecondsPerNode: wholeNumber('warm-up', values['warm-up'], 0, 60),
     callersPerGroup: wholeNumber('callers', values.callers, 1, 10_000),

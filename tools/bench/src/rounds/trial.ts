@@ -9,7 +9,9 @@ export interface ServerCpu {
 }
 
 /** A Cashe cluster, or a third-party server that may not report its CPU time. */
-type Servers = ClusterProcess | { cpuMicros(): Promise<ServerCpu | undefined> };
+type Servers =
+  | Pick<ClusterProcess, 'leader' | 'nodes'>
+  | { cpuMicros(): Promise<ServerCpu | undefined> };
 
 export interface Work {
   readonly ops: number;

@@ -42,6 +42,7 @@ Subcommands (each has its own --help):
   trace       hit ratio on an access trace, compared with an exact LRU cache
   mixed       how large values affect the latency of small ones
   growth      scaling as nodes are added
+  shrink      throughput after growing and shrinking again
   leadership  failover time and spurious elections
 
 To compare Cashe with other servers, see: npm run bench -- --compare --help`;
