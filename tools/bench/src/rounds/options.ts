@@ -41,10 +41,16 @@ type Values = Readonly<
 > &
   Readonly<Partial<Record<'baseline' | 'profile' | 'data-dir', string | undefined>>>;
 
-function delayOf(flag: 'round-trip-ms' | 'sync-ms', values: Values): number {
+type DelayValues = Pick<Values, 'round-trip-ms' | 'sync-ms'>;
+
+function delayOf(flag: keyof DelayValues, values: DelayValues): number {
   const ms = Number(values[flag]);
   if (ms >= 0 && ms <= 100) return ms;
   throw new UsageError(`--${flag} takes 0 to 100; not ${values[flag]}`);
+}
+
+export function delaysOf(values: DelayValues): Delays {
+  return new Delays(delayOf('round-trip-ms', values), delayOf('sync-ms', values));
 }
 
 export function roundOptionsOf(values: Values): RoundOptions {
@@ -54,7 +60,7 @@ export function roundOptionsOf(values: Values): RoundOptions {
     rounds: wholeNumber('rounds', values.rounds, 1, 99),
     baseline: checkoutAt(values.baseline),
     profileDir: values.profile,
-    delays: new Delays(delayOf('round-trip-ms', values), delayOf('sync-ms', values)),
+    delays: delaysOf(values),
     dataDir: values['data-dir'] ?? tmpdir(),
   };
 }

@@ -10,6 +10,7 @@ import { parseCommand, runCommand, wholeNumber } from '../common/command-line.js
 import { Latencies } from '../common/latencies.js';
 import { describeMachine, machineText } from '../common/machine.js';
 import { grouped, markdownTable } from '../common/table.js';
+import { delaysOf, roundFlags } from '../rounds/options.js';
 
 const usage = `usage: npm run bench -- transactions [options]
 
@@ -18,7 +19,9 @@ stream of transactions across the shards costs other writes. The cases alternate
 which connects to the next node.
 
   --rounds N          default 6, after two that warm up
-  --case-ms N         the duration of a case in each round; default 1000`;
+  --case-ms N         the duration of a case in each round; default 1000
+  --round-trip-ms N   adds this much to each round trip between nodes
+  --sync-ms N         adds this much to each disk sync; needs Linux and a C compiler`;
 
 const WARM_UP_ROUNDS = 2;
 
@@ -95,6 +98,8 @@ async function run(args: readonly string[]): Promise<number> {
   const options = {
     rounds: { type: 'string', default: '6' },
     'case-ms': { type: 'string', default: '1000' },
+    'round-trip-ms': roundFlags['round-trip-ms'],
+    'sync-ms': roundFlags['sync-ms'],
     help: { type: 'boolean', default: false },
   } as const;
   const { values } = parseCommand({ args: [...args], options });
@@ -103,7 +108,10 @@ async function run(args: readonly string[]): Promise<number> {
   const rounds = wholeNumber('rounds', values.rounds, 1, 99);
   const caseMs = wholeNumber('case-ms', values['case-ms'], 10, 60_000);
   const ports = new ExtraPorts('redisaddr');
-  const cluster = await ClusterProcess.start({ args: ['--groups=2'], routes: ports });
+  const cluster = await ClusterProcess.start({
+    args: ['--groups=2'],
+    ...delaysOf(values).ofCluster(ports),
+  });
   try {
     const rows = await measure(
       cluster.endpoints.map((one) => ports.of(one)),
