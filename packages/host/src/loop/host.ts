@@ -4,7 +4,7 @@
  * starts one WAL write and fsync for all groups, then applies committed entries and responds to
  * clients.
  */
-import { PAYLOAD_COPIES } from '@cashe/codec';
+import { PAYLOAD_COPIES, SLOT_COUNT } from '@cashe/codec';
 import type { InstallSnapshotRequest, ReplicaId, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
@@ -108,6 +108,8 @@ export class Host {
    * size limit does not count here, although it sets `#stalled`.
    */
   #cannotLead = false;
+  /** Whether one replica has all slots, so that the others are idle. */
+  #hasOnlyShard = false;
   #stopped = false;
 
   constructor(ports: HostPorts) {
@@ -229,11 +231,12 @@ export class Host {
   /**
    * Whether a loop iteration may run at once, without first letting the event loop read other
    * sockets. It may not directly after another iteration (that would starve I/O), when a tick is
-   * due (unread heartbeats would look like silence), or with several groups (waiting lets them
+   * due (unread heartbeats would look like silence), or with several shards (waiting lets them
    * share frames and fsyncs).
    */
   #mayRunImmediately(): boolean {
-    if (this.#isTurning || this.#quietTurns > 0 || this.replicas.size > 1) return false;
+    if (this.#isTurning || this.#quietTurns > 0) return false;
+    if (this.replicas.size > 1 && !this.#hasOnlyShard) return false;
     return this.#ports.clock.nowMs() < this.#nextTickMs;
   }
 
@@ -387,7 +390,9 @@ export class Host {
     this.#watchDisk();
     this.#ticks += 1;
     const isBeat = this.replicas.size > 1 && this.#ticks % this.#ports.config.heartbeatTicks === 0;
-    const isNeeded = [...this.replicas.values()].some(({ raft }) => raft.hasVote);
+    const replicas = [...this.replicas.values()];
+    const isNeeded = replicas.some(({ raft }) => raft.hasVote);
+    this.#hasOnlyShard = replicas.some(({ store }) => store.slots.count === SLOT_COUNT);
     this.#replicas.each((replica) => {
       replica.tick(isBeat, isNeeded);
       return false;
