@@ -59,7 +59,7 @@ export class MovedCalls {
   /** Holds back a new call if sending it now could change the order. Returns true if it did. */
   holds(call: OpCall): boolean {
     const { isStale, slots: several } = call.caller;
-    const isQuiet = this.#blocked.size === 0 && this.#unconfirmed.size === 0;
+    const isQuiet = this.#blocked.size === 0 && (!call.isWrite || this.#unconfirmed.size === 0);
     if (isStale || (isQuiet && several === undefined)) return false;
     if (call.isForAll) {
       if (this.#blocked.size === 0) return false;

@@ -28,6 +28,8 @@ export class SlotRoutes {
   readonly #groupCount: number;
   /** Undefined while the bootstrap map still applies; that map is computed from the group count. */
   #map: SlotMap | undefined;
+  /** The group that has all slots, if one does. */
+  #only: number | undefined;
   readonly #onChange: (slot: number) => void;
 
   /**
@@ -37,18 +39,19 @@ export class SlotRoutes {
   constructor(groupCount: number, packed: readonly number[], onChange: (slot: number) => void) {
     this.#groupCount = groupCount;
     this.#map = packed.length === 0 ? undefined : unpackSlots(packed);
+    this.#only = onlyGroupOf(this.map);
     this.#onChange = onChange;
   }
 
   groupOfSlot(slot: number): number {
-    if (this.#map === undefined && this.#groupCount === 1) return 0;
+    if (this.#only !== undefined) return this.#only;
     this.#map ??= this.initialOwners;
     return this.#map[slot] ?? 0;
   }
 
-  /** Does not hash the call's key while there is only one group. */
+  /** Does not hash the call's key while there is only one shard. */
   groupOfCall(call: { readonly slot: number }): number {
-    return this.#map === undefined && this.#groupCount === 1 ? 0 : this.groupOfSlot(call.slot);
+    return this.#only ?? this.groupOfSlot(call.slot);
   }
 
   groupOf(key: string): number {
@@ -119,5 +122,11 @@ export class SlotRoutes {
   confirm(slot: number, group: number): void {
     this.#map ??= this.map;
     this.#map[slot] = group;
+    this.#only = onlyGroupOf(this.#map);
   }
+}
+
+function onlyGroupOf(map: SlotMap): number | undefined {
+  const [first] = map;
+  return map.at(-1) === first && map.every((group) => group === first) ? first : undefined;
 }
