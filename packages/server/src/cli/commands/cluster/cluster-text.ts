@@ -143,7 +143,7 @@ function summary(reports: readonly NodeReport[]): string {
     lines.push(settingsText(best));
     const raise = cacheLimitText(responses);
     if (raise !== '') lines.push(raise);
-    const held = heldSplits(best, hasSeveralGroups(reports));
+    const held = heldSplits(best, hasSeveralShards(reports));
     if (held !== undefined) lines.push(heldSplitsText(held));
     const changing = best.members.filter(({ becomes }) => becomes !== undefined);
     for (const member of changing) lines.push(`${member.nodeId} is a ${partText(member)}`);

@@ -63,11 +63,13 @@ function groupLines(
   places: Places,
   outages: readonly Outage[],
 ): GroupLine[] {
-  return slotRanges(places).map((slots, group) => {
+  return slotRanges(places).flatMap((slots, group) => {
     const isDown = outages.some((outage) => outage.group === group);
     const own = places.replicas
       .filter((replica) => replica.group === group)
       .map((replica) => ({ ...replica, leader: replica.leader && !isDown }));
+    const isRetired = group > 0 && slots === undefined && own.length === 0;
+    if (isRetired) return [];
     return {
       group,
       leader: own.find((replica) => replica.leader)?.nodeId ?? '',

@@ -1,3 +1,4 @@
+import { packSlots, SLOT_COUNT } from '@cashe/codec';
 import { AutoSplit, MemberRole, ReplicaPlace, Role, StatusResponse } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import { clusterActions } from '../../../../src/cli/commands/cluster/cluster-commands.js';
@@ -7,7 +8,7 @@ import { fakeIo } from '../../support/io.js';
  * Builds a fake cluster. `voters` lists the node ids of each group, starting with its most recent
  * leader. `roles` gives each responding node's role in each group.
  */
-function cluster({ voters, roles, cache = {}, leadersAreReachable = false }) {
+function cluster({ voters, roles, cache = {}, slots = [], leadersAreReachable = false }) {
   const replicas = voters.flatMap((nodeIds, group) =>
     [...nodeIds].map((nodeId, at) => {
       const leader = at === 0 && (leadersAreReachable || nodeId in roles);
@@ -31,10 +32,10 @@ function cluster({ voters, roles, cache = {}, leadersAreReachable = false }) {
     },
     listMembers: async () => {
       if (metaLeader === undefined) throw new Error('no leader');
-      return { replicas, slots: [], waitsFor: ['replicas wait for nodes'] };
+      return { replicas, slots, waitsFor: ['replicas wait for nodes'] };
     },
     watchTopology: (changed) => {
-      changed({ replicas, slots: [] });
+      changed({ replicas, slots });
       return () => undefined;
     },
   });
@@ -94,6 +95,24 @@ describe('a group without a majority', () => {
     const roles = { a: [LEADER, LEADER] };
     const run = cluster({ voters: ['abc', 'abc', 'cde'], roles, leadersAreReachable: true });
     expect((await run('groups')).code).toBe(0);
+  });
+});
+
+describe('after a merge into one shard', () => {
+  const run = cluster({
+    voters: ['a', '', 'a'],
+    roles: { a: { 0: LEADER, 2: LEADER } },
+    slots: packSlots(new Uint16Array(SLOT_COUNT).fill(2)),
+    cache: { autoSplit: AutoSplit.AUTO, splitHolds: 4 },
+  });
+
+  it('status shows the hold again', async () => {
+    expect((await run('status')).out).toContain('splitting is held');
+  });
+
+  it('groups does not list the retired shard', async () => {
+    const { groups } = JSON.parse((await run('groups', true)).out);
+    expect(groups.map(({ group }) => group)).toEqual([0, 2]);
   });
 });
 
