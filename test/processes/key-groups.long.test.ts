@@ -40,7 +40,13 @@ it('a split keeps together what the plan shows, under a watch and a blocked pop'
   const popped = commands.blpop(['job:high', 'job:low'], 0);
   const watch = cashe.watch({ key: 'job:1' });
   await watch.ready;
-  await run(['split', '0', '--into=4']);
+  await commands.sunion('1', '2');
+  await waitUntil(
+    'the failure',
+    timeoutMs,
+    async () => (await run(['split', '0', '--dry-run'])).includes('sunion') || undefined,
+  );
+  expect(await run(['split', '0', '--into=4'])).toMatch(/these commands now fail.*\n +sunion on/);
   await waitUntil(
     'the split',
     timeoutMs,

@@ -22,9 +22,18 @@ export async function split(
     return exitCodes.ok;
   }
   if (options.json) throw new CommandError(exitCodes.usage, 'split: --json needs --dry-run');
-  const groups = await withNode(open, options, (api) => api.splitGroup(request));
+  const { failures, groups } = await withNode(open, options, async (api) => {
+    // Earlier releases have no plan, and the split reports any other error.
+    const plan = await api.planSplit(request).catch(() => undefined);
+    return { failures: plan?.failures ?? [], groups: await api.splitGroup(request) };
+  });
   const to = groups.length === 1 ? `group ${groups[0]}` : `groups ${groups.join(', ')}`;
   await io.write(`keys of group ${request.group} move to ${to}: see cashe groups for progress\n`);
+  if (failures.length > 0) {
+    const warning =
+      'cashe: warning: these commands now fail; cashe merge --shards 1 undoes the split';
+    for (const line of [warning, ...failures.map((one) => `  ${one}`)]) io.printError(line);
+  }
   return exitCodes.ok;
 }
 
