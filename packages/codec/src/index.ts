@@ -26,7 +26,7 @@ export {
   accessPolicyBytes,
   validateAccessPolicy,
 } from './access/access-rules.js';
-export { familyOf, maskedKey, type UsedKey } from './cluster/key-families.js';
+export { databasesOf, familyOf, maskedKey, type UsedKey } from './cluster/key-families.js';
 export { KeyGroups, noKeyGroups } from './cluster/key-groups.js';
 export { groupText, NO_KEY_GROUPS } from './cluster/key-patterns.js';
 export {

@@ -72,10 +72,13 @@ describe('with one shard', () => {
     server.run('eval', "return redis.call('get', 'a\\27')", 0);
     server.run('set', 'z', 1);
     server.run('swapdb', 0, 2);
-    expect(seen).toEqual([
+    server.run('function', 'list');
+    server.send([transaction('SCRIPT LOAD return')]);
+    expect([...new Set(seen)]).toEqual([
       'keys in a script or transaction: it covers all shards',
       'eval lists no key in KEYS: it used a%1B',
       'swapdb: it is not allowed with several shards',
+      'script in a script or transaction: it covers all shards',
     ]);
   });
 });
@@ -88,6 +91,24 @@ describe('with several shards', () => {
     expect(server.keys.size).toBe(0);
     expect(sharded('cart:* stock:*').run(...call)).toBe(1);
     expect(sharded().run('rename', '1', '2')).toEqual(errorWith(/key group 'db=0'/));
+  });
+
+  it('CROSSSLOT names every database that keys without a pattern need', () => {
+    const server = sharded('db=0');
+    server.run('set', '1', 1);
+    expect(server.run('move', '1', 2)).toEqual(errorWith(/key group 'db=0 db=2'/));
+  });
+
+  it('a script that lists no key is counted when it fails', () => {
+    const server = sharded();
+    let count = 0;
+    server.environment = {
+      ...server.environment,
+      ownsSlot: () => false,
+      onCrossSlot: () => count++,
+    };
+    expect(server.run('eval', "redis.call('get', 'a')", 0)).toEqual(errorWith(/in KEYS/));
+    expect(count).toBe(1);
   });
 
   it('only a script that is written for a cluster can catch a delete in another slot', () => {

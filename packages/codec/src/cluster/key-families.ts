@@ -4,7 +4,7 @@
  */
 import type { Bytes } from '../commands/binary.js';
 import type { KeyGroups } from './key-groups.js';
-import { escapedKey, type KeyPattern, withoutCovered } from './key-patterns.js';
+import { covers, escapedKey, type KeyPattern, withoutCovered } from './key-patterns.js';
 
 /** The hashed part of a key, and its database. */
 export interface UsedKey {
@@ -28,8 +28,8 @@ const ID = new RegExp(`${UUID.source}|${ID_SEGMENT.source}|\\d+$`, 'i');
 const TEXT_BYTES_MAX = 128;
 const EXAMPLE_BYTES_MAX = 48;
 /** A shorter part would match unrelated keys. */
-const PART_BYTES_MIN = 4;
-/** This many patterns under one prefix are taken for instances of one family. */
+const PART_BYTES_MIN = 3;
+/** This many patterns with one prefix or ending are taken for instances of one family. */
 const SIBLINGS_MAX = 8;
 
 /** Returns undefined if no pattern describes one of the keys, as for a bare id. */
@@ -48,7 +48,11 @@ export function familyOf(keys: readonly UsedKey[], known: KeyGroups): KeyPattern
 
 function patternOf(tag: Bytes, shared: Bytes | undefined): KeyPattern | undefined {
   const namespace = QUEUE_NAMESPACE.exec(tag)?.[0];
-  if (namespace !== undefined) return { kind: 'prefix', text: namespace };
+  if (namespace !== undefined) {
+    // The namespace may begin with a tenant's id.
+    const text = namespace.split(ID).at(-1)!;
+    return { kind: text === namespace ? 'prefix' : 'part', text };
+  }
   const stem = shared ?? tag;
   const [head = '', ...rest] = stem.split(ID);
   if (rest.length === 0 && head !== '') {
@@ -71,18 +75,31 @@ function sharedSegments([first = '', ...others]: readonly Bytes[]): Bytes | unde
   return /^.*[^:]:.*[^:]:/s.exec(first.slice(0, length))?.[0];
 }
 
-/** Returns a prefix for each family whose members have names instead of ids. */
-export function commonPrefixes(patterns: readonly KeyPattern[]): KeyPattern[] {
-  const children = new Map<Bytes, Set<Bytes>>();
-  for (const { kind, text } of patterns) {
-    if (kind !== 'name' && kind !== 'prefix') continue;
-    for (const { 0: child, index } of text.matchAll(/(?<=[:/.|_-])[a-z\d\x80-\xff]+/gi)) {
-      const parent = text.slice(0, index);
-      children.set(parent, (children.get(parent) ?? new Set<Bytes>()).add(child));
+/** Returns a pattern for each family whose members have names instead of ids. */
+export function commonPatterns(patterns: readonly KeyPattern[]): KeyPattern[] {
+  const anchored = patterns.filter(({ kind }) => kind === 'name' || kind === 'prefix');
+  const prefixes = crowded(anchored, 'prefix');
+  const others = anchored.filter((one) => !prefixes.some((prefix) => covers(prefix, one)));
+  const endings = crowded(others, 'part').filter(({ text }) => text.length >= PART_BYTES_MIN);
+  return [...prefixes, ...endings];
+}
+
+/** The texts that stand before (`prefix`) or after (`part`) many different words. */
+function crowded(patterns: readonly KeyPattern[], kind: 'prefix' | 'part'): KeyPattern[] {
+  const words = new Map<Bytes, Set<Bytes>>();
+  for (const { text } of patterns) {
+    for (const { 0: word, index } of text.matchAll(/[a-z\d\x80-\xff]+/gi)) {
+      const shared = kind === 'prefix' ? text.slice(0, index) : text.slice(index + word.length);
+      words.set(shared, (words.get(shared) ?? new Set<Bytes>()).add(word));
     }
   }
-  const crowded = [...children].filter(([text, { size }]) => size >= SIBLINGS_MAX && hasWord(text));
-  return crowded.map(([text]) => ({ kind: 'prefix', text }));
+  const common = [...words].filter(([text, { size }]) => size >= SIBLINGS_MAX && hasWord(text));
+  return common.map(([text]) => ({ kind, text }));
+}
+
+/** The group for keys that no pattern describes. */
+export function databasesOf(keys: readonly UsedKey[]): string {
+  return [...new Set(keys.map(({ database }) => `db=${database}`))].join(' ');
 }
 
 /** A key in a form that every client may read. Its ids, which may be secrets, are hidden. */

@@ -3,7 +3,7 @@
  * Observations only add to it, so they may arrive repeatedly and in any order.
  */
 import { CodecError } from '../errors.js';
-import { commonPrefixes } from './key-families.js';
+import { commonPatterns } from './key-families.js';
 import { KeyGroups, noKeyGroups } from './key-groups.js';
 import { withoutCovered } from './key-patterns.js';
 
@@ -11,7 +11,7 @@ export interface KeyUse {
   /** The Unix time at which the observation began, or 0. */
   readonly sinceMs: number;
   readonly groups: KeyGroups;
-  /** Commands that the groups do not serve, each as `kind: example`, with one per kind. */
+  /** Commands that the groups do not serve, each as `kind: example`. */
   readonly failures: readonly string[];
 }
 
@@ -65,7 +65,7 @@ export function joinKeyUse(use: KeyUse, added: KeyUse): KeyUse {
   let { groups, failures } = use;
   if (!added.groups.isEmpty && !isOverflowing(use)) {
     const both = joinKeyGroups(groups, added.groups);
-    const families = commonPrefixes(both.patterns.flat()).map((prefix) => [prefix]);
+    const families = commonPatterns(both.patterns.flat()).map((pattern) => [pattern]);
     const all = joinKeyGroups(both, new KeyGroups(families));
     const fits = all.text.length <= GROUPS_LENGTH_MAX && all.patterns.flat().length <= PATTERNS_MAX;
     if (!fits) failures = withFailure(failures, OVERFLOW);
@@ -78,11 +78,13 @@ export function joinKeyUse(use: KeyUse, added: KeyUse): KeyUse {
 }
 
 function withFailure(failures: readonly string[], failure: string): readonly string[] {
-  const kind = failure.slice(0, failure.indexOf(':') + 1);
-  if (failures.some((known) => known.startsWith(kind))) return failures;
+  const text = failure.slice(0, FAILURE_LENGTH_MAX);
+  // Half of the list is kept for the first example of other kinds.
+  const same = failures.length < FAILURES_MAX / 2 ? text : text.slice(0, text.indexOf(':') + 1);
+  if (failures.some((known) => known.startsWith(same))) return failures;
   if (failure === OVERFLOW) return [failure, ...failures].slice(0, FAILURES_MAX);
   if (failures.length === FAILURES_MAX) return failures;
-  return [...failures, failure.slice(0, FAILURE_LENGTH_MAX)];
+  return [...failures, text];
 }
 
 /** The groups that keep together whatever either of these does. */

@@ -103,6 +103,8 @@ describe('learning', () => {
     [['app:todo', 'app:done'], 'app:todo app:done'],
     [['cart:17:items', 'stock:5f3a9c01'], 'cart:* stock:*'],
     [['17:followers', '18:following'], '*:followers* *:following*'],
+    [['17:tokens', '17:ts'], '*:tokens* *:ts*'],
+    [['tenant:17:bull:a:wait', 'tenant:17:bull:a:id'], '*:bull:*'],
     [['17', '18'], undefined],
   ])('generalizes %j to %s', (tags, expected) => {
     const family = familyFor(tags);
@@ -113,6 +115,23 @@ describe('learning', () => {
     const calls = [...'abcdefgh'].map((name) => [`app:user:${name}:in`, `app:user:${name}:out`]);
     expect(learn(calls.slice(0, 2)).groups.text).toBe('app:user:a:*, app:user:b:*');
     expect(learn(calls).groups.text).toBe('app:user:*');
+  });
+
+  it.each([
+    ['$:tokens $:ts', '*:tokens* *:ts*'],
+    ['jobs host-$:working', 'jobs host-*'],
+    ['jobs $:working', 'jobs *:working*'],
+    ['$:queue:high $:queue:low', '*:queue:*'],
+    ['user#$ users', 'users user#*'],
+  ])('takes %s with many names for %s', (keys, expected) => {
+    const calls = [...'abcdefgh'].map((name) => keys.replaceAll('$', name).split(' '));
+    expect(learn(calls).groups.text).toBe(expected);
+  });
+
+  it('keeps several failures of one kind, and room for other kinds', () => {
+    const failures = [...'aabcdefghijklmnopq'].map((key) => `eval: ${key}`);
+    const use = joinKeyUse(noKeyUse, { ...noKeyUse, failures: [...failures, 'swapdb: no'] });
+    expect(use.failures).toEqual([...failures.slice(1, 9), 'swapdb: no']);
   });
 
   it('keeps together the keys of every call, and learns nothing from a repeated report', () => {

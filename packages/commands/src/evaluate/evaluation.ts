@@ -326,7 +326,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const { authorizer } = this.#caller;
     const { isSharded } = this;
     const isScript = command.group === 'scripting';
-    if (command.isGlobal && !this.#isPerShard && !isScript) this.#coverAllShards(command);
+    if (command.isGlobal && !this.#isPerShard) this.#coverAllShards(command);
     // Some commands return before they have used all their keys, as BRPOP may.
     const mayHaveSeveral =
       command.keys.find !== undefined || command.keys.first !== command.keys.last;
@@ -354,8 +354,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return keys.filter((key) => authorizer.allows('read', key) || authorizer.allows('write', key));
   }
 
-  #coverAllShards({ name }: Command): void {
+  #coverAllShards({ group, name }: Command): void {
     if (this.isSharded) {
+      if (group === 'scripting') return;
       throw new LimitError(`CROSSSLOT '${name}' covers all shards, so it cannot be atomic`);
     }
     this.needsOneShard(`${name} in a script or transaction: it covers all shards`);

@@ -155,6 +155,7 @@ export class Evaluator {
         break;
       }
       if (reply === undefined && replies.length > 0) break;
+      if (reply === undefined && !mayRunAcross(unit)) this.#environment.onCrossSlot?.();
       reply ??= encodeReply(errorReply(MISROUTED), protocol);
       const isLarge = reply.length > SMALL_REPLY_BYTES;
       const unitBytes = FRAMING_BYTES + reply.length + overlay.outputBytes - savepoint.outputBytes;

@@ -5,6 +5,7 @@
  */
 import {
   type Bytes,
+  databasesOf,
   familyOf,
   groupText,
   hashTag,
@@ -207,7 +208,7 @@ export class KeyScope {
     if (this.#apart === undefined || this.#environment.ownsSlot === undefined) return;
     this.#environment.onCrossSlot?.();
     const family = familyOf(this.#spanned(), this.#groups);
-    const group = family === undefined ? `db=${this.#database}` : groupText(family);
+    const group = family === undefined ? databasesOf(this.#spanned()) : groupText(family);
     throw new LimitError(`${CROSS_SLOT}: add the key group '${group}' to cluster.key_groups`);
   }
 }

@@ -4,6 +4,7 @@
  */
 import {
   Code,
+  databasesOf,
   decodeKeyUse,
   encodeKeyUse,
   familyOf,
@@ -57,7 +58,7 @@ export class KeyLearner implements KeyObserver {
     const family = familyOf(keys, this.groups);
     if (family === undefined) {
       const names = keys.slice(0, 2).map(({ tag }) => maskedKey(tag));
-      const remedy = `only the key group db=${keys[0]!.database} would keep them together`;
+      const remedy = `only the key group ${databasesOf(keys)} would keep them together`;
       this.needsOneShard(`${command} on keys without a pattern: ${names.join(' ')}; ${remedy}`);
     } else {
       this.#learn({ ...noKeyUse, groups: new KeyGroups([family]) });
@@ -136,6 +137,12 @@ export class KeyUseRecorder {
     const sinceMs = Math.max(1, Math.floor(this.#clock.wallMs()));
     return encodeKeyUse(joinKeyUse(decodeKeyUse(keyUse), { ...this.#reported, sinceMs }));
   }
+}
+
+/** Whether the operator has since added the group that the failure names. */
+export function isRemedied(failure: string, groups: KeyGroups): boolean {
+  const named = /; only the key group ((?:db=\d+ )+)would/.exec(failure)?.[1]?.match(/\d+/g);
+  return !!named && groups.keepsTogether(named.map((text) => ({ kind: 'database', text })));
 }
 
 function recording(keyUse: string) {

@@ -15,8 +15,12 @@ import {
 import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/store';
 import { rejection } from '../control/rejection.js';
 import type { AdminResponse, SplitPlan, SplitRequest } from '../ports.js';
+import { isRemedied } from './key-learning.js';
 
 type Meta = Pick<StateMachine, 'groups' | 'nodes' | 'settings' | 'slots'>;
+
+/** More learned names than this suggest ids that were not recognized. */
+const NAMES_MAX = 16;
 
 /** The key groups that the cluster would have after the split. */
 export function keyGroupsFor(meta: Meta, { ignoreLearned }: SplitRequest): KeyGroups {
@@ -72,8 +76,11 @@ export function planSplit(
     group,
     ...sizes,
     observedMs: use.sinceMs === 0 ? 0 : Math.max(1, Math.floor(wallMs - use.sinceMs)),
-    failures: [...use.failures, ...ignored.map((one) => `commands on the keys ${groupText(one)}`)],
-    warnings: [...skewWarnings(sizes), ...holdWarnings(meta)],
+    failures: [
+      ...use.failures.filter((one) => !isRemedied(one, rules)),
+      ...ignored.map((one) => `commands on the keys ${groupText(one)}`),
+    ],
+    warnings: [...skewWarnings(sizes), ...nameWarnings(use.groups), ...holdWarnings(meta)],
   };
   return { kind: 'admin', result: 'splitPlan', plan };
 }
@@ -86,6 +93,14 @@ function skewWarnings({ keyGroups, shards }: Pick<SplitPlan, 'keyGroups' | 'shar
   const holder = group ? `the key group ${group.patterns} holds` : 'one shard would hold';
   const percent = Math.round((100 * largest.bytes) / total);
   return [`splitting will gain little: ${holder} ${percent}% of the data`];
+}
+
+function nameWarnings(learned: KeyGroups): string[] {
+  const { length } = learned.patterns.flat().filter(({ kind }) => kind === 'name');
+  if (length <= NAMES_MAX) return [];
+  return [
+    `${length} keys were learned by name: if there will be more like them, add a pattern to cluster.key_groups`,
+  ];
 }
 
 function holdWarnings(meta: Meta): string[] {
