@@ -494,7 +494,7 @@ export class Cluster {
     this.#replicas.follow(this.#meta().store);
     for (const replica of this.host.replicas.values()) this.#reportShard(replica);
     this.#colocateSplitLeaders();
-    this.#loans.step(this.#meta().store.groups(), this.host.replicas.values());
+    this.#loans.step(this.#meta().store, this.host.replicas.values());
   }
 
   /**

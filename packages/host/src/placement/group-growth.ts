@@ -3,22 +3,24 @@
  * their budgets, and the group's shard then takes what no shard has. Each leader decides for its
  * own shard, from the reports of all. See docs/internals/sharding.md#memory-during-a-split.
  */
-import { SLOT_COUNT } from '@cashe/codec';
+import { BORROW_ABOVE } from '../replica/loan-wait.js';
+import { KEPT_PART, type ShardMemory, unassigned } from './shard-memory.js';
 
-/** Memory is counted in slots. */
-export interface ShardMemory {
-  readonly group: number;
-  readonly slots: number;
-  readonly budget: number;
-  readonly used: number;
-  readonly hasKeyGroup: boolean;
-}
-
-/** Above the fraction at which a loan is returned, so that budgets do not alternate. */
-const BORROW_ABOVE = 13 / 16;
-/** A lender gives a quarter of its budget at a time, and keeps a quarter of its share. */
+/** A lender gives this fraction of its budget at a time. */
 const LENT_PART = 1 / 4;
-const KEPT_PART = 1 / 4;
+
+/** Whether the shard would get a loan if it needed one. */
+export function mayBorrow(
+  own: ShardMemory,
+  shards: readonly ShardMemory[],
+  slotsPerNode: number,
+): boolean {
+  if (!own.hasKeyGroup || own.budget >= slotsPerNode) return false;
+  return (
+    unassigned(shards) > 0 ||
+    shards.some((one) => one !== own && budgetFor(one, own, shards) !== undefined)
+  );
+}
 
 /** The fullest shard that has a key group and needs memory. No shard can use more than a node. */
 export function borrowerOf(
@@ -37,7 +39,7 @@ export function budgetFor(
   borrower: ShardMemory,
   shards: readonly ShardMemory[],
 ): number | undefined {
-  const free = shards.reduce((left, { budget }) => left - budget, SLOT_COUNT);
+  const free = unassigned(shards);
   if (free > 0) return own === borrower ? own.budget + free : undefined;
   // A lender stays at most half full, since the loan also lowers what a slot is worth.
   const kept = Math.max(own.budget * (1 - LENT_PART), own.slots * KEPT_PART);

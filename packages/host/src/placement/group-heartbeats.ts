@@ -9,6 +9,7 @@ import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { SlotState } from '@cashe/store';
 import type { ReplicaView } from '../context/replica-context.js';
 import type { GroupNotice, GroupState, ReplicaAddress } from '../ports.js';
+import { BORROW_ABOVE } from '../replica/loan-wait.js';
 
 export interface ReportedGroup extends GroupState {
   readonly term: number;
@@ -103,8 +104,9 @@ export class GroupHeartbeats {
     const { nowMs, self, others, send } = this.#ports;
     const about = stateOf(replica);
     const { term } = replica;
+    const needsLoan = about.usedSlots > (about.budgetSlots || about.slots) * BORROW_ABOVE;
     // Every write changes these two, so they wait for the next report.
-    const text = JSON.stringify([term, { ...about, usedSlots: 0, revision: 0 }]);
+    const text = JSON.stringify([term, needsLoan, { ...about, usedSlots: 0, revision: 0 }]);
     const last = this.#sent.get(replica.group);
     if (last?.text === text && nowMs() - last.atMs < REPEAT_MS) return;
     this.#sent.set(replica.group, { text, atMs: nowMs() });

@@ -1,17 +1,20 @@
 /**
  * Ends the loans of memory that a split leaves behind when one shard's data exceeds the share of
  * its slots. That shard returns to its share once its data fits again, and the lenders follow when
- * no shard has more than its share. A key group that grows later gets a loan too. See
+ * no shard has more than its share. A key group that grows later gets a loan too, and so does a
+ * shard that would not fit after a node has left. See
  * docs/internals/sharding.md#memory-during-a-split.
  */
 import { SLOT_COUNT } from '@cashe/codec';
-import { type GroupsState, isResharded, shardsOf, slotsPerNode } from '@cashe/store';
+import type { GroupsState } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
-import { borrowerOf, budgetFor, type ShardMemory } from './group-growth.js';
+import { borrowerOf, budgetFor, mayBorrow } from './group-growth.js';
 import { isMoving, type ReportedGroup } from './group-heartbeats.js';
+import { type Meta, memoryOf, nodeBudget, type ShardMemory } from './shard-memory.js';
+import { shrinkBudgets, shrinkOf } from './shrink-loans.js';
 import { setBudget } from './split-budget.js';
 
-type Shard = Pick<Replica, 'group' | 'isSettled' | 'store' | 'proposeControl'>;
+type Shard = Pick<Replica, 'group' | 'isSettled' | 'store' | 'proposeControl' | 'loanWait'>;
 
 /** A shard returns a loan when its data fills at most this fraction of its own share. */
 const RETURN_BELOW = 3 / 4;
@@ -25,48 +28,37 @@ export class MemoryLoans {
   }
 
   /** Begins or ends one loan of a shard that this node leads, if any is due. */
-  step(groups: GroupsState, replicas: Iterable<Shard>): void {
-    if (this.#isBusy || groups.split !== undefined) return;
+  step(meta: Meta, replicas: Iterable<Shard>): void {
+    const groups = meta.groups();
+    const mayLend = !meta.slots.keys.groups.isEmpty || shrinkOf(meta) !== undefined;
+    const shards = mayLend ? memoryOf(meta, this.#reported) : [];
     for (const replica of replicas) {
-      const slots = abandonedBudget(replica, groups) ?? this.#nextBudget(replica, groups);
+      const own = shards.find(({ group }) => group === replica.group);
+      replica.loanWait.mayBorrow = own !== undefined && mayBorrow(own, shards, nodeBudget(meta));
+      if (this.#isBusy || groups.split !== undefined || !replica.isSettled) continue;
+      const slots = abandonedBudget(replica, groups) ?? this.#nextBudget(replica, meta, shards);
       if (slots === undefined) continue;
       this.#isBusy = replica.proposeControl(setBudget(slots), Infinity, () => {
         this.#isBusy = false;
       });
-      return;
     }
   }
 
   /** 0 ends a loan, and undefined leaves the budget as it is. */
-  #nextBudget(replica: Shard, groups: GroupsState): number | undefined {
+  #nextBudget(replica: Shard, meta: Meta, shards: readonly ShardMemory[]): number | undefined {
     const { group, store } = replica;
-    const shards = this.#memoryOf(replica, groups);
-    const perNode = slotsPerNode(store.settings(), groups.count - groups.later.length);
-    const borrower = borrowerOf(shards, perNode);
-    if (borrower === undefined) return this.#isDue(replica, groups) ? 0 : undefined;
     const own = shards.find((one) => one.group === group);
     const isReported = own?.budget === (store.slots.state.grant?.slots ?? store.slots.count);
+    const shrink = shrinkOf(meta);
+    if (shrink) return isReported ? shrinkBudgets(shards, shrink).get(group) : undefined;
+    const borrower = borrowerOf(shards, nodeBudget(meta));
+    if (borrower === undefined) return this.#isDue(replica, meta.groups()) ? 0 : undefined;
     return isReported ? budgetFor(own, borrower, shards) : undefined;
   }
 
-  /** Empty unless there are key groups, and every shard has reported its present state. */
-  #memoryOf({ isSettled, store }: Shard, groups: GroupsState): ShardMemory[] {
-    const keyGroups = store.slots.keys.groups.groups;
-    if (!isSettled || keyGroups.length === 0 || !isResharded(groups)) return [];
-    const shards: ShardMemory[] = [];
-    for (const { end, first, group } of shardsOf(groups)) {
-      const report = this.#reported(group);
-      if (report?.slots !== end - first || report.isMovingSlots) return [];
-      const { budgetSlots, slots, usedSlots: used } = report;
-      const hasKeyGroup = keyGroups.some(({ slot }) => slot >= first && slot < end);
-      shards.push({ group, slots, budget: budgetSlots || slots, used, hasKeyGroup });
-    }
-    return shards;
-  }
-
-  #isDue({ isSettled, store }: Shard, groups: GroupsState): boolean {
+  #isDue({ store }: Shard, groups: GroupsState): boolean {
     const { state } = store.slots;
-    if (state.grant === undefined || !isSettled || isMoving(state)) return false;
+    if (state.grant === undefined || isMoving(state)) return false;
     const { count } = store.slots;
     if (state.grant.slots > count) return store.slotsNeeded() <= count * RETURN_BELOW;
     return [...new Set(groups.slots)].every((group) => {
@@ -80,9 +72,9 @@ export class MemoryLoans {
  * Returns the budget of a source that still names a partner although their split has ended, which
  * happens if single-node recovery lost its last entry. It would block the end of every loan.
  */
-function abandonedBudget({ isSettled, store }: Shard, groups: GroupsState): number | undefined {
+function abandonedBudget({ store }: Shard, groups: GroupsState): number | undefined {
   const { grant } = store.slots.state;
-  if (!isSettled || grant === undefined || grant.partner === 0) return undefined;
+  if (grant === undefined || grant.partner === 0) return undefined;
   return groups.slots.includes(grant.partner) ? grant.slots : undefined;
 }
 

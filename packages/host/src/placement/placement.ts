@@ -3,18 +3,20 @@
  * time. The shard leaders then change their membership and report the result.
  */
 import { Code, type ControlOp, keyGroupCount, SLOT_COUNT } from '@cashe/codec';
-import { isResharded, mergeTarget, retiredGroups, slotsPerNode } from '@cashe/store';
+import { mergeTarget, retiredGroups, shardsOf } from '@cashe/store';
 import { rejection } from '../control/rejection.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { ControlResult } from '../writes/writes.js';
 import { REPORT_FRESH_MS, type ReportedGroup } from './group-heartbeats.js';
+import { LimitGate } from './limit-gate.js';
 import { decideMove, type ReplicaMove } from './manual-move.js';
 import { estimateBudgets } from './memory-loans.js';
 import { type PlacementStep, planPlacement } from './placement-plan.js';
 import { isJoining, replicaProgress } from './placement-progress.js';
 import type { PlacementInput } from './placement-view.js';
 import { hostsOf } from './replica-hosts.js';
+import { hasBudgets, nodeBudget } from './shard-memory.js';
 
 interface PlacementParts {
   readonly clock: Clock;
@@ -31,6 +33,7 @@ const NOT_PLANNED = 'the leader of group 0 has not checked the replica placement
 export class Placement {
   readonly #parts: PlacementParts;
   readonly #meta: Replica;
+  readonly #limitGate: LimitGate;
   #isBusy = false;
   #waitsFor: readonly string[];
 
@@ -38,6 +41,7 @@ export class Placement {
   constructor(parts: PlacementParts, meta: Replica) {
     this.#parts = parts;
     this.#meta = meta;
+    this.#limitGate = new LimitGate(parts);
     this.#waitsFor = parts.groupCount === 1 ? [] : [NOT_PLANNED];
   }
 
@@ -58,7 +62,10 @@ export class Placement {
   /** Takes the next placement step, unless the previous one is still in flight. */
   step(): void {
     const step = this.evaluate();
-    if (step !== undefined) this.#take(step);
+    const { store } = this.#meta;
+    const unit = hasBudgets(store) ? 1 : SLOT_COUNT / keyGroupCount(store.groups().count);
+    const perNode = step?.kind === 'share' ? step.groupsPerNode * unit : undefined;
+    if (!this.#limitGate.delays(store, perNode) && step !== undefined) this.#take(step);
   }
 
   /** Plans the next step without taking it, and refreshes `waitsFor` from the committed state. */
@@ -70,8 +77,24 @@ export class Placement {
     const { step = this.#aligned(input) ?? this.#joined(input), waitsFor } = planPlacement(input);
     const joiningNodes = input.hosts.filter((host) => isJoining(host, input));
     const next = step === undefined ? [] : [this.#describeStep(step)];
-    this.#waitsFor = [...next, ...waitsFor, ...joiningNodes.map((one) => hasToCatchUp(one, input))];
+    this.#waitsFor = [
+      ...next,
+      ...this.#overfull(waitsFor),
+      ...waitsFor,
+      ...joiningNodes.map((one) => hasToCatchUp(one, input)),
+    ];
     return step;
+  }
+
+  /** Shards that cannot evict block moves until the operator acts. */
+  #overfull(waitsFor: readonly string[]): string[] {
+    const { store } = this.#meta;
+    if (waitsFor.length === 0 || store.settings().eviction === 'lru') return [];
+    const reports = shardsOf(store.groups()).map(({ group }) => this.#parts.reported(group));
+    if (reports.every((report) => report?.isWithinLimits !== false)) return [];
+    return [
+      'the data does not fit: delete keys, add a node, or raise cache.max_bytes or cache.capacity',
+    ];
   }
 
   /**
@@ -159,9 +182,9 @@ export class Placement {
   > {
     const { store } = this.#meta;
     const table = store.groups();
-    const { count, later, slots, split } = table;
+    const { count, slots, split } = table;
     const settings = store.settings();
-    if (!isResharded(table)) {
+    if (!hasBudgets(store)) {
       return { groupsPerNode: settings.groupsPerNode || keyGroupCount(count) };
     }
     const counts = new Map<number, number>();
@@ -183,7 +206,7 @@ export class Placement {
       counts.set(group, Math.min(weight, left));
       left = Math.max(0, left - weight);
     }
-    const perNode = slotsPerNode(settings, count - later.length);
+    const perNode = nodeBudget(store);
     const merges = { isMerging: target !== undefined, retired: retiredGroups(table) };
     return { groupsPerNode: perNode, slots: counts, splitting: split?.group, ...merges };
   }
@@ -231,7 +254,7 @@ export class Placement {
   }
 
   get #unit(): 'groups' | 'slots' {
-    return isResharded(this.#meta.store.groups()) ? 'slots' : 'groups';
+    return hasBudgets(this.#meta.store) ? 'slots' : 'groups';
   }
 
   #take(step: PlacementStep, done?: (result: ControlResult) => void): void {

@@ -64,6 +64,7 @@ import { FollowerRepairs } from './follower-repairs.js';
 import { Freshness } from './freshness.js';
 import { LeaderStamp } from './leader-stamp.js';
 import { LeasePermission } from './lease-permission.js';
+import { LoanWait } from './loan-wait.js';
 import { StoredReads } from './log-reads.js';
 import type { LogStamp } from './log-stamp.js';
 import { Outbox } from './outbox.js';
@@ -104,6 +105,7 @@ export class Replica implements ReplicaView {
   readonly #digests: ReplicaDigests;
   readonly snapshots: Snapshots;
   readonly #storedReads: StoredReads;
+  readonly loanWait: LoanWait = new LoanWait();
   readonly #repairs: FollowerRepairs;
   readonly #leaderStamp: LeaderStamp;
   readonly #leases: LeasePermission;
@@ -186,7 +188,7 @@ export class Replica implements ReplicaView {
       writes: this.#writes,
       hints: this.#leaderStamp.hints,
       hasUnappended: () => this.#held.length > 0 || this.#largeRound !== undefined,
-      isBraked: () => this.#repairs.holdsWrites(),
+      isBraked: () => this.#isBraked,
       stamp: (roomBytes) => this.#leaderStamp.next(roomBytes),
       append: (entry) => void this.#append([entry]),
     };
@@ -464,7 +466,13 @@ export class Replica implements ReplicaView {
 
   get #mayPropose(): boolean {
     if (!this.isSettled || !this.#writes.hasQueued || this.#largeRound !== undefined) return false;
-    return !this.spans.holdsLog && !this.#repairs.holdsWrites();
+    return !this.spans.holdsLog && !this.#isBraked;
+  }
+
+  get #isBraked(): boolean {
+    if (this.#repairs.holdsWrites()) return true;
+    // The loan itself is a control op.
+    return this.loanWait.holdsWrites(this.#store, this.#context.clock) && !this.#writes.hasControls;
   }
 
   #rejectRemovedTokens(): void {

@@ -22,7 +22,7 @@ export interface SpanLog {
   readonly hints: RecencyHints;
   /** Whether an entry has been built that is not in the log yet. */
   hasUnappended(): boolean;
-  /** Whether new writes must wait for a follower that is under repair. */
+  /** Whether new writes must wait for a follower that is under repair, or for a loan. */
   isBraked(): boolean;
   stamp(roomBytes: number): EntryStamp;
   append(entry: BuiltEntry): void;

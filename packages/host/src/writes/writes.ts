@@ -141,6 +141,10 @@ export class Writes {
     return this.#queue.length > this.#head || this.#controls.length > 0;
   }
 
+  get hasControls(): boolean {
+    return this.#controls.length > 0;
+  }
+
   get queued(): readonly QueuedWrite[] {
     return this.#queue.slice(this.#head);
   }

@@ -86,6 +86,19 @@ describe('learned key groups', () => {
     expect((await keyCounts(sim)).sort()).toEqual([0, 20]);
   });
 
+  it('come with the commands that may still fail, until the operator helps them', async () => {
+    const { sim, client, plan, regroup } = await start({ nodes: 1 });
+    for (const name of 'abcdefghi') await client.run(`SUNION user${name} cart${name}`);
+    await client.run('SUNION 1 2');
+    await sim.time.run(1_000);
+    expect(await plan()).toMatchObject({
+      failures: [expect.stringContaining('only the key group db=0')],
+      warnings: [expect.stringContaining('18 keys were learned by name')],
+    });
+    await regroup('db=0');
+    expect((await plan()).failures).toEqual([]);
+  });
+
   it('are applied by an automatic split', async () => {
     const { sim, client, settings } = await start({ joiners: 1, settings: { autoSplit: 'on' } });
     await client.run('RPOPLPUSH todo doing');
@@ -202,6 +215,19 @@ describe('the memory of a key group', () => {
     await sim.time.run(5_000);
     await fill('page:', 330);
   });
+
+  it.each([1, 4])(
+    'keeps up with a burst in a cluster that began with %i shards',
+    async (groups) => {
+      const { sim, client, halve } = await start({ nodes: 1, groups, settings });
+      if (groups === 1) await halve();
+      await sim.time.run(2_000);
+      for (let at = 0; at < 290; at += 5) {
+        const pairs = [...'abcde'].map((name) => `job:${at}${name} 1`);
+        expect(await client.run(`MSETNX ${pairs.join(' ')}`)).toBe(1);
+      }
+    },
+  );
 
   it('grows to most of a node in a cluster of six', async () => {
     const { sim, fill } = await start({ joiners: 3, settings });

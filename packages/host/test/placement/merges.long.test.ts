@@ -268,6 +268,35 @@ describe('a merge', () => {
   });
 });
 
+describe('memory when three of six nodes leave', () => {
+  async function shrink(eviction, counts) {
+    const { sim, client } = await start({ joiners: 3, settings: { entriesMax: 400, eviction } });
+    for (const joiner of sim.nodes.slice(3)) await sim.join(joiner);
+    await untilShards(sim, 6);
+    await untilBalanced(sim);
+    for (const [tag, count] of Object.entries(counts)) await fill(client, count, tag);
+    await sim.time.run(1_500);
+    await remove(sim, sim.nodes.slice(3));
+    await untilShards(sim, 1);
+    const [{ group }] = shardsOf(groupsOf(sim));
+    const hasWarned = sim.nodes.some(({ warnings }) =>
+      warnings.has('the data does not fit the remaining nodes'),
+    );
+    return { kept: replicaOf(sim.nodes[0], group).store.keyCount(), hasWarned };
+  }
+
+  it.each(['lru', 'noeviction'])('keeps uneven data that fits under %s', async (eviction) => {
+    const counts = { '': 120, [`{${LOW}}`]: 95, [`{${HIGH}}`]: 95 };
+    expect(await shrink(eviction, counts)).toEqual({ kept: 310, hasWarned: false });
+  });
+
+  it('evicts the excess, and says so', async () => {
+    const { kept, hasWarned } = await shrink('lru', { '': 600 });
+    expect(kept).toBeGreaterThan(360);
+    expect(hasWarned).toBe(true);
+  });
+});
+
 describe('memory during a merge', () => {
   it.each(['lru', 'noeviction'])('keeps a nearly full cache under %s', async (eviction) => {
     const { sim, first, client } = await start({

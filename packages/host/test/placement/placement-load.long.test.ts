@@ -95,7 +95,9 @@ describe('a full cluster with eviction off', () => {
     const leaving = four.find((node) => node !== leader) as SimNode;
     const responses = leave(leader, leaving, 5_000);
     await until(sim, () => responses.length > 0, 'a response');
-    expect(responses).toMatchObject([{ message: expect.stringContaining('must first shrink') }]);
+    expect(responses).toMatchObject([
+      { message: expect.stringMatching(/does not fit: delete keys.*must first shrink/) },
+    ]);
     // Three nodes cannot hold the data of four, so add a replacement.
     await sim.join(fifth);
     await until(sim, () => leaving.removed, 'its removal');

@@ -102,15 +102,14 @@ it('keeps the share of an overfull target whose split began before budgets exist
 
 it('releases a source that recovery has left with the partner of a finished split', () => {
   const driver = new Driver({}, { groupId: 1, groupCount: 3 });
-  const groups = driver.machine.groups();
-  const source = leaderOf(driver);
+  const source = { ...leaderOf(driver), loanWait: {} };
   const loans = new MemoryLoans(() => undefined);
   // Group 3 has no slots in the table, so this node may just not know of the split yet.
   driver.control(setBudget(400, 3, 1024));
-  loans.step(groups, [source]);
+  loans.step(driver.machine, [source]);
   expect(driver.machine.slots.state.grant?.partner).toBe(3);
   driver.control(setBudget(400, 2, 1024));
-  loans.step(groups, [source]);
+  loans.step(driver.machine, [source]);
   expect(driver.machine.slots.state.grant).toMatchObject({ slots: 400, partner: 0, pool: 0 });
 });
 

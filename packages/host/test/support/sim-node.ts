@@ -51,6 +51,7 @@ interface Surroundings {
 }
 
 export class SimNode {
+  readonly warnings: Set<string> = new Set();
   readonly index: number;
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -132,7 +133,7 @@ export class SimNode {
       config: this.sim.config,
       clock: this.#clock(),
       scheduler: this.#scheduler(),
-      log: SILENT,
+      log: { ...SILENT, warn: (message) => void this.warnings.add(message) },
       wal,
       snapshots,
       transport: this.#transport(),
