@@ -10,14 +10,17 @@ interface GateParts {
   readonly reported: Reports;
 }
 
-/** A shard without a leader, or a long migration, delays a removal only for this long. */
+/** A shard without a leader delays a removal only for this long. */
 const LOWERING_WAIT_MS_MAX = 10_000;
+/** Shards lend only after a migration. One that moves no slot for this long may be stuck. */
+const MIGRATION_WAIT_MS_MAX = 60_000;
 /** Lent memory that no shard has taken after this time is left over. */
 const RAISING_WAIT_MS_MAX = 3_000;
 
 export class LimitGate {
   readonly #parts: GateParts;
-  #isPlanned = false;
+  /** The state of the migration when the wait began, or undefined if nothing is waiting. */
+  #stage: string | undefined;
   #sinceMs = 0;
 
   constructor(parts: GateParts) {
@@ -27,8 +30,10 @@ export class LimitGate {
   /** `perNode` is the planned `cluster.slots_per_node`, or undefined if no change is planned. */
   delays(meta: Meta, perNode: number | undefined): boolean {
     const { clock, log, reported } = this.#parts;
-    if (!this.#isPlanned) this.#sinceMs = clock.nowMs();
-    this.#isPlanned = perNode !== undefined;
+    const { split } = meta.groups();
+    const stage = split === undefined ? '' : `${reported(split.group)?.slots}`;
+    if (stage !== this.#stage) this.#sinceMs = clock.nowMs();
+    this.#stage = perNode === undefined ? undefined : stage;
     if (perNode === undefined) return false;
     const waitedMs = clock.nowMs() - this.#sinceMs;
     const factor = perNode / nodeBudget(meta);
@@ -42,7 +47,8 @@ export class LimitGate {
     if (overfull.length === 0 || !meta.nodes().some(({ leaving }) => leaving)) return false;
     const shrink = shrinkOf(meta);
     const mayLend = shrink && (shards.length === 0 || shrinkBudgets(shards, shrink).size > 0);
-    if (mayLend && waitedMs < LOWERING_WAIT_MS_MAX) return true;
+    const waitMs = split === undefined ? LOWERING_WAIT_MS_MAX : MIGRATION_WAIT_MS_MAX;
+    if (mayLend && waitedMs < waitMs) return true;
     log.warn('the data does not fit the remaining nodes', {
       groups: overfull.map(({ group }) => group),
     });

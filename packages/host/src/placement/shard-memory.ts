@@ -17,7 +17,7 @@ export interface ShardMemory {
 /** A lender keeps this fraction of its share, so that it can still cache. */
 export const KEPT_PART: number = 1 / 4;
 
-/** Whether shards may have unequal budgets. Those of the bootstrap need them only for key groups. */
+/** Whether shards may have unequal budgets. The initial ones need them only for key groups. */
 export function hasBudgets(meta: Meta): boolean {
   const { keyGroups, slotsPerNode: perNode } = meta.settings();
   return isResharded(meta.groups()) || keyGroups !== '' || perNode !== 0;

@@ -13,7 +13,7 @@ import {
   unassigned,
 } from './shard-memory.js';
 
-export interface Shrink {
+interface Shrink {
   /** The factor by which the limits may fall. */
   readonly factor: number;
   /** The fraction of its share that a lender keeps. */

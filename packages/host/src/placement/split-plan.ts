@@ -99,7 +99,7 @@ function nameWarnings(learned: KeyGroups): string[] {
   const { length } = learned.patterns.flat().filter(({ kind }) => kind === 'name');
   if (length <= NAMES_MAX) return [];
   return [
-    `${length} keys were learned by name: if there will be more like them, add a pattern to cluster.key_groups`,
+    `${length} keys were learned by name: others like them need a pattern in cluster.key_groups`,
   ];
 }
 

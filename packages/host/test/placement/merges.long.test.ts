@@ -269,14 +269,17 @@ describe('a merge', () => {
 });
 
 describe('memory when three of six nodes leave', () => {
-  async function shrink(eviction, counts) {
+  async function shrink(eviction, counts, meetsMerges = false) {
     const { sim, client } = await start({ joiners: 3, settings: { entriesMax: 400, eviction } });
     for (const joiner of sim.nodes.slice(3)) await sim.join(joiner);
     await untilShards(sim, 6);
     await untilBalanced(sim);
     for (const [tag, count] of Object.entries(counts)) await fill(client, count, tag);
     await sim.time.run(1_500);
-    await remove(sim, sim.nodes.slice(3));
+    for (const node of sim.nodes.slice(3)) {
+      await remove(sim, [node]);
+      if (meetsMerges) await sim.time.until(() => !!groupsOf(sim).split, 20_000, 'a merge');
+    }
     await untilShards(sim, 1);
     const [{ group }] = shardsOf(groupsOf(sim));
     const hasWarned = sim.nodes.some(({ warnings }) =>
@@ -285,9 +288,13 @@ describe('memory when three of six nodes leave', () => {
     return { kept: replicaOf(sim.nodes[0], group).store.keyCount(), hasWarned };
   }
 
-  it.each(['lru', 'noeviction'])('keeps uneven data that fits under %s', async (eviction) => {
+  it.each([
+    ['lru', false],
+    ['noeviction', false],
+    ['lru', true],
+  ])('keeps uneven data that fits under %s (during merges: %s)', async (eviction, meetsMerges) => {
     const counts = { '': 120, [`{${LOW}}`]: 95, [`{${HIGH}}`]: 95 };
-    expect(await shrink(eviction, counts)).toEqual({ kept: 310, hasWarned: false });
+    expect(await shrink(eviction, counts, meetsMerges)).toEqual({ kept: 310, hasWarned: false });
   });
 
   it('evicts the excess, and says so', async () => {
