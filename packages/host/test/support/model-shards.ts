@@ -11,7 +11,7 @@ import {
   slotOfKey,
 } from '@cashe/codec';
 import { retiredGroups, shardsOf } from '@cashe/store';
-import { GroupTable } from '../../../store/src/cluster/group-table.js';
+import { GroupTable } from '../../../store/test/support/groups.js';
 import { isBefore } from '../../src/context/change-feed.js';
 import { groupsWith, SlotHistory } from '../../src/watch/slot-history.js';
 

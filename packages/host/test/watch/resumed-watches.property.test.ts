@@ -2,8 +2,7 @@
 // shards forget nothing, so it must get each change once, in order, and without a gap.
 import { expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { SeededRandom } from '../../../../tools/simulator/src/environment/random.js';
-import { VirtualTime } from '../../../../tools/simulator/test/support/time.js';
+import { SeededRandom, VirtualTime } from '../../../../tools/simulator/test/support/time.js';
 import { ModelShards } from '../support/model-shards.js';
 import { Watcher } from '../support/watcher.js';
 

@@ -1,2 +1,3 @@
-/** Gives other packages' tests the virtual time without loading the rest of the simulator. */
+/** Gives other packages' tests time and randomness without loading the rest of the simulator. */
+export { SeededRandom } from '../../src/environment/random.js';
 export { type Timer, VirtualTime } from '../../src/environment/virtual-time.js';
