@@ -716,9 +716,8 @@ export class Store implements StateMachine {
     }
     const responses = applyRound(this, header.envelopes, outcomes);
     if (header.span?.kind === 'decision') {
-      this.engine.spans.decide(header.span);
-      // During the first split, the round holds the meta group's own parts.
-      this.engine.spans.marks.changedAll(this.engine.revision);
+      const own = outcomes.flat().flatMap(({ changes }) => changes);
+      this.engine.spans.decide(header.span, own, this.engine.revision);
       this.share();
     }
     return responses;

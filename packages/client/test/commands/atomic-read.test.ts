@@ -46,6 +46,11 @@ it('runs as a transaction if a leader never keeps its versions', async () => {
   expect(await read([...CONFLICTS, ...new Array(28).fill('1 9 0 1.3, none')])).toBe('coordinated');
 });
 
+it('does not wait for versions from the meta group, which has none', async () => {
+  const conflicts = ['0 1 1 1.1, 2 1 0 ', '0 2 2 1.2, 2 1 0 '];
+  expect(await read([...conflicts, ...VERSIONS])).toBe('coordinated');
+});
+
 it('reads without stamps from an older release', async () => {
   expect(await read([])).toEqual(['plain', 'plain']);
 });

@@ -125,7 +125,8 @@ export class ReadVersions {
     let read = this.#find(name);
     if (read === undefined) {
       const bytes = requestBytes(name);
-      if (!leads || this.#bytes + bytes > BYTES_MAX) return null;
+      // The meta group prepares no span, so it never has the state before one.
+      if (!leads || group === 0 || this.#bytes + bytes > BYTES_MAX) return null;
       read = { request, arrivedAt, versions: [], since, readers: 0, idleSpans: 0, untilMs: 0 };
       this.#reads.set(name, read);
       this.#bytes += bytes;

@@ -9,9 +9,11 @@ import {
 } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { mgetAcross } from '../../../client/test/support/driver.js';
+import { MoveSize } from '../../src/placement/move-size.js';
 import { execute, multi, query, repliesOf } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
 import { admin, split, untilShards } from '../support/splits.js';
 
 const BOTH = multi([`INCR ${IN_1}`, `INCR ${IN_2}`]);
@@ -310,6 +312,27 @@ describe('an MGET with a transaction between all its parts', () => {
     });
     expect(result).toEqual({ values: ['12', '12'], passes: 6 });
   });
+});
+
+it('stamps only the keys that a span has changed in the meta group, and keeps no versions', async () => {
+  const begin = jest.spyOn(MoveSize.prototype, 'begin').mockReturnValue(0);
+  const sim = await HostCluster.start({ nodes: 1 });
+  const node = await sim.waitForLeader();
+  const client = new HostClient(sim);
+  await client.open(node);
+  await split(sim, node, 0, 2);
+  expect(repliesOf(await client.write(node, [coordinated(BOTH)]))).toEqual([[1, 1]]);
+  const stampOf = async (key, command = 'cashe.stamp') =>
+    repliesOf(await client.read(node, [query(multi([command, `GET ${key}`]))]))[0]?.[0];
+  const stamps = [
+    await stampOf(IN_1),
+    await stampOf('other'),
+    await stampOf(IN_1, 'cashe.stamp keep'),
+  ];
+  begin.mockRestore();
+  const { revision, spans } = node.replica.store;
+  const span = `${spans.latest.term}.${spans.latest.number}`;
+  expect(stamps).toEqual([[0, revision, revision, span], [0, revision, 0, span], undefined]);
 });
 
 describe('a backup of several shards', () => {

@@ -81,8 +81,13 @@ export class SpanTable implements SpansView {
     return changes;
   }
 
-  /** Records a decision of the meta group. */
-  decide(decision: SpanDecision): void {
+  /**
+   * Records a decision of the meta group. During the first split that has keys too, and its round
+   * has made these changes, up to `revision`.
+   */
+  decide(decision: SpanDecision, changes: Changes, revision: number): void {
+    const keys = Array.from(changedKeys(changes), keyOfStored);
+    this.marks.changed(keys, revision, `${decision.term}.${decision.number}`);
     const kept = this.steps.flatMap((step) => {
       if (step.kind !== 'decision') return [];
       const groups = step.groups.filter((group) => !decision.groups.includes(group));

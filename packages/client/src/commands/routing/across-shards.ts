@@ -8,10 +8,6 @@ import { readAtomically } from './atomic-read.js';
 import { isCrossSlot, keysIn, type Shards } from './shards.js';
 import { runPerShard } from './split-keys.js';
 
-/** A contended read whose versions the leaders cannot keep runs as a transaction. */
-const ATTEMPTS_MAX = 16;
-/** A caller that may not write cannot do so. Its deadline normally ends its attempts first. */
-const READER_ATTEMPTS_MAX = 1_000;
 const NO_COORDINATOR =
   "CROSSSLOT Keys in request don't hash to the same slot: upgrade all nodes first";
 
@@ -41,7 +37,7 @@ export async function runManyKeys(unit: CommandUnit, shards: Shards): Promise<Re
   if (isAtomicWrite(args)) return fansOut ? runMset(unit, shards) : coordinate(unit, shards);
   if (isWrite(args) || /^watch$/i.test(args[0]!)) return runPerShard(args, isWrite(args), shards);
   const read = (stamped: Shards): Promise<Reply> => readCommand(args, stamped);
-  const reply = await readAtomically(shards, ATTEMPTS_MAX, read);
+  const reply = await readAtomically(shards, read, { mayCoordinate: true });
   if (reply !== undefined) return reply;
   const coordinated = await coordinateRead(unit, shards, read);
   return isCrossSlot(coordinated) ? read(shards) : coordinated;
@@ -84,7 +80,7 @@ async function coordinateRead(
   } catch (error) {
     if (!isRejected(error, 'PERMISSION_DENIED')) throw error;
   }
-  const reply = await readAtomically(shards, READER_ATTEMPTS_MAX, read);
+  const reply = await readAtomically(shards, read, { mayCoordinate: false });
   if (reply !== undefined) return reply;
   const message = 'transactions kept changing the keys during the read; try again';
   throw new CasheError('UNAVAILABLE', message, { outcome: 'notCommitted' });

@@ -28,6 +28,10 @@ interface Pass {
 
 /** After a single transaction the second attempt fits. Later ones use versions. */
 const PLAIN_ATTEMPTS = 2;
+/** A contended read whose versions the leaders cannot keep runs as a transaction. */
+const ATTEMPTS_MAX = 16;
+/** A caller that may not write cannot do so. Its deadline normally ends its attempts first. */
+const READER_ATTEMPTS_MAX = 1_000;
 
 /**
  * Repeats `read`, which must send single commands, until its parts fit together. Returns undefined
@@ -35,12 +39,15 @@ const PLAIN_ATTEMPTS = 2;
  */
 export async function readAtomically(
   shards: Shards,
-  attemptsMax: number,
   read: Read,
+  { mayCoordinate }: { readonly mayCoordinate: boolean },
 ): Promise<Reply | undefined> {
+  const attemptsMax = mayCoordinate ? ATTEMPTS_MAX : READER_ATTEMPTS_MAX;
+  let hasVersions = true;
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    if (attempt >= PLAIN_ATTEMPTS && !hasVersions && mayCoordinate) break;
     const known = new Map(shards.revisions);
-    const isPlain = attempt < PLAIN_ATTEMPTS;
+    const isPlain = attempt < PLAIN_ATTEMPTS || !hasVersions;
     const first = await runPass(shards, read, isPlain ? [] : ['keep']);
     if (errorTextOf(first.reply) !== undefined) return first.reply;
     const stamps = [...first.stamps.values()];
@@ -50,6 +57,8 @@ export async function readAtomically(
       const second = await runPass(shards, read, latestSpanOf(stamps));
       if (areVersionsOf(first, second) && areUnchanged(stamps, known)) return second.reply;
     }
+    // The meta group has keys during the first split, but no versions of them.
+    hasVersions = stamps.every(({ shard }) => shard !== 0);
     for (const [unit, { shard }] of first.stamps) {
       for (const key of keysIn(unit, shards)) shards.owners.set(shards.slotOf(key), shard);
     }
