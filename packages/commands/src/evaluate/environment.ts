@@ -28,6 +28,8 @@ export interface Environment {
   readonly keyObserver?: KeyObserver | undefined;
   /** Called when a command or script fails for lack of a key group. */
   readonly onCrossSlot?: () => void;
+  /** Called after a unit with so many keys that repeating it would take long. */
+  readonly onManyKeys?: () => void;
   readonly scripts: ScriptEngine | undefined;
   readonly watches: WatchedKeys;
   readonly backlog: Backlog;

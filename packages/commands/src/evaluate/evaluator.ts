@@ -75,6 +75,8 @@ const DIGEST_BYTES = 42;
 const ABORTED_STEPS = 2000;
 /** The minimum cost of hashing and caching a script source, in steps of the work budget. */
 const STEPS_PER_SOURCE = 20;
+/** Arguments are counted instead of keys, which would have to be found first. */
+const MANY_KEYS_MIN = 4096;
 const none: readonly Bytes[] = Object.freeze([]);
 
 export class Evaluator {
@@ -257,6 +259,7 @@ export class Evaluator {
       return encodeReply(errorReply(`ERR internal error: ${describe(error)}`), protocol);
     } finally {
       evaluation.keyspace = keyspace;
+      if (evaluation.wasChecked && hasManyKeys(unit)) this.#environment.onManyKeys?.();
     }
   }
 
@@ -311,6 +314,12 @@ function isWatch({ commands, isTransaction }: CommandUnit): boolean {
 function mayRunAcross({ commands, isTransaction }: CommandUnit): boolean {
   const command = commandNamed(commands[0]?.[0] ?? '');
   return isTransaction || command?.fansOut === true || command?.name === 'msetnx';
+}
+
+function hasManyKeys(unit: CommandUnit): boolean {
+  return (
+    mayRunAcross(unit) && unit.commands.reduce((sum, args) => sum + args.length, 0) > MANY_KEYS_MIN
+  );
 }
 
 function tooLarge(bytesMax: number, environment: Environment): Bytes {

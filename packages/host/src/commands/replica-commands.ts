@@ -68,6 +68,8 @@ export class ReplicaCommands {
   readonly waiters: Waiters;
   /** The work, in steps of about 0.2 µs, left for stale reads by Redis commands in this tick. */
   staleStepsLeft: number = STALE_STEPS_PER_TICK;
+  /** When this replica last evaluated a unit with thousands of keys. */
+  manyKeysAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #replica: CommandsOwner;
   readonly #context: ReplicaContext;
   readonly #watches: WatchRegistry;
@@ -151,6 +153,7 @@ export class ReplicaCommands {
       keySlots: store.slots.keys,
       keyObserver: isSharded ? undefined : this.#context.keyObserver?.(),
       onCrossSlot: this.#countCrossSlot,
+      onManyKeys: this.#noteManyKeys,
       scripts,
       watches: this.#watches,
       backlog: this.#backlog,
@@ -274,6 +277,10 @@ export class ReplicaCommands {
     this.#context.members().find((node) => node.formatVersionMax < format)?.nodeId;
 
   readonly #looked = (found: boolean): void => this.#replica.countLookup(found);
+
+  readonly #noteManyKeys = (): void => {
+    this.manyKeysAtMs = this.#context.clock.nowMs();
+  };
 
   readonly #subscribers: Environment['subscribers'] = (channel, isSharded) =>
     this.#context.commands.pubsub?.subscribers(channel, isSharded) ?? 0;

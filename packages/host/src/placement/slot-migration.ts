@@ -19,7 +19,14 @@ import { currentPart } from './split-leaders.js';
 /** The part of Replica that this module uses. */
 type MovingReplica = Pick<
   Replica,
-  'group' | 'term' | 'isSettled' | 'leads' | 'store' | 'proposeControl' | 'clusterClock'
+  | 'group'
+  | 'term'
+  | 'isSettled'
+  | 'leads'
+  | 'store'
+  | 'proposeControl'
+  | 'clusterClock'
+  | 'commands'
 >;
 
 interface MigrationParts extends MoveSizePorts {
@@ -81,6 +88,12 @@ const EXTRA_STEPS_MAX = 32;
 const BUSY_CHUNKS_IN_FLIGHT_MAX = 24;
 /** How long a split waits for a reused shard to move to the source's nodes. One may be down. */
 const ALIGN_MS_MAX = 30_000;
+/**
+ * A command with thousands of keys starts over if slots move while it runs. So the next range waits
+ * for a time without such commands, but only so long after the previous range.
+ */
+const MANY_KEYS_QUIET_MS = 2_000;
+const YIELD_MS_MAX = 4_000;
 
 export class SlotMigration {
   readonly #parts: MigrationParts;
@@ -93,6 +106,7 @@ export class SlotMigration {
   /** `appliedBytes` at the last step, plus the migration's own chunks since. */
   #seenBytes = 0;
   #aligning = { reshard: 0, untilMs: 0 };
+  #movedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: MigrationParts) {
     this.#parts = parts;
@@ -173,7 +187,7 @@ export class SlotMigration {
     }
     const members = this.#parts.replicaOf(0)?.store.nodes() ?? [];
     if (!this.#budget.prepare(source, target, members)) return false;
-    const slots = this.#size.begin(target.store);
+    const slots = this.#yields(job) ? 0 : this.#size.begin(target.store);
     if (slots === 0) return false;
     const last = theirs.indexOf(target.group, first);
     const end = Math.min(first + slots, part.end, last < 0 ? part.end : last);
@@ -211,6 +225,12 @@ export class SlotMigration {
     const canMove = outside(sources, targets).some(({ cordoned }) => !cordoned);
     const isApart = outside(targets, sources).some(({ leaving }) => leaving || canMove);
     return isApart && nowMs < this.#aligning.untilMs;
+  }
+
+  #yields({ source, target }: Job): boolean {
+    const busyAtMs = Math.max(source.commands.manyKeysAtMs, target.commands.manyKeysAtMs);
+    const untilMs = Math.min(busyAtMs + MANY_KEYS_QUIET_MS, this.#movedAtMs + YIELD_MS_MAX);
+    return this.#parts.clock.nowMs() < untilMs;
   }
 
   #sweep(replica: MovingReplica): boolean {
@@ -271,7 +291,8 @@ export class SlotMigration {
     // both entries share one message and one fsync.
     return this.#take(target, 'open', { group: source.group, first, end, attempt }, () => {
       const [from, to] = [source.group, target.group];
-      const outOfServiceMs = Math.ceil(this.#parts.clock.nowMs() - walk.givenAtMs);
+      this.#movedAtMs = this.#parts.clock.nowMs();
+      const outOfServiceMs = Math.ceil(this.#movedAtMs - walk.givenAtMs);
       this.#parts.log.info('slots moved', { from, to, first, end, outOfServiceMs });
       this.#stop();
     });

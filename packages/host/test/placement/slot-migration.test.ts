@@ -106,6 +106,7 @@ class World {
       store,
       proposeControl,
       clusterClock,
+      commands: { manyKeysAtMs: -Infinity },
     };
     return replica as unknown as Moving;
   }
