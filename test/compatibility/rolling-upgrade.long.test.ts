@@ -179,21 +179,31 @@ it('moves shards between the releases', async () => {
     const replies = client.pipeline(mset, ...transaction, ['MGET', ...keys]);
     return (await replies.finally(() => client.close())).slice(-2);
   };
+  const pipelined = async (): Promise<void> => {
+    const client = new RespClient(cluster.redis.get('a') ?? '');
+    const names = Array.from({ length: 40 }, (_, at) => `piped:${at}`);
+    const commands = ['INCR', 'GET'].flatMap((name) => names.map((key) => [name, key]));
+    const replies = client.pipeline(...commands, ['EXISTS', ...names], ['DEL', ...names]);
+    const expected = [...names.map(() => 1), ...names.map(() => '1'), 40, 40];
+    expect(await replies.finally(() => client.close())).toEqual(expected);
+  };
   const regroup = () =>
     changeSettings(cluster.hand.place('a').client, { keyGroups: 'job:*' }, WAIT_MS);
   for (const coordinator of ['a', 'b']) {
     await cluster.lead(coordinator);
     const rejection = expect.stringMatching(/^-CROSSSLOT .*upgrade/);
     expect(await spread()).toEqual([rejection, keys.map(() => '1')]);
+    await pipelined();
     await expect(regroup()).rejects.toThrow(/upgrade/);
   }
-  await step(() => oldSdk.admin.splitGroup({ group: 1, into: 2 }));
+  await step(() => oldSdk.admin.splitGroup({ group: 1, into: 2 }).then(pipelined));
   await step(async () => {
     const joined = await cluster.start('d', current);
     await joined.logged('leadership', ({ group, role }) => group !== 0 && role === 'follower');
   });
   for (const id of ['b', 'c']) await step(() => cluster.upgrade(id));
   await expectUpgraded(cluster, oldSdk);
+  await pipelined();
   await step(regroup, 25);
   expect(await spread()).toEqual([keys.map(() => 2), keys.map(() => '2')]);
   await oldSdk.set('job:1', 'v');

@@ -200,6 +200,8 @@ export interface Calls {
   /** Subscribes to leader changes. Returns an unsubscribe function. */
   onLeader(listener: (leader: GroupLeader) => void): () => void;
   leaders(): readonly GroupLeader[];
+  /** Whether this node recently reached the group's leader and a majority. Only a hint. */
+  seemsAvailable(group: number): boolean;
   /** Subscribes to changes of `topology()`. Returns an unsubscribe function. */
   onTopology(listener: () => void): () => void;
   /** Subscribes to changes of `serving()`. Returns an unsubscribe function. */

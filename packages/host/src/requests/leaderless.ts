@@ -1,6 +1,6 @@
 /**
  * Builds the error message for a group without a leader: its voters, which of them this node cannot
- * reach, and the remedy. The text is only for humans and affects no decision.
+ * reach, and the remedy. The text is only for humans.
  */
 import { Code, type Origin } from '@cashe/codec';
 import type { ForwardedResponse, ReplicaPlace } from '../ports.js';
@@ -21,6 +21,7 @@ interface LeaderlessPorts {
 interface Finding {
   readonly atMs: number;
   readonly lacksMajority: boolean;
+  readonly hasLeader: boolean;
   readonly message: string;
 }
 
@@ -38,6 +39,12 @@ export class Leaderless {
 
   constructor(ports: LeaderlessPorts) {
     this.#ports = ports;
+  }
+
+  /** See `Calls.seemsAvailable`. */
+  seemsAvailable(group: number): boolean {
+    const { hasLeader, lacksMajority } = this.#findingOf(group);
+    return hasLeader && !lacksMajority;
   }
 
   message(group: number, origin: Origin): string {
@@ -89,7 +96,7 @@ export class Leaderless {
       : 'that leaves a majority, which should elect one soon';
     const cause = `${who}, and ${nodeId} ${reach}${discounted}`;
     const message = `${NO_LEADER} for group ${group}: ${cause}; ${remedy}`;
-    return { lacksMajority, message };
+    return { lacksMajority, hasLeader: places.some(({ leader }) => leader), message };
   }
 
   /**

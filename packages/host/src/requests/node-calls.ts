@@ -172,6 +172,9 @@ export class NodeCalls implements Calls {
   leaders(): readonly GroupLeader[] {
     return this.#cluster?.leaders() ?? [];
   }
+  seemsAvailable(group: number): boolean {
+    return this.#cluster?.leaderless.seemsAvailable(group) === true;
+  }
   pause(request: PauseRequest, work: () => void): void {
     if (this.#cluster === undefined) this.#ports.scheduler.defer(work);
     else this.#cluster.pauses.run(request, work);

@@ -35,6 +35,15 @@ describe('a group without a majority', () => {
     expect(await client.write(sim.nodes[0]!, [set('a', '1')])).toMatchObject(rejection);
   });
 
+  it('seems unavailable to its leader before that steps down', async () => {
+    const sim = await HostCluster.start();
+    const leader = await sim.waitForLeader();
+    expect(leader.calls?.seemsAvailable(0)).toBe(true);
+    await sim.time.run(150);
+    for (const node of sim.nodes) if (node !== leader) node.crash();
+    expect([leader.replica.leads, leader.calls?.seemsAvailable(0)]).toEqual([true, false]);
+  });
+
   it('is named by a node without a replica that knows the last leader', async () => {
     const sim = await HostCluster.start({ nodes: 5, groups: 2 });
     await untilBalanced(sim, sim.nodes);

@@ -270,6 +270,10 @@ export class FakeCalls implements Calls {
     return this.#isServing;
   }
 
+  seemsAvailable(): boolean {
+    return true;
+  }
+
   leaders(): readonly GroupLeader[] {
     return [leader];
   }

@@ -13,12 +13,12 @@ export interface Request {
 /** What a request to several shards costs: in commits if it writes, and otherwise in reads. */
 const SPAN_COMMITS = 3;
 const ORDERED_READS = 2;
-const ACROSS_UNITS_MAX = 2048;
 
 /** Returns the oldest units that can share a request, and at least one. */
 export function nextRequest(
   units: readonly PendingUnit[],
   countMax: number,
+  acrossCountMax: number,
   owner: PipelineOwner,
 ): Request {
   const first = units[0]!;
@@ -42,16 +42,15 @@ export function nextRequest(
     owner.port.isSharded &&
     calls.outdatedMember(FeatureFormat.spans) === undefined
   ) {
-    // A group without a leader must delay only the commands that need it, and those after them.
-    const isLed = calls.leaders().map(({ nodeId }) => nodeId !== '');
+    // A group that is down must delay only the commands that need it, and those after them.
+    const isUp = calls
+      .leaders()
+      .map(({ group, nodeId }) => nodeId !== '' && calls.seemsAvailable(group));
     const stretch = take(
       (unit, at) =>
-        at < ACROSS_UNITS_MAX &&
-        !unit.isGlobal &&
-        !unit.done &&
-        isLed[shardOf(unit, owner)] !== false,
+        at < acrossCountMax && !unit.isGlobal && !unit.done && isUp[shardOf(unit, owner)] !== false,
     );
-    const across = (isLed[0] && spanIn(stretch, owner)) || readsIn(stretch, owner);
+    const across = (isUp[0] && spanIn(stretch, owner)) || readsIn(stretch, owner);
     if (across !== undefined) return { units: across, to: 'shards' };
   }
   return isDriven ? { units: [first], to: 'driver' } : { units: run, to: 'shard' };

@@ -6,6 +6,7 @@
 import { mayRunAcross } from '@cashe/client/commands';
 import { type Bytes, type CommandResult, pushed } from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
+import { AcrossLimit } from './across-limit.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
 import { nextRequest, type Request } from './next-request.js';
 import type { PendingUnit } from './pending-unit.js';
@@ -27,8 +28,9 @@ export class Pipeline implements RequestListener {
   /** The number of units in the request in flight. */
   #sentCount = 0;
   #sentTo: Request['to'] = 'shard';
-  /** Lowered when units were evaluated in vain. */
+  /** Lowered when there was no memory for some replies. */
   #unitsMax = Number.POSITIVE_INFINITY;
+  readonly #across = new AcrossLimit();
   /**
    * True while replies are being delivered. Other connections whose commands shared the batch may
    * not have received their results yet.
@@ -96,7 +98,7 @@ export class Pipeline implements RequestListener {
       this.#deliver([encodeError(tooLarge('command', port))], 0);
       return;
     }
-    const request = nextRequest(this.#units, this.#unitsMax, this.#owner);
+    const request = nextRequest(this.#units, this.#unitsMax, this.#across.unitsMax, this.#owner);
     this.#sentCount = request.units.length;
     this.#sentTo = request.to;
     this.#sender.send(request);
@@ -112,11 +114,10 @@ export class Pipeline implements RequestListener {
       const next = this.#units[admitted.length]!;
       next.wasSkipped = true;
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
-      if (this.#sentTo === 'shards') {
-        // If no unit has run, the first goes to its shard alone.
-        this.#unitsMax = Math.max(1, Math.min(this.#unitsMax, 2 * admitted.length));
-        this.#sender.resetDeadline();
-      }
+    }
+    if (this.#sentTo === 'shards') {
+      this.#across.ended(this.#sentCount, admitted.length);
+      this.#sender.resetDeadline();
     }
     this.#isDelivering = admitted.length > 0;
     this.#deliver(admitted, admitted.length > 0 ? this.#report('OK') : 0);
@@ -192,6 +193,7 @@ export class Pipeline implements RequestListener {
     this.#units = replies.length === units.length ? [] : units.slice(replies.length);
     this.#sentCount = 0;
     if (replies.length > 0) this.#sender.resetDeadline();
+    if (replies.length > 0 && this.#sentTo !== 'shards') this.#across.progressed();
     for (let at = 0; at < replies.length; at++) {
       const unit = units[at]!;
       this.heldBytes -= unit.heldBytes;
