@@ -88,9 +88,7 @@ class ClearCall implements Caller {
     for (const group of groups) this.#submit(opFor.clear(this.#call.op.key, value), group);
   }
 
-  onRead(group: number, { value, ...result }: ReadResult): void {
-    // With key groups, `revision` is meant for older SDKs.
-    const revision = result.version || result.revision;
+  onRead(group: number, { revision, value }: ReadResult): void {
     // Copy the value, because the received buffer is only valid during this call.
     this.#pages.set(group, { revision, ...decodeScanPage(new Uint8Array(value)) });
     this.#settleOne(() => this.#checkPages());

@@ -29,7 +29,6 @@ import {
 } from '@cashe/commands';
 import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import { ClearStarts } from '../context/clear-starts.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
@@ -60,7 +59,6 @@ interface CommandsOwner extends ReplicaView {
 }
 
 export class ReplicaCommands {
-  readonly clears: ClearStarts;
   readonly versions: ReadVersions;
   readonly keyChanges: KeyChanges;
   readonly keyFeed: KeyFeed;
@@ -82,7 +80,6 @@ export class ReplicaCommands {
     this.#replica = replica;
     this.#context = context;
     this.#slotCount = replica.store.slots.count;
-    this.clears = new ClearStarts(replica);
     this.versions = new ReadVersions(replica);
     this.keyChanges = new KeyChanges(() => replica.store);
     this.keyFeed = new KeyFeed(replica, this.keyChanges);

@@ -137,7 +137,7 @@ export function queriesOf(
 /** Executes the batch's ops against the currently applied state and access policy. */
 export function serveRead(
   read: QueuedRead,
-  view: Pick<ReadView, 'access' | 'clusterTimeMs' | 'commands' | 'hints' | 'looked' | 'store'>,
+  view: Pick<ReadView, 'access' | 'clusterTimeMs' | 'hints' | 'looked' | 'store'>,
   bytesMax: number,
   queries?: Queries,
 ): ReadResponse {
@@ -172,7 +172,7 @@ export function serveRead(
     }
     if (isUse) view.looked(result.found);
     bytes += result.value.length;
-    results.push(op.kind === 'clear' ? view.commands.clears.withoutNewerKeys(op, result) : result);
+    results.push(result);
   }
   for (const { index, code, message } of rejections) results[index] = opRejection(code, message);
   return {

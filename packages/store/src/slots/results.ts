@@ -9,12 +9,10 @@ import {
   encodeCountPage,
   encodeScanPage,
   HASH_CLOCK,
-  INTEGER_MAX,
   type MovedKey,
   type OpKind,
   packSlots,
   type ReadResult,
-  SLOT_COUNT,
 } from '@cashe/codec';
 import { ElementTree } from '../collections/element-tree.js';
 import { layoutOf, runOf } from '../collections/layouts.js';
@@ -163,22 +161,14 @@ export function slotsPayload({ state }: Pick<SlotTable, 'state'>): Uint8Array {
 /**
  * Adds the slot map to a page, so the client can check that all pages together cover every slot.
  */
-export function withSlots(
-  kind: OpKind,
-  result: ReadResult,
-  { count, keys, state }: SlotTable,
-): ReadResult {
+export function withSlots(kind: OpKind, result: ReadResult, { state }: SlotTable): ReadResult {
   if (!result.found) return result;
   const slots = packSlots(state.map);
   const value =
     kind === 'count'
       ? encodeCountPage({ ...decodeCountPage(result.value), slots })
       : encodeScanPage({ ...decodeScanPage(result.value), slots });
-  if (kind !== 'clear' || keys.arePlain || count === SLOT_COUNT) return { ...result, value };
-  // An SDK without key groups would compare a key's revision with that of the wrong shard, and
-  // might spare the key. It gets a limit that spares none, and the leader leaves out the newer
-  // keys. Other SDKs read `version`.
-  return { ...result, value, revision: INTEGER_MAX, version: result.revision };
+  return { ...result, value };
 }
 
 const nothing = {

@@ -11,8 +11,10 @@ import {
   decodeOps,
   type Op,
   type Origin,
+  opFor,
   type ReadBatch,
   type ReadResponse,
+  type ReadResult,
   SLOT_COUNT,
   slotOfKey,
   type WriteBatch,
@@ -21,8 +23,10 @@ import {
   wholeEntryLimitsMax,
 } from '@cashe/codec';
 import type { Calls } from '@cashe/host';
+import { mayContainClearCursor } from './clear-cursor.js';
 import { NodeShards } from './commands/node-shards.js';
-import { isCrossSlotResult, ReadRelay } from './read-relay.js';
+import { clearRequestOf } from './hash-routed-clears.js';
+import { encodeReads, isCrossSlotResult, ReadRelay } from './read-relay.js';
 
 type Respond = (response: ReadResponse) => void;
 
@@ -37,6 +41,8 @@ interface HashRoutedOptions {
 const REDIRECT_INTERVAL_MS = 10_000;
 /** The waiters whose groups are kept. A waiter that misses its cancellation times out. */
 const WAITERS_MAX = 1024;
+/** Keeps the place of an op that could not be decoded. The shard rejects it too. */
+const invalidOp = opFor.get('');
 
 export class HashRoutedCalls {
   readonly #options: HashRoutedOptions;
@@ -58,13 +64,14 @@ export class HashRoutedCalls {
 
   read(batch: ReadBatch, origin: Origin, done: Respond): void {
     const { calls } = this.#options;
-    if (!this.#hasGroups) {
+    // A clear may outlast the groups.
+    if (!this.#hasGroups && !mayContainClearCursor(batch.ops)) {
       calls.read(batch, origin, done);
       return;
     }
     const wait = waitIn(batch.ops);
     if (wait !== undefined) this.#poll(batch, decodeCommandWait(wait), origin, done);
-    else calls.read(batch, origin, (response) => this.#complete(batch, origin, response, done));
+    else this.#relay(batch, origin, done);
   }
 
   get #hasGroups(): boolean {
@@ -76,28 +83,37 @@ export class HashRoutedCalls {
     return this.#nodeShards;
   }
 
-  #complete(batch: ReadBatch, origin: Origin, response: ReadResponse, done: Respond): void {
+  #relay(batch: ReadBatch, origin: Origin, done: Respond): void {
     const { calls, onBug, repeatsEarlyReads } = this.#options;
-    const { results } = response;
-    const decoded = results.some((one) => one.code === Code.WRONG_GROUP || isCrossSlotResult(one))
-      ? decodeOps(batch.ops, { kind: 'read', limits: wholeEntryLimitsMax })
-      : undefined;
-    if (decoded?.kind !== 'ops') {
-      done(response);
-      return;
-    }
-    const ops = decoded.ops.map((op, at) => {
-      if (op === undefined || results[at]?.code !== Code.WRONG_GROUP) return op;
-      return repeatsEarlyReads && this.#wasRedirected(op) ? op : undefined;
+    const decoded = decodeOps(batch.ops, { kind: 'read', limits: wholeEntryLimitsMax });
+    const ops = decoded.kind === 'ops' ? decoded.ops : [];
+    const hasGroups = this.#hasGroups;
+    const clears = ops.map((op) => clearRequestOf(op, hasGroups));
+    const hasClear = clears.some((clear) => clear !== undefined);
+    const sent = hasClear
+      ? { ...batch, ops: encodeReads(ops.map((op, at) => clears[at]?.op ?? op ?? invalidOp)) }
+      : batch;
+    calls.read(sent, origin, (response) => {
+      const { code, results } = response;
+      const isIncomplete = (one: ReadResult) =>
+        one.code === Code.WRONG_GROUP || isCrossSlotResult(one);
+      if (code !== Code.OK || !(hasClear || results.some(isIncomplete))) {
+        done(response);
+        return;
+      }
+      const relayed = ops.map((op, at) => {
+        if (op === undefined || results[at]?.code !== Code.WRONG_GROUP) return op;
+        return repeatsEarlyReads && this.#wasRedirected(op) ? op : undefined;
+      });
+      new ReadRelay({ calls, shards: this.#shards, origin, batch }, response)
+        .complete(relayed, clears)
+        .catch((error: unknown) => {
+          onBug(error);
+          return response;
+        })
+        .then(done)
+        .catch(onBug);
     });
-    new ReadRelay({ calls, shards: this.#shards, origin, batch }, response)
-      .complete(ops)
-      .catch((error: unknown) => {
-        onBug(error);
-        return response;
-      })
-      .then(done)
-      .catch(onBug);
   }
 
   #wasRedirected({ key }: Op): boolean {

@@ -18,10 +18,11 @@ import {
 import { fansOut } from '@cashe/commands';
 import type { Calls } from '@cashe/host';
 import type { NodeShards } from './commands/node-shards.js';
+import { type ClearRequest, clearResult } from './hash-routed-clears.js';
 import type { SettledOp } from './ops.js';
 
 interface RelayedBatch {
-  readonly calls: Pick<Calls, 'read'>;
+  readonly calls: Pick<Calls, 'hello' | 'read'>;
   readonly shards: NodeShards;
   readonly origin: Origin;
   readonly batch: ReadBatch;
@@ -54,6 +55,12 @@ export function isCrossSlotResult({ value }: ReadResult): boolean {
   return value.length > end && binaryOf(value, REPLY_START, end) === CROSS_SLOT;
 }
 
+export function encodeReads(ops: readonly Op[]): Uint8Array {
+  const encoder = new OpsEncoder();
+  for (const op of ops) encoder.add(op);
+  return encoder.finish(undefined);
+}
+
 export class ReadRelay {
   readonly #relayed: RelayedBatch;
   readonly #response: ReadResponse;
@@ -69,9 +76,15 @@ export class ReadRelay {
     for (const result of this.#results) this.#bytes += bytesOf(result);
   }
 
-  /** `ops` are those of the batch. An undefined op keeps its result. */
-  async complete(ops: readonly (Op | undefined)[]): Promise<ReadResponse> {
+  /** Both lists follow the batch. An op that is undefined in both keeps its result. */
+  async complete(
+    ops: readonly (Op | undefined)[],
+    clears: readonly (ClearRequest | undefined)[],
+  ): Promise<ReadResponse> {
     const results = this.#results;
+    for (const [at, clear] of clears.entries()) {
+      if (clear !== undefined && results[at]!.found) await this.#clear(at, clear);
+    }
     const places = [...ops.keys()].filter((at) => ops[at] !== undefined);
     for (let hop = 0; hop < HOPS_MAX; hop++) {
       const redirected = places.filter((at) => results[at]!.code === Code.WRONG_GROUP);
@@ -93,6 +106,14 @@ export class ReadRelay {
       await Promise.all(next.map((at) => this.#fanOut(at, ops[at]!)));
     }
     return { ...this.#response, ageMs: this.#ageMs, results };
+  }
+
+  async #clear(at: number, request: ClearRequest): Promise<void> {
+    const { batch, calls, shards } = this.#relayed;
+    const groupCount = calls.hello()?.groupCount ?? 1;
+    const read = async (group: number, op: Op) => (await this.#send(group, [op]))[0];
+    const ports = { group: batch.group, groupCount, read, shards };
+    this.#results[at] = (await clearResult(request, this.#results[at]!, ports)) ?? retry;
   }
 
   /** Runs a command such as MGET once per shard. */
@@ -127,11 +148,12 @@ export class ReadRelay {
 
   /** Resolves to no results if the group rejects the batch, or the response is full. */
   #read(group: number, ops: readonly Op[]): Promise<readonly ReadResult[]> {
-    if (this.#bytes >= RESPONSE_BYTES_MAX) return Promise.resolve([]);
+    return this.#bytes >= RESPONSE_BYTES_MAX ? Promise.resolve([]) : this.#send(group, ops);
+  }
+
+  #send(group: number, ops: readonly Op[]): Promise<readonly ReadResult[]> {
     const { batch, calls, origin } = this.#relayed;
-    const encoder = new OpsEncoder();
-    for (const op of ops) encoder.add(op);
-    const part = { ...batch, group, session: 0, afterSequence: 0, ops: encoder.finish(undefined) };
+    const part = { ...batch, group, session: 0, afterSequence: 0, ops: encodeReads(ops) };
     return new Promise((resolve) => {
       calls.read(part, origin, ({ ageMs, results }) => {
         this.#ageMs = Math.max(this.#ageMs, ageMs);
