@@ -20,48 +20,56 @@ import { fansOut, listedKeys } from '@cashe/commands';
 import { requestOf } from '../commands/replica-commands.js';
 import type { Replica } from '../replica/replica.js';
 import type { QueuedWrite } from '../writes/writes.js';
+import { type Redirects, UnheardRedirects } from './unheard-redirects.js';
 
-type Leader = Pick<Replica, 'commands' | 'group' | 'store'>;
-
-interface Redirect {
-  readonly to: number;
-  /** The client orders a command or transaction with all calls on its slots, whatever their key. */
-  readonly isWholeSlot: boolean;
-}
-
-/** The redirects of one batch, by hash slot. */
-type Redirects = Map<number, Redirect>;
-
-/** The oldest redirects beyond this number are forgotten. They matter only for a round trip. */
-const REDIRECTS_MAX = 32_768;
+type Leader = Pick<Replica, 'commands' | 'group' | 'isSettled' | 'store' | 'term'>;
 
 export class HashRoutedWrites {
   readonly #leader: Leader;
-  /** By principal, session and sequence number, oldest first. */
-  readonly #batches = new Map<string, Redirects>();
-  #count = 0;
+  readonly #unheard: UnheardRedirects;
 
   constructor(leader: Leader) {
     this.#leader = leader;
+    this.#unheard = new UnheardRedirects(leader);
+  }
+
+  /** Returns undefined if the client must retry, because the leader is too new to decide. */
+  route(write: QueuedWrite): QueuedWrite | undefined {
+    const { isSettled, store } = this.#leader;
+    const { count, isPartial, keys } = store.slots;
+    if (!isPartial || count === SLOT_COUNT || keys.arePlain) return write;
+    const own: Redirects = new Map();
+    // SDK 0.3.0 fails no overtaken write, and its reads would miss one that the owner sent away.
+    if (!write.batch.repeatsEarlyReads) return this.#redirect(write, [], own);
+    if (!isSettled) return undefined;
+    const earlier = this.#unheard.before(write);
+    const routed = this.#redirect(write, earlier && [...earlier, own], own);
+    this.#unheard.record(write, own);
+    return routed;
   }
 
   /**
    * Sends an MSET or DEL that spans shards to the coordinator. Also redirects each op that follows
-   * a redirected one on its hash slot, or the client would fail the earlier op as overtaken.
+   * an `unheard` redirect on its hash slot, or the client would fail the earlier op as overtaken.
+   * Without `unheard`, every op may follow one. Adds the batch's redirects to `own`.
    */
-  route(write: QueuedWrite): QueuedWrite {
-    const { group, store } = this.#leader;
-    if (!store.slots.isPartial || store.slots.count === SLOT_COUNT) return write;
-    const own: Redirects = new Map();
-    // SDK 0.3.0 fails no overtaken write, and its reads would miss one that the owner sent away.
-    const unheard = write.batch.repeatsEarlyReads ? [...this.#earlierRedirects(write), own] : [];
+  #redirect(write: QueuedWrite, unheard: Redirects[] | undefined, own: Redirects): QueuedWrite {
+    const { group } = this.#leader;
     const targets = new Map<number, number>();
     const ops = write.ops.map((op, index) => {
-      if (op === undefined || opRule(op.kind).isForAll) return op;
+      if (op === undefined) return op;
+      if (opRule(op.kind).isForAll) {
+        // The client would complete an invalidation before it looks at the batch's redirects.
+        if (own.size === 0 || !write.batch.repeatsEarlyReads) return op;
+        targets.set(index, group);
+        return undefined;
+      }
       const keys = commandKeysOf(op);
       const slots = [slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd), ...keys.map(slotOfBinary)];
       const isWholeSlot = op.kind === 'execute' || op.kind === 'transaction';
-      let to = precedingTarget(unheard, slots, isWholeSlot);
+      let to = unheard
+        ? precedingTarget(unheard, slots, isWholeSlot)
+        : (this.#otherOwnerOf(op) ?? group);
       if (to === undefined && op.request !== undefined && this.#spansShards(op.request, keys)) {
         if (group === 0) return coordinated(op.request);
         to = 0;
@@ -72,29 +80,7 @@ export class HashRoutedWrites {
       for (const slot of slots) if (!own.get(slot)?.isWholeSlot) own.set(slot, { to, isWholeSlot });
       return targets.has(index) ? undefined : op;
     });
-    this.#record(nameOf(write, write.batch.sequence), own);
     return withRedirects({ ...write, ops }, targets);
-  }
-
-  /** The redirects of the batches whose responses the client did not have when it sent this one. */
-  #earlierRedirects(write: QueuedWrite): Redirects[] {
-    const { firstOutstanding, sequence } = write.batch;
-    const { sessionWindow } = this.#leader.store.settings();
-    const length = Math.min(sequence - firstOutstanding, sessionWindow);
-    const names = Array.from({ length }, (_, at) => nameOf(write, firstOutstanding + at));
-    return names.flatMap((name) => this.#batches.get(name) ?? []);
-  }
-
-  #record(name: string, redirects: Redirects): void {
-    if (redirects.size === 0 || this.#batches.has(name)) return;
-    this.#batches.set(name, redirects);
-    this.#count += redirects.size;
-    if (this.#count <= REDIRECTS_MAX) return;
-    for (const [oldest, { size }] of this.#batches) {
-      if (this.#count <= REDIRECTS_MAX / 2) break;
-      this.#batches.delete(oldest);
-      this.#count -= size;
-    }
   }
 
   #otherOwnerOf(op: DecodedOp): number | undefined {
@@ -114,10 +100,6 @@ export class HashRoutedWrites {
     const { slots: owners, split } = store.groups();
     return split !== undefined || slots.some((slot) => owners[slot] !== owners[slots[0]!]);
   }
-}
-
-function nameOf({ batch, origin }: QueuedWrite, sequence: number): string {
-  return `${batch.session} ${sequence} ${origin.principal}`;
 }
 
 /** Decodes the op's request, unless that would stall the node. */

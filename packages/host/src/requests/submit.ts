@@ -94,6 +94,11 @@ export function submitWrite(
     return;
   }
   const routed = batch.ignoresKeyGroups ? quotas.hashRouted.route(write) : write;
+  if (routed === undefined) {
+    released();
+    done(rejectedWrite({ batch }, Code.UNAVAILABLE, 'the new leader is catching up'));
+    return;
+  }
   queueWrite(replica, quotas, routed, routed.rejections.length + deniedCount);
 }
 

@@ -47,6 +47,8 @@ const invalidOp = opFor.get('');
 export class HashRoutedCalls {
   readonly #options: HashRoutedOptions;
   readonly #waiterGroups = new Map<Bytes, number>();
+  /** By group: the sequence number up to which the client has all responses of its session. */
+  readonly #responses = new Map<number, Pick<WriteBatch, 'session' | 'sequence'>>();
   #nodeShards: NodeShards | undefined;
   #relaysUntilMs: Float64Array | undefined;
 
@@ -56,10 +58,14 @@ export class HashRoutedCalls {
 
   write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
     const { calls, repeatsEarlyReads } = this.#options;
-    const marked = this.#hasGroups
-      ? { ...batch, ignoresKeyGroups: true, repeatsEarlyReads }
-      : batch;
-    calls.write(marked, origin, done);
+    if (!this.#hasGroups) {
+      calls.write(batch, origin, done);
+      return;
+    }
+    calls.write({ ...batch, ignoresKeyGroups: true, repeatsEarlyReads }, origin, (response) => {
+      if (response.code === Code.OK) this.#responded(batch);
+      done(response);
+    });
   }
 
   read(batch: ReadBatch, origin: Origin, done: Respond): void {
@@ -83,6 +89,16 @@ export class HashRoutedCalls {
     return this.#nodeShards;
   }
 
+  #responded({ firstOutstanding, group, sequence, session }: WriteBatch): void {
+    const before = Math.max(firstOutstanding - 1, this.#respondedThrough(group, session));
+    this.#responses.set(group, { session, sequence: sequence === before + 1 ? sequence : before });
+  }
+
+  #respondedThrough(group: number, session: number): number {
+    const latest = this.#responses.get(group);
+    return latest?.session === session ? latest.sequence : 0;
+  }
+
   #relay(batch: ReadBatch, origin: Origin, done: Respond): void {
     const { calls, onBug, repeatsEarlyReads } = this.#options;
     const decoded = decodeOps(batch.ops, { kind: 'read', limits: wholeEntryLimitsMax });
@@ -95,6 +111,13 @@ export class HashRoutedCalls {
       : batch;
     calls.read(sent, origin, (response) => {
       const { code, results } = response;
+      const isEarly = batch.afterSequence > this.#respondedThrough(batch.group, batch.session);
+      if (code === Code.OK && repeatsEarlyReads && isEarly) {
+        // If that response has a redirect, the client would fail the write as overtaken.
+        const message = 'an earlier write has no response yet';
+        done({ ...response, code: Code.RETRY, message, results: [] });
+        return;
+      }
       const isIncomplete = (one: ReadResult) =>
         one.code === Code.WRONG_GROUP || isCrossSlotResult(one);
       if (code !== Code.OK || !(hasClear || results.some(isIncomplete))) {

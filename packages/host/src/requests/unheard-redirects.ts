@@ -1,0 +1,98 @@
+/** Tells a leader which of its shard's redirects a client had not received when it built a batch. */
+import type { Replica } from '../replica/replica.js';
+import type { QueuedWrite } from '../writes/writes.js';
+
+type Leader = Pick<Replica, 'store' | 'term'>;
+type Write = Pick<QueuedWrite, 'batch' | 'origin'>;
+
+interface Redirect {
+  readonly to: number;
+  /** The client orders a command or transaction with all calls on its slots, whatever their key. */
+  readonly isWholeSlot: boolean;
+}
+
+/** The redirects of one batch, by hash slot. */
+export type Redirects = Map<number, Redirect>;
+
+interface SeenBatch {
+  /** That of the first transmission. A retry has the same ops, but acknowledges more. */
+  readonly firstOutstanding: number;
+  readonly redirects: Redirects;
+}
+
+/** A session's batches on one connection. */
+interface Pipeline {
+  readonly batches: Map<number, SeenBatch>;
+  nextSequence: number;
+  /** The latest batch that followed redirects whose slots this leader does not know, or 0. */
+  resumedAt: number;
+}
+
+/** Beyond this many pipelines, batches and redirects, the leader starts over as a new one does. */
+const ITEMS_MAX = 65_536;
+
+export class UnheardRedirects {
+  readonly #leader: Leader;
+  readonly #pipelines = new Map<string, Pipeline>();
+  #items = 0;
+  #term = 0;
+
+  constructor(leader: Leader) {
+    this.#leader = leader;
+  }
+
+  /**
+   * Returns undefined if any slot may have been redirected. The leader must have applied the
+   * entries of earlier terms.
+   */
+  before(write: Write): Redirects[] | undefined {
+    const { store, term } = this.#leader;
+    if (term !== this.#term || this.#items > ITEMS_MAX) {
+      this.#pipelines.clear();
+      this.#items = 0;
+      this.#term = term;
+    }
+    const { sequence, session } = write.batch;
+    const pipeline = this.#pipelineOf(write);
+    if (sequence > pipeline.nextSequence && store.hasRedirects(session)) {
+      pipeline.resumedAt = sequence;
+    }
+    const { firstOutstanding } = pipeline.batches.get(sequence) ?? write.batch;
+    if (firstOutstanding <= pipeline.resumedAt) return undefined;
+    return [...pipeline.batches]
+      .filter(
+        ([at, { redirects }]) => at >= firstOutstanding && at < sequence && redirects.size > 0,
+      )
+      .map(([, { redirects }]) => redirects);
+  }
+
+  record(write: Write, redirects: Redirects): void {
+    const pipeline = this.#pipelineOf(write);
+    const { batches } = pipeline;
+    const { firstOutstanding, sequence } = write.batch;
+    pipeline.nextSequence = Math.max(pipeline.nextSequence, sequence + 1);
+    const seen = batches.get(sequence);
+    if (seen === undefined) batches.set(sequence, { firstOutstanding, redirects });
+    else this.#items -= seen.redirects.size + 1;
+    // Any transmission may be the one that executes.
+    for (const [slot, redirect] of redirects) seen?.redirects.set(slot, redirect);
+    this.#items += (seen?.redirects ?? redirects).size + 1;
+    const needed = batches.get(firstOutstanding)?.firstOutstanding ?? firstOutstanding;
+    const windows = 2 * this.#leader.store.settings().sessionWindow;
+    for (const [at, batch] of batches) {
+      if (at >= needed && batches.size <= windows) break;
+      batches.delete(at);
+      this.#items -= batch.redirects.size + 1;
+    }
+  }
+
+  #pipelineOf({ batch, origin }: Write): Pipeline {
+    const name = `${batch.session} ${origin.address} ${origin.principal}`;
+    const known = this.#pipelines.get(name);
+    if (known !== undefined) return known;
+    const pipeline = { batches: new Map(), nextSequence: 1, resumedAt: 0 };
+    this.#pipelines.set(name, pipeline);
+    this.#items += 1;
+    return pipeline;
+  }
+}
