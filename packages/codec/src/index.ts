@@ -32,6 +32,7 @@ export { groupText, NO_KEY_GROUPS } from './cluster/key-patterns.js';
 export {
   decodeKeyUse,
   encodeKeyUse,
+  groupsToApply,
   isOverflowing,
   joinKeyGroups,
   joinKeyUse,

@@ -5,17 +5,24 @@
 import { CodecError } from '../errors.js';
 import { commonPatterns } from './key-families.js';
 import { KeyGroups, noKeyGroups } from './key-groups.js';
-import { withoutCovered } from './key-patterns.js';
+import { covers, type KeyPattern, withoutCovered } from './key-patterns.js';
 
 export interface KeyUse {
   /** The Unix time at which the observation began, or 0. */
   readonly sinceMs: number;
   readonly groups: KeyGroups;
+  /** Those of `groups` that a split leaves out, because an SDK before 0.5.0 writes their keys. */
+  readonly withheld: KeyGroups;
   /** Commands that the groups do not serve, each as `kind: example`. */
   readonly failures: readonly string[];
 }
 
-export const noKeyUse: KeyUse = { sinceMs: 0, groups: noKeyGroups, failures: [] };
+export const noKeyUse: KeyUse = {
+  sinceMs: 0,
+  groups: noKeyGroups,
+  withheld: noKeyGroups,
+  failures: [],
+};
 
 /** Half of what `cluster.key_groups` may hold, which leaves the rest to the operator. */
 const PATTERNS_MAX = 256;
@@ -24,26 +31,32 @@ const FAILURES_MAX = 16;
 const FAILURE_LENGTH_MAX = 240;
 const OVERFLOW = 'more keys are used together than can be learned: set cluster.key_groups by hand';
 
-export function encodeKeyUse({ sinceMs, groups, failures }: KeyUse): string {
+export function encodeKeyUse({ sinceMs, groups, withheld, failures }: KeyUse): string {
   const isEmpty = sinceMs === 0 && groups.isEmpty && failures.length === 0;
-  return isEmpty ? '' : JSON.stringify([sinceMs, groups.text, ...failures]);
+  return isEmpty ? '' : JSON.stringify([sinceMs, groups.text, withheld.text, ...failures]);
 }
 
 /** Throws a CodecError. */
 export function decodeKeyUse(text: string): KeyUse {
   if (text === '') return noKeyUse;
-  const [sinceMs, groups, ...failures] = itemsOf(text);
+  const [sinceMs, groups, withheld, ...failures] = itemsOf(text);
   const isFailure = (item: unknown): item is string =>
     typeof item === 'string' && item.length <= FAILURE_LENGTH_MAX && !/[^ -~]/.test(item);
   if (
     !Number.isSafeInteger(sinceMs) ||
     typeof groups !== 'string' ||
+    typeof withheld !== 'string' ||
     failures.length > FAILURES_MAX ||
     !failures.every(isFailure)
   ) {
     throw new CodecError('is malformed');
   }
-  return { sinceMs: Number(sinceMs), groups: KeyGroups.parse(groups), failures };
+  return {
+    sinceMs: Number(sinceMs),
+    groups: KeyGroups.parse(groups),
+    withheld: KeyGroups.parse(withheld),
+    failures,
+  };
 }
 
 function itemsOf(text: string): unknown[] {
@@ -74,7 +87,25 @@ export function joinKeyUse(use: KeyUse, added: KeyUse): KeyUse {
   for (const failure of added.failures) failures = withFailure(failures, failure);
   const sinceMs = use.sinceMs || added.sinceMs;
   const isSame = sinceMs === use.sinceMs && groups === use.groups && failures === use.failures;
-  return isSame ? use : { sinceMs, groups, failures };
+  if (isSame && added.withheld.isEmpty) return use;
+  const withheld = groupsWith(
+    groups,
+    [...use.withheld.patterns, ...added.withheld.patterns].flat(),
+  );
+  return isSame && withheld.text === use.withheld.text
+    ? use
+    : { sinceMs, groups, withheld, failures };
+}
+
+/** The groups that cover one of the patterns. */
+function groupsWith(groups: KeyGroups, patterns: readonly KeyPattern[]): KeyGroups {
+  const coversOne = (wide: KeyPattern): boolean => patterns.some((one) => covers(wide, one));
+  return new KeyGroups(groups.patterns.filter((group) => group.some(coversOne)));
+}
+
+/** The learned groups that are applied unless the operator says otherwise. */
+export function groupsToApply({ groups, withheld }: KeyUse): KeyGroups {
+  return new KeyGroups(groups.patterns.filter((group) => !withheld.keepsTogether(group)));
 }
 
 function withFailure(failures: readonly string[], failure: string): readonly string[] {

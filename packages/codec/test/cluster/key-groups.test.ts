@@ -7,6 +7,7 @@ import {
   decodeKeyUse,
   encodeKeyUse,
   familyOf,
+  groupsToApply,
   groupText,
   isOverflowing,
   joinKeyUse,
@@ -152,6 +153,16 @@ describe('learning', () => {
     );
   });
 
+  it('keeps withholding a group that grows', () => {
+    const report = (groups: string, withheld = '') => {
+      return { ...noKeyUse, groups: KeyGroups.parse(groups), withheld: KeyGroups.parse(withheld) };
+    };
+    const reports = [report('a:b:*, job:*'), report('', 'a:b:*'), report('a:* todo')];
+    const use = decodeKeyUse(encodeKeyUse(reports.reduce(joinKeyUse)));
+    expect([groupsToApply(use).text, use.withheld.text]).toEqual(['job:*', 'a:* todo']);
+    expect(reports.reduce(joinKeyUse, use)).toBe(use);
+  });
+
   it('stops at its limits and says so', () => {
     const name = (at: number) => `${at}`.replace(/\d/g, (digit) => 'ghijklmnop'[Number(digit)]!);
     const calls = Array.from({ length: 10 }, (_, call) =>
@@ -166,7 +177,10 @@ describe('learning', () => {
     ]);
   });
 
-  it.each(['{', '7', '[0]', '[0,"*"]', '[0,"","\\u001b"]'])('rejects the report %s', (text) => {
-    expect(() => decodeKeyUse(text)).toThrow(CodecError);
-  });
+  it.each(['{', '7', '[0]', '[0,"*",""]', '[0,"","*"]', '[0,"","","\\u001b"]'])(
+    'rejects the report %s',
+    (text) => {
+      expect(() => decodeKeyUse(text)).toThrow(CodecError);
+    },
+  );
 });

@@ -29,7 +29,7 @@ import {
 } from '@cashe/commands';
 import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
+import type { KeyUseObserver, ReplicaContext, ReplicaView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import { type KeyChangeListener, KeyChanges } from './key-changes.js';
 import { KeyFeed } from './key-feed.js';
@@ -99,6 +99,10 @@ export class ReplicaCommands {
     });
   }
 
+  get keyObserver(): KeyUseObserver | undefined {
+    return this.#context.keyObserver?.();
+  }
+
   /** The limit on the reply and the effects of one command, transaction or script. */
   get unitBytesMax(): number {
     return this.#replica.limits.unitBytesMax;
@@ -148,7 +152,7 @@ export class ReplicaCommands {
       ownsSlot: isSharded ? (slot) => map[slot] === group : undefined,
       onSpannedSlots: isSharded || isHeld ? undefined : this.#holdSplits,
       keySlots: store.slots.keys,
-      keyObserver: isSharded ? undefined : this.#context.keyObserver?.(),
+      keyObserver: isSharded ? undefined : this.keyObserver,
       onCrossSlot: this.#countCrossSlot,
       onManyKeys: this.#noteManyKeys,
       scripts,

@@ -1,6 +1,6 @@
 /** The interfaces between a replica and its components, and between a replica and its node. */
 
-import type { Reply } from '@cashe/codec';
+import type { Bytes, Reply } from '@cashe/codec';
 import type { KeyObserver } from '@cashe/commands';
 import type {
   Entry,
@@ -74,7 +74,7 @@ export interface ReplicaContext {
     timeoutMs: number,
     done: (response: Reply | undefined) => void,
   ): void;
-  readonly keyObserver?: (() => KeyObserver | undefined) | undefined;
+  readonly keyObserver?: (() => KeyUseObserver | undefined) | undefined;
   readonly members: () => readonly NodeRecord[];
   /**
    * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.
@@ -115,4 +115,9 @@ export interface ReplicaSnapshots {
    * Returns the state machine of the last installed snapshot. May be called only once per snapshot.
    */
   takeInstalled(): StateMachine;
+}
+
+export interface KeyUseObserver extends KeyObserver {
+  /** Keeps a split from applying the learned group that has this key, if there is one. */
+  withholdGroupOf(key: Bytes, database: number): void;
 }

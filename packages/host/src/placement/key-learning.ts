@@ -3,11 +3,13 @@
  * commands show until `cluster.key_use` has it. See docs/internals/sharding.md#key-groups.
  */
 import {
+  type Bytes,
   Code,
   databasesOf,
   decodeKeyUse,
   encodeKeyUse,
   familyOf,
+  hashTag,
   isOverflowing,
   joinKeyGroups,
   joinKeyUse,
@@ -19,8 +21,8 @@ import {
   type Settings,
   type UsedKey,
 } from '@cashe/codec';
-import type { KeyObserver } from '@cashe/commands';
 import { hasOneShard } from '@cashe/store';
+import type { KeyUseObserver } from '../context/replica-context.js';
 import { outdatedMember } from '../context/version-gate.js';
 import type { Clock } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -33,7 +35,7 @@ const REPORT_MS = 250;
 const FRUITLESS_PER_TICK_MAX = 8;
 
 /** Runs on every node, because followers evaluate scripts that only read. */
-export class KeyLearner implements KeyObserver {
+export class KeyLearner implements KeyUseObserver {
   groups: KeyGroups = noKeyGroups;
   readonly #meta: () => Meta;
   readonly #clock: Clock;
@@ -68,6 +70,14 @@ export class KeyLearner implements KeyObserver {
 
   needsOneShard(failure: string): void {
     this.#learn({ ...noKeyUse, failures: [failure] });
+  }
+
+  withholdGroupOf(key: Bytes, database: number): void {
+    const { groups, withheld } = this.#known;
+    const tag = hashTag(key);
+    const rule = groups.ruleOf(tag, database);
+    if (rule === undefined || withheld.ruleOf(tag, database) !== undefined) return;
+    this.#learn({ ...noKeyUse, withheld: new KeyGroups([[rule]]) });
   }
 
   tick(): void {

@@ -5,6 +5,7 @@ import {
   decodeKeyUse,
   describeSplitHolds,
   FeatureFormat,
+  groupsToApply,
   groupText,
   hashTag,
   joinKeyGroups,
@@ -26,7 +27,7 @@ const NAMES_MAX = 16;
 export function keyGroupsFor(meta: Meta, { ignoreLearned }: SplitRequest): KeyGroups {
   const { groups } = meta.slots.keys;
   if (ignoreLearned === true || !hasOneShard(meta.groups())) return groups;
-  return joinKeyGroups(groups, decodeKeyUse(meta.settings().keyUse).groups);
+  return joinKeyGroups(groups, groupsToApply(decodeKeyUse(meta.settings().keyUse)));
 }
 
 /** `shard` is the state of the request's group. */
@@ -80,7 +81,12 @@ export function planSplit(
       ...use.failures.filter((one) => !isRemedied(one, rules)),
       ...ignored.map((one) => `commands on the keys ${groupText(one)}`),
     ],
-    warnings: [...skewWarnings(sizes), ...nameWarnings(use.groups), ...holdWarnings(meta)],
+    warnings: [
+      ...skewWarnings(sizes),
+      ...nameWarnings(use.groups),
+      ...holdWarnings(meta),
+      ...withheldWarnings(meta),
+    ],
   };
   return { kind: 'admin', result: 'splitPlan', plan };
 }
@@ -101,6 +107,17 @@ function nameWarnings(learned: KeyGroups): string[] {
   return [
     `${length} keys were learned by name: others like them need a pattern in cluster.key_groups`,
   ];
+}
+
+/** Names the learned groups that a split leaves out for the sake of old SDKs. */
+export function withheldWarnings(meta: Meta): string[] {
+  return decodeKeyUse(meta.settings().keyUse)
+    .withheld.patterns.filter((patterns) => !meta.slots.keys.groups.keepsTogether(patterns))
+    .map(
+      (patterns) =>
+        `the key group ${groupText(patterns)} is left out because an SDK before 0.5.0 has ` +
+        'written its keys: upgrade that SDK and add the group to cluster.key_groups',
+    );
 }
 
 function holdWarnings(meta: Meta): string[] {

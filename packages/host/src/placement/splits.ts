@@ -30,7 +30,7 @@ import { JoinWait, waitingJoiners } from './joining-nodes.js';
 import { hostsOf } from './replica-hosts.js';
 import { shardsMin } from './shard-choice.js';
 import { HoldRecorder } from './split-holds.js';
-import { keyGroupsFor, planSplit } from './split-plan.js';
+import { keyGroupsFor, planSplit, withheldWarnings } from './split-plan.js';
 
 interface SplitCall extends SplitRequest {
   readonly isAutomatic?: true;
@@ -220,10 +220,13 @@ export class Splits {
       return;
     }
     const control = this.#controlFor({ ...call, group }, nodeUids);
+    const withheld = withheldWarnings(store);
     runControl(this.#meta, control, deadlineMs, done, () => {
       const { split } = store.groups();
       const begun = (split?.parts ?? []).map((part) => part.group);
       this.#parts.log.info('a group is being split', { group, into: begun });
+      for (const reason of withheld)
+        this.#parts.log.warn('a key group was not applied', { reason });
       done({ kind: 'admin', result: 'splitting', groups: begun });
     });
   }

@@ -5,6 +5,7 @@
  */
 import {
   type Bytes,
+  binaryOf,
   bytesOfBinary,
   COORDINATOR_KEY,
   Code,
@@ -22,7 +23,7 @@ import type { Replica } from '../replica/replica.js';
 import type { QueuedWrite } from '../writes/writes.js';
 import { type Redirects, UnheardRedirects } from './unheard-redirects.js';
 
-type Leader = Pick<Replica, 'commands' | 'group' | 'isSettled' | 'store' | 'term'>;
+type Leader = Pick<Replica, 'access' | 'commands' | 'group' | 'isSettled' | 'store' | 'term'>;
 
 export class HashRoutedWrites {
   readonly #leader: Leader;
@@ -37,7 +38,9 @@ export class HashRoutedWrites {
   route(write: QueuedWrite): QueuedWrite | undefined {
     const { isSettled, store } = this.#leader;
     const { count, isPartial, keys } = store.slots;
-    if (!isPartial || count === SLOT_COUNT || keys.arePlain) return write;
+    const hasAllKeys = !isPartial || count === SLOT_COUNT;
+    if (hasAllKeys) this.#withholdGroups(write);
+    if (hasAllKeys || keys.arePlain) return write;
     const own: Redirects = new Map();
     // SDK 0.3.0 fails no overtaken write, and its reads would miss one that the owner sent away.
     if (!write.batch.repeatsEarlyReads) return this.#redirect(write, [], own);
@@ -83,6 +86,23 @@ export class HashRoutedWrites {
     return withRedirects({ ...write, ops }, targets);
   }
 
+  /** The client's keys get a group only if the operator asks for it. */
+  #withholdGroups({ ops, origin }: QueuedWrite): void {
+    const { access, commands } = this.#leader;
+    const learner = commands.keyObserver;
+    if (learner === undefined || learner.groups.isEmpty) return;
+    const authorizer = access.authorizer(origin);
+    for (const op of ops) {
+      if (op === undefined || opRule(op.kind).isForAll) continue;
+      const keys =
+        op.kind === 'execute' ? commandKeysOf(op) : [binaryOf(op.bytes, op.keyStart, op.keyEnd)];
+      for (const key of keys) {
+        if (authorizer?.allows('write', key) !== false)
+          learner.withholdGroupOf(key, op.request?.database ?? 0);
+      }
+    }
+  }
+
   #otherOwnerOf(op: DecodedOp): number | undefined {
     const { commands, group, store } = this.#leader;
     if (op.kind === 'execute') return commands.otherOwnerOf(op, op.request);
@@ -94,6 +114,8 @@ export class HashRoutedWrites {
     if (keys.length < 2 || !fansOut(request)) return false;
     const { group, store } = this.#leader;
     const slots = keys.map((key) => store.slots.keys.groups.slotOf(key, request.database));
+    // After CROSSSLOT, the client can divide keys without a group by itself, and keeps their order.
+    if (slots.every((slot, at) => slot === slotOfBinary(keys[at]!))) return false;
     const owned = slots.filter((slot) => store.slots.state.map[slot] === group).length;
     if (owned > 0 || group !== 0) return owned > 0 && owned < slots.length;
     // The meta group's map changes only at the end of a migration.

@@ -214,7 +214,7 @@ function adminCalls(nodeId: string): readonly AdminKind[] {
     splitGroup,
     mergeGroup,
     planSplit: { group: 0, into: 2 },
-    reportKeyUse: '[0,"fuzz:* *part*","eval: example"]',
+    reportKeyUse: '[0,"fuzz:* *part*","","eval: example"]',
     transferLeadership,
     getAccess: {},
     setAccess,

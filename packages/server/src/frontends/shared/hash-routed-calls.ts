@@ -58,10 +58,6 @@ export class HashRoutedCalls {
 
   write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
     const { calls, repeatsEarlyReads } = this.#options;
-    if (!this.#hasGroups) {
-      calls.write(batch, origin, done);
-      return;
-    }
     calls.write({ ...batch, ignoresKeyGroups: true, repeatsEarlyReads }, origin, (response) => {
       if (response.code === Code.OK) this.#responded(batch);
       done(response);

@@ -2,6 +2,7 @@
 import {
   CodecError,
   decodeKeyUse,
+  groupsToApply,
   joinKeyGroups,
   KeyGroups,
   settingRules,
@@ -56,5 +57,5 @@ export async function addKeyGroups(
 }
 
 function keyGroupsOf({ keyGroups = '', keyUse = '' }: CacheSettings): KeyGroups {
-  return joinKeyGroups(KeyGroups.parse(keyGroups), decodeKeyUse(keyUse).groups);
+  return joinKeyGroups(KeyGroups.parse(keyGroups), groupsToApply(decodeKeyUse(keyUse)));
 }
