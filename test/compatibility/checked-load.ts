@@ -108,10 +108,10 @@ export async function keyValueLane(cashe: Cashe, name: string): Promise<Lane> {
       if (event.kind === 'gap') break;
       if (event.value === counts[0]) ok(unseen.delete(event.key));
     }
-    await Promise.all(keys.map((key) => cashe.set(`tagged:${key}`, 'v', { tags: [name] })));
-    deepStrictEqual(await cashe.count({ prefix: `tagged:${name}` }), keys.length);
+    await Promise.all(keys.map((key) => cashe.set(`${name}:tagged:${key}`, 'v', { tags: [name] })));
+    deepStrictEqual(await cashe.count({ prefix: `${name}:tagged:` }), keys.length);
     await cashe.invalidateTag(name);
-    deepStrictEqual(await cashe.count({ prefix: `tagged:${name}` }), 0);
+    deepStrictEqual(await cashe.count({ prefix: `${name}:tagged:` }), 0);
     ok(await lock.release());
   };
 }

@@ -1,36 +1,20 @@
 // Released SDKs keep one route per hash slot. Here each slot has keys in three shards.
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
-import { slotOfKey } from '@cashe/codec';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { collidingKeys, LOW, MIDDLE, migrated, range, splitWithGroups } from './grouped-keys.js';
 import { builtRelease, releases, sdkOf } from './releases.js';
 
 const timeoutMs = 60_000;
 jest.setTimeout(400_000);
-const range = (length: number) => Array.from({ length }, (_, at) => at);
-const [LOW, MIDDLE] = [0, 1].map((third) =>
-  range(99)
-    .map((at) => `k${at}:`)
-    .find((prefix) => Math.floor(slotOfKey(prefix) / 342) === third),
-);
-function inSlot(prefix: string, slot: number): string {
-  for (let at = 0; ; at++) if (slotOfKey(prefix + at) === slot) return prefix + at;
-}
-const KEYS = [1000, 1001].flatMap((slot) => [LOW, MIDDLE, 'k-'].map((one) => inSlot(one, slot)));
+const KEYS = collidingKeys('');
 let cluster: ClusterProcess;
 let other: Cashe;
-
-const settled = () =>
-  waitUntil('the migration', 200_000, async () => {
-    return (await other.admin.listMembers({})).splitting === undefined || undefined;
-  });
 
 beforeAll(async () => {
   cluster = await ClusterProcess.start({ size: 1 });
   other = await connect({ endpoints: cluster.endpoints, timeoutMs });
-  await other.admin.changeSettings({ changes: { keyGroups: `${LOW}*, ${MIDDLE}*` } });
-  await other.admin.splitGroup({ group: 0, into: 3 });
-  await settled();
+  await splitWithGroups(other);
   await expect(other.commands.sunion(KEYS[0], KEYS[2])).rejects.toThrow('CROSSSLOT');
 });
 beforeEach(() => other.commands.flushall());
@@ -139,4 +123,71 @@ describe.each(releases)('with key groups, the SDK of %s', (release) => {
     await cleared;
     expect((await other.commands.keys('*')).sort()).toEqual(newer.sort());
   });
+});
+
+describe('calls that are not awaited', () => {
+  const connected = (release: string, { endpoints }: ClusterProcess) =>
+    sdkOf(builtRelease(release)).connect({ endpoints, timeoutMs });
+
+  /** Each call on many keys must see the writes before it, and none after it. */
+  async function expectOrder(cashe: Cashe, keys: string[]): Promise<void> {
+    const { commands } = cashe;
+    const setAll = (value: string) => keys.map((key) => cashe.set(key, value, { tags: ['t'] }));
+    const mset = () => commands.execute(['MSET', ...keys.flatMap((key) => [key, 'many'])]);
+    const expectAfter = async (calls: Promise<unknown>[], value: string | null) => {
+      const [values] = await Promise.all([commands.mget(...keys), ...calls]);
+      expect([values, await commands.mget(...keys)]).toEqual(
+        [0, 1].map(() => keys.map(() => value)),
+      );
+    };
+    await expectAfter([mset(), ...setAll('one')], 'one');
+    await expectAfter([...setAll('one'), mset()], 'many');
+    await expectAfter([...setAll('one'), commands.del(...keys)], null);
+    for (const remove of [() => cashe.invalidateTag('t'), () => cashe.clear({ prefix: 'k' })]) {
+      await Promise.all([...setAll('one'), remove()]);
+      await expectAfter([], null);
+    }
+    await expectAfter([cashe.invalidateTag('t'), ...setAll('kept')], 'kept');
+  }
+  const spread = range(12).map((at) => `${[LOW, 'k-'][at % 2]}${at}`);
+
+  it('keep their order with SDK 0.4.0 in a configured group', async () => {
+    const cashe = await connected('0.4.0', cluster);
+    try {
+      await waitUntil('the topology', timeoutMs, async () => cashe.status().topology);
+      for (const keys of [KEYS, spread, ...KEYS.map((key) => [key])])
+        await expectOrder(cashe, keys);
+    } finally {
+      await cashe.close();
+    }
+  });
+
+  it.each(releases)(
+    'keep their order with SDK %s, whose keys get no learned group',
+    async (release) => {
+      const fresh = await ClusterProcess.start({ size: 1 });
+      const operator = await connect({ endpoints: fresh.endpoints, timeoutMs });
+      let cashe = await connected(release, fresh);
+      try {
+        for (const prefix of [LOW, MIDDLE])
+          await operator.commands.copy(`${prefix}1`, `${prefix}2`);
+        await cashe.set(`${LOW}1`, 'v');
+        await waitUntil('the plan', timeoutMs, async () => {
+          const { warnings } = await operator.admin.planSplit({ group: 0, into: 3 });
+          return warnings.find((warning) => warning.includes(`${LOW}* is left out`));
+        });
+        await operator.admin.splitGroup({ group: 0, into: 3 });
+        await migrated(operator);
+        // In its own release, too, SDK 0.3.0 orders such calls only once it knows all routes.
+        await cashe.close();
+        cashe = await connected(release, fresh);
+        await waitUntil('the topology', timeoutMs, async () => cashe.status().topology);
+        await expectOrder(cashe, spread);
+        expect(await operator.commands.sunion(`${MIDDLE}1`, `${MIDDLE}2`)).toEqual([]);
+      } finally {
+        await Promise.all([cashe.close(), operator.close()]);
+        await fresh.stop('kill');
+      }
+    },
+  );
 });

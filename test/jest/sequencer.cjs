@@ -6,7 +6,10 @@ const { default: Sequencer } = require('@jest/test-sequencer');
 /** The files of each kind are spread evenly over this first share of the run. */
 const kinds = [
   [/\/(start|tidy|raft-citations|gen)\.test\./, 0],
-  [/\/(chaos|rolling-upgrade|grow-and-shrink|redis-(workloads|scaling|failover))\./, 0.75],
+  [
+    /\/(chaos|rolling-upgrade|key-groups-failover|grow-and-shrink|redis-(workloads|scaling|failover))\./,
+    0.75,
+  ],
   [/\/(install|keyv|seeds|conformance|packaging|earlier-releases|genesis|value-limit)\./, 0.6],
   [/\/(system|processes|compatibility)\/|\/(code-blocks|fuzz-tls|exact-lru|joining-node)\./, 0.85],
   [/./, 1],
