@@ -2,7 +2,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
@@ -37,7 +36,7 @@ function pipelinedLane(cashe: Cashe, key: string, awaitsEach: () => boolean): La
       const call =
         at % 2 ? cashe.increment(key).then(({ count }) => count) : cashe.commands.incr(key);
       calls.push(call.catch(String));
-      await (awaitsEach() ? call : setImmediate());
+      await (awaitsEach() ? call : new Promise((resolve) => setImmediate(resolve)));
     }
     const counts = range(length).map((at) => n * length + at + 1);
     const replies = await Promise.all([...calls, cashe.get(key)]);
