@@ -20,9 +20,11 @@ interface SeenBatch {
   readonly redirects: Redirects;
 }
 
-/** A session's batches on one connection. */
+/** A session's batches in this term. */
 interface Pipeline {
   readonly batches: Map<number, SeenBatch>;
+  /** The client's end of the connection that brought the latest batch. */
+  address: string;
   nextSequence: number;
   /** The latest batch that followed redirects whose slots this leader does not know, or 0. */
   resumedAt: number;
@@ -54,8 +56,11 @@ export class UnheardRedirects {
     }
     const { sequence, session } = write.batch;
     const pipeline = this.#pipelineOf(write);
-    if (sequence > pipeline.nextSequence && store.hasRedirects(session)) {
-      pipeline.resumedAt = sequence;
+    // A batch on another connection may be the retry of one that was lost.
+    const isResumed = sequence > pipeline.nextSequence || write.origin.address !== pipeline.address;
+    pipeline.address = write.origin.address;
+    if (isResumed && store.hasRedirects(session)) {
+      pipeline.resumedAt = Math.max(pipeline.resumedAt, sequence);
     }
     const { firstOutstanding } = pipeline.batches.get(sequence) ?? write.batch;
     if (firstOutstanding <= pipeline.resumedAt) return undefined;
@@ -87,10 +92,10 @@ export class UnheardRedirects {
   }
 
   #pipelineOf({ batch, origin }: Write): Pipeline {
-    const name = `${batch.session} ${origin.address} ${origin.principal}`;
+    const name = `${batch.session} ${origin.principal}`;
     const known = this.#pipelines.get(name);
     if (known !== undefined) return known;
-    const pipeline = { batches: new Map(), nextSequence: 1, resumedAt: 0 };
+    const pipeline = { batches: new Map(), address: origin.address, nextSequence: 1, resumedAt: 0 };
     this.#pipelines.set(name, pipeline);
     this.#items += 1;
     return pipeline;

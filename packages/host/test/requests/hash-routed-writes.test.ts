@@ -56,6 +56,14 @@ it('sends back the batches that were in flight when the connection changed', () 
   expect([route(2, 2, [near], 'a:2'), route(3, 3, [near], 'a:2')]).toEqual([[0], []]);
 });
 
+it('knows the redirects of a batch on another connection that is not applied yet', () => {
+  const { route } = start();
+  const keys = Array.from({ length: 20_000 }, (_, at) => `k${at}`);
+  const key = keys.find((one) => slotOfKey(one) === slotOfKey(far.key));
+  route(1, 1, [far]);
+  expect(route(2, 1, [opFor.execute(key, Uint8Array.of(0))], 'a:2')).toEqual([0]);
+});
+
 it('treats a retry like the first transmission, although it acknowledges more', () => {
   const { route } = start({ hasRedirects: true });
   expect([route(5, 5, [near]), route(6, 5, [near]), route(6, 6, [near])]).toEqual([[0], [0], [0]]);
