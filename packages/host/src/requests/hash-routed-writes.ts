@@ -11,6 +11,7 @@ import {
   Code,
   type CommandRequest,
   DecodedOp,
+  hashTag,
   opRule,
   SLOT_COUNT,
   STALLING_BYTES_MIN,
@@ -21,7 +22,12 @@ import { fansOut, listedKeys } from '@cashe/commands';
 import { requestOf } from '../commands/replica-commands.js';
 import type { Replica } from '../replica/replica.js';
 import type { QueuedWrite } from '../writes/writes.js';
-import { type Redirects, UnheardRedirects } from './unheard-redirects.js';
+import {
+  addRedirect,
+  type Redirect,
+  type Redirects,
+  UnheardRedirects,
+} from './unheard-redirects.js';
 
 type Leader = Pick<Replica, 'access' | 'commands' | 'group' | 'isSettled' | 'store' | 'term'>;
 
@@ -35,18 +41,18 @@ export class HashRoutedWrites {
   }
 
   /** Returns undefined if the client must retry, because the leader is too new to decide. */
-  route(write: QueuedWrite): QueuedWrite | undefined {
+  route(write: QueuedWrite, isMigrating: boolean): QueuedWrite | undefined {
     const { isSettled, store } = this.#leader;
     const { count, isPartial, keys } = store.slots;
     const hasAllKeys = !isPartial || count === SLOT_COUNT;
     if (hasAllKeys) this.#withholdGroups(write);
-    if (hasAllKeys || keys.arePlain) return write;
+    if ((hasAllKeys && !isMigrating) || keys.arePlain) return write;
     const own: Redirects = new Map();
     // SDK 0.3.0 fails no overtaken write, and its reads would miss one that the owner sent away.
-    if (!write.batch.repeatsEarlyReads) return this.#redirect(write, [], own);
+    if (!write.batch.repeatsEarlyReads) return this.#redirect(write, [], own, false);
     if (!isSettled) return undefined;
     const earlier = this.#unheard.before(write);
-    const routed = this.#redirect(write, earlier && [...earlier, own], own);
+    const routed = this.#redirect(write, earlier && [...earlier, own], own, isMigrating);
     this.#unheard.record(write, own);
     return routed;
   }
@@ -56,22 +62,30 @@ export class HashRoutedWrites {
    * an `unheard` redirect on its hash slot, or the client would fail the earlier op as overtaken.
    * Without `unheard`, every op may follow one. Adds the batch's redirects to `own`.
    */
-  #redirect(write: QueuedWrite, unheard: Redirects[] | undefined, own: Redirects): QueuedWrite {
+  #redirect(
+    write: QueuedWrite,
+    unheard: Redirects[] | undefined,
+    own: Redirects,
+    isMigrating: boolean,
+  ): QueuedWrite {
     const { group } = this.#leader;
     const targets = new Map<number, number>();
+    let hasRedirect = false;
     const ops = write.ops.map((op, index) => {
       if (op === undefined) return op;
       if (opRule(op.kind).isForAll) {
         // The client would complete an invalidation before it looks at the batch's redirects.
-        if (own.size === 0 || !write.batch.repeatsEarlyReads) return op;
+        if (!hasRedirect || !write.batch.repeatsEarlyReads) return op;
         targets.set(index, group);
         return undefined;
       }
       const keys = commandKeysOf(op);
       const slots = [slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd), ...keys.map(slotOfBinary)];
-      const isWholeSlot = op.kind === 'execute' || op.kind === 'transaction';
+      // A slot may leave or arrive between this decision and the op's execution.
+      const groupSlot = isMigrating ? this.#groupSlotOf(op, keys) : undefined;
+      const isWholeSlot = isMigrating || op.kind === 'execute' || op.kind === 'transaction';
       let to = unheard
-        ? precedingTarget(unheard, slots, isWholeSlot)
+        ? precedingTarget(unheard, slots, { isWholeSlot, groupSlot })
         : (this.#otherOwnerOf(op) ?? group);
       if (to === undefined && op.request !== undefined && this.#spansShards(op.request, keys)) {
         if (group === 0) return coordinated(op.request);
@@ -79,8 +93,11 @@ export class HashRoutedWrites {
       }
       if (to !== undefined) targets.set(index, to);
       to ??= this.#otherOwnerOf(op);
-      if (to === undefined) return op;
-      for (const slot of slots) if (!own.get(slot)?.isWholeSlot) own.set(slot, { to, isWholeSlot });
+      if (to === undefined && !isMigrating) return op;
+      hasRedirect ||= to !== undefined;
+      const redirect =
+        to === undefined ? { to: group, isWholeSlot, groupSlot } : { to, isWholeSlot };
+      for (const slot of slots) addRedirect(own, slot, redirect);
       return targets.has(index) ? undefined : op;
     });
     return withRedirects({ ...write, ops }, targets);
@@ -94,13 +111,17 @@ export class HashRoutedWrites {
     const authorizer = access.authorizer(origin);
     for (const op of ops) {
       if (op === undefined || opRule(op.kind).isForAll) continue;
-      const keys =
-        op.kind === 'execute' ? commandKeysOf(op) : [binaryOf(op.bytes, op.keyStart, op.keyEnd)];
+      const keys = op.kind === 'execute' ? commandKeysOf(op) : [keyOf(op)];
       for (const key of keys) {
         if (authorizer?.allows('write', key) !== false)
           learner.withholdGroupOf(key, op.request?.database ?? 0);
       }
     }
+  }
+
+  #groupSlotOf(op: DecodedOp, [key = keyOf(op)]: readonly Bytes[]): number {
+    const { groups } = this.#leader.store.slots.keys;
+    return groups.ruleOf(hashTag(key), op.request?.database ?? 0)?.group.slot ?? -1;
   }
 
   #otherOwnerOf(op: DecodedOp): number | undefined {
@@ -124,6 +145,10 @@ export class HashRoutedWrites {
   }
 }
 
+function keyOf({ bytes, keyStart, keyEnd }: DecodedOp): Bytes {
+  return binaryOf(bytes, keyStart, keyEnd);
+}
+
 /** Decodes the op's request, unless that would stall the node. */
 function commandKeysOf(op: DecodedOp): Bytes[] {
   if (op.kind !== 'execute' || op.valueEnd - op.valueStart >= STALLING_BYTES_MIN) return [];
@@ -134,11 +159,12 @@ function commandKeysOf(op: DecodedOp): Bytes[] {
 function precedingTarget(
   batches: readonly Redirects[],
   slots: readonly number[],
-  isWholeSlot: boolean,
+  { groupSlot, isWholeSlot }: Omit<Redirect, 'to'>,
 ): number | undefined {
   for (const redirects of batches) {
     for (const slot of slots) {
       const earlier = redirects.get(slot);
+      if (groupSlot !== undefined && earlier?.groupSlot === groupSlot) continue;
       if (earlier !== undefined && (isWholeSlot || earlier.isWholeSlot)) return earlier.to;
     }
   }

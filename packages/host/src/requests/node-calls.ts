@@ -523,6 +523,7 @@ export class NodeCalls implements Calls {
   #submitContext(replica: Replica): SubmitContext {
     return {
       quotas: this.#quotasOf(replica),
+      isMigrating: this.#cluster?.replicas.get(0)?.store.groups().split !== undefined,
       groupCount: this.#cluster?.initialGroupCount ?? 1,
       nodeId: this.#cluster?.nodeId ?? '',
       nowMs: this.#ports.clock.nowMs(),

@@ -41,6 +41,8 @@ export interface SubmitContext {
   readonly groupCount: number;
   readonly nodeId: string;
   readonly nowMs: number;
+  /** Whether a split or merge is running. */
+  readonly isMigrating: boolean;
   readonly quotas: GroupQuotas;
   crc32(bytes: Uint8Array): number;
 }
@@ -93,7 +95,9 @@ export function submitWrite(
     rejectForbidden(replica, quotas, write);
     return;
   }
-  const routed = batch.ignoresKeyGroups ? quotas.hashRouted.route(write) : write;
+  const routed = batch.ignoresKeyGroups
+    ? quotas.hashRouted.route(write, context.isMigrating)
+    : write;
   if (routed === undefined) {
     released();
     done(rejectedWrite({ batch }, Code.UNAVAILABLE, 'the new leader is catching up'));

@@ -5,14 +5,25 @@ import type { QueuedWrite } from '../writes/writes.js';
 type Leader = Pick<Replica, 'store' | 'term'>;
 type Write = Pick<QueuedWrite, 'batch' | 'origin'>;
 
-interface Redirect {
+export interface Redirect {
   readonly to: number;
   /** The client orders a command or transaction with all calls on its slots, whatever their key. */
   readonly isWholeSlot: boolean;
+  /**
+   * Set if the op is redirected only if its key migrates first: the slot of the key's group, or -1.
+   * Later ops with the same value would be redirected with it.
+   */
+  readonly groupSlot?: number | undefined;
 }
 
 /** The redirects of one batch, by hash slot. */
 export type Redirects = Map<number, Redirect>;
+
+/** Keeps the redirect that affects more of the slot's later ops. */
+export function addRedirect(redirects: Redirects, slot: number, added: Redirect): void {
+  const known = redirects.get(slot);
+  if (!known?.isWholeSlot || known.groupSlot !== undefined) redirects.set(slot, added);
+}
 
 interface SeenBatch {
   /** That of the first transmission. A retry has the same ops, but acknowledges more. */
@@ -31,7 +42,7 @@ interface Pipeline {
 }
 
 /** Beyond this many pipelines, batches and redirects, the leader starts over as a new one does. */
-const ITEMS_MAX = 65_536;
+const ITEMS_MAX = 262_144;
 
 export class UnheardRedirects {
   readonly #leader: Leader;
@@ -80,7 +91,7 @@ export class UnheardRedirects {
     if (seen === undefined) batches.set(sequence, { firstOutstanding, redirects });
     else this.#items -= seen.redirects.size + 1;
     // Any transmission may be the one that executes.
-    for (const [slot, redirect] of redirects) seen?.redirects.set(slot, redirect);
+    if (seen) for (const [slot, one] of redirects) addRedirect(seen.redirects, slot, one);
     this.#items += (seen?.redirects ?? redirects).size + 1;
     const needed = batches.get(firstOutstanding)?.firstOutstanding ?? firstOutstanding;
     const windows = 2 * this.#leader.store.settings().sessionWindow;

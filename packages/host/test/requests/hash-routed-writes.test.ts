@@ -13,11 +13,14 @@ import { HashRoutedWrites } from '../../src/requests/hash-routed-writes.js';
 
 const groups = KeyGroups.parse('far:*');
 const far = opFor.delete('far:1');
-const near = opFor.delete('near');
+const candidates = Array.from({ length: 20_000 }, (_, at) => `k${at}`);
+const near = opFor.delete(candidates.find((key) => slotOfKey(key) === slotOfKey(far.key)));
 
 /** The leader of a shard that owns every key outside the group. */
-function start({ hasRedirects = false } = {}) {
-  const map = Array.from({ length: SLOT_COUNT }, (_, slot) => (slot === slotOfKey('far:') ? 2 : 1));
+function start({ hasRedirects = false, isMigrating = false, owner = 2 } = {}) {
+  const map = Array.from({ length: SLOT_COUNT }, (_, slot) =>
+    slot === slotOfKey('far:') ? owner : 1,
+  );
   const keys = { groups, arePlain: false, slotAt: (op: Op) => groups.slotOfText(op.key) };
   const store = {
     slots: { count: SLOT_COUNT - 1, isPartial: true, keys, state: { map } },
@@ -35,7 +38,10 @@ function start({ hasRedirects = false } = {}) {
       limits: wholeEntryLimitsMax,
     });
     const batch = { session: 7, sequence, firstOutstanding, repeatsEarlyReads: true };
-    const routed = writes.route({ batch, ops, origin: { principal: '', address }, rejections: [] });
+    const routed = writes.route(
+      { batch, ops, origin: { principal: '', address }, rejections: [] },
+      isMigrating,
+    );
     return routed?.rejections.map(({ index }) => index);
   };
   return { leader, route };
@@ -58,10 +64,14 @@ it('sends back the batches that were in flight when the connection changed', () 
 
 it('knows the redirects of a batch on another connection that is not applied yet', () => {
   const { route } = start();
-  const keys = Array.from({ length: 20_000 }, (_, at) => `k${at}`);
-  const key = keys.find((one) => slotOfKey(one) === slotOfKey(far.key));
   route(1, 1, [far]);
-  expect(route(2, 1, [opFor.execute(key, Uint8Array.of(0))], 'a:2')).toEqual([0]);
+  expect(route(2, 1, [opFor.execute(near.key, Uint8Array.of(0))], 'a:2')).toEqual([0]);
+});
+
+it('lets no write pass one on its hash slot that may migrate without it', () => {
+  const ops = [far, far, near, far];
+  expect(start({ owner: 1 }).route(1, 1, ops)).toEqual([]);
+  expect(start({ owner: 1, isMigrating: true }).route(1, 1, ops)).toEqual([2, 3]);
 });
 
 it('treats a retry like the first transmission, although it acknowledges more', () => {
