@@ -9,11 +9,11 @@ import {
 } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { mgetAcross } from '../../../client/test/support/driver.js';
-import { MoveSize } from '../../src/placement/move-size.js';
 import { execute, multi, query, repliesOf } from '../support/command-client.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
+import { controlMoves } from '../support/move-sizes.js';
 import { admin, split, untilShards } from '../support/splits.js';
 
 const BOTH = multi([`INCR ${IN_1}`, `INCR ${IN_2}`]);
@@ -314,8 +314,8 @@ describe('an MGET with a transaction between all its parts', () => {
   });
 });
 
-it('stamps only the keys that a span has changed in the meta group, and keeps no versions', async () => {
-  const begin = jest.spyOn(MoveSize.prototype, 'begin').mockReturnValue(0);
+it('stamps only the changed keys of the meta group, and keeps no versions of them', async () => {
+  const begin = controlMoves(() => 0);
   const sim = await HostCluster.start({ nodes: 1 });
   const node = await sim.waitForLeader();
   const client = new HostClient(sim);

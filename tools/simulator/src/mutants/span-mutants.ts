@@ -135,7 +135,7 @@ export const spanMutants: readonly Mutant[] = [
     name: 'span-decision-not-kept',
     breaks: 'the client gets its reply, but the shards learn of an abort',
     test: "keeps each shard's latest decision",
-    find: 'this.engine.spans.decide(header.span);',
+    find: 'this.engine.spans.decide(header.span, own, this.engine.revision);',
     put: '',
   },
   {

@@ -3,7 +3,7 @@ import { waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { Evaluator } from '@cashe/commands';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { MoveSize } from '../../../../host/src/placement/move-size.js';
+import { controlMoves } from '../../../../host/test/support/move-sizes.js';
 import { type RedisNodes, type RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
 const WAIT_MS = 60_000;
@@ -17,7 +17,7 @@ let port: RespClient;
 let movesLeft = 0;
 
 beforeAll(async () => {
-  jest.spyOn(MoveSize.prototype, 'begin').mockImplementation(() => (movesLeft-- > 0 ? 101 : 0));
+  controlMoves(() => (movesLeft-- > 0 ? 101 : 0));
   cluster = await startRedisNodes(1, {}, { limits: { call_deadline_ms: WAIT_MS } });
   cashe = await connect({ endpoints: [cluster.nodes[0].clientAddress], timeoutMs: WAIT_MS });
   port = cluster.connect();
