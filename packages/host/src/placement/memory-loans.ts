@@ -46,6 +46,10 @@ export class MemoryLoans {
 
   /** 0 ends a loan, and undefined leaves the budget as it is. */
   #nextBudget(replica: Shard, meta: Meta, shards: readonly ShardMemory[]): number | undefined {
+    // What a slot is worth depends on the settings, so reports under different ones do not compare.
+    const lags = ({ group }: ShardMemory): boolean =>
+      this.#reported(group)?.settingsRevision !== meta.settingsRevision();
+    if (shards.some(lags)) return undefined;
     const { group, store } = replica;
     const own = shards.find((one) => one.group === group);
     const isReported = own?.budget === (store.slots.state.grant?.slots ?? store.slots.count);

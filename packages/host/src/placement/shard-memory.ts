@@ -3,7 +3,10 @@ import { SLOT_COUNT } from '@cashe/codec';
 import { isResharded, type StateMachine, shardsOf, slotsPerNode } from '@cashe/store';
 import type { ReportedGroup } from './group-heartbeats.js';
 
-export type Meta = Pick<StateMachine, 'groups' | 'nodes' | 'settings' | 'slots'>;
+export type Meta = Pick<
+  StateMachine,
+  'groups' | 'nodes' | 'settings' | 'settingsRevision' | 'slots'
+>;
 export type Reports = (group: number) => ReportedGroup | undefined;
 
 export interface ShardMemory {
