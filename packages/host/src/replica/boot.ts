@@ -150,6 +150,7 @@ function recalledEntries(entries: readonly Entry[]): number {
  */
 function recall(store: StateMachine, history: ChangeHistory): void {
   history.recall({ revision: store.stats().revision + 1, ordinal: 0 });
+  history.followKeyGroups(store.slots);
   store.watchChanges(history);
 }
 

@@ -8,10 +8,12 @@ import {
   BATCH_BYTES_TARGET,
   type Change,
   type ChangePosition,
+  type KeyGroups,
   type KeySpan,
   type Origin,
+  SLOT_COUNT,
 } from '@cashe/codec';
-import type { ChangeObserver } from '@cashe/store';
+import type { ChangeObserver, StateMachine } from '@cashe/store';
 import { callerName, Quotas } from '../access/quotas.js';
 import { ChangeFeed, type FeedRange } from '../context/change-feed.js';
 import { WatchedRanges } from './watched-ranges.js';
@@ -64,6 +66,7 @@ export class ChangeHistory implements ChangeObserver {
   #recall: ChangeFeed | undefined;
   #recallsLeft: number = RECALLED_CHANGES_MAX;
   #hasStarted = false;
+  #keyGroups: KeyGroups | undefined;
   /** A value may exceed the shard's whole history, which then holds one such change at a time. */
   readonly #chargeMax: number;
 
@@ -205,6 +208,22 @@ export class ChangeHistory implements ChangeObserver {
    */
   restartIncomplete(head: ChangePosition): void {
     for (const feed of this.#incomplete) this.#restart(feed, head);
+  }
+
+  /**
+   * No move orders a regrouped key's earlier changes before those in its new shard, so a watcher
+   * that has yet to read them gets a gap instead.
+   */
+  followKeyGroups({ count, keys }: StateMachine['slots']): void {
+    const before = this.#keyGroups ?? keys.groups;
+    this.#keyGroups = keys.groups;
+    if (count === SLOT_COUNT || before.text === keys.groups.text) return;
+    for (const feed of this.feeds) {
+      const last = feed.changes.findLastIndex(
+        ({ key }) => before.slotAt(key, 0, key.length) !== keys.groups.slotAt(key, 0, key.length),
+      );
+      for (let at = 0; at <= last; at++) feed.dropOldest();
+    }
   }
 
   #limitRecall(feed: ChangeFeed): void {

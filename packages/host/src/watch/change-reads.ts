@@ -14,10 +14,8 @@ import {
   decodeChangesQuery,
   encodeWatchPart,
   type GapReason,
-  type KeyGroups,
   type Origin,
   type ReadResult,
-  SLOT_COUNT,
 } from '@cashe/codec';
 import type { SlotState, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
@@ -80,7 +78,6 @@ export class ChangeReads {
   #hasUnannouncedCommit = false;
   #isAnnouncing = false;
   #slots: SlotState;
-  #keyGroups: KeyGroups;
 
   /** `history` holds the changes rebuilt from the log at startup. */
   constructor(replica: WatchedReplica, context: ReplicaContext, history?: ChangeHistory) {
@@ -90,7 +87,7 @@ export class ChangeReads {
     this.#history.recalled(context.clock.nowMs());
     this.#registrations = new WatchRegistrations(replica, context.transport);
     this.#slots = replica.store.slots.state;
-    this.#keyGroups = replica.store.slots.keys.groups;
+    this.#history.followKeyGroups(replica.store.slots);
     this.#history.restartIncomplete(this.#head());
     this.#follow();
   }
@@ -135,7 +132,7 @@ export class ChangeReads {
   /** Called after entries are applied. Responds to the queries that have new changes. */
   applied(): void {
     if (this.#slots !== this.#replica.store.slots.state) this.#slotsMoved();
-    if (this.#keyGroups !== this.#replica.store.slots.keys.groups) this.#regrouped();
+    this.#history.followKeyGroups(this.#replica.store.slots);
     if (this.#history.hasIncomplete) this.#history.restartIncomplete(this.#head());
     const nowMs = this.#context.clock.nowMs();
     for (const feed of this.#history.takeChanged()) {
@@ -215,23 +212,6 @@ export class ChangeReads {
     }
     if (this.#slots.reshard === undefined) return;
     for (const feed of this.#history.feeds) feed.extendBack(this.#recordedFrom(feed.range));
-  }
-
-  /**
-   * No move orders a regrouped key's earlier changes before those in its new shard, so a watcher
-   * that has yet to read them gets a gap instead.
-   */
-  #regrouped(): void {
-    const { count, keys } = this.#replica.store.slots;
-    const before = this.#keyGroups;
-    this.#keyGroups = keys.groups;
-    if (count === SLOT_COUNT || before.text === keys.groups.text) return;
-    for (const feed of this.#history.feeds) {
-      const last = feed.changes.findLastIndex(
-        ({ key }) => before.slotAt(key, 0, key.length) !== keys.groups.slotAt(key, 0, key.length),
-      );
-      for (let at = 0; at <= last; at++) feed.dropOldest();
-    }
   }
 
   /**

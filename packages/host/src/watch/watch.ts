@@ -135,7 +135,7 @@ export class Watch {
         this.#add(group, undefined, undefined);
         if (!history.isReceiving(group)) this.#inOrder.set(group, history.stageOf(group, Infinity));
       }
-      this.#markFollowed(history);
+      this.#markFollowed(history, history.lastId);
     }
     for (const group of this.#groups.keys()) this.#awaited.add(group);
     this.#askForPositions();
@@ -193,13 +193,14 @@ export class Watch {
       if (history.knows(group)) this.#add(group, undefined, 'compacted');
       else if (!this.#drained.has(group)) this.#add(group, this.#startOf(group, 0), undefined);
     }
-    this.#markFollowed(history);
+    this.#markFollowed(history, history.lastId);
   }
 
   /** Once slots can return, earlier owners need a position, or they would pass for missed ones. */
-  #markFollowed({ hasMerged, lastId, moves }: SlotHistory): void {
+  #markFollowed({ hasMerged, moves }: SlotHistory, lastId: number): void {
     this.#followedId = lastId;
     for (const { id, source, target } of hasMerged ? moves : []) {
+      if (id > lastId) break;
       for (const group of [source, target]) {
         if (this.#groups.has(group)) continue;
         this.#drained.set(group, Math.max(id, this.#drained.get(group) ?? 0));
@@ -225,6 +226,8 @@ export class Watch {
     const current = this.#groupsNow();
     const known = new Set(this.#groups.keys());
     const hasNewMoves = history.lastId > this.#followedId;
+    // A key group may have given the key a slot with other earlier moves.
+    this.#markFollowed(history, this.#followedId);
     this.#addTargets(history, current);
     for (const [group, watch] of [...this.#groups]) {
       if (!known.has(group)) watch.go();

@@ -135,11 +135,13 @@ describe('a change of the key groups with several shards', () => {
     expect(await keyCounts(sim)).toEqual([0, 0]);
   });
 
+  const isLow = (key) => slotOfKey(key) < 512;
+  /** The group `k:*` moves this key to the other half of the slots. */
+  const key = [...'abcdef'].map((end) => `k:${end}`).find((one) => isLow(one) !== isLow('k:'));
+
   it("gives a gap only to a watcher that lags behind a regrouped key's changes", async () => {
     const { sim, client, regroup, halve } = await start({ nodes: 1 });
     await halve();
-    const isLow = (key) => slotOfKey(key) < 512;
-    const key = [...'abcdef'].map((end) => `k:${end}`).find((one) => isLow(one) !== isLow('k:'));
     const [live, away] = [new Watcher(sim), new Watcher(sim)];
     for (const watcher of [live, away]) await watcher.at(sim.nodes[0]);
     away.stop();
@@ -153,6 +155,30 @@ describe('a change of the key groups with several shards', () => {
       [],
     ]);
     expect([away.texts, away.gaps]).toEqual([[`set ${key}=2`], ['compacted']]);
+    for (const watcher of [live, away]) watcher.forget();
+    // The next entries persist the commit index, so that the restart replays the change.
+    for (const other of 'ab') await client.run(`DEL ${other}`);
+    sim.nodes[0].crash();
+    await sim.nodes[0].start();
+    await sim.waitForLeader();
+    await away.at(sim.nodes[0]);
+    await sim.time.run(500);
+    expect([away.texts, away.gaps]).toEqual([[`set ${key}=2`], ['compacted', 'compacted']]);
+  });
+
+  it("gives no gap for the earlier merges of a watched key's new slot", async () => {
+    const { sim, client, regroup, halve } = await start({ nodes: 1 });
+    const [node] = sim.nodes;
+    await halve();
+    await merge(sim, node, isLow('k:') ? 1 : 2);
+    await untilShards(sim, 1);
+    const watcher = new Watcher(sim, { prefix: key, isKey: true });
+    await watcher.at(node);
+    await regroup('k:*');
+    await halve();
+    await client.run(`SET ${key} 1`);
+    await sim.time.run(500);
+    expect([watcher.texts, watcher.gaps]).toEqual([[`set ${key}=1`], []]);
   });
 
   it('lets no shard continue below a revision that another has issued', async () => {

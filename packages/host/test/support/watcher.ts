@@ -80,6 +80,7 @@ export class Watcher {
           },
         },
         groupsWith: (slot) => node.calls?.groupsWith(slot) ?? [],
+        keyGroups: () => node.calls?.hello?.()?.keyGroups,
         slotHistory: () => node.calls?.slotHistory() ?? SlotHistory.unsplit(),
         onTopology: (listener) => node.calls?.onTopology(listener) ?? (() => undefined),
         unsent: this.unsent,
