@@ -3,6 +3,7 @@ import {
   CodecError,
   decodeKeyUse,
   groupsToApply,
+  groupText,
   joinKeyGroups,
   KeyGroups,
   settingRules,
@@ -37,22 +38,29 @@ export type SetKeyGroups = (text: string) => Promise<unknown>;
 
 /**
  * Adds the backup's key groups, which a sharded cluster allows only before it has their keys. The
- * learned ones count too, since a rare script may not run again before a split. Returns a note.
+ * learned ones count too, since a rare script may not run again before a split. Returns notes.
  */
 export async function addKeyGroups(
   saved: CacheSettings,
   current: CacheSettings,
   set: SetKeyGroups,
-): Promise<string | undefined> {
+): Promise<string[]> {
   try {
     const [before, now] = [keyGroupsOf(saved), keyGroupsOf(current)];
-    if (before.patterns.every((patterns) => now.keepsTogether(patterns))) return undefined;
+    const notes = decodeKeyUse(saved.keyUse ?? '')
+      .withheld.patterns.filter((one) => !before.keepsTogether(one) && !now.keepsTogether(one))
+      .map(
+        (one) =>
+          `warning: the key group ${groupText(one)} was not added, ` +
+          'because an SDK before 0.5.0 has written its keys',
+      );
+    if (before.patterns.every((patterns) => now.keepsTogether(patterns))) return notes;
     // The present groups come first and unchanged, so that they keep their slots.
     await set([current.keyGroups, before.text].filter(Boolean).join(', '));
-    return `added the key groups of the backup to cluster.key_groups: ${before.text}`;
+    return [...notes, `added the key groups of the backup to cluster.key_groups: ${before.text}`];
   } catch (error) {
     if (!(error instanceof CodecError || error instanceof CommandError)) throw error;
-    return `warning: the key groups of the backup were not added: ${error.message}`;
+    return [`warning: the key groups of the backup were not added: ${error.message}`];
   }
 }
 

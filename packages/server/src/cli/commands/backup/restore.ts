@@ -43,8 +43,8 @@ export async function restore(
   const { total, settings } = await inspect(file);
   return withKv(open, options, async (kv) => {
     const current = settings && (await readSettings());
-    const note = settings && current && (await addKeyGroups(settings, current, setKeyGroups));
-    if (note !== undefined) io.printError(`cashe: ${note}`);
+    const notes = settings && current && (await addKeyGroups(settings, current, setKeyGroups));
+    for (const note of notes ?? []) io.printError(`cashe: ${note}`);
     const usesReserve =
       settings !== undefined && current !== undefined && isAsLarge(settings, current);
     const run = new Restore(kv, io, total, { keepsTtl: options.keepTtl, usesReserve });

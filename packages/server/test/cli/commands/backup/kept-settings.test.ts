@@ -1,0 +1,15 @@
+import { encodeKeyUse, KeyGroups, noKeyUse } from '@cashe/codec';
+import { expect, it, jest } from '@jest/globals';
+import { addKeyGroups } from '../../../../src/cli/commands/backup/kept-settings.js';
+
+it("adds a backup's learned groups, and names those that it leaves out", async () => {
+  const [groups, withheld] = ['bull:*, rq:*', 'rq:*'].map(KeyGroups.parse);
+  const saved = { keyUse: encodeKeyUse({ ...noKeyUse, groups, withheld }) };
+  const set = jest.fn();
+  expect(await addKeyGroups(saved, {}, set)).toEqual([
+    expect.stringMatching(/^warning: the key group rq:\* was not added/),
+    expect.stringMatching(/^added .*: bull:\*$/),
+  ]);
+  expect(await addKeyGroups(saved, { keyGroups: groups.text }, set)).toEqual([]);
+  expect(set.mock.calls).toEqual([['bull:*']]);
+});
