@@ -78,12 +78,14 @@ export async function clearResult(
   }
   const ranges = rangesOf(page, ports);
   if (ranges.length === 1 && ranges[0]!.group === ports.group) return result;
+  // With this revision, the client deletes every key that it is given.
+  const whole = { ...result, revision: INTEGER_MAX };
+  if (page.cursor === undefined) return whole;
   const begun = await readStarts(op.key, ports);
   if (begun === undefined) return undefined;
   // The client keeps only one shard's cursor, so the second page begins at the first key again.
   const cursor = encodeClearCursor({ starts: begun, key: noKey });
-  // With this revision, the client deletes every key that it is given.
-  return { ...result, revision: INTEGER_MAX, value: encodeScanPage({ ...page, cursor }) };
+  return { ...whole, value: encodeScanPage({ ...page, cursor }) };
 }
 
 /**

@@ -53,10 +53,14 @@ describe('the cursor of a clear', () => {
   });
 
   /** Begins a clear while group 1 hands half of its slots to group 2, unknown to the node. */
-  function begin(slotsOfTarget: number[]) {
+  function begin(slotsOfTarget: number[], rest = { cursor: Buffer.from('k5') }) {
     const pageOf = (group: number) => {
       const slots = group === 1 ? [512, 1, 1024, 2] : slotsOfTarget;
-      return { found: true, revision: 10 * group, value: encodeScanPage({ keys: [], slots }) };
+      return {
+        found: true,
+        revision: 10 * group,
+        value: encodeScanPage({ keys: [], slots, ...rest }),
+      };
     };
     const ports = { group: 1, shards: { shardOf: () => 1 }, read: async (group) => pageOf(group) };
     return clearResult({ op: opFor.clear('k') }, pageOf(1), ports);
@@ -68,6 +72,10 @@ describe('the cursor of a clear', () => {
       { before: 10, first: 0, end: 512 },
       { before: 20, first: 512, end: 1024 },
     ]);
+  });
+
+  it('is not made for a complete page, since a second one could list newer keys', async () => {
+    expect(decodeScanPage((await begin([512, 1, 1024, 2], {})).value).cursor).toBeUndefined();
   });
 
   it('is not made while a slot has no owner', async () => {
