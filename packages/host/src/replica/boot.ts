@@ -94,7 +94,7 @@ export async function bootReplica(log: GroupLog, parts: BootParts): Promise<Boot
     reading?.catch(() => undefined);
     const recalledFrom = log.hardState.commitIndex - recalledEntries(entries);
     for (const entry of entries) {
-      if (history?.isEmpty && entry.index >= recalledFrom) recall(store, history);
+      if (history?.isEmpty && entry.index >= recalledFrom) recall(store, history, log.group);
       if (entry.index <= log.hardState.commitIndex) {
         const result = applyStored(store, entry);
         parts.onApplied?.(log.group, entry, result, store);
@@ -114,7 +114,7 @@ export async function bootReplica(log: GroupLog, parts: BootParts): Promise<Boot
   };
   const { lastIncludedTerm } = marker.meta;
   const stamp = new LogStamp(tail.lastNormal, stampWallMs(log), lastIncludedTerm);
-  if (history?.isEmpty) recall(store, history);
+  if (history?.isEmpty) recall(store, history, log.group);
   return { restored: restoredState, store, stamp, snapshotBytes, history };
 }
 
@@ -148,9 +148,9 @@ function recalledEntries(entries: readonly Entry[]): number {
 /**
  * Starts recording all changes, so that watches from before the restart can resume without a gap.
  */
-function recall(store: StateMachine, history: ChangeHistory): void {
+function recall(store: StateMachine, history: ChangeHistory, group: number): void {
   history.recall({ revision: store.stats().revision + 1, ordinal: 0 });
-  history.followKeyGroups(store.slots);
+  history.followKeyGroups(store.slots, group);
   store.watchChanges(history);
 }
 

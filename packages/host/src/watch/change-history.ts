@@ -11,7 +11,6 @@ import {
   type KeyGroups,
   type KeySpan,
   type Origin,
-  SLOT_COUNT,
 } from '@cashe/codec';
 import type { ChangeObserver, StateMachine } from '@cashe/store';
 import { callerName, Quotas } from '../access/quotas.js';
@@ -214,14 +213,15 @@ export class ChangeHistory implements ChangeObserver {
    * No move orders a regrouped key's earlier changes before those in its new shard, so a watcher
    * that has yet to read them gets a gap instead.
    */
-  followKeyGroups({ count, keys }: StateMachine['slots']): void {
-    const before = this.#keyGroups ?? keys.groups;
-    this.#keyGroups = keys.groups;
-    if (count === SLOT_COUNT || before.text === keys.groups.text) return;
+  followKeyGroups({ keys: { groups }, state }: StateMachine['slots'], group: number): void {
+    const before = this.#keyGroups ?? groups;
+    this.#keyGroups = groups;
+    if (before.text === groups.text) return;
     for (const feed of this.feeds) {
-      const last = feed.changes.findLastIndex(
-        ({ key }) => before.slotAt(key, 0, key.length) !== keys.groups.slotAt(key, 0, key.length),
-      );
+      const last = feed.changes.findLastIndex(({ key }) => {
+        const slot = groups.slotAt(key, 0, key.length);
+        return state.map[slot] !== group && slot !== before.slotAt(key, 0, key.length);
+      });
       for (let at = 0; at <= last; at++) feed.dropOldest();
     }
   }

@@ -87,7 +87,7 @@ export class ChangeReads {
     this.#history.recalled(context.clock.nowMs());
     this.#registrations = new WatchRegistrations(replica, context.transport);
     this.#slots = replica.store.slots.state;
-    this.#history.followKeyGroups(replica.store.slots);
+    this.#history.followKeyGroups(replica.store.slots, replica.group);
     this.#history.restartIncomplete(this.#head());
     this.#follow();
   }
@@ -132,7 +132,7 @@ export class ChangeReads {
   /** Called after entries are applied. Responds to the queries that have new changes. */
   applied(): void {
     if (this.#slots !== this.#replica.store.slots.state) this.#slotsMoved();
-    this.#history.followKeyGroups(this.#replica.store.slots);
+    this.#history.followKeyGroups(this.#replica.store.slots, this.#replica.group);
     if (this.#history.hasIncomplete) this.#history.restartIncomplete(this.#head());
     const nowMs = this.#context.clock.nowMs();
     for (const feed of this.#history.takeChanged()) {
