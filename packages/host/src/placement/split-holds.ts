@@ -5,7 +5,7 @@
  * hold.
  */
 import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
-import { hasOneShard, shardsOf } from '@cashe/store';
+import { hasOneShard } from '@cashe/store';
 import { outdatedMember } from '../context/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -68,7 +68,9 @@ export class HoldRecorder {
     const { store } = this.#meta;
     const { autoSplit, splitHolds } = store.settings();
     const settings = { autoSplit, splitHolds: splitHolds | this.#reported };
-    return allowsAutoSplit(settings, shardsOf(store.groups()).length);
+    // This runs on every tick, and only needs to know whether there are several shards.
+    const { slots } = store.groups();
+    return allowsAutoSplit(settings, slots[0] === slots.at(-1) ? 1 : 2);
   }
 
   add(holds: number): void {

@@ -29,6 +29,9 @@ const YOUNG_BYTES = 16 * MIB;
 /** The copies of a forwarded command while it is resent, and their garbage. */
 const RESERVED_PAYLOADS = 7;
 export const LEDGER_CHECK_MS = 20;
+/** Reading the resident size is slow, so one check skips it per SKIP_BYTES that are not needed. */
+const SKIP_BYTES = 512 * MIB;
+const SKIPS_MAX = 9;
 
 interface ProcessMemory {
   residentBytes(): number;
@@ -51,6 +54,7 @@ export class MemoryLedger {
   #leastResidentBytes = Number.POSITIVE_INFINITY;
   /** The lowest `managedBytes` since the last minor collection. */
   #survivedBytes = Number.POSITIVE_INFINITY;
+  #skipsLeft = 0;
 
   constructor(limitBytes: number, memory: ProcessMemory = ownMemory()) {
     this.#usableBytes = limitBytes * (1 - KERNEL_PART) - KERNEL_BYTES;
@@ -65,7 +69,7 @@ export class MemoryLedger {
     const isDue = managed - this.#survivedBytes >= YOUNG_BYTES;
     if (isDue) this.#memory.collectYoung();
     if (isDue || managed < this.#survivedBytes) this.#survivedBytes = managed;
-    this.makeRoom(0);
+    if (isDue || this.#skipsLeft-- <= 0) this.makeRoom(0);
   }
 
   /** Collects garbage if allocating `bytes` would otherwise leave too little memory. */
@@ -75,7 +79,9 @@ export class MemoryLedger {
     this.#leastManagedBytes = Math.min(this.#leastManagedBytes, managed);
     this.#leastResidentBytes = Math.min(this.#leastResidentBytes, resident);
     this.isScarce = this.#usableBytes - resident < this.#reservedBytes;
-    if (this.#usableBytes - resident >= bytes + this.#spareBytes) return;
+    const surplus = this.#usableBytes - resident - bytes - this.#spareBytes;
+    this.#skipsLeft = Math.min(SKIPS_MAX, Math.floor((surplus - this.#reservedBytes) / SKIP_BYTES));
+    if (surplus >= 0) return;
     // Garbage may reuse memory that `malloc` has kept, and Lua's memory is not managed.
     const growth = Math.max(managed - this.#leastManagedBytes, resident - this.#leastResidentBytes);
     if (growth < GROWTH_BYTES) return;

@@ -4,9 +4,9 @@ import { MemoryLedger } from '../../src/node/memory-ledger.js';
 const MIB = 2 ** 20;
 
 /** A process in a container of 1 GiB. Sizes are in MiB. */
-function processWith(data: number) {
+function processWith(data: number, limit = 1024) {
   const memory = { data, buffers: 0, garbage: 0, collections: 0, minor: 0 };
-  const ledger = new MemoryLedger(1024 * MIB, {
+  const ledger = new MemoryLedger(limit * MIB, {
     residentBytes: () => (memory.data + memory.buffers + memory.garbage) * MIB,
     managedBytes: () => (memory.buffers + memory.garbage) * MIB,
     freeHeapBytes: () => Number.POSITIVE_INFINITY,
@@ -39,6 +39,17 @@ describe('the memory ledger', () => {
       return memory.minor;
     };
     expect([10, 20, 30, 2, 20].map(minorAt)).toEqual([0, 1, 1, 1, 2]);
+  });
+
+  it('reads the resident size less often while gigabytes are free', () => {
+    const { memory, ledger } = processWith(100, 16_384);
+    const checksUntil = (data: number, isScarce: boolean): number => {
+      memory.data = data;
+      let checks = 0;
+      for (; ledger.isScarce !== isScarce && checks < 100; checks++) ledger.check();
+      return checks;
+    };
+    expect([checksUntil(16_000, true), checksUntil(100, false)]).toEqual([10, 1]);
   });
 
   it('reports when the largest command might not fit', () => {
