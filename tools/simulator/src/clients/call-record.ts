@@ -50,6 +50,8 @@ export interface CallRecord extends CallSpec {
   readonly deadlineMs: number;
   /** The highest log index that any replica had applied when the call started. */
   readonly fromIndex: number;
+  /** The same for the shard of the key's hash, which a key group may make another. */
+  readonly hashFromIndex: number;
   /** Infinity while the call is pending. */
   settledMs: number;
   outcome: 'committed' | 'notCommitted' | 'unknown';

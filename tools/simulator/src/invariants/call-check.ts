@@ -24,8 +24,8 @@ const DENIED: ReadonlySet<string> = new Set([
  * Checks one call's result. Call it as soon as the call returns, because it uses the current log
  * index as the end of the call.
  */
-export function checkCall(record: CallRecord, ledger: Ledger): void {
-  if (DENIED.has(record.code)) checkDenied(record, ledger);
+export function checkCall(record: CallRecord, ledger: Ledger, hashLedger: Ledger): void {
+  if (DENIED.has(record.code)) checkDenied(record, ledger, hashLedger);
   if (record.code === CONDITION_FAILED) checkCondition(record, ledger);
   if (record.outcome !== 'committed') return;
   const { kind } = record;
@@ -93,13 +93,14 @@ export function checkNotCommitted(records: readonly CallRecord[], groups: Groups
  * Checks that some access policy denies a call that got a permission error. For a linearizable
  * read, that policy must have been active during the call. For a stale read it may be older,
  * because the replica may lag. For a write it may be older too, because the session may repeat an
- * earlier rejection.
+ * earlier rejection. A shard checks its own copy of the policy before it redirects a call.
  */
-function checkDenied(record: CallRecord, ledger: Ledger): void {
-  const { client, key, kind, isStale, fromIndex } = record;
+function checkDenied(record: CallRecord, ledger: Ledger, hashLedger: Ledger): void {
+  const { client, key, kind, isStale, fromIndex, hashFromIndex } = record;
   const right = opRule(kind).does;
-  const from = right === 'write' || isStale ? 0 : fromIndex;
+  const [from, hashFrom] = right === 'write' || isStale ? [0, 0] : [fromIndex, hashFromIndex];
   if (ledger.access.denied(from, principalOf(client), right, key)) return;
+  if (hashLedger.access.denied(hashFrom, principalOf(client), right, key)) return;
   fail(`no access policy since index ${from} denies this call`, record);
 }
 

@@ -3,7 +3,7 @@
  * 0, the meta group, holds the members and the desired settings and access policy.
  */
 
-import { initialSlots, type SlotMap } from '@cashe/codec';
+import { initialSlots, type SlotMap, slotOfKey } from '@cashe/codec';
 import type { History } from '../checker/history.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
@@ -108,6 +108,11 @@ export class Groups {
   /** The reference history of the shard that initially owns the key. Later splits are ignored. */
   ledgerOf(key: string): Ledger {
     return (this.at(this.#initialSlots[this.initialSlotOf(key)] ?? 0) ?? this.meta).ledger;
+  }
+
+  /** Like `ledgerOf`, for the shard that a client asks first until it knows the key groups. */
+  hashLedgerOf(key: string): Ledger {
+    return (this.at(this.#initialSlots[slotOfKey(key)] ?? 0) ?? this.meta).ledger;
   }
 
   /** Whether the group's settings and access policy match those of the meta group. */
