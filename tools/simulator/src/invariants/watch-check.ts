@@ -4,6 +4,7 @@
  * any order, so within a revision only their sequence numbers (`ordinal`) must increase.
  */
 import type { Change, GroupPosition, WatchPart } from '@cashe/codec';
+import { TRANSACTION_PREFIX } from '../reference/ledger.js';
 import type { Effect } from '../reference/reference-cache.js';
 import { SimulationFailure } from '../run/failure.js';
 
@@ -78,12 +79,14 @@ export class WatchCheck {
 
 /**
  * Drops each write that a later change of the same key and revision supersedes. If the key did not
- * exist before those writes, its removal is dropped too.
+ * exist before those writes, its removal is dropped too. A transaction of the key-value API reports
+ * all its changes, also a write whose key it then evicts.
  */
 function withoutSuperseded(effects: readonly Effect[]): Effect[] {
   const kept = new Set(effects);
   const writes = new Map<string, { readonly effect: Effect; readonly isNew: boolean }>();
   for (const effect of effects) {
+    if (effect.key.startsWith(TRANSACTION_PREFIX)) continue;
     const id = `${effect.revision} ${effect.key}`;
     const write = writes.get(id);
     writes.delete(id);
