@@ -174,7 +174,9 @@ export class NearCache<V> {
     if (change !== undefined) change.revision = Math.max(change.revision, revision);
     const cached = this.#entries.get(key);
     // A read may already have cached this revision or a newer one.
-    if (cached === undefined || cached.revision >= revision) return;
+    if (cached === undefined || cached.revision > revision) return;
+    // A transaction can evict a key in the revision that wrote it.
+    if (cached.revision === revision && event.kind !== 'evict') return;
     const hasValue = event.kind === 'set' && event.type === undefined;
     if (hasValue) this.#store(key, event, realTimers.nowMs());
     else this.#remove(key);
