@@ -12,3 +12,6 @@ tls:
 backup: { enabled: true, existingClaim: backups, keep: 1 }
 redis: { enabled: true }
 networkPolicy: { enabled: true }
+# Six nodes, the control plane and the applications may share two cores.
+config:
+  limits: { call_deadline_ms: 60000 }
