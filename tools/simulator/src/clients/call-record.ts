@@ -50,7 +50,7 @@ export interface CallRecord extends CallSpec {
   readonly deadlineMs: number;
   /** The highest log index that any replica had applied when the call started. */
   readonly fromIndex: number;
-  /** The same for the shard of the key's hash, which a key group may make another. */
+  /** The log index at the call's start in the shard that has the key if groups are ignored. */
   readonly hashFromIndex: number;
   /** Infinity while the call is pending. */
   settledMs: number;
