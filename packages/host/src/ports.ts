@@ -230,8 +230,8 @@ export interface Transport {
     done: (delivered: boolean) => void,
   ): void;
   /**
-   * Forwards a call to the replica's node, which never forwards it again. `done(undefined)` means
-   * that the response was lost.
+   * Forwards a call to the replica's node, which forwards it again only if `Origin.needsRelay` is
+   * set. `done(undefined)` means that the response was lost.
    */
   forward(
     to: ReplicaAddress,

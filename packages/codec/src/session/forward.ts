@@ -53,6 +53,8 @@ export interface Origin {
    * receiver.
    */
   readonly network?: string;
+  /** The forwarding node cannot reach the leader, and asks the receiver to pass the call on. */
+  readonly needsRelay?: boolean;
 }
 
 export interface ForwardedWrite {
@@ -160,6 +162,7 @@ function encodeForwarded(
     writer.string(2, principal);
     writer.string(3, address);
     writeHints(writer, 4, recencyHints);
+    writer.bool(5, origin.needsRelay === true);
   });
 }
 
@@ -208,17 +211,20 @@ function readForwarded<T>(
   let body: T | undefined;
   const recencyHints: Bytes[] = [];
   let [principal, address] = ['', ''];
+  let needsRelay = false;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) body = read(reader);
     else if (tag === 0x12) principal = reader.string();
     else if (tag === 0x1a) address = reader.string();
     else if (tag === 0x22) readHint(reader, recencyHints);
+    else if (tag === 0x28) needsRelay = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
   if (body === undefined) throw new CodecError('a forwarded call has no body');
-  return { body, origin: { principal, address }, recencyHints };
+  const origin = needsRelay ? { principal, address, needsRelay } : { principal, address };
+  return { body, origin, recencyHints };
 }
 
 function readResponseBody(reader: WireReader, tag: number): ForwardResponse | undefined {

@@ -39,6 +39,7 @@ import type { GroupNotice, PeerIntroduction, ReplicaAddress, ReplicaPlace } from
 import { HistoryMonitor } from '../replica/history-monitor.js';
 import type { Replica } from '../replica/replica.js';
 import { byNode, type GroupView, type HelloView, type TopologyView } from '../requests/calls.js';
+import { DETOUR_STEP_MS, Detours } from '../requests/detours.js';
 import { callLeader } from '../requests/leader-calls.js';
 import { Leaderless } from '../requests/leaderless.js';
 import { LeadershipLog } from '../telemetry/leadership-log.js';
@@ -56,6 +57,8 @@ const LEADER_REBALANCE_TICKS = 200;
  * second.
  */
 const LEADER_SILENCE_MS_MAX = 3_000;
+/** A detour to it is looked for sooner. */
+const REPORT_OVERDUE_MS = 1_500;
 /**
  * Interval between checks for a replica that has lost log entries. It is shorter than a heartbeat
  * interval, so the loss is noticed before the leader can repair it.
@@ -78,6 +81,7 @@ export class Cluster {
   readonly #keyLearner: KeyLearner;
   readonly #hellos: HelloCache;
   readonly #rebalancer: LeaderRebalancer;
+  readonly #detours: Detours;
   /**
    * True while this node has joined but has not yet applied the meta group entry that admitted it.
    */
@@ -113,6 +117,12 @@ export class Cluster {
       send: (notice) => ports.transport.send(0, notice),
       onLeader: (group) => this.#onLeader(group),
       onConfiguration: () => ports.calls.topologyListeners.emit(undefined),
+    });
+    this.#detours = new Detours({
+      transport: ports.transport,
+      log: ports.log,
+      others: () => (this.#removed ? [] : this.#peers.otherMetaReplicas()),
+      reachesLeader: (group) => this.#reachesLeader(group),
     });
     this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
     this.#history = new HistoryMonitor(ports.log, (one) => this.#peers.byReplica(one)?.nodeId);
@@ -220,6 +230,8 @@ export class Cluster {
         rolledBack: (group) => this.host.replicas.get(group)?.raft.status().rolledBackVoters ?? [],
         mayView: (origin) => this.#meta().access.mayView(origin),
       }),
+      detours: this.#detours,
+      reachesLeader: (group) => this.#reachesLeader(group),
       hello: () => this.hello(),
       groupsWith: (slot) =>
         groupsWith(this.#meta().store.groups(), this.#groupHeartbeats.groupCount, slot),
@@ -395,6 +407,25 @@ export class Cluster {
     return node === undefined || node.nodeUid === this.#identity.nodeUid ? undefined : address;
   }
 
+  /** A link that drops packets still looks connected for seconds, so silence counts too. */
+  #reachesLeader(group: number): boolean {
+    const here = this.host.replicas.get(group);
+    if (here?.leads) return true;
+    const { config, transport } = this.#ports;
+    const { address } = this.#leadership(group);
+    const node = this.#peers.byReplica(address);
+    if (node === undefined || !transport.isConnected(address)) return false;
+    if (this.host.pauses.isPaused(node.nodeId)) return true;
+    if (here !== undefined && address.group === group) {
+      const { leaderSilentTicks, patienceTicks } = here.raft.status();
+      return leaderSilentTicks <= config.electionTicksMin + patienceTicks;
+    }
+    // A voter that has lost its leader need not wait for the reports to stop.
+    if (here?.raft.hasVote && here.term === this.#groupHeartbeats.of(group)?.term) return false;
+    const reportedMs = this.#groupHeartbeats.of(group)?.receivedMs ?? Number.NEGATIVE_INFINITY;
+    return this.host.pauses.deadlineClockMs() - reportedMs <= REPORT_OVERDUE_MS;
+  }
+
   // ---- events ----
 
   onLeadership(replica: ReplicaView, state: SoftState): void {
@@ -478,6 +509,8 @@ export class Cluster {
     this.#ticks += 1;
     if (this.#ticks % HISTORY_CHECK_TICKS === 0) this.#history.check(this.host.replicas.values());
     if (this.#groupCount > 1) this.#tickGroups();
+    if (this.#ticks % Math.ceil(DETOUR_STEP_MS / this.#ports.config.tickMs) === 0)
+      this.#detours.step();
     if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
     if (this.#ticks % LEADER_REBALANCE_TICKS === 0) this.#rebalancer.evaluate(this.#meta().store);
     const removed = this.#meta().raft.status().removed;

@@ -14,6 +14,7 @@ import {
   type Reply,
   type SpanId,
 } from '@cashe/codec';
+import type { ForwardedCall, ForwardedResponse } from '../ports.js';
 import { BARRIER, rejectedRead } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
 import { decodeCall, decoded, decodeId, encodeCall } from '../transactions/messages.js';
@@ -22,6 +23,7 @@ import type { Calls } from './calls.js';
 
 const LEADERS: Origin = { principal: '', address: 'two-phase commit' };
 const CUT_TIMEOUT_MS = 5_000;
+const PROBE_TIMEOUT_MS = 2_000;
 
 export function isLeaderCall({ principal, address }: Origin): boolean {
   return principal === LEADERS.principal && address === LEADERS.address;
@@ -67,6 +69,17 @@ export function serveLeaderCall(
   const call = decoded(decoded(batch.ops, decode), decodeCall);
   if (call === undefined || !replica.isSettled) respond(undefined);
   else replica.spans.receive(call, nowMs + batch.remainingMs, respond);
+}
+
+/** A call that has no effect, and tests the path to the group's leader. */
+export function leaderProbe(group: number): ForwardedCall {
+  const batch = { ...BARRIER, group, remainingMs: PROBE_TIMEOUT_MS, ops: encode([]) };
+  return { kind: 'read', batch, origin: LEADERS };
+}
+
+/** A leader of any release responds RETRY to a probe, and no other node does. */
+export function isFromLeader(response: ForwardedResponse | undefined): boolean {
+  return response?.kind === 'read' && response.code === Code.RETRY;
 }
 
 function encode(message: Reply): Uint8Array {

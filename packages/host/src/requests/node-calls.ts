@@ -1,7 +1,7 @@
 /**
  * Routes every request that a node accepts: executes it locally if this node leads the group or has
  * a follower that can serve the read, and otherwise forwards it to the leader. A forwarded request
- * is never forwarded again, and only its originator retries it.
+ * is forwarded again only if it is on a detour, and only its originator retries it.
  */
 import {
   type AccessPolicy,
@@ -51,6 +51,7 @@ import { SlotHistory } from '../watch/slot-history.js';
 import { type ControlResult, rejectedWrite } from '../writes/writes.js';
 import { type BackupResult, openBackup } from './backup.js';
 import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
+import type { Detours } from './detours.js';
 import { ExpectedSilence } from './expected-silence.js';
 import { notServed } from './forward-rejections.js';
 import { GroupQuotas } from './group-quotas.js';
@@ -208,13 +209,13 @@ export class NodeCalls implements Calls {
   }
 
   write(batch: WriteBatch, origin: Origin, done: (response: WriteResponse) => void): void {
-    this.#write(batch, origin, 0, pausingIfLarge(this, done));
+    this.#write(batch, origin, 'first', pausingIfLarge(this, done));
   }
 
   #write(
     batch: WriteBatch,
     origin: Origin,
-    hop: number,
+    hop: Hop,
     done: (response: WriteResponse) => void,
   ): void {
     const target = this.#route(batch.group, origin, hop);
@@ -236,7 +237,7 @@ export class NodeCalls implements Calls {
 
   read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void {
     if (this.#isStopped && batch.ownOps) done(rejectedRead(batch, Code.UNAVAILABLE, ''));
-    else if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 0, done);
+    else if (!this.#readAsFollower(batch, origin, done)) this.#read(batch, origin, 'first', done);
   }
 
   /** Returns false if this node has no follower that can serve the read. */
@@ -247,21 +248,18 @@ export class NodeCalls implements Calls {
   ): boolean {
     const replica = this.#cluster?.replicas.get(batch.group);
     if (!replica?.reads.servesAsFollower || batch.consistency === Consistency.STALE) return false;
+    // A follower's request for a read index cannot take a detour.
+    if (this.#cluster?.detours.isTaken(batch.group)) return false;
     const { clock } = this.#ports;
     const context = this.#submitContext(replica);
     return submitRead(replica, context, batch, origin, (response) => {
       const remainingMs = Math.floor(context.nowMs + batch.remainingMs - clock.nowMs());
       if (response.code !== Code.NOT_LEADER || remainingMs <= 0) done(response);
-      else this.#read({ ...batch, remainingMs }, origin, 0, done);
+      else this.#read({ ...batch, remainingMs }, origin, 'first', done);
     });
   }
 
-  #read(
-    batch: ReadBatch,
-    origin: Origin,
-    hop: number,
-    done: (response: ReadResponse) => void,
-  ): void {
+  #read(batch: ReadBatch, origin: Origin, hop: Hop, done: (response: ReadResponse) => void): void {
     const stale = batch.consistency === Consistency.STALE;
     const here = stale ? this.#here(batch.group, origin, hop) : undefined;
     const target = here ?? this.#route(batch.group, origin, hop);
@@ -283,7 +281,7 @@ export class NodeCalls implements Calls {
    * The local replica for a stale read, unless it has not caught up yet and the leader can serve
    * the read.
    */
-  #here(group: number, origin: Origin, hop: number): Target | undefined {
+  #here(group: number, origin: Origin, hop: Hop): Target | undefined {
     const replica = this.#cluster?.replicas.get(group);
     if (replica === undefined) return undefined;
     const hasNoState = replica.ageMs() === undefined;
@@ -292,13 +290,13 @@ export class NodeCalls implements Calls {
   }
 
   open(open: OpenSession, origin: Origin, done: (response: SessionCallResponse) => void): void {
-    this.#open(open, origin, 0, done);
+    this.#open(open, origin, 'first', done);
   }
 
   #open(
     open: OpenSession,
     origin: Origin,
-    hop: number,
+    hop: Hop,
     done: (response: SessionCallResponse) => void,
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + open.remainingMs;
@@ -309,13 +307,13 @@ export class NodeCalls implements Calls {
   }
 
   close(close: CloseSession, origin: Origin, done: (response: SessionCallResponse) => void): void {
-    this.#close(close, origin, 0, done);
+    this.#close(close, origin, 'first', done);
   }
 
   #close(
     close: CloseSession,
     origin: Origin,
-    hop: number,
+    hop: Hop,
     done: (response: SessionCallResponse) => void,
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + CLOSE_MS;
@@ -330,7 +328,7 @@ export class NodeCalls implements Calls {
 
   #sessionControl(
     request: OpenSession | CloseSession,
-    hop: number,
+    hop: Hop,
     call: ForwardedCall,
     done: (response: SessionCallResponse) => void,
     submit: (replica: Replica, result: (result: ControlResult) => void) => void,
@@ -366,7 +364,7 @@ export class NodeCalls implements Calls {
       scheduler,
       isLasting: (code: Code) => this.#isStopped || !this.#isRetryable(code),
       send: (leftMs: number, onResponse: (response: AdminResponse) => void) =>
-        this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, onResponse),
+        this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, 'first', onResponse),
     };
     retryAdminCall(ports, call, { remainingMs, signal }, done);
   }
@@ -378,7 +376,7 @@ export class NodeCalls implements Calls {
     done: (response: BackupResult) => void,
     cut?: SpanId | 'new',
   ): () => void {
-    const target = this.#route(group, origin, 0);
+    const target = this.#route(group, origin, 'first');
     const denied = this.#cluster?.guard.checkNodeAdmin(origin, 'backup');
     const rejected = target.kind === 'rejected' ? target : denied;
     if (rejected !== undefined) done({ ...rejected, kind: 'rejected' });
@@ -417,11 +415,16 @@ export class NodeCalls implements Calls {
     return RETRYABLE.has(code) || (code === Code.UNAVAILABLE && this.#cluster !== undefined);
   }
 
-  #adminOnce(call: AdminCall, requester: Requester, done: (response: AdminResponse) => void): void {
+  #adminOnce(
+    call: AdminCall,
+    requester: Requester,
+    hop: Hop,
+    done: (response: AdminResponse) => void,
+  ): void {
     const target = this.#route(
       groupOfCall(call, this.#cluster),
       requester.origin,
-      0,
+      hop,
       Code.WRONG_GROUP,
     );
     const older = outdatedLeader(call, this.#cluster?.replicas.get(0));
@@ -433,7 +436,7 @@ export class NodeCalls implements Calls {
       this.#executeAdmin(call, requester, done);
     } else {
       const remainingMs = Math.max(0, Math.floor(requester.remainingMs));
-      target.forward({ kind: 'admin', call, ...requester, remainingMs }, (response) => {
+      target.forward({ ...requester, kind: 'admin', call, remainingMs }, (response) => {
         if (response?.kind === 'admin') done(response);
         else done(adminRejection(Code.UNKNOWN_OUTCOME, UNKNOWN, LOST));
       });
@@ -441,8 +444,8 @@ export class NodeCalls implements Calls {
   }
 
   /**
-   * Handles a call forwarded by another node. It is executed here or rejected, never forwarded
-   * again.
+   * Handles a call forwarded by another node. It is executed here or rejected, unless that node asks
+   * for it to be relayed to the leader.
    */
   forwarded(
     call: ForwardedCall,
@@ -457,22 +460,24 @@ export class NodeCalls implements Calls {
       respond(notServed(call, Code.UNAVAILABLE, unknownPeer.message));
       return;
     }
+    const hop = call.origin.needsRelay ? 'relayed' : 'last';
     switch (call.kind) {
       case 'write':
         this.#cluster?.replicas.get(call.batch.group)?.reads.noteHints(call.recencyHints ?? []);
-        this.#write(call.batch, origin, 1, pausingIfLarge(this, respond));
+        this.#write(call.batch, origin, hop, pausingIfLarge(this, respond));
         return;
       case 'read':
-        this.#read(call.batch, origin, 1, respond);
+        this.#read(call.batch, origin, hop, respond);
         return;
       case 'open':
-        this.#open(call.open, origin, 1, respond);
+        this.#open(call.open, origin, hop, respond);
         return;
       case 'close':
-        this.#close(call.close, origin, 1, respond);
+        this.#close(call.close, origin, hop, respond);
         return;
       case 'admin':
-        this.#executeAdmin(call.call, { ...call, origin }, respond);
+        if (hop === 'last') this.#executeAdmin(call.call, { ...call, origin }, respond);
+        else this.#adminOnce(call.call, { ...call, origin }, hop, respond);
     }
   }
 
@@ -535,7 +540,7 @@ export class NodeCalls implements Calls {
    * Decides whether to serve a request locally, forward it or reject it. `unknown` is the error
    * code for a group that this node does not know, perhaps because it has not applied a split yet.
    */
-  #route(group: number, origin: Origin, hop: number, unknown: Code = Code.NOT_LEADER): Target {
+  #route(group: number, origin: Origin, hop: Hop, unknown: Code = Code.NOT_LEADER): Target {
     const cluster = this.#cluster;
     if (cluster === undefined) return noTarget(Code.UNAVAILABLE, NO_CLUSTER);
     if (group >= cluster.groupCount) {
@@ -545,21 +550,30 @@ export class NodeCalls implements Calls {
     const replica = cluster.replicas.get(group);
     if (replica?.leads === true) return { kind: 'local', replica };
     const leader = cluster.leaderOf(group);
-    const { leaderless, transport } = cluster;
-    if (leader === undefined) return noTarget(Code.NOT_LEADER, leaderless.message(group, origin));
-    if (hop > 0) return noTarget(Code.NOT_LEADER, 'this node does not lead the group');
+    const { detours, leaderless } = cluster;
+    const hasDetour = hop === 'first' && detours.isTaken(group);
+    if (leader === undefined && !hasDetour) {
+      return noTarget(Code.NOT_LEADER, leaderless.message(group, origin));
+    }
+    if (hop === 'last' || (hop === 'relayed' && !cluster.reachesLeader(group))) {
+      return noTarget(Code.NOT_LEADER, 'this node does not lead the group');
+    }
     return {
       kind: 'remote',
       forward: (call, done) => {
         const bytes = call.kind === 'write' ? call.batch.ops.length : 0;
         cluster.replicas.get(0)?.commands.makeRoomFor(bytes);
-        transport.forward(leader, call, (response) => {
+        const explain: typeof done = (response) =>
           done(response && leaderless.explained(response, group, origin));
-        });
+        if (hop === 'first') detours.forward(group, leader, call, explain);
+        else cluster.transport.forward(leader as ReplicaAddress, call, explain);
       },
     };
   }
 }
+
+/** A request's place on its way: at the node that accepted it, at a relay, or at its last node. */
+type Hop = 'first' | 'relayed' | 'last';
 
 type Target =
   | { readonly kind: 'rejected'; readonly code: Code; readonly message: string }
@@ -605,6 +619,7 @@ interface ClusterParts {
   readonly guard: AccessGuard;
   readonly transport: Transport;
   readonly leaderless: Leaderless;
+  readonly detours: Detours;
   hello(): HelloView;
   groupsWith(slot: number | undefined): readonly number[];
   /** Blocks automatic splits. `holds` is a bit set of `SplitHold` reasons. */
@@ -613,6 +628,7 @@ interface ClusterParts {
   leaders(): readonly GroupLeader[];
   /** Undefined if no other node is known to lead the group. */
   leaderOf(group: number): ReplicaAddress | undefined;
+  reachesLeader(group: number): boolean;
   serving(): boolean;
   /**
    * Whether the node has joined but not caught up, so that `guard` may have a long-outdated policy.

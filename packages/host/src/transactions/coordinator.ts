@@ -47,9 +47,11 @@ const TIMEOUT_MS_MIN = 500;
 const TIMEOUT_MS_MAX = 8_000;
 /** Transactions that need an unreachable shard are sent back to their clients after this long. */
 const RETRY_MS = 20;
-/** If other writes waited for a span, they get this multiple of its duration for themselves. */
-const REST_FACTOR = 1.5;
-const REST_MS_MAX = 100;
+/**
+ * If other writes waited for a span, they get its duration for themselves, and half of it on top up
+ * to this limit. On a slow link, the time in which messages travel is margin enough.
+ */
+const REST_MARGIN_MS_MAX = 50;
 
 interface Run {
   readonly span: Span;
@@ -315,10 +317,11 @@ export class Coordinator implements SpanRole {
   #end(run: Run): void {
     const { span, startedMs, hasDelayedWrites } = run;
     const nowMs = this.#nowMs;
-    const isQuick = span.voters.length > 0 && nowMs - startedMs < this.#timeoutMs / 4;
+    const durationMs = nowMs - startedMs;
+    const isQuick = span.voters.length > 0 && durationMs < this.#timeoutMs / 4;
     if (isQuick) this.#timeoutMs = Math.max(this.#timeoutMs / 2, TIMEOUT_MS_MIN);
     if (hasDelayedWrites) {
-      this.#restUntilMs = nowMs + Math.min(REST_MS_MAX, REST_FACTOR * (nowMs - startedMs));
+      this.#restUntilMs = nowMs + durationMs + Math.min(durationMs / 2, REST_MARGIN_MS_MAX);
     }
     this.#enter(run, 'finishing');
     this.#run = undefined;

@@ -54,6 +54,10 @@ export class HostCluster {
   readonly #genesis: ReturnType<typeof readGenesis>;
   readonly #configurationOf: (replicaId: ReplicaId) => Configuration;
   readonly #cut = new Set<string>();
+  /** How long a message between two nodes takes. */
+  latencyMs: number = LATENCY_MS;
+  /** Whether a cut link still looks connected, as one that drops packets does at first. */
+  hidesCuts = false;
 
   private constructor(options: HostClusterOptions) {
     const count = options.nodes ?? 3;
@@ -153,7 +157,7 @@ export class HostCluster {
 
   deliver(from: SimNode, to: SimNode | undefined, run: () => void): void {
     if (to === undefined) return;
-    this.time.at(this.time.nowMs + LATENCY_MS, () => {
+    this.time.at(this.time.nowMs + this.latencyMs, () => {
       if (this.connected(from, to)) to.enter(run);
     });
   }

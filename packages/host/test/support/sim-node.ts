@@ -48,6 +48,7 @@ interface Surroundings {
   firstRecords(replicaId: number): Parameters<typeof append>[1][];
   deliver(from: SimNode, to: SimNode | undefined, run: () => void): void;
   connected(from: SimNode, to: SimNode | undefined): boolean;
+  readonly hidesCuts: boolean;
 }
 
 export class SimNode {
@@ -294,7 +295,8 @@ export class SimNode {
     const queue: { group: number; message: PeerMessage }[] = [];
     return {
       setPeers: () => undefined,
-      isConnected: (replica) => this.sim.connected(this, this.sim.nodeOf(replica)),
+      isConnected: (replica) =>
+        this.sim.hidesCuts || this.sim.connected(this, this.sim.nodeOf(replica)),
       send: (group, message) => void queue.push({ group, message }),
       flush: () => {
         for (const { group, message } of queue.splice(0)) {

@@ -234,20 +234,22 @@ describe('a transaction across shards', () => {
     expect(within / across).toBeLessThanOrEqual(3);
   });
 
-  it('leaves a single writer half of its rate', async () => {
+  it.each([1, 50])('leaves a single writer half of its rate at %d ms a hop', async (ms) => {
     const { sim, client, one } = await start();
+    sim.latencyMs = ms;
+    const periodMs = 400 + 100 * ms;
     const repeat = (sender, node, op, counter) =>
       sender.send(node, [op], () =>
         repeat(sender, node, op, Object.assign(counter, { count: counter.count + 1 })),
       );
     const [writes, spans] = [{ count: 0 }, { count: 0 }];
     repeat(one, sim.nodes[1], execute(`INCR {${IN_1}}x`), writes);
-    await sim.time.run(500);
+    await sim.time.run(periodMs);
     const alone = writes.count;
     repeat(client, sim.nodes[0], coordinated(BOTH), spans);
-    await sim.time.run(500);
+    await sim.time.run(periodMs);
     expect(writes.count - alone).toBeGreaterThan(alone / 2);
-    expect(spans.count).toBeGreaterThan(5);
+    expect(spans.count).toBeGreaterThan(ms === 1 ? 5 : 3);
   });
 
   it('is rejected while a member has an older release', async () => {
@@ -255,6 +257,43 @@ describe('a transaction across shards', () => {
     const [, record] = sim.nodes[0].replica.store.nodes();
     Object.assign(record, { formatVersionMax: FeatureFormat.spans - 1 });
     expect(await run(BOTH)).toMatch(/^CROSSSLOT .* upgrade node/);
+  });
+});
+
+describe.each([
+  ['is closed', false],
+  ['drops packets', true],
+])('while the link between the coordinator and a shard %s', (_, hidesCuts) => {
+  it('frees the shard within a second, whichever step the link breaks in', async () => {
+    for (let delayMs = 1; delayMs < 9; delayMs++) {
+      const { sim, two, send, values } = await start();
+      sim.hidesCuts = hidesCuts;
+      send(BOTH);
+      await sim.time.run(delayMs);
+      sim.cut(sim.nodes[0], sim.nodes[2], true);
+      const over = { remainingMs: 1_000 };
+      const { code } = await two.write(sim.nodes[2], [execute(`SET {${IN_2}}x 1`)], over);
+      const [first, second] = await values();
+      expect([delayMs, code, second]).toEqual([delayMs, Code.OK, first]);
+    }
+  });
+
+  it('commits transactions that a node on either side accepts', async () => {
+    const { sim, client, values } = await start();
+    sim.hidesCuts = hidesCuts;
+    sim.cut(sim.nodes[0], sim.nodes[2], true);
+    const commit = async (node) => {
+      for (let tries = 0, over = {}; tries < 20; tries++) {
+        const response = await client.write(node, [coordinated(BOTH)], over);
+        const [reply] = response.code === Code.OK ? repliesOf(response) : [];
+        if (reply !== undefined) return reply;
+        over = response.code === Code.OK ? {} : { sequence: client.sequence };
+        await sim.time.run(50);
+      }
+    };
+    expect(await commit(sim.nodes[0])).toEqual([1, 1]);
+    expect(await commit(sim.nodes[2])).toEqual([2, 2]);
+    expect(await values()).toEqual(['2', '2']);
   });
 });
 

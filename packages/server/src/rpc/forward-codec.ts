@@ -90,10 +90,10 @@ export function decodeAdminCall(bytes: Uint8Array): {
 } {
   const admin = tryDecode(() => ForwardedAdmin.decode(bytes));
   if (admin instanceof CodecError) throw admin;
-  const { transmission, principal, address, remainingMs, kind, callerLeft } = admin;
+  const { transmission, principal, address, remainingMs, kind, callerLeft, needsRelay } = admin;
   if (callerLeft) return { transmission, call: undefined };
   if (kind === undefined) throw new CodecError('the admin request has no kind');
-  const origin = { principal, address };
+  const origin = needsRelay ? { principal, address, needsRelay } : { principal, address };
   return { transmission, call: { kind: 'admin', call: adminCall(kind), origin, remainingMs } };
 }
 

@@ -553,6 +553,8 @@ export interface ForwardedWrite {
   address: string;
   /** As in ReadIndexRequest. They come with the write, so that it does not evict these keys. */
   recencyHints: Uint8Array[];
+  /** The forwarding node cannot reach the leader, and asks the receiver to pass the request on. */
+  needsRelay?: boolean | undefined;
 }
 
 /** ForwardedRead is a read batch and the client's identity. */
@@ -564,6 +566,8 @@ export interface ForwardedRead {
   principal: string;
   /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
+  /** As in ForwardedWrite. */
+  needsRelay?: boolean | undefined;
 }
 
 /** ForwardedOpen is an OpenSession request and the client's identity. */
@@ -575,6 +579,8 @@ export interface ForwardedOpen {
   principal: string;
   /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
+  /** As in ForwardedWrite. */
+  needsRelay?: boolean | undefined;
 }
 
 /** ForwardedClose is a CloseSession request and the client's identity. */
@@ -586,6 +592,8 @@ export interface ForwardedClose {
   principal: string;
   /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
+  /** As in ForwardedWrite. */
+  needsRelay?: boolean | undefined;
 }
 
 /** ForwardedAdmin is an administrative request about members, leadership, access or settings. */
@@ -635,6 +643,8 @@ export interface ForwardedAdmin {
   callerLeft: boolean;
   /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
+  /** As in ForwardedWrite. */
+  needsRelay?: boolean | undefined;
 }
 
 /** ForwardResponse is the response to one forwarded request. */
@@ -5157,7 +5167,7 @@ export const ForwardRequest: MessageFns<ForwardRequest> = {
 };
 
 function createBaseForwardedWrite(): ForwardedWrite {
-  return { batch: undefined, principal: "", address: "", recencyHints: [] };
+  return { batch: undefined, principal: "", address: "", recencyHints: [], needsRelay: undefined };
 }
 
 export const ForwardedWrite: MessageFns<ForwardedWrite> = {
@@ -5173,6 +5183,9 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     }
     for (const v of message.recencyHints) {
       writer.uint32(34).bytes(v!);
+    }
+    if (message.needsRelay !== undefined) {
+      writer.uint32(40).bool(message.needsRelay);
     }
     return writer;
   },
@@ -5222,6 +5235,14 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
             message.recencyHints.push(reader.bytes());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.needsRelay = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5244,6 +5265,11 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
         : globalThis.Array.isArray(object?.recency_hints)
         ? object.recency_hints.map((e: any) => bytesFromBase64(e))
         : [],
+      needsRelay: isSet(object.needsRelay)
+        ? globalThis.Boolean(object.needsRelay)
+        : isSet(object.needs_relay)
+        ? globalThis.Boolean(object.needs_relay)
+        : undefined,
     };
   },
 
@@ -5261,6 +5287,9 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     if (message.recencyHints?.length) {
       obj.recencyHints = message.recencyHints.map((e) => base64FromBytes(e));
     }
+    if (message.needsRelay !== undefined) {
+      obj.needsRelay = message.needsRelay;
+    }
     return obj;
   },
 
@@ -5275,12 +5304,13 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     message.principal = object.principal ?? "";
     message.address = object.address ?? "";
     message.recencyHints = object.recencyHints?.map((e) => e) || [];
+    message.needsRelay = object.needsRelay ?? undefined;
     return message;
   },
 };
 
 function createBaseForwardedRead(): ForwardedRead {
-  return { batch: undefined, principal: "", address: "" };
+  return { batch: undefined, principal: "", address: "", needsRelay: undefined };
 }
 
 export const ForwardedRead: MessageFns<ForwardedRead> = {
@@ -5293,6 +5323,9 @@ export const ForwardedRead: MessageFns<ForwardedRead> = {
     }
     if (message.address !== "") {
       writer.uint32(26).string(message.address);
+    }
+    if (message.needsRelay !== undefined) {
+      writer.uint32(40).bool(message.needsRelay);
     }
     return writer;
   },
@@ -5334,6 +5367,14 @@ export const ForwardedRead: MessageFns<ForwardedRead> = {
             message.address = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.needsRelay = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5351,6 +5392,11 @@ export const ForwardedRead: MessageFns<ForwardedRead> = {
       batch: isSet(object.batch) ? ReadBatch.fromJSON(object.batch) : undefined,
       principal: isSet(object.principal) ? globalThis.String(object.principal) : "",
       address: isSet(object.address) ? globalThis.String(object.address) : "",
+      needsRelay: isSet(object.needsRelay)
+        ? globalThis.Boolean(object.needsRelay)
+        : isSet(object.needs_relay)
+        ? globalThis.Boolean(object.needs_relay)
+        : undefined,
     };
   },
 
@@ -5365,6 +5411,9 @@ export const ForwardedRead: MessageFns<ForwardedRead> = {
     if (message.address !== "") {
       obj.address = message.address;
     }
+    if (message.needsRelay !== undefined) {
+      obj.needsRelay = message.needsRelay;
+    }
     return obj;
   },
 
@@ -5378,12 +5427,13 @@ export const ForwardedRead: MessageFns<ForwardedRead> = {
       : undefined;
     message.principal = object.principal ?? "";
     message.address = object.address ?? "";
+    message.needsRelay = object.needsRelay ?? undefined;
     return message;
   },
 };
 
 function createBaseForwardedOpen(): ForwardedOpen {
-  return { open: undefined, principal: "", address: "" };
+  return { open: undefined, principal: "", address: "", needsRelay: undefined };
 }
 
 export const ForwardedOpen: MessageFns<ForwardedOpen> = {
@@ -5396,6 +5446,9 @@ export const ForwardedOpen: MessageFns<ForwardedOpen> = {
     }
     if (message.address !== "") {
       writer.uint32(26).string(message.address);
+    }
+    if (message.needsRelay !== undefined) {
+      writer.uint32(40).bool(message.needsRelay);
     }
     return writer;
   },
@@ -5437,6 +5490,14 @@ export const ForwardedOpen: MessageFns<ForwardedOpen> = {
             message.address = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.needsRelay = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5454,6 +5515,11 @@ export const ForwardedOpen: MessageFns<ForwardedOpen> = {
       open: isSet(object.open) ? OpenSession.fromJSON(object.open) : undefined,
       principal: isSet(object.principal) ? globalThis.String(object.principal) : "",
       address: isSet(object.address) ? globalThis.String(object.address) : "",
+      needsRelay: isSet(object.needsRelay)
+        ? globalThis.Boolean(object.needsRelay)
+        : isSet(object.needs_relay)
+        ? globalThis.Boolean(object.needs_relay)
+        : undefined,
     };
   },
 
@@ -5468,6 +5534,9 @@ export const ForwardedOpen: MessageFns<ForwardedOpen> = {
     if (message.address !== "") {
       obj.address = message.address;
     }
+    if (message.needsRelay !== undefined) {
+      obj.needsRelay = message.needsRelay;
+    }
     return obj;
   },
 
@@ -5481,12 +5550,13 @@ export const ForwardedOpen: MessageFns<ForwardedOpen> = {
       : undefined;
     message.principal = object.principal ?? "";
     message.address = object.address ?? "";
+    message.needsRelay = object.needsRelay ?? undefined;
     return message;
   },
 };
 
 function createBaseForwardedClose(): ForwardedClose {
-  return { close: undefined, principal: "", address: "" };
+  return { close: undefined, principal: "", address: "", needsRelay: undefined };
 }
 
 export const ForwardedClose: MessageFns<ForwardedClose> = {
@@ -5499,6 +5569,9 @@ export const ForwardedClose: MessageFns<ForwardedClose> = {
     }
     if (message.address !== "") {
       writer.uint32(26).string(message.address);
+    }
+    if (message.needsRelay !== undefined) {
+      writer.uint32(40).bool(message.needsRelay);
     }
     return writer;
   },
@@ -5540,6 +5613,14 @@ export const ForwardedClose: MessageFns<ForwardedClose> = {
             message.address = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.needsRelay = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5557,6 +5638,11 @@ export const ForwardedClose: MessageFns<ForwardedClose> = {
       close: isSet(object.close) ? CloseSession.fromJSON(object.close) : undefined,
       principal: isSet(object.principal) ? globalThis.String(object.principal) : "",
       address: isSet(object.address) ? globalThis.String(object.address) : "",
+      needsRelay: isSet(object.needsRelay)
+        ? globalThis.Boolean(object.needsRelay)
+        : isSet(object.needs_relay)
+        ? globalThis.Boolean(object.needs_relay)
+        : undefined,
     };
   },
 
@@ -5571,6 +5657,9 @@ export const ForwardedClose: MessageFns<ForwardedClose> = {
     if (message.address !== "") {
       obj.address = message.address;
     }
+    if (message.needsRelay !== undefined) {
+      obj.needsRelay = message.needsRelay;
+    }
     return obj;
   },
 
@@ -5584,12 +5673,21 @@ export const ForwardedClose: MessageFns<ForwardedClose> = {
       : undefined;
     message.principal = object.principal ?? "";
     message.address = object.address ?? "";
+    message.needsRelay = object.needsRelay ?? undefined;
     return message;
   },
 };
 
 function createBaseForwardedAdmin(): ForwardedAdmin {
-  return { transmission: 0, principal: "", remainingMs: 0, kind: undefined, callerLeft: false, address: "" };
+  return {
+    transmission: 0,
+    principal: "",
+    remainingMs: 0,
+    kind: undefined,
+    callerLeft: false,
+    address: "",
+    needsRelay: undefined,
+  };
 }
 
 export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
@@ -5661,6 +5759,9 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
     }
     if (message.address !== "") {
       writer.uint32(98).string(message.address);
+    }
+    if (message.needsRelay !== undefined) {
+      writer.uint32(152).bool(message.needsRelay);
     }
     return writer;
   },
@@ -5857,6 +5958,14 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
             message.address = reader.string();
             continue;
           }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.needsRelay = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5953,6 +6062,11 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
         ? globalThis.Boolean(object.caller_left)
         : false,
       address: isSet(object.address) ? globalThis.String(object.address) : "",
+      needsRelay: isSet(object.needsRelay)
+        ? globalThis.Boolean(object.needsRelay)
+        : isSet(object.needs_relay)
+        ? globalThis.Boolean(object.needs_relay)
+        : undefined,
     };
   },
 
@@ -6007,6 +6121,9 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
     }
     if (message.address !== "") {
       obj.address = message.address;
+    }
+    if (message.needsRelay !== undefined) {
+      obj.needsRelay = message.needsRelay;
     }
     return obj;
   },
@@ -6128,6 +6245,7 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
     }
     message.callerLeft = object.callerLeft ?? false;
     message.address = object.address ?? "";
+    message.needsRelay = object.needsRelay ?? undefined;
     return message;
   },
 };

@@ -93,8 +93,8 @@ export const RaftService = {
     responseDeserialize: (value: Buffer): TimeoutNowResponse => TimeoutNowResponse.decode(value),
   },
   /**
-   * Forward carries client requests from the node that received them to the leader. They are never
-   * forwarded again.
+   * Forward carries client requests from the node that received them to the leader. They are
+   * forwarded again only if they set `needs_relay`.
    */
   forward: {
     path: "/cashe.raft.v1.Raft/Forward" as const,
@@ -176,8 +176,8 @@ export interface RaftServer extends UntypedServiceImplementation {
   /** TimeoutNow asks a follower to campaign at once (thesis section 3.10). */
   timeoutNow: handleUnaryCall<TimeoutNowRequest, TimeoutNowResponse>;
   /**
-   * Forward carries client requests from the node that received them to the leader. They are never
-   * forwarded again.
+   * Forward carries client requests from the node that received them to the leader. They are
+   * forwarded again only if they set `needs_relay`.
    */
   forward: handleBidiStreamingCall<ForwardRequest, ForwardResponse>;
   /**
@@ -259,8 +259,8 @@ export interface RaftClient extends Client {
     callback: (error: ServiceError | null, response: TimeoutNowResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Forward carries client requests from the node that received them to the leader. They are never
-   * forwarded again.
+   * Forward carries client requests from the node that received them to the leader. They are
+   * forwarded again only if they set `needs_relay`.
    */
   forward(): ClientDuplexStream<ForwardRequest, ForwardResponse>;
   forward(options: Partial<CallOptions>): ClientDuplexStream<ForwardRequest, ForwardResponse>;
