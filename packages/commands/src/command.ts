@@ -196,6 +196,8 @@ export interface CommandContext {
 export interface CallOptions {
   readonly protocol: Protocol;
   readonly isReadOnly: boolean;
+  /** The call is not a script's, so MONITOR does not show it. */
+  readonly isInternal?: boolean;
 }
 
 /**

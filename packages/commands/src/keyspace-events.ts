@@ -44,6 +44,7 @@ export function publishesEvents(flags: number): boolean {
 }
 
 export function messagesOf(publication: Publication, flags: number): readonly ChannelMessage[] {
+  if (publication.kind === 'call') return [];
   if (publication.kind === 'message') {
     const { channel, message, isSharded } = publication;
     return [{ channel, message, isSharded, key: undefined }];

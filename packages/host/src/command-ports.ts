@@ -2,13 +2,14 @@
  * The node's Lua engine and pub/sub service, for Redis commands. If either is absent, the commands
  * that need it are unavailable.
  */
-import type { Bytes } from '@cashe/codec';
+import type { Bytes, CommandArgs, Origin } from '@cashe/codec';
 import type { Publication, ScriptEngine } from '@cashe/commands';
 import type { KeyEvent } from '@cashe/store';
 
 export interface CommandPorts {
   readonly scripts?: ScriptEngine | undefined;
   readonly pubsub?: PubSubPort | undefined;
+  readonly commandLog?: CommandLogPort | undefined;
   /** How much more memory the process can safely use. A long command stops when it is used up. */
   readonly freeBytes?: (() => number) | undefined;
   /**
@@ -16,6 +17,16 @@ export interface CommandPorts {
    * the steps that copy a large payload, where no timer can run.
    */
   readonly makeRoom?: ((bytes: number) => void) | undefined;
+}
+
+/** Receives what only the node that evaluates a command knows, for SLOWLOG and MONITOR. */
+export interface CommandLogPort {
+  /** Set while a client of any node runs MONITOR. Formats a command that a script calls. */
+  readonly describeCall: ((database: number, args: CommandArgs) => Bytes) | undefined;
+  /** Receives a line from `describeCall` once its script has taken effect. */
+  called(line: Bytes): void;
+  /** A command has ended. Those that take less than about a millisecond may not be reported. */
+  ran(args: CommandArgs, durationMs: number, origin: Origin): void;
 }
 
 /**

@@ -1,5 +1,12 @@
 /** What the evaluator needs from the node and from the caller. */
-import { type Bytes, type KeyGroups, type KeyView, LARGE_FORMAT, type UsedKey } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandArgs,
+  type KeyGroups,
+  type KeyView,
+  LARGE_FORMAT,
+  type UsedKey,
+} from '@cashe/codec';
 import type { EventClass } from '../command.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 
@@ -35,6 +42,8 @@ export interface Environment {
   readonly backlog: Backlog;
   /** Whether keyspace events are collected. */
   readonly wantsEvents: boolean;
+  /** Set while a client runs MONITOR. Returns the line for a command that a script calls. */
+  readonly describeCall?: ((database: number, args: CommandArgs) => Bytes) | undefined;
   /** Returns the id of a member that cannot apply the log format, if there is one. */
   readonly outdatedMember?: (format: number) => string | undefined;
   /** Counts the subscriptions that a message to the channel would reach. */
@@ -77,9 +86,10 @@ export interface Authorizer {
 }
 
 /**
- * A message or keyspace event to send to subscribers once its command's log entry has committed.
+ * A message, keyspace event or line of MONITOR, to send once its command's log entry has committed.
  */
 export type Publication =
+  | { readonly kind: 'call'; readonly line: Bytes }
   | {
       readonly kind: 'message';
       readonly channel: Bytes;

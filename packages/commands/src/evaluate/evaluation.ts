@@ -48,7 +48,7 @@ import type { KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
 import { ownedBounds } from './owned-slots.js';
 import { reserveCommand, takes } from './taking.js';
-import { shortLimit, type WorkLimit } from './work-limit.js';
+import { NeedsLongRun, shortLimit, type WorkLimit } from './work-limit.js';
 
 export interface RequestContext {
   /** Undefined if the caller may do everything. */
@@ -70,6 +70,9 @@ export interface KeyChange {
 
 /** Ends a unit whose writes are already more than it may have. */
 export class OutputTooLarge {}
+
+/** MONITOR shows this much of the calls of one unit's scripts. They are held until it commits. */
+const SHOWN_BYTES_MAX = 16 * 1024 * 1024;
 
 export class Evaluation implements CommandContext, KeyspaceUser {
   readonly environment: Environment;
@@ -99,6 +102,9 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** `stepsUsed` when the current unit began, and the value at which it is checked next. */
   #firstStep = 0;
   #checkStep = 0;
+  /** When the running command was first checked. Most end before that, and are never timed. */
+  #checkedMs: number | undefined;
+  #shownBytes = 0;
   readonly #keys: KeyScope;
   /**
    * The caller runs this command or transaction on every shard, so commands that cover a whole
@@ -168,6 +174,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#unit = unit;
     this.hasTaken = false;
     this.isRestoring = false;
+    this.#shownBytes = 0;
     this.#firstEffect = this.overlay.effects.length;
     this.#firstStep = ++this.stepsUsed;
     this.#checkStep = this.#firstStep + STEPS_PER_CHECK;
@@ -226,7 +233,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   }
 
   #isCurrent({ key, group, consumer, id, deliveries }: Delivery): boolean {
-    const options = { protocol: this.protocol, isReadOnly: true };
+    const options = { protocol: this.protocol, isReadOnly: true, isInternal: true };
     const listed = this.call(['xpending', key, group, id, id, '1', consumer], options);
     const [entry = null] = isArrayReply(listed) ? listed : [];
     return isArrayReply(entry) && String(entry[3]) === deliveries;
@@ -251,7 +258,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return !value?.hasExpiredFields && (value === undefined) === (token[space + 1] === '0');
   }
 
-  call(args: CommandArgs, { protocol, isReadOnly }: CallOptions, isProtected = false): Reply {
+  call(args: CommandArgs, options: CallOptions, isProtected = false): Reply {
+    const { protocol, isReadOnly } = options;
     if (commandNamed(args[0] ?? '') === undefined) {
       return errorReply('ERR Unknown Redis command called from script');
     }
@@ -268,6 +276,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       this.charge(STEPS_PER_COMMAND);
       return errorReply('ERR Script attempted to access a non local key in a cluster node');
     }
+    if (this.environment.describeCall !== undefined && !options.isInternal) this.#show(args);
     const outer = this.protocol;
     this.#isPerShard = false;
     this.protocol = protocol;
@@ -276,6 +285,16 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     } finally {
       this.protocol = outer;
     }
+  }
+
+  #show(args: CommandArgs): void {
+    if (this.#shownBytes > SHOWN_BYTES_MAX) return;
+    const describe = this.environment.describeCall!;
+    let line = describe(this.keyspace.index, args);
+    this.#shownBytes += line.length;
+    if (this.#shownBytes > SHOWN_BYTES_MAX)
+      line = describe(this.keyspace.index, ['... (more calls)']);
+    this.overlay.publish({ kind: 'call', line });
   }
 
   #run(command: Command, args: CommandArgs, isReadOnly: boolean): Reply {
@@ -287,6 +306,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (this.environment.wantsEvents && !this.#isReading) {
       this.#absent = new Set(keysOf(command, args).filter((key) => !this.#exists(key)));
     }
+    const scriptCheckedMs = this.#checkedMs;
+    this.#checkedMs = undefined;
     try {
       const reply = command.run(this, args);
       if (this.#edited.length > 0) this.#finishCollections();
@@ -298,10 +319,15 @@ export class Evaluation implements CommandContext, KeyspaceUser {
       }
       return reply;
     } catch (error) {
+      // The command is timed when it runs again.
+      if (error instanceof NeedsLongRun) this.#checkedMs = undefined;
       if (!(error instanceof CommandError)) throw error;
       this.#edited.length = 0;
       this.overlay.rollBack(savepoint);
       return errorReply(error.message);
+    } finally {
+      if (this.#checkedMs !== undefined) this.#limit.ran?.(args, this.#checkedMs);
+      this.#checkedMs = scriptCheckedMs ?? this.#checkedMs;
     }
   }
 
@@ -432,6 +458,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   #check(pendingSteps: number): void {
     const steps = this.stepsUsed + pendingSteps;
+    this.#checkedMs ??= this.#limit.nowMs?.();
     if (this.overlay.outputBytes > this.outputBytesMax) throw new OutputTooLarge();
     this.#limit.check(this.#unit as CommandUnit, steps - this.#firstStep, pendingSteps);
     this.#checkStep = steps + STEPS_PER_CHECK;

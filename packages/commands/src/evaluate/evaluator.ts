@@ -204,6 +204,11 @@ export class Evaluator {
     };
   }
 
+  /** Removes and returns the publications, for requests that have no log entry. */
+  takePublications(): Publication[] {
+    return this.#overlay.publications.splice(0);
+  }
+
   savepoint(): Savepoint {
     return this.#overlay.savepoint();
   }

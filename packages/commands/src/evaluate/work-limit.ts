@@ -1,5 +1,5 @@
 /** Limits on the work of one unit: a command, transaction or script. */
-import type { Bytes, CommandRequest, CommandUnit } from '@cashe/codec';
+import type { Bytes, CommandArgs, CommandRequest, CommandUnit } from '@cashe/codec';
 import { LimitError } from '../errors.js';
 import { STEPS_MAX, STEPS_PER_MS, STEPS_PER_MS_MAX } from '../limits.js';
 
@@ -16,6 +16,10 @@ export interface WorkLimit {
   beforeStall?(): void;
   /** Called when a unit that was checked has run to its end. */
   finished?(): void;
+  /** The clock for `ran`. */
+  nowMs?(): number;
+  /** Called at the end of each command that was checked, with the time of its first check. */
+  ran?(args: CommandArgs, sinceMs: number): void;
 }
 
 /** Leaves a unit and those after it without replies, so that it can run again with more time. */

@@ -83,8 +83,15 @@ export class Queries {
     if (isStuck && this.#longRun === undefined) this.needsLongRun = true;
     this.#commands.makeRoomFor(evaluated.bytes);
     this.#commands.evaluated(request, evaluated.replies.length);
+    if (this.#evaluator.publications.length > 0) this.#showCalls();
     if (!usesVersions(request) || this.metUnloggedExpiry) return evaluated;
     return this.#commands.versions.serve(request, evaluated, this.#commands.nowMs());
+  }
+
+  /** Sends MONITOR the calls of read-only scripts, unless the read will be evaluated again. */
+  #showCalls(): void {
+    const calls = this.#evaluator.takePublications().filter(({ kind }) => kind === 'call');
+    if (!this.needsLongRun && !this.metUnloggedExpiry) this.#commands.publish(calls);
   }
 
   /** Serves a `query` op. If its request was not encoded, neither is its result. */

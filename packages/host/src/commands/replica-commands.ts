@@ -136,7 +136,7 @@ export class ReplicaCommands {
 
   evaluatorOf(view: KeyView, isSpan = false): Evaluator {
     const { group, store } = this.#replica;
-    const { pubsub, scripts } = this.#context.commands;
+    const { commandLog, pubsub, scripts } = this.#context.commands;
     const { defaultTtlMs, valueBytesMax, splitHolds, autoSplit } = store.settings();
     const { map } = store.slots.state;
     // A span relies on the slots of its parts to tell which depend on each other.
@@ -159,6 +159,7 @@ export class ReplicaCommands {
       watches: this.#watches,
       backlog: this.#backlog,
       wantsEvents: pubsub?.wantsEvents === true,
+      describeCall: commandLog?.describeCall,
       outdatedMember: this.#outdatedMember,
       subscribers: this.#subscribers,
       random: this.#context.random,
@@ -208,7 +209,9 @@ export class ReplicaCommands {
    * entry.
    */
   publish(publications: readonly Publication[]): void {
-    this.#context.commands.pubsub?.publish(publications);
+    const { commandLog, pubsub } = this.#context.commands;
+    for (const one of publications) if (one.kind === 'call') commandLog?.called(one.line);
+    pubsub?.publish(publications);
   }
 
   /** Reports that entries with messages or keyspace events may commit without being published. */

@@ -216,7 +216,9 @@ export class Round {
       writes: this.#writes,
       control: undefined,
       onAccepted: publications.length === 0 ? undefined : () => commands.publish(publications),
-      onAbandoned: publications.length === 0 ? undefined : commands.reportGap,
+      onAbandoned: publications.some(({ kind }) => kind !== 'call')
+        ? commands.reportGap
+        : undefined,
       isEarly: this.#early !== undefined,
       unlogged: this.#unlogged.length === 0 ? undefined : this.#unlogged,
     };

@@ -1,5 +1,11 @@
 /** Limits the work of each command, transaction or script in one batch. */
-import { type CommandRequest, type CommandUnit, FeatureFormat, type Origin } from '@cashe/codec';
+import {
+  type CommandArgs,
+  type CommandRequest,
+  type CommandUnit,
+  FeatureFormat,
+  type Origin,
+} from '@cashe/codec';
 import {
   exceedsTime,
   LimitError,
@@ -89,6 +95,17 @@ export class UnitLimit implements WorkLimit {
     if (this.#run !== undefined && this.#run.unit === this.#attempt?.unit) {
       this.#run.hasFinished = true;
     }
+  }
+
+  nowMs(): number {
+    return this.#context.clock.nowMs();
+  }
+
+  ran(args: CommandArgs, sinceMs: number): void {
+    const durationMs = this.nowMs() - sinceMs;
+    const run = this.#run;
+    if (run?.unit !== undefined && run.unit === this.#attempt?.unit) run.ran(args, durationMs);
+    this.#context.commands.commandLog?.ran(args, durationMs, this.#origin);
   }
 
   #olderMember(): NodeRecord | undefined {

@@ -3,7 +3,7 @@
  * again in an announced pause: one at a time, with a rest in between in which the node serves other
  * requests. See docs/internals/commands.md#long-commands.
  */
-import { type CommandUnit, type Origin, transferMs } from '@cashe/codec';
+import { type CommandArgs, type CommandUnit, type Origin, transferMs } from '@cashe/codec';
 import { exceedsTime, LimitError, overTime } from '@cashe/commands';
 import { callerName } from '../access/quotas.js';
 import type { Clock } from '../ports.js';
@@ -75,6 +75,8 @@ export class LongRun {
   hasFinished = false;
   /** The pause has ended, so no unit may use the run any more. */
   isOver = false;
+  /** The unit's slowest command so far. */
+  slowest: { readonly args: CommandArgs; readonly durationMs: number } | undefined;
   readonly #limitMs: number;
   readonly #freeBytes: () => number;
   #freeBytesMin: number | undefined;
@@ -91,6 +93,11 @@ export class LongRun {
 
   isFreeFor(signature: number): boolean {
     return this.isFree && (this.reservedFor ?? signature) === signature;
+  }
+
+  /** A script ends after the commands that it calls, and replaces them. */
+  ran(args: CommandArgs, durationMs: number): void {
+    if (durationMs >= (this.slowest?.durationMs ?? 0)) this.slowest = { args, durationMs };
   }
 
   /** Throws a LimitError if the unit has reached the time limit or is about to exhaust memory. */
@@ -189,8 +196,8 @@ export class LongRuns {
     if (hasFinished && this.#ranMs >= LONG_MS_MIN) this.longUnits.add(sender.signature);
     else this.longUnits.delete(sender.signature);
     // A command that runs on every shard is preceded by `cashe.shard`.
-    const args = run.unit?.commands.find(([name]) => name !== 'cashe.shard') ?? [];
-    return { origin: sender.origin, args, hasFinished };
+    const first = run.unit?.commands.find(([name]) => name !== 'cashe.shard') ?? [];
+    return { origin: sender.origin, args: run.slowest?.args ?? first, hasFinished };
   }
 
   #rest(ranMs: number, hasFinished: boolean): void {

@@ -30,7 +30,7 @@ export interface Pause {
   /** The Unix time at which it began, in ms. */
   readonly wallMs: number;
   readonly durationMs: number;
-  /** The command that ran long in it. For a transaction, its first command. */
+  /** The command that ran long in it. For a transaction, its slowest command. */
   readonly command?: LongCommand | undefined;
 }
 

@@ -8,8 +8,10 @@ import { defaultBytesMax, type NodeMemory, nodeMemory, raisedBytesMax } from '..
 import type { NodeOptions } from '../config/options.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
+import { defaultRedisLimits } from '../frontends/redis/limits.js';
 import { ChangedKeys } from '../frontends/shared/changed-keys/changed-keys.js';
 import { changedKeysPoll } from '../frontends/shared/changed-keys/poll.js';
+import { CommandLog } from '../frontends/shared/command-log/command-log.js';
 import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
@@ -64,6 +66,7 @@ export class NodeServices {
   readonly pubsub: PubSub;
   readonly subscriptions: Subscriptions;
   readonly scripts: LuaEngine;
+  readonly commandLog: CommandLog;
   readonly addresses: AddressBook;
   readonly genesisTerms: GenesisTerms;
   readonly introductions: Introductions;
@@ -170,7 +173,9 @@ export class NodeServices {
     this.grpc = new GrpcServer({ ...served, configuration, log, tls });
     this.scripts = createScriptEngine(log, memory.bytes, this.pubsub, () => this.redis);
     const scripts = new ScriptReadiness({ calls: this.calls, relay, log, engine: this.scripts });
-    this.transport.serveRelayed(scripts.serving(this.grpc.serveRelayed));
+    const slowMs = tuning.redis?.slowMs ?? defaultRedisLimits.slowMs;
+    this.commandLog = new CommandLog({ calls: this.calls, relay, slowMs });
+    this.transport.serveRelayed(this.commandLog.serving(scripts.serving(this.grpc.serveRelayed)));
     this.introductions = new Introductions(this.addresses);
     this.transport.serveIntroductions(this.introductions);
   }
@@ -218,6 +223,7 @@ export class NodeServices {
       material: this.material,
       pubsub: this.pubsub,
       changedKeys: this.#changedKeys,
+      commandLog: this.commandLog,
       portLimits: this.#limits,
       tuning,
     });

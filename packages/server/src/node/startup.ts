@@ -143,6 +143,7 @@ export class Startup {
       commands: {
         pubsub: this.#node.pubsub,
         scripts: this.#node.scripts,
+        commandLog: this.#node.commandLog,
         freeBytes: () => ledger.freeBytes(),
         makeRoom: (bytes) => ledger.makeRoom(bytes),
       },

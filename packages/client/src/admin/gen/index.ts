@@ -30,6 +30,7 @@ export {
   type Limits,
   type CacheSettings,
   type StepProgress,
+  type NodeHealth,
   type GetOverviewRequest,
   type GetOverviewResponse,
   type MoveProgress,

@@ -162,6 +162,8 @@ export interface StatusResponse {
   suggestedBytesMax?: number | undefined;
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
+  /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
+  health?: NodeHealth | undefined;
 }
 
 /** GroupStatus describes one replica. */
@@ -386,6 +388,16 @@ export interface StepProgress {
   percent?: number | undefined;
   /** Estimated time until the step ends; absent if there is no estimate yet. */
   remainingMs?: number | undefined;
+}
+
+/** NodeHealth describes the faults of one node. The texts are meant for people. */
+export interface NodeHealth {
+  /** Why /readyz fails; empty if the node is ready. */
+  problems: string[];
+  /** Faults that leave the node ready, such as a stopped replica or a cache that is full. */
+  warnings: string[];
+  /** The ids of the members to which the node has no connection. */
+  unreachableMembers: string[];
 }
 
 /** GetOverviewRequest selects the details of an overview. */

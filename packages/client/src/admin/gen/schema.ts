@@ -23,6 +23,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":14,"name":"redisAddress","kind":"string"},
     {"number":20,"name":"suggestedBytesMax","kind":"uint64","isOptional":true},
     {"number":25,"name":"steps","kind":"message","message":"StepProgress","isRepeated":true},
+    {"number":30,"name":"health","kind":"message","message":"NodeHealth","isOptional":true},
   ],
   GroupStatus: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -108,6 +109,11 @@ export const messageSchemas: MessageSchemas = {
     {"number":2,"name":"step","kind":"string"},
     {"number":3,"name":"percent","kind":"uint32","isOptional":true},
     {"number":4,"name":"remainingMs","kind":"uint64","isOptional":true},
+  ],
+  NodeHealth: [
+    {"number":1,"name":"problems","kind":"string","isRepeated":true},
+    {"number":2,"name":"warnings","kind":"string","isRepeated":true},
+    {"number":3,"name":"unreachableMembers","kind":"string","isRepeated":true},
   ],
   GetOverviewRequest: [
     {"number":1,"name":"historySeconds","kind":"uint32"},

@@ -425,7 +425,9 @@ export class Connection implements Client, PipelineOwner {
     return `ERR Can't execute '${name}': only ${allowed} are allowed in this context`;
   }
 
-  #queue(transaction: Transaction, { command, local }: Route<Connection>, args: CommandArgs): void {
+  #queue(transaction: Transaction, route: Route<Connection>, args: CommandArgs): void {
+    const { command, local } = route;
+    transaction.unit?.sharesLatency(route.statistics);
     const error =
       command === undefined && local?.inTransaction !== 'queue'
         ? 'ERR Command not allowed inside a transaction'
@@ -440,7 +442,10 @@ export class Connection implements Client, PipelineOwner {
     const statistics = this.#running;
     const startedMs = realClock.nowMs();
     this.call(local, args, this.#onLocalReply);
-    if (statistics !== undefined) statistics.totalMs += realClock.nowMs() - startedMs;
+    if (statistics === undefined) return;
+    const durationMs = realClock.nowMs() - startedMs;
+    statistics.totalMs += durationMs;
+    if (local.name !== 'exec') statistics.addLatency(durationMs);
   }
 
   readonly #onLocalReply = (replies: Bytes): void => {

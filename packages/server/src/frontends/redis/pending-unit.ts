@@ -38,6 +38,8 @@ export class PendingUnit implements CommandUnit {
   done: ((reply: Bytes) => void) | undefined = undefined;
   /** The counters of the client's command that this unit completes, if it has no `done`. */
   statistics: CommandStatistics | undefined = undefined;
+  /** The counters of a transaction's commands and of its EXEC, which share its latency. */
+  queued: CommandStatistics[] | undefined = undefined;
   /** Replies to later commands that this node ran itself. They are sent after this reply. */
   after: Bytes = '';
   /** A request that it shares with others cannot finish the unit, so the driver runs it. */
@@ -65,6 +67,11 @@ export class PendingUnit implements CommandUnit {
     const sent = command.group === 'scripting' ? this.#byDigest(command, args, cache) : args;
     this.commands = pushed(this.commands, sent);
     this.bytes += COMMAND_BYTES + bytesOf(sent);
+  }
+
+  sharesLatency(statistics: CommandStatistics): void {
+    this.queued ??= [];
+    this.queued.push(statistics);
   }
 
   watch(tokens: readonly Bytes[], firstKey: Bytes | undefined): void {

@@ -182,7 +182,7 @@ export class Pipeline implements RequestListener {
   }
 
   #report(code: string): number {
-    return reportRequest(this.#owner, this.#sender, this.#units[0]!, code);
+    return reportRequest(this.#owner, this.#sender, this.#units, this.#sentCount, code);
   }
 
   /** Ends the request. Its oldest units get the replies, and the others stay in the queue. */
@@ -197,7 +197,7 @@ export class Pipeline implements RequestListener {
     for (let at = 0; at < replies.length; at++) {
       const unit = units[at]!;
       this.heldBytes -= unit.heldBytes;
-      reportReply(owner, unit, replies[at]!, durationMs / replies.length);
+      reportReply(owner, unit, replies[at]!, durationMs, replies.length);
       if (unit.done === undefined) owner.write(replies[at]! + unit.after);
       else unit.done(replies[at]!);
       owner.tracking?.replied(unit);

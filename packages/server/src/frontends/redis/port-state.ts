@@ -16,6 +16,7 @@ import type { HostPort } from '../../net/address.js';
 import { realClock } from '../../system/real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
 import type { ChangedKeys } from '../shared/changed-keys/changed-keys.js';
+import type { CommandLog } from '../shared/command-log/command-log.js';
 import { NodeShards } from '../shared/commands/node-shards.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { DeferredWrites } from './deferred-writes.js';
@@ -37,6 +38,7 @@ export interface PortStateOptions {
   /** The primary of which this node is to report itself a replica, if any. */
   readonly followedPrimary?: (() => HostPort | undefined) | undefined;
   readonly changedKeys: ChangedKeys;
+  readonly commandLog: Pick<CommandLog, 'listener' | 'setMonitoring'>;
 }
 
 /** Bytes reserved in a request for everything except its routing key and its commands. */
@@ -56,6 +58,7 @@ export class PortState {
   readonly shards: NodeShards;
   readonly scripts: ScriptCache;
   readonly slowLog: SlowLog;
+  readonly commandLog: PortStateOptions['commandLog'];
   readonly limitLog: LimitLog;
   /** The quota for buffered request bytes across all connections. */
   readonly input: Quotas;
@@ -98,7 +101,12 @@ export class PortState {
     this.reporter = dispatcher.reporters?.calls('redis');
     this.shards = new NodeShards(dispatcher.calls);
     this.scripts = new ScriptCache(limits);
-    this.slowLog = new SlowLog(limits.slowEntriesMax);
+    this.slowLog = new SlowLog(limits, realClock);
+    this.commandLog = options.commandLog;
+    this.commandLog.listener = {
+      called: (line) => this.monitors.showLine(line),
+      ranSlowly: (args, durationMs, origin) => this.slowLog.addCommand(args, durationMs, origin),
+    };
     this.limitLog = new LimitLog(log, () => realClock.nowMs());
     this.input = new Quotas('portBytes', () => portLimits.traffic.totalBytesMax);
     this.largeBytesMax = () => portLimits.traffic.totalBytesMax / LARGE_FRACTION;

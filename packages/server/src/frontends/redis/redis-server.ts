@@ -220,10 +220,11 @@ export class RedisServer {
   }
 
   #sweep(): void {
-    const { statistics, dispatcher } = this.#port;
+    const { commandLog, dispatcher, monitors, statistics } = this.#port;
     const nowMs = realClock.nowMs();
     statistics.sample(nowMs);
     statistics.noteUsage(usedBytesOf(dispatcher.calls.status()));
+    void commandLog.setMonitoring(monitors.clients.size + monitors.startingCount > 0);
     this.#shedIfIsolated(nowMs);
     this.#checkCredentials(nowMs);
   }

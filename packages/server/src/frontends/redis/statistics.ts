@@ -1,5 +1,6 @@
 /** The counters of one Redis port, for INFO. */
 import type { Bytes } from '@cashe/codec';
+import { Latencies } from '../../telemetry/activity/latencies.js';
 
 /** The counters of one command, as in Redis's `commandstats`. */
 export class CommandStatistics {
@@ -11,14 +12,24 @@ export class CommandStatistics {
   rejected = 0;
   /** Calls that ran and got an error reply. */
   failed = 0;
+  /** How long each call waited for its reply. Undefined until the first reply. */
+  latencies: Latencies | undefined = undefined;
 
   constructor(name: string) {
     this.name = name;
+  }
+
+  addLatency(ms: number): void {
+    this.latencies ??= new Latencies();
+    this.latencies.add(ms);
   }
 }
 
 /** A script can invent error codes, so only this many are counted separately. */
 const ERROR_CODES_MAX = 128;
+
+/** The percentiles that `INFO latencystats` reports. */
+export const PERCENTILES: readonly number[] = [50, 99, 99.9];
 
 export class PortStatistics {
   commands = 0;

@@ -14,6 +14,7 @@ import { pubsubCommands } from '../../frontends/redis/pubsub.js';
 import { RedisServer } from '../../frontends/redis/redis-server.js';
 import { settingParameters } from '../../frontends/redis/setting-parameters.js';
 import type { ChangedKeys } from '../../frontends/shared/changed-keys/changed-keys.js';
+import type { CommandLog } from '../../frontends/shared/command-log/command-log.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
@@ -37,6 +38,7 @@ interface RedisWiring {
   readonly dispatcher: Dispatcher;
   readonly relay: Relay;
   readonly changedKeys: ChangedKeys;
+  readonly commandLog: CommandLog;
   readonly pubsub: PubSub;
   readonly material: TlsMaterial | undefined;
   readonly portLimits: PortLimits;
@@ -67,6 +69,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     followedPrimary: followerRole === 'replica' ? () => members.otherLeader : undefined,
     pubsub,
     changedKeys: wiring.changedKeys,
+    commandLog: wiring.commandLog,
     members,
     commands: [
       ...pubsubCommands(pubsub),

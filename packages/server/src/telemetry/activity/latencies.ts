@@ -4,7 +4,7 @@ const BUCKETS_PER_DOUBLING = 8;
 const BUCKET_COUNT = 26 * BUCKETS_PER_DOUBLING;
 
 export class Latencies {
-  readonly #counts = new Uint32Array(BUCKET_COUNT);
+  readonly #counts = new Float64Array(BUCKET_COUNT);
   #total = 0;
 
   add(ms: number): void {
@@ -22,6 +22,19 @@ export class Latencies {
       return left <= 0;
     });
     return Math.round(2 ** ((bucket + 0.5) / BUCKETS_PER_DOUBLING));
+  }
+
+  /** Returns powers of two in µs that have latencies just below them, and the count up to each. */
+  cumulativeCounts(): (readonly [boundUs: number, count: number])[] {
+    const counts: [number, number][] = [];
+    let total = 0;
+    for (const [bucket, count] of this.#counts.entries()) {
+      total += count;
+      const doublings = (bucket + 1) / BUCKETS_PER_DOUBLING;
+      const hasGrown = total > (counts.at(-1)?.[1] ?? 0);
+      if (Number.isInteger(doublings) && hasGrown) counts.push([2 ** doublings, total]);
+    }
+    return counts;
   }
 
   clear(): void {

@@ -57,6 +57,20 @@ describe('INFO', () => {
   });
 });
 
+it('reports the latency of each command, also of those in a transaction', async () => {
+  const client = cluster.connect();
+  await client.pipeline('SADD set a', 'SADD set b', 'MULTI', 'SADD set c', 'SCARD set', 'EXEC');
+  const reply = await client.call('LATENCY', 'HISTOGRAM', 'SADD', 'sadd', 'exec', 'spop', 'nope');
+  const histogram = (calls) => ['calls', calls, 'histogram_usec', expect.any(Array)];
+  expect(reply).toEqual(['sadd', histogram(3), 'exec', histogram(1)]);
+  const [boundUs, count] = reply[1][3].slice(-2);
+  const { latency_percentiles_usec_sadd: text } = await info(client, 'latencystats');
+  const highestUs = Number(/^p50=[\d.]+,p99=[\d.]+,p99\.9=([\d.]+)$/.exec(text)[1]);
+  expect([count, 2 ** Math.ceil(Math.log2(highestUs))]).toEqual([3, boundUs]);
+  expect(await client.call('LATENCY', 'HISTOGRAM')).toContain('scard');
+  expect(await info(client)).not.toHaveProperty('latency_percentiles_usec_sadd');
+});
+
 it('MONITOR shows commands as single lines without passwords, until RESET', async () => {
   const [monitor, client] = [cluster.connect(), cluster.connect()];
   expect(await monitor.call('MONITOR')).toBe('+OK');

@@ -88,6 +88,7 @@ export async function scriptedLeader({
     portLimits: { ...defaultGrpcLimits, callDeadlineMs: 60_000, ...portLimits },
     commands,
     parameters: [],
+    commandLog: { setMonitoring: async () => undefined },
     changedKeys: new ChangedKeys(dispatcher.calls),
   });
   const port = await server.bind([{ host: '127.0.0.1', port: 0 }]);

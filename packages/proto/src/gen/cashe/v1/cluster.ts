@@ -228,6 +228,18 @@ export interface StatusResponse {
     | undefined;
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
+  /** What is wrong with the node; absent if nothing is, or if its release is before 0.6.0. */
+  health?: NodeHealth | undefined;
+}
+
+/** NodeHealth describes the faults of one node. The texts are meant for people. */
+export interface NodeHealth {
+  /** Why /readyz fails; empty if the node is ready. */
+  problems: string[];
+  /** Faults that leave the node ready, such as a stopped replica or a cache that is full. */
+  warnings: string[];
+  /** The ids of the members to which the node has no connection. */
+  unreachableMembers: string[];
 }
 
 /** StepProgress describes a step of starting a node, or of bringing a replica up to date. */
@@ -1139,6 +1151,7 @@ function createBaseStatusResponse(): StatusResponse {
     redisAddress: "",
     suggestedBytesMax: undefined,
     steps: [],
+    health: undefined,
   };
 }
 
@@ -1191,6 +1204,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     for (const v of message.steps) {
       StepProgress.encode(v!, writer.uint32(202).fork()).join();
+    }
+    if (message.health !== undefined) {
+      NodeHealth.encode(message.health, writer.uint32(242).fork()).join();
     }
     return writer;
   },
@@ -1336,6 +1352,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.steps.push(StepProgress.decode(reader, reader.uint32()));
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.health = NodeHealth.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1412,6 +1436,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       steps: globalThis.Array.isArray(object?.steps)
         ? object.steps.map((e: any) => StepProgress.fromJSON(e))
         : [],
+      health: isSet(object.health) ? NodeHealth.fromJSON(object.health) : undefined,
     };
   },
 
@@ -1465,6 +1490,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.steps?.length) {
       obj.steps = message.steps.map((e) => StepProgress.toJSON(e));
     }
+    if (message.health !== undefined) {
+      obj.health = NodeHealth.toJSON(message.health);
+    }
     return obj;
   },
 
@@ -1493,6 +1521,114 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     message.redisAddress = object.redisAddress ?? "";
     message.suggestedBytesMax = object.suggestedBytesMax ?? undefined;
     message.steps = object.steps?.map((e) => StepProgress.fromPartial(e)) || [];
+    message.health = (object.health !== undefined && object.health !== null)
+      ? NodeHealth.fromPartial(object.health)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseNodeHealth(): NodeHealth {
+  return { problems: [], warnings: [], unreachableMembers: [] };
+}
+
+export const NodeHealth: MessageFns<NodeHealth> = {
+  encode(message: NodeHealth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.problems) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.unreachableMembers) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeHealth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeHealth();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.problems.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.unreachableMembers.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): NodeHealth {
+    return {
+      problems: globalThis.Array.isArray(object?.problems) ? object.problems.map((e: any) => globalThis.String(e)) : [],
+      warnings: globalThis.Array.isArray(object?.warnings) ? object.warnings.map((e: any) => globalThis.String(e)) : [],
+      unreachableMembers: globalThis.Array.isArray(object?.unreachableMembers)
+        ? object.unreachableMembers.map((e: any) => globalThis.String(e))
+        : globalThis.Array.isArray(object?.unreachable_members)
+        ? object.unreachable_members.map((e: any) => globalThis.String(e))
+        : [],
+    };
+  },
+
+  toJSON(message: NodeHealth): unknown {
+    const obj: any = {};
+    if (message.problems?.length) {
+      obj.problems = message.problems;
+    }
+    if (message.warnings?.length) {
+      obj.warnings = message.warnings;
+    }
+    if (message.unreachableMembers?.length) {
+      obj.unreachableMembers = message.unreachableMembers;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<NodeHealth>): NodeHealth {
+    return NodeHealth.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeHealth>): NodeHealth {
+    const message = createBaseNodeHealth();
+    message.problems = object.problems?.map((e) => e) || [];
+    message.warnings = object.warnings?.map((e) => e) || [];
+    message.unreachableMembers = object.unreachableMembers?.map((e) => e) || [];
     return message;
   },
 };

@@ -195,12 +195,14 @@ function killFilter(caller: Connection, option: string, value: Bytes): Filter {
 
 function slowEntries({ port, origin }: Connection): readonly SlowEntry[] {
   const { entries } = port.slowLog;
-  return entries.filter((entry) => port.mayInspect(origin.principal, entry.origin.principal));
+  return entries.filter((entry) =>
+    port.mayInspect(origin.principal, entry.sender.origin.principal),
+  );
 }
 
 export const slowLogCommand: PortCommand = {
   group: 'server',
-  summary: 'Shows the slow requests of this node.',
+  summary: 'Shows the slow commands of the cluster, and the pauses and slow requests of this node.',
   inTransaction: 'queue',
   ...withSubcommands('slowlog', {
     get: {
@@ -216,8 +218,8 @@ export const slowLogCommand: PortCommand = {
             Math.floor(entry.wallMs / 1000),
             Math.round(entry.durationMs * 1000),
             entry.args,
-            entry.origin.address,
-            entry.clientName,
+            entry.sender.origin.address,
+            entry.sender.clientName,
           ]);
       },
     },

@@ -14,6 +14,7 @@ import { failureOf } from '../../shared/failure.js';
 import { type Client, whenSettled } from '../client.js';
 import { failureText } from '../error-replies.js';
 import type { PortState } from '../port-state.js';
+import { PERCENTILES } from '../statistics.js';
 import { type PortCommand, quoted, withSubcommands } from './subcommands.js';
 
 export interface ConfigParameter {
@@ -36,6 +37,9 @@ function fixedParameters(port: PortState): readonly ConfigParameter[] {
     { name: 'databases', get: () => `${DATABASE_COUNT}` },
     { name: 'slowlog-log-slower-than', get: () => `${limits.slowMs * 1000}` },
     { name: 'slowlog-max-len', get: () => `${limits.slowEntriesMax}` },
+    { name: 'latency-tracking', get: () => 'yes' },
+    { name: 'latency-tracking-info-percentiles', get: () => PERCENTILES.join(' ') },
+    { name: 'latency-monitor-threshold', get: () => '0' },
     { name: 'timeout', get: () => '0' },
     { name: 'appendonly', get: () => 'yes' },
     { name: 'appendfsync', get: () => 'always' },

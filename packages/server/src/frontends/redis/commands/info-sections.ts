@@ -8,6 +8,7 @@ import { realClock } from '../../../system/real-time.js';
 import type { Connection } from '../connection.js';
 import type { PortState } from '../port-state.js';
 import { redisPolicyName } from '../setting-parameters.js';
+import { PERCENTILES } from '../statistics.js';
 
 /** The release of Redis whose replies the port follows. */
 export const REDIS_VERSION = '7.4.0';
@@ -61,6 +62,7 @@ export const infoSections: Readonly<Record<string, (source: InfoSource) => Secti
         `count=${count}`,
       ]),
     ),
+  Latencystats: latencyStats,
   Cluster: ({ port }) => ({ cluster_enabled: port.clusterMode === 'on' ? 1 : 0 }),
   Keyspace: keyspace,
 };
@@ -226,6 +228,17 @@ function commandStats({ routes }: InfoSource): Section {
     const times = `usec=${usec},usec_per_call=${(usec / Math.max(1, calls)).toFixed(2)}`;
     section[`cmdstat_${name}`] =
       `calls=${calls},${times},rejected_calls=${rejected},failed_calls=${failed}`;
+  }
+  return section;
+}
+
+function latencyStats({ routes }: InfoSource): Section {
+  const section: Record<string, string> = {};
+  for (const { statistics } of routes.all) {
+    const { name, latencies } = statistics;
+    if (latencies === undefined) continue;
+    const values = PERCENTILES.map((p) => `p${p}=${latencies.quantileUs(p / 100).toFixed(3)}`);
+    section[`latency_percentiles_usec_${name}`] = values.join(',');
   }
   return section;
 }

@@ -9,6 +9,9 @@ import {
   type Section,
 } from './info-sections.js';
 
+/** As in Redis, these sections are shown only on request. */
+const LONG_SECTIONS = ['Commandstats', 'Latencystats'];
+
 export function infoText(parts: InfoParts, caller: InfoClient, names: readonly Bytes[]): Bytes {
   const { calls } = parts.port.dispatcher;
   return textOf(infoSections, { ...parts, ...caller, calls, node: calls.status() }, names);
@@ -32,7 +35,8 @@ function textOf<Source>(
   const isAll = names.has('all') || names.has('everything');
   const isDefault = names.size === 0 || names.has('default');
   const shown = Object.entries(sections).filter(
-    ([title]) => isAll || names.has(title.toLowerCase()) || (isDefault && title !== 'Commandstats'),
+    ([title]) =>
+      isAll || names.has(title.toLowerCase()) || (isDefault && !LONG_SECTIONS.includes(title)),
   );
   return shown.map(([title, of]) => format(title, of(source))).join('\r\n');
 }

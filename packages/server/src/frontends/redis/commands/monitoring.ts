@@ -1,9 +1,14 @@
 /** MONITOR, ACL WHOAMI, MODULE LIST and LATENCY. */
-import { binaryOfText, mapReply, OK_REPLY } from '@cashe/codec';
+import { binaryOfText, type CommandArgs, mapReply, OK_REPLY, type Reply } from '@cashe/codec';
 import { CommandError } from '@cashe/commands';
 import { ANONYMOUS } from '@cashe/host';
+import { realScheduler } from '../../../system/real-time.js';
+import type { Later } from '../client.js';
 import type { Connection } from '../connection.js';
 import { type PortCommand, withSubcommands } from './subcommands.js';
+
+/** MONITOR waits this long at most until the other nodes report the calls of their scripts. */
+const ANNOUNCE_MS_MAX = 1000;
 
 export function requireAdmin({ port, origin }: Connection, action: 'monitor' | 'backup'): void {
   const denial = port.dispatcher.calls.checkNodeAdmin(origin, action);
@@ -16,14 +21,10 @@ export const monitoringCommands: readonly PortCommand[] = [
   {
     name: 'monitor',
     group: 'server',
-    summary: 'Streams the commands that this node receives on its Redis port.',
+    summary: "Streams the commands of this node's Redis clients, and those of all scripts.",
     syntax: '',
     arity: 1,
-    run: (client) => {
-      requireAdmin(client, 'monitor');
-      client.port.monitors.add(client);
-      return OK_REPLY;
-    },
+    run: monitor,
   },
   {
     group: 'server',
@@ -45,13 +46,44 @@ export const monitoringCommands: readonly PortCommand[] = [
   },
   {
     group: 'server',
-    summary: 'Replies as Redis does with its latency monitor and latency tracking turned off.',
+    summary: 'Returns the latency histogram of each command. The latency monitor is always off.',
     inTransaction: 'queue',
     ...withSubcommands('latency', {
       latest: { arity: 2, run: () => [] },
       history: { arity: 3, run: () => [] },
-      histogram: { arity: -2, run: () => mapReply([]) },
+      histogram: { arity: -2, run: histograms },
       reset: { arity: -2, run: () => 0 },
     }),
   },
 ];
+
+function monitor(client: Connection): Later {
+  requireAdmin(client, 'monitor');
+  const { commandLog, monitors } = client.port;
+  return (responder) => {
+    // No line may come before the reply, so the connection only counts as a monitor until then.
+    let isStarting = true;
+    monitors.startingCount += 1;
+    const start = (): void => {
+      if (!isStarting) return;
+      isStarting = false;
+      timer.cancel();
+      monitors.startingCount -= 1;
+      if (!client.isClosing) monitors.add(client);
+      responder.reply(OK_REPLY);
+    };
+    const timer = realScheduler.after(ANNOUNCE_MS_MAX, start);
+    void commandLog.setMonitoring(true).then(start);
+  };
+}
+
+function histograms({ routes }: Connection, args: CommandArgs): Reply {
+  const named = args.length === 2 ? routes.all : args.slice(2).map((name) => routes.named(name));
+  const fields = [...new Set(named)].flatMap((route) => {
+    const counts = route?.statistics.latencies?.cumulativeCounts();
+    if (route === undefined || counts === undefined) return [];
+    const histogram = ['calls', counts.at(-1)![1], 'histogram_usec', mapReply(counts.flat())];
+    return [route.statistics.name, mapReply(histogram)];
+  });
+  return mapReply(fields);
+}

@@ -114,9 +114,11 @@ function exec(client: Connection): Reply | Later {
   return (responder) => {
     const { tracking } = client;
     if (locals.some(({ args }) => /^caching$/i.test(args[1] ?? ''))) tracking?.optIn();
+    const { statistics } = client.routes.named('exec')!;
+    unit.sharesLatency(statistics);
     client.pipeline.add(unit);
     if (locals.length === 0 && !hasSelect) {
-      unit.statistics = client.routes.named('exec')?.statistics;
+      unit.statistics = statistics;
       responder.replyEncoded('');
       return;
     }

@@ -12,6 +12,7 @@ export interface Messages {
   Limits: proto.Limits;
   CacheSettings: proto.CacheSettings;
   StepProgress: proto.StepProgress;
+  NodeHealth: proto.NodeHealth;
   GetOverviewRequest: proto.GetOverviewRequest;
   GetOverviewResponse: proto.GetOverviewResponse;
   MoveProgress: proto.MoveProgress;
@@ -115,6 +116,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"redisAddress","jsonName":"redis_address","kind":"string","description":"Address for Redis clients, host:port; empty if the node does not serve them."},
     {"name":"suggestedBytesMax","jsonName":"suggested_bytes_max","kind":"uint64","isOptional":true,"description":"Set if cache.bytes_max was sized by a release that needed more spare memory: the limit that this node can hold once all members are upgraded."},
     {"name":"steps","jsonName":"steps","kind":"message","type":"StepProgress","isRepeated":true,"description":"What the node is doing to start or to catch up; at most one step per group."},
+    {"name":"health","jsonName":"health","kind":"message","type":"NodeHealth","isOptional":true,"description":"What is wrong with the node; absent if nothing is, or if its release is before 0.6.0."},
   ],
   GroupStatus: [
     {"name":"group","jsonName":"group","kind":"uint32"},
@@ -200,6 +202,11 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"step","jsonName":"step","kind":"string","description":"What the node is doing, such as \"receiving a snapshot\". The text is meant for people."},
     {"name":"percent","jsonName":"percent","kind":"uint32","isOptional":true,"description":"How much of the step is done; absent if that is unknown."},
     {"name":"remainingMs","jsonName":"remaining_ms","kind":"uint64","isOptional":true,"description":"Estimated time until the step ends; absent if there is no estimate yet."},
+  ],
+  NodeHealth: [
+    {"name":"problems","jsonName":"problems","kind":"string","isRepeated":true,"description":"Why /readyz fails; empty if the node is ready."},
+    {"name":"warnings","jsonName":"warnings","kind":"string","isRepeated":true,"description":"Faults that leave the node ready, such as a stopped replica or a cache that is full."},
+    {"name":"unreachableMembers","jsonName":"unreachable_members","kind":"string","isRepeated":true,"description":"The ids of the members to which the node has no connection."},
   ],
   GetOverviewRequest: [
     {"name":"historySeconds","jsonName":"history_seconds","kind":"uint32","description":"The number of points in the history; at most 300. 0 means 1."},

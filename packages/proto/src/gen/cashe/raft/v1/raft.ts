@@ -23,6 +23,7 @@ import {
   MergeGroupResponse,
   MoveReplicaRequest,
   MoveReplicaResponse,
+  NodeHealth,
   PlanSplitRequest,
   PlanSplitResponse,
   ReadmitMemberRequest,
@@ -817,6 +818,9 @@ export interface RelayRequest {
     | //
     /** Has one response. */
     { $case: "scripts"; value: ScriptUse }
+    | //
+    /** Has no response. */
+    { $case: "commandNews"; value: CommandNews }
     | undefined;
 }
 
@@ -846,6 +850,25 @@ export interface RelayResponse {
 export interface ScriptUse {
   /** The sender knows that some member has run a script. */
   areUsed: boolean;
+}
+
+/** CommandNews tells a member about commands that the sender evaluated, for SLOWLOG and MONITOR. */
+export interface CommandNews {
+  /** A client of the sender runs MONITOR. The sender repeats this while it wants script_calls. */
+  isMonitoring: boolean;
+  /** One line of MONITOR for each command that a script called. */
+  scriptCalls: string[];
+  slowCommands: SlowCommand[];
+}
+
+/** SlowCommand is a command that took long to evaluate. */
+export interface SlowCommand {
+  /** Shortened, as SLOWLOG shows them. */
+  args: Uint8Array[];
+  durationUs: number;
+  principal: string;
+  /** Empty if the command came through a proxy session. */
+  address: string;
 }
 
 /**
@@ -901,6 +924,8 @@ export interface NodeReport {
   /** Whether it has recently evicted a collection that had no TTL. */
   evictsCollections: boolean;
   steps: StepProgress[];
+  /** Absent if nothing is wrong. Its problems are those above. */
+  health?: NodeHealth | undefined;
 }
 
 /** ReplicaReport describes one of the node's replicas. */
@@ -7930,6 +7955,9 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       case "scripts":
         ScriptUse.encode(message.call.value, writer.uint32(66).fork()).join();
         break;
+      case "commandNews":
+        CommandNews.encode(message.call.value, writer.uint32(162).fork()).join();
+        break;
     }
     return writer;
   },
@@ -8011,6 +8039,14 @@ export const RelayRequest: MessageFns<RelayRequest> = {
             message.call = { $case: "scripts", value: ScriptUse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.call = { $case: "commandNews", value: CommandNews.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8040,6 +8076,10 @@ export const RelayRequest: MessageFns<RelayRequest> = {
         ? { $case: "changedKeys", value: ChangedKeysRequest.fromJSON(object.changed_keys) }
         : isSet(object.scripts)
         ? { $case: "scripts", value: ScriptUse.fromJSON(object.scripts) }
+        : isSet(object.commandNews)
+        ? { $case: "commandNews", value: CommandNews.fromJSON(object.commandNews) }
+        : isSet(object.command_news)
+        ? { $case: "commandNews", value: CommandNews.fromJSON(object.command_news) }
         : undefined,
     };
   },
@@ -8065,6 +8105,8 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       obj.changedKeys = ChangedKeysRequest.toJSON(message.call.value);
     } else if (message.call?.$case === "scripts") {
       obj.scripts = ScriptUse.toJSON(message.call.value);
+    } else if (message.call?.$case === "commandNews") {
+      obj.commandNews = CommandNews.toJSON(message.call.value);
     }
     return obj;
   },
@@ -8107,6 +8149,12 @@ export const RelayRequest: MessageFns<RelayRequest> = {
       case "scripts": {
         if (object.call?.value !== undefined && object.call?.value !== null) {
           message.call = { $case: "scripts", value: ScriptUse.fromPartial(object.call.value) };
+        }
+        break;
+      }
+      case "commandNews": {
+        if (object.call?.value !== undefined && object.call?.value !== null) {
+          message.call = { $case: "commandNews", value: CommandNews.fromPartial(object.call.value) };
         }
         break;
       }
@@ -8350,6 +8398,240 @@ export const ScriptUse: MessageFns<ScriptUse> = {
   fromPartial(object: DeepPartial<ScriptUse>): ScriptUse {
     const message = createBaseScriptUse();
     message.areUsed = object.areUsed ?? false;
+    return message;
+  },
+};
+
+function createBaseCommandNews(): CommandNews {
+  return { isMonitoring: false, scriptCalls: [], slowCommands: [] };
+}
+
+export const CommandNews: MessageFns<CommandNews> = {
+  encode(message: CommandNews, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isMonitoring !== false) {
+      writer.uint32(8).bool(message.isMonitoring);
+    }
+    for (const v of message.scriptCalls) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.slowCommands) {
+      SlowCommand.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommandNews {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommandNews();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isMonitoring = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.scriptCalls.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.slowCommands.push(SlowCommand.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): CommandNews {
+    return {
+      isMonitoring: isSet(object.isMonitoring)
+        ? globalThis.Boolean(object.isMonitoring)
+        : isSet(object.is_monitoring)
+        ? globalThis.Boolean(object.is_monitoring)
+        : false,
+      scriptCalls: globalThis.Array.isArray(object?.scriptCalls)
+        ? object.scriptCalls.map((e: any) => globalThis.String(e))
+        : globalThis.Array.isArray(object?.script_calls)
+        ? object.script_calls.map((e: any) => globalThis.String(e))
+        : [],
+      slowCommands: globalThis.Array.isArray(object?.slowCommands)
+        ? object.slowCommands.map((e: any) => SlowCommand.fromJSON(e))
+        : globalThis.Array.isArray(object?.slow_commands)
+        ? object.slow_commands.map((e: any) => SlowCommand.fromJSON(e))
+        : [],
+    };
+  },
+
+  toJSON(message: CommandNews): unknown {
+    const obj: any = {};
+    if (message.isMonitoring !== false) {
+      obj.isMonitoring = message.isMonitoring;
+    }
+    if (message.scriptCalls?.length) {
+      obj.scriptCalls = message.scriptCalls;
+    }
+    if (message.slowCommands?.length) {
+      obj.slowCommands = message.slowCommands.map((e) => SlowCommand.toJSON(e));
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<CommandNews>): CommandNews {
+    return CommandNews.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CommandNews>): CommandNews {
+    const message = createBaseCommandNews();
+    message.isMonitoring = object.isMonitoring ?? false;
+    message.scriptCalls = object.scriptCalls?.map((e) => e) || [];
+    message.slowCommands = object.slowCommands?.map((e) => SlowCommand.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseSlowCommand(): SlowCommand {
+  return { args: [], durationUs: 0, principal: "", address: "" };
+}
+
+export const SlowCommand: MessageFns<SlowCommand> = {
+  encode(message: SlowCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.args) {
+      writer.uint32(10).bytes(v!);
+    }
+    if (message.durationUs !== 0) {
+      writer.uint32(16).uint64(message.durationUs);
+    }
+    if (message.principal !== "") {
+      writer.uint32(26).string(message.principal);
+    }
+    if (message.address !== "") {
+      writer.uint32(34).string(message.address);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SlowCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSlowCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.args.push(reader.bytes());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.durationUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): SlowCommand {
+    return {
+      args: globalThis.Array.isArray(object?.args) ? object.args.map((e: any) => bytesFromBase64(e)) : [],
+      durationUs: isSet(object.durationUs)
+        ? globalThis.Number(object.durationUs)
+        : isSet(object.duration_us)
+        ? globalThis.Number(object.duration_us)
+        : 0,
+      principal: isSet(object.principal) ? globalThis.String(object.principal) : "",
+      address: isSet(object.address) ? globalThis.String(object.address) : "",
+    };
+  },
+
+  toJSON(message: SlowCommand): unknown {
+    const obj: any = {};
+    if (message.args?.length) {
+      obj.args = message.args.map((e) => base64FromBytes(e));
+    }
+    if (message.durationUs !== 0) {
+      obj.durationUs = Math.round(message.durationUs);
+    }
+    if (message.principal !== "") {
+      obj.principal = message.principal;
+    }
+    if (message.address !== "") {
+      obj.address = message.address;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<SlowCommand>): SlowCommand {
+    return SlowCommand.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SlowCommand>): SlowCommand {
+    const message = createBaseSlowCommand();
+    message.args = object.args?.map((e) => e) || [];
+    message.durationUs = object.durationUs ?? 0;
+    message.principal = object.principal ?? "";
+    message.address = object.address ?? "";
     return message;
   },
 };
@@ -8744,6 +9026,7 @@ function createBaseNodeReport(): NodeReport {
     samples: undefined,
     evictsCollections: false,
     steps: [],
+    health: undefined,
   };
 }
 
@@ -8775,6 +9058,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     for (const v of message.steps) {
       StepProgress.encode(v!, writer.uint32(98).fork()).join();
+    }
+    if (message.health !== undefined) {
+      NodeHealth.encode(message.health, writer.uint32(162).fork()).join();
     }
     return writer;
   },
@@ -8864,6 +9150,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             message.steps.push(StepProgress.decode(reader, reader.uint32()));
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.health = NodeHealth.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8903,6 +9197,7 @@ export const NodeReport: MessageFns<NodeReport> = {
         ? globalThis.Boolean(object.evicts_collections)
         : false,
       steps: globalThis.Array.isArray(object?.steps) ? object.steps.map((e: any) => StepProgress.fromJSON(e)) : [],
+      health: isSet(object.health) ? NodeHealth.fromJSON(object.health) : undefined,
     };
   },
 
@@ -8935,6 +9230,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     if (message.steps?.length) {
       obj.steps = message.steps.map((e) => StepProgress.toJSON(e));
     }
+    if (message.health !== undefined) {
+      obj.health = NodeHealth.toJSON(message.health);
+    }
     return obj;
   },
 
@@ -8954,6 +9252,9 @@ export const NodeReport: MessageFns<NodeReport> = {
       : undefined;
     message.evictsCollections = object.evictsCollections ?? false;
     message.steps = object.steps?.map((e) => StepProgress.fromPartial(e)) || [];
+    message.health = (object.health !== undefined && object.health !== null)
+      ? NodeHealth.fromPartial(object.health)
+      : undefined;
     return message;
   },
 };

@@ -1,0 +1,119 @@
+/**
+ * Brings slow commands and the calls of scripts from the node that evaluates them to the Redis port
+ * of every node. Slow commands are rare, and go to all members. Calls go only to the members that
+ * have recently said that one of their clients runs MONITOR.
+ */
+import { type Bytes, binaryOf, bytesOfBinary, type CommandArgs, type Origin } from '@cashe/codec';
+import { byNode, type Calls, type CommandLogPort } from '@cashe/host';
+import type { CommandNews } from '@cashe/proto';
+import type { Relay, RelayHandler } from '../../../wire/relay.js';
+import { monitorLine, slowLogArgs } from './command-text.js';
+import { NewsQueue } from './news-queue.js';
+
+export interface CommandLogListener {
+  /** Gets a line of MONITOR. */
+  called(line: Bytes): void;
+  /** `args` have been shortened. */
+  ranSlowly(args: CommandArgs, durationMs: number, origin: Origin): void;
+}
+
+interface CommandLogOptions {
+  readonly calls: Pick<Calls, 'hello' | 'topology' | 'unpausedClockMs'>;
+  readonly relay: Relay;
+  readonly slowMs: number;
+}
+
+/** A member that does not renew its interest for this long gets no more calls. */
+const INTEREST_MS = 10_000;
+
+const describeCall = (database: number, args: CommandArgs): Bytes =>
+  monitorLine(database, 'lua', args);
+
+export class CommandLog implements CommandLogPort {
+  /** The node's Redis port, if it has one. */
+  listener: CommandLogListener | undefined;
+  readonly #options: CommandLogOptions;
+  #queues = new Map<string, NewsQueue>();
+  /** When the interest of each monitoring member ends. */
+  readonly #interests = new Map<string, { readonly queue: NewsQueue; readonly untilMs: number }>();
+  #isMonitoring = false;
+
+  constructor(options: CommandLogOptions) {
+    this.#options = options;
+  }
+
+  get describeCall(): CommandLogPort['describeCall'] {
+    return this.#isMonitoring || this.#interests.size > 0 ? describeCall : undefined;
+  }
+
+  /** Call this about once per second. Resolves when all members know, or could not be reached. */
+  async setMonitoring(isMonitoring: boolean): Promise<void> {
+    if (!isMonitoring && !this.#isMonitoring) return;
+    this.#isMonitoring = isMonitoring;
+    await Promise.all([...this.#peers().values()].map((queue) => queue.flush()));
+  }
+
+  called(line: Bytes): void {
+    this.listener?.called(line);
+    for (const [nodeId, { queue, untilMs }] of this.#interests) {
+      if (this.#options.calls.unpausedClockMs() < untilMs) queue.addLine(line);
+      else this.#interests.delete(nodeId);
+    }
+  }
+
+  ran(given: CommandArgs, durationMs: number, origin: Origin): void {
+    if (durationMs < this.#options.slowMs) return;
+    const args = slowLogArgs(given);
+    this.listener?.ranSlowly(args, durationMs, origin);
+    const { principal, address } = origin;
+    const durationUs = Math.round(durationMs * 1000);
+    const command = { args: args.map((arg) => bytesOfBinary(arg)), durationUs, principal, address };
+    for (const queue of this.#peers().values()) queue.addSlow(command);
+  }
+
+  /** Receives the news of other members, and passes all other relayed calls to `others`. */
+  serving(others: RelayHandler): RelayHandler {
+    return (call, origin, from, sink) => {
+      if (call.$case !== 'commandNews') return others(call, origin, from, sink);
+      // Calls reveal keys and values, so a valid node certificate is not enough.
+      const isMember = this.#options.calls
+        .topology()
+        .members.some(({ nodeId, nodeUid }) => nodeId === from.nodeId && nodeUid === from.nodeUid);
+      if (isMember) this.#receive(from.nodeId, call.value);
+      sink.end();
+    };
+  }
+
+  #receive(nodeId: string, { isMonitoring, scriptCalls, slowCommands }: CommandNews): void {
+    const queue = isMonitoring ? this.#peers().get(nodeId) : undefined;
+    const untilMs = this.#options.calls.unpausedClockMs() + INTEREST_MS;
+    if (queue === undefined) this.#interests.delete(nodeId);
+    else this.#interests.set(nodeId, { queue, untilMs });
+    for (const line of scriptCalls) this.listener?.called(line);
+    for (const { args, durationUs, principal, address } of slowCommands) {
+      const texts = args.map((arg) => binaryOf(arg));
+      this.listener?.ranSlowly(texts, durationUs / 1000, { principal, address });
+    }
+  }
+
+  /** Returns the queues of the other current members. */
+  #peers(): ReadonlyMap<string, NewsQueue> {
+    const { calls } = this.#options;
+    const ownId = calls.hello()?.nodeId ?? '';
+    const ids = calls.topology().members.flatMap(({ nodeId }) => (nodeId === ownId ? [] : nodeId));
+    this.#queues = new Map(ids.map((id) => [id, this.#queues.get(id) ?? this.#queueTo(id, ownId)]));
+    return this.#queues;
+  }
+
+  #queueTo(nodeId: string, ownId: string): NewsQueue {
+    return new NewsQueue((news, done) => {
+      const value = { ...news, isMonitoring: this.#isMonitoring };
+      this.#options.relay(nodeId, { $case: 'commandNews', value }, byNode(ownId), {
+        write: (_response, written) => written(),
+        // A member of an older release rejects the call.
+        end: (failure) => done(failure === undefined),
+        onClosed: () => undefined,
+      });
+    });
+  }
+}
