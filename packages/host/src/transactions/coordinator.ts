@@ -20,6 +20,7 @@ import type { ReplicaContext } from '../context/replica-context.js';
 import type { QueuedWrite } from '../writes/writes.js';
 import { CUT_MS, CUTS_MAX } from './backup-cuts.js';
 import { Division, type SlotOwners } from './division.js';
+import { ExpectedFailures } from './expected-failures.js';
 import {
   decoded,
   decodeVote,
@@ -71,6 +72,7 @@ export class Coordinator implements SpanRole {
   readonly #context: ReplicaContext;
   readonly #log: SpanLog;
   #run: Run | undefined;
+  readonly #failures = new ExpectedFailures();
   #count = 0;
   /** A node that stops may still lead, although it no longer follows its last span. */
   #abandonedTerm = 0;
@@ -143,7 +145,8 @@ export class Coordinator implements SpanRole {
     const isLate = this.#nowMs >= run.untilMs;
     if (phase === 'preparing' && (isLate || (awaited.size === 0 && span.size > 0))) {
       if (awaited.size > 0) this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
-      this.#enter(run, 'prepared');
+      if (span.learnsFailures()) this.#finish(run);
+      else this.#enter(run, 'prepared');
     } else if (phase === 'prepared') {
       const isWanted = this.#log.writes.queued.some((write) => span.includes(write));
       if (isLate || !isWanted) this.#finish(run);
@@ -182,6 +185,7 @@ export class Coordinator implements SpanRole {
     const span = new Span(
       this.#nextId(),
       (slot) => this.#replica.store.slots.state.map[slot] === 0,
+      this.#failures,
     );
     const admission = this.#replica.store.admitRound();
     const admitted: QueuedWrite[] = [];

@@ -20,6 +20,7 @@ import { requestOf } from '../commands/replica-commands.js';
 import type { DecidingSpan } from '../commands/round-spans.js';
 import type { QueuedWrite } from '../writes/writes.js';
 import { ANY_SLOT, type Division, type Part } from './division.js';
+import type { ExpectedFailures } from './expected-failures.js';
 import { decoded, type PartRequest, type PartResult } from './messages.js';
 
 interface Transaction {
@@ -65,7 +66,10 @@ export class Span implements DecidingSpan {
   /** The slots in which a shard has evaluated writes that will not take effect. */
   readonly #tainted = new Set<number>();
 
-  constructor(id: SpanId, ownsSlot: (slot: number) => boolean) {
+  readonly #failures: ExpectedFailures;
+
+  constructor(id: SpanId, ownsSlot: (slot: number) => boolean, failures: ExpectedFailures) {
+    this.#failures = failures;
     this.id = id;
     this.#ownsSlot = ownsSlot;
   }
@@ -90,7 +94,9 @@ export class Span implements DecidingSpan {
         results,
         isCommitted: false,
       });
+      const rejecting = this.#failures.groupOf(op, position - first) ?? -1;
       for (const [group, part] of division.parts) {
+        if (group !== rejecting && division.parts.has(rejecting)) continue;
         const own = byGroup.get(group) ?? { positions: [], units: [] };
         own.positions.push(position);
         own.units.push(part);
@@ -116,6 +122,29 @@ export class Span implements DecidingSpan {
       if (result !== undefined) results.set(part, result);
       if (reply !== undefined) replies.set(part, reply);
     }
+  }
+
+  /**
+   * Call this once the votes are in. Returns true if the span should be aborted, because the next
+   * will decide more with what it has learned. One failure alone costs a second span either way.
+   */
+  learnsFailures(): boolean {
+    let spoilers = 0;
+    let spoiled = 0;
+    for (const transaction of this.#transactions) {
+      const { replies, results } = transaction;
+      const parts = [...results.values()];
+      if (parts.some((result) => this.#isTainted(result))) spoiled += 1;
+      const isUnexpected = replies.size === 1 && results.size < shardCountOf(transaction);
+      if (rejectingShardOf(transaction) === undefined && !isUnexpected) continue;
+      if (parts.some(({ hasWritten }) => hasWritten)) spoilers += 1;
+      this.#drop(transaction);
+    }
+    this.#tainted.clear();
+    if (spoilers < 2 || spoiled === 0 || this.voters.length < this.parts.size) return false;
+    if (![...this.#byOp.keys()].every((op) => this.#failures.mayRerun(op))) return false;
+    for (const [op, own] of this.#byOp) this.#failures.expect(op, own.map(rejectingShardOf));
+    return true;
   }
 
   includes(write: QueuedWrite): boolean {
@@ -243,6 +272,14 @@ export class Span implements DecidingSpan {
     if (tainted.size === 0) return false;
     return tainted.has(ANY_SLOT) || slots.some((one) => one === ANY_SLOT || tainted.has(one));
   }
+}
+
+function shardCountOf({ division: { parts } }: Transaction): number {
+  return parts.size - (parts.has(0) ? 1 : 0);
+}
+
+function rejectingShardOf({ division, replies }: Transaction): number | undefined {
+  return [...replies].find(([part, reply]) => division.failureIn(part, reply))?.[0].group;
 }
 
 function resultOf(reply: Bytes): EvaluatedRequest {
