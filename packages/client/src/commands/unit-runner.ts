@@ -32,6 +32,7 @@ import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
 import { lacksCoordinator } from './routing/across-shards.js';
 import { mayRunAcross, runUnit } from './routing/driver.js';
+import { JoinedWrites } from './routing/joined-writes.js';
 import { KnownOwners } from './routing/known-owners.js';
 import { hasReply, type ResendAfter, type ScriptSource, sendUnit } from './routing/send-unit.js';
 import { keysIn, type Shards } from './routing/shards.js';
@@ -80,13 +81,16 @@ const CROSS_SLOT_RESULT_BYTES_MAX = 1024;
 
 const allSlots: readonly number[] = Array.from({ length: SLOT_COUNT }, (_, slot) => slot);
 
+type SentUnit = Pick<Parameters<typeof sendUnit>[0], 'isReadOnly' | 'routingKey' | 'unit'>;
+type Submit = Parameters<typeof sendUnit>[1];
+
 /** What the ops of one command or transaction share. */
 interface Run {
   readonly deadline: Deadline;
   readonly trace: CallSpan | undefined;
   readonly options: UnitOptions;
   /** When a write needs further ops after its first reply, which later calls must wait for. */
-  readonly continues: 'always' | 'ifCrossSlot' | 'never';
+  continues: 'always' | 'ifCrossSlot' | 'never';
   /** The places that are kept for those ops. */
   readonly places: OpCall[];
 }
@@ -98,6 +102,7 @@ export class UnitRunner {
   /** The scripts that the current leaders have run for this client, as `SHARD DIGEST`. */
   readonly #loaded = new Set<string>();
   readonly #revisions = new Map<number, number>();
+  readonly #joined = new JoinedWrites();
   #ranges: readonly SlotRange[];
   #owners: KnownOwners;
   #closing: AbortSignal | undefined;
@@ -158,6 +163,12 @@ export class UnitRunner {
         ? 'always'
         : 'ifCrossSlot';
     const run: Run = { deadline, trace, options, continues, places: [] };
+    const send = (request: SentUnit, slot: number, submit: Submit): Promise<Reply> => {
+      if (script === undefined) return sendUnit({ ...request, database, protocol: 3 }, submit);
+      return this.#withScript(script, slot, (isLoaded) =>
+        sendUnit({ ...request, database, protocol: 3, scripts: [script], isLoaded }, submit),
+      );
+    };
     const shards: Shards = {
       isSharded: this.isSharded,
       traitsOf: infoOf,
@@ -171,8 +182,8 @@ export class UnitRunner {
           keys: usesOthers ? undefined : keys.map(nameOf),
           slots,
         };
-        const request = { unit: whole, routingKey: COORDINATOR_KEY, isReadOnly: false, database };
-        return sendUnit({ ...request, protocol: 3 }, (op, resendAfter) =>
+        const request = { unit: whole, routingKey: COORDINATOR_KEY, isReadOnly: false };
+        return send(request, slots[0] ?? 0, (op, resendAfter) =>
           this.#submit(op, { ...order, place: run.places[0], resendAfter }, run),
         );
       },
@@ -189,15 +200,16 @@ export class UnitRunner {
           return this.#submit(op, { isUnordered, keys: onlyKeys, place, resendAfter, slots }, run);
         };
         const sent = waiterId === undefined ? part : unitOf(asWoken(waiterId, part.commands[0]!));
-        const request = { unit: sent, routingKey, isReadOnly, database };
-        if (script === undefined) return sendUnit({ ...request, protocol: 3 }, submit);
-        return this.#withScript(script, slot, (isLoaded) =>
-          sendUnit({ ...request, protocol: 3, scripts: [script], isLoaded }, submit),
-        );
+        return send({ unit: sent, routingKey, isReadOnly }, slot, submit);
       },
     };
+    const mayJoin = isWrite && shards.isSharded && !isGlobal && attempt === undefined;
     try {
-      const reply = await runUnit(unit, shards);
+      const reply = await (mayJoin
+        ? this.#joined.run(unit, shards, () => {
+            run.continues = 'ifCrossSlot';
+          })
+        : runUnit(unit, shards));
       trace?.ended(undefined);
       return reply;
     } catch (error) {

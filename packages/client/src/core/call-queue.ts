@@ -2,6 +2,10 @@ import type { OpCall } from './op-call.js';
 
 const compactAt = 1024;
 
+export function byPosition(a: OpCall, b: OpCall): number {
+  return a.position - b.position;
+}
+
 /**
  * Calls waiting to be batched, in submission order. Calls that are aborted or otherwise settled
  * while queued are removed lazily. `waitingOpsMax` limits the total over all queues of a client.
@@ -60,9 +64,19 @@ export class CallQueue {
     for (const call of rest) this.push(call);
   }
 
+  /** A copy of the first calls. */
+  front(count: number): OpCall[] {
+    return this.#calls.slice(this.#head, this.#head + count);
+  }
+
+  /** Replaces the first calls with a permutation of them. */
+  reorder(calls: readonly OpCall[]): void {
+    for (const [at, call] of calls.entries()) this.#calls[this.#head + at] = call;
+  }
+
   /** Merges calls into the queue in submission order. */
   insert(calls: readonly OpCall[]): void {
-    const all = [...this.takeAll(), ...calls].sort((a, b) => a.position - b.position);
+    const all = [...this.takeAll(), ...calls].sort(byPosition);
     for (const call of all) this.push(call);
   }
 

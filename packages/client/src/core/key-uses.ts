@@ -8,6 +8,10 @@ export class KeyUses {
   /** Like `#bySlot`, but only for calls that may use any key of the slot. */
   readonly #byWholeSlot = new Map<number, number>();
 
+  constructor(calls: readonly OpCall[] = []) {
+    for (const call of calls) this.add(call);
+  }
+
   add({ keys, position, slots }: OpCall): void {
     for (const key of keys ?? []) raise(this.#byKey, key, position);
     for (const slot of slots) {

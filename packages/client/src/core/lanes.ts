@@ -1,5 +1,6 @@
 import type { ServerHello } from '@cashe/codec';
 import { CallQueue } from './call-queue.js';
+import { CoordinatedCalls } from './coordinated-calls.js';
 import type { CasheErrorCode, Failure } from './error.js';
 import { GroupLane } from './group-lane.js';
 import type { LaneContext, Redirect } from './lane-context.js';
@@ -30,6 +31,10 @@ export class Lanes {
   #routes: SlotRoutes | undefined;
   readonly #unrouted = new CallQueue();
   readonly #moved: MovedCalls;
+  readonly #coordinated = new CoordinatedCalls({
+    pendingWrites: () => this.#lanes.flatMap(({ writes }) => [...writes.queued, ...writes.sent]),
+    isMoving: (call) => this.#moved.blocks(call),
+  });
   #isClosing = false;
 
   constructor(context: LaneContext) {
@@ -88,7 +93,7 @@ export class Lanes {
       return;
     }
     const lane = this.#laneOf(this.groupFor(call));
-    if (!this.#moved.holds(call)) lane.push(call);
+    if (!this.#coordinated.holds(call) && !this.#moved.holds(call)) lane.push(call);
     this.#context.wake(lane.group);
   }
 
@@ -124,14 +129,24 @@ export class Lanes {
   }
 
   /**
-   * Requeues the redirected calls that can be retried now. Returns the time in ms until the next
+   * Queues the held calls that can be sent now. Returns the time in ms until the next
    * retry pause ends, if there is one.
    */
   release(nowMs: number, hasOutdatedGroups: boolean): number | undefined {
     this.spread.resume();
-    if (this.#moved.isEmpty) return undefined;
+    const moved = this.#moved.isEmpty ? undefined : this.#moved.take(nowMs);
+    if (moved !== undefined) this.#requeue(moved.calls, hasOutdatedGroups);
+    if (!this.#coordinated.isEmpty) {
+      const calls = this.#coordinated.take();
+      const free = calls.filter((call) => call.isCoordinated || !this.#moved.holds(call));
+      this.#requeue(free, false);
+      if (free.length < calls.length) this.#context.wake(0);
+    }
+    return moved?.pauseMs;
+  }
+
+  #requeue(released: readonly OpCall[], hasOutdatedGroups: boolean): void {
     const byLane = new Map<GroupLane, OpCall[]>();
-    const { calls: released, pauseMs } = this.#moved.take(nowMs);
     for (const call of released) {
       const named = hasOutdatedGroups ? this.#namedGroup(call, released) : undefined;
       const lane = this.#laneOf(named ?? this.groupFor(call));
@@ -143,7 +158,6 @@ export class Lanes {
       lane.insert(calls);
       this.#context.wake(lane.group);
     }
-    return pauseMs;
   }
 
   /**
@@ -169,8 +183,9 @@ export class Lanes {
     this.#unrouted.sweep(nowMs, hasAborted, expire);
     for (const lane of this.#lanes) lane.sweep(nowMs, hasAborted);
     this.spread.sweep(nowMs);
-    if (this.#moved.isEmpty) return;
+    if (this.#moved.isEmpty && this.#coordinated.isEmpty) return;
     this.#moved.sweep(nowMs, hasAborted, expire);
+    this.#coordinated.sweep(nowMs, hasAborted, expire);
     // Expired calls may have held back others, which the next flush releases.
     this.#context.wake(0);
   }
@@ -183,7 +198,8 @@ export class Lanes {
   failAll(code: CasheErrorCode, message: string): void {
     this.spread.failWaiting(code, message);
     const outcome = 'notCommitted' as const;
-    for (const call of [...this.#unrouted.takeAll(), ...this.#moved.takeAll()]) {
+    const held = [this.#unrouted, this.#moved, this.#coordinated];
+    for (const call of held.flatMap((calls) => calls.takeAll())) {
       this.#context.ledger.failed(call, { code, message, outcome });
     }
     for (const lane of this.#lanes) lane.failAll(code, message);

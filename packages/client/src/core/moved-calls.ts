@@ -3,7 +3,7 @@
  * skips commands. The rules are explained in docs/internals/requests.md#order-of-calls.
  */
 import { SLOT_COUNT } from '@cashe/codec';
-import { CallQueue } from './call-queue.js';
+import { byPosition, CallQueue } from './call-queue.js';
 import { KeyUses } from './key-uses.js';
 import type { OpCall } from './op-call.js';
 
@@ -33,7 +33,6 @@ const PAUSE_MS = 5;
 
 export class MovedCalls {
   readonly #ports: MovedCallsPorts;
-  /** The calls being held back, in submission order. */
   readonly #held = new CallQueue();
   readonly #pausedUntilMs = new WeakMap<OpCall, number>();
   /** The slots whose new calls are held back. */
@@ -64,13 +63,15 @@ export class MovedCalls {
     if (call.isForAll) {
       if (this.#blocked.size === 0) return false;
     } else {
-      const { slots } = call;
-      if (!this.#isRouteInDoubt(call) && !slots.some((slot) => this.#blocked.has(slot)))
-        return false;
-      for (const slot of slots) this.#block(slot);
+      if (!this.#isRouteInDoubt(call) && !this.blocks(call)) return false;
+      for (const slot of call.slots) this.#block(slot);
     }
     this.#held.push(call);
     return true;
+  }
+
+  blocks({ slots }: OpCall): boolean {
+    return slots.some((slot) => this.#blocked.has(slot));
   }
 
   /** Must be called for every change of a slot's route. */
@@ -118,7 +119,7 @@ export class MovedCalls {
     const coordinated = new Set<number>();
     const overtaken: OpCall[] = [];
     let pauseEndMs = Infinity;
-    for (const call of this.#held.takeAll()) {
+    for (const call of this.#held.takeAll().sort(byPosition)) {
       if (call.isSettled) continue;
       if (call.isForAll) {
         if (call.position < oldestWrite) calls.push(call);

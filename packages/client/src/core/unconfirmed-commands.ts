@@ -32,7 +32,7 @@ export class UnconfirmedCommands {
     for (const sent of this.#sent) {
       const { calls } = sent.batch;
       if (!isLive(sent) || calls[0]!.position > call.position) continue;
-      sent.uses ??= usesOf(calls);
+      sent.uses ??= new KeyUses(calls.filter(mayBeResent));
       if (call.isForAll || sent.uses.includes(call)) return true;
     }
     return false;
@@ -45,10 +45,4 @@ function isLive({ batch }: Sent): boolean {
 
 function mayBeResent({ caller }: OpCall): boolean {
   return caller.resendAfter !== undefined;
-}
-
-function usesOf(calls: readonly OpCall[]): KeyUses {
-  const uses = new KeyUses();
-  for (const call of calls) if (mayBeResent(call)) uses.add(call);
-  return uses;
 }

@@ -1,7 +1,7 @@
 import type { SessionCallResponse, WriteBatch, WriteResponse } from '@cashe/codec';
 import { ResendPause } from './backoff.js';
 import { earliestDeadline, NumberedBatch } from './batch.js';
-import { CallQueue } from './call-queue.js';
+import { byPosition, CallQueue } from './call-queue.js';
 import type { CasheErrorCode } from './error.js';
 import {
   immediateResendsMax,
@@ -9,6 +9,7 @@ import {
   type Redirect,
   remainingMs,
 } from './lane-context.js';
+import { alternates, LOOKAHEAD_CALLS, nextBatchFirst } from './mixed-writes.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
 import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep } from './retry.js';
@@ -157,7 +158,6 @@ export class WriteLane implements TransmissionOwner {
   }
 
   #sendNew(session: WriteSession, link: NodeLink, nowMs: number): void {
-    const { batcher, random } = this.#context;
     const limits = this.#context.limits();
     const bytesMax = this.#context.batchBytesMax();
     while (session.hasRoom(limits.sessionWindow)) {
@@ -169,12 +169,8 @@ export class WriteLane implements TransmissionOwner {
       const estimate = batch?.ops.length ?? (first?.bytes ?? 0) + 8;
       if (!this.#hasRoom(link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
-        const room = Math.min(bytesMax, link.roomBytes);
-        const mustWait = this.unconfirmed.precede;
-        const bounds = { limits, bytesMax: room, position: Infinity, mustWait };
-        const sealed = batcher.seal(this.#queue, bounds, () => random.bytes8());
-        if (sealed === undefined) return;
-        batch = new NumberedBatch(sealed.calls, sealed.ops);
+        batch = this.#seal(Math.min(bytesMax, link.roomBytes));
+        if (batch === undefined) return;
         this.unconfirmed.add(batch);
       } else {
         this.#carried.shift();
@@ -182,6 +178,21 @@ export class WriteLane implements TransmissionOwner {
       session.number(batch);
       this.#transmit(session, batch, link, nowMs);
     }
+  }
+
+  #seal(bytesMax: number): NumberedBatch | undefined {
+    const { batcher, limits, random } = this.#context;
+    const queue = this.#queue;
+    const mustWait = this.unconfirmed.precede;
+    if (mustWait(queue.peek() as OpCall)) return undefined;
+    const calls = queue.length > 2 ? queue.front(LOOKAHEAD_CALLS) : [];
+    const isMixed = alternates(calls);
+    if (isMixed) queue.reorder(nextBatchFirst(calls, mustWait));
+    const bounds = { limits: limits(), bytesMax, position: Infinity, mustWait };
+    const sealed = batcher.seal(queue, bounds, () => random.bytes8());
+    // Reads rely on the oldest call being first.
+    if (isMixed) queue.reorder(queue.front(calls.length).sort(byPosition));
+    return sealed && new NumberedBatch(sealed.calls, sealed.ops);
   }
 
   #transmit(session: WriteSession, batch: NumberedBatch, link: NodeLink, nowMs: number): void {

@@ -1,0 +1,66 @@
+/**
+ * A write within one shard joins the client's pending transactions across shards on its slots. Sent
+ * to its shard, it would wait for their responses, and the next transaction for its own. See
+ * docs/internals/transactions.md#order-in-the-sdk.
+ */
+import { type CommandUnit, errorTextOf, type Reply } from '@cashe/codec';
+import { CasheError } from '../../core/error.js';
+import { isAtomicWrite, lacksCoordinator } from './across-shards.js';
+import { runUnit, spansShards } from './driver.js';
+import { keysIn, type Shards } from './shards.js';
+
+/** The reply of a coordinator that has run nothing, because a member is too old. */
+const UPGRADE_FIRST = /^CROSSSLOT Keys in request .*: upgrade node .* first$/;
+
+export class JoinedWrites {
+  /**
+   * The latest transaction across shards on each slot. A joined write passes it on to its other
+   * slots, but never prolongs it, so a busy key returns to its shard.
+   */
+  readonly #latest = new Map<number, { isPending: boolean }>();
+  #pendingCount = 0;
+
+  /** Runs a write that is not global. Its first part is sent synchronously. */
+  run(unit: CommandUnit, shards: Shards, beforeJoining: () => void): Promise<Reply> {
+    if (needsCoordinator(unit, shards)) return this.#lead(unit, shards);
+    if (this.#pendingCount === 0) return runUnit(unit, shards);
+    const slots = keysIn(unit, shards).map(shards.slotOf);
+    const followed = slots.map((slot) => this.#latest.get(slot)).find((one) => one?.isPending);
+    if (followed === undefined) return runUnit(unit, shards);
+    for (const slot of slots) {
+      if (!this.#latest.get(slot)?.isPending) this.#latest.set(slot, followed);
+    }
+    beforeJoining();
+    return join(unit, shards);
+  }
+
+  async #lead(unit: CommandUnit, shards: Shards): Promise<Reply> {
+    const transaction = { isPending: true };
+    for (const key of keysIn(unit, shards)) this.#latest.set(shards.slotOf(key), transaction);
+    this.#pendingCount += 1;
+    try {
+      return await runUnit(unit, shards);
+    } finally {
+      transaction.isPending = false;
+      this.#pendingCount -= 1;
+    }
+  }
+}
+
+/** DEL and UNLINK run in each of their shards separately. */
+function needsCoordinator(unit: CommandUnit, shards: Shards): boolean {
+  if (!spansShards(unit, shards)) return false;
+  const args = unit.commands[0]!;
+  return unit.isTransaction || isAtomicWrite(args) || !shards.traitsOf(args).fansOut;
+}
+
+async function join(unit: CommandUnit, shards: Shards): Promise<Reply> {
+  try {
+    const reply = await shards.coordinate(unit);
+    if (!UPGRADE_FIRST.test(errorTextOf(reply) ?? '')) return reply;
+  } catch (error) {
+    const isTooLarge = error instanceof CasheError && error.code === 'TOO_LARGE';
+    if (!isTooLarge && !lacksCoordinator(error)) throw error;
+  }
+  return runUnit(unit, shards);
+}

@@ -1,0 +1,90 @@
+/**
+ * Keeps the order, key by key, between a client's transactions across shards and its other calls.
+ * The two kinds travel in different sessions, so each waits for the other's responses. See
+ * docs/internals/transactions.md#order-in-the-sdk.
+ */
+import { CallQueue } from './call-queue.js';
+import { KeyUses } from './key-uses.js';
+import type { OpCall } from './op-call.js';
+
+interface CoordinatedCallsPorts {
+  /** The writes that are queued for or sent to any group. */
+  pendingWrites(): readonly OpCall[];
+  /** Whether calls on one of its slots are being redirected or resent. */
+  isMoving(call: OpCall): boolean;
+}
+
+export class CoordinatedCalls {
+  readonly #ports: CoordinatedCallsPorts;
+  readonly #held = new CallQueue();
+  /** The coordinated calls that have been released, in any order. */
+  #released: OpCall[] = [];
+  /** The keys of those, and of the held writes. */
+  #uses = new KeyUses();
+
+  constructor(ports: CoordinatedCallsPorts) {
+    this.#ports = ports;
+  }
+
+  get isEmpty(): boolean {
+    return this.#held.isEmpty && this.#released.length === 0;
+  }
+
+  /** Holds back a new call until `take` returns it. Returns false if it can be sent at once. */
+  holds(call: OpCall): boolean {
+    if (call.isCoordinated) {
+      // The transactions of a proxy session come from unrelated clients, and name no slots.
+      if (call.slots.length === 0) return false;
+    } else if (this.isEmpty || call.caller.isStale) {
+      return false;
+    } else if (!call.isForAll && !this.#uses.includes(call)) {
+      return false;
+    }
+    this.#held.push(call);
+    if (call.isWrite) this.#uses.add(call);
+    return true;
+  }
+
+  /** Removes and returns the calls that can be sent now, in submission order. */
+  take(): OpCall[] {
+    const released = this.#released.filter(isPending);
+    if (this.#held.isEmpty && released.length === this.#released.length) return [];
+    this.#released = released;
+    const uses = new KeyUses(released);
+    const held = new KeyUses();
+    const others = this.#held.isEmpty ? [] : this.#ports.pendingWrites();
+    const direct = new KeyUses(others.filter((call) => isPending(call) && !call.isCoordinated));
+    let oldest = released.reduce((min, { position }) => Math.min(min, position), Infinity);
+    const waits = (call: OpCall): boolean => {
+      if (call.isForAll) return oldest < call.position;
+      if (!call.isCoordinated) return uses.includes(call);
+      return held.includes(call) || direct.includes(call) || this.#ports.isMoving(call);
+    };
+    const calls: OpCall[] = [];
+    for (const call of this.#held.takeAll().filter(isPending)) {
+      const isHeld = waits(call);
+      (isHeld ? this.#held : calls).push(call);
+      if (!call.isWrite || call.isForAll) continue;
+      if (isHeld) held.add(call);
+      else if (call.isCoordinated) released.push(call);
+      else direct.add(call);
+      if (!isHeld && !call.isCoordinated) continue;
+      uses.add(call);
+      oldest = Math.min(oldest, call.position);
+    }
+    this.#uses = uses;
+    return calls;
+  }
+
+  sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {
+    this.#held.sweep(nowMs, hasAborted, expire);
+  }
+
+  takeAll(): OpCall[] {
+    return this.#held.takeAll();
+  }
+}
+
+function isPending({ isSettled }: OpCall): boolean {
+  return !isSettled;
+}
