@@ -85,6 +85,10 @@ cluster:
   # patterns (NAME, PREFIX*, *PART* or db=NUMBER) separated by spaces; a split adds the learned
   # groups; replicated.
   key_groups: none
+  # --pipeline-order, CASHE_CLUSTER_PIPELINE_ORDER: with several shards, which of a Redis
+  # connection's pipelined commands take effect in order: connection (all, as in Redis) or key
+  # (those on the same key, which is faster); replicated.
+  pipeline_order: connection
 
 cache:
   # --capacity, CASHE_CACHE_CAPACITY: maximum number of entries on one node, so nodes beyond the

@@ -84,6 +84,7 @@ export {
   keyGroupCount,
   murmur3,
   SLOT_COUNT,
+  slotOfBinary,
   slotOfKey,
   slotOfKeyAt,
 } from './cluster/slot.js';
@@ -206,7 +207,6 @@ export {
   isStoredKey,
   keyOfStored,
   RoutingKeys,
-  slotOfBinary,
   storedKeyOf,
 } from './commands/stored-key.js';
 export {

@@ -493,4 +493,5 @@ export interface SplitPlan {
   readonly observedMs: number;
   readonly failures: string[];
   readonly warnings: string[];
+  readonly pipelines?: string | undefined;
 }

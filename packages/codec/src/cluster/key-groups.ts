@@ -4,7 +4,6 @@
  * docs/internals/sharding.md#key-groups.
  */
 import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
-import { slotOfBinary } from '../commands/stored-key.js';
 import { CodecError } from '../errors.js';
 import {
   covers,
@@ -14,7 +13,15 @@ import {
   NO_KEY_GROUPS,
   parsePattern,
 } from './key-patterns.js';
-import { EXTENDED_KEY_MARK, hashTag, murmur3, SLOT_COUNT, slotOfKey, slotOfKeyAt } from './slot.js';
+import {
+  EXTENDED_KEY_MARK,
+  hashTag,
+  murmur3,
+  SLOT_COUNT,
+  slotOfBinary,
+  slotOfKey,
+  slotOfKeyAt,
+} from './slot.js';
 
 interface KeyGroup {
   readonly patterns: readonly KeyPattern[];

@@ -466,6 +466,21 @@ export class SettingRules {
     isOwn: true,
     about: 'The highest revision of any shard when the key groups changed; set by the cluster.',
   };
+  readonly pipelineOrder: ChoiceRule<'connection' | 'key', 'cluster.pipeline_order'> = {
+    key: 'cluster.pipeline_order',
+    field: 70,
+    format: FeatureFormat.pipelineOrder,
+    kind: 'choice',
+    initial: 'connection',
+    choices: ['connection', 'key'],
+    about: "Which of a Redis connection's pipelined commands keep their order across shards.",
+    option: {
+      flag: { name: '--pipeline-order', argument: 'ORDER' },
+      help:
+        "with several shards, which of a Redis connection's pipelined commands take effect in " +
+        'order: connection (all, as in Redis) or key (those on the same key, which is faster)',
+    },
+  };
 }
 
 export const settingRules: SettingRules = new SettingRules();

@@ -35,8 +35,8 @@ export function murmur3(
   return finish(hash, tail, length);
 }
 
-/** MurmurHash3 of an ASCII string, seed 0, without encoding it; -1 when it is not ASCII. */
-function murmur3Ascii(text: string): number {
+/** MurmurHash3 of a string's code units as bytes, seed 0; -1 if one of them exceeds `unitMax`. */
+function murmur3Units(text: string, unitMax: 0x7f | 0xff): number {
   const { length } = text;
   const blocksEnd = length & ~3;
   let hash = 0;
@@ -55,7 +55,7 @@ function murmur3Ascii(text: string): number {
     units |= unit;
     tail = (tail << 8) | unit;
   }
-  return units < 0x80 ? finish(hash, tail, length) : -1;
+  return units <= unitMax ? finish(hash, tail, length) : -1;
 }
 
 function mixBlock(hash: number, block: number): number {
@@ -91,6 +91,11 @@ export function slotOfKey(key: string): number {
   return hashText(hashTag(key)) & SLOT_MASK;
 }
 
+/** The slot of a command's key outside all key groups, which is the same in every database. */
+export function slotOfBinary(key: string): number {
+  return murmur3Units(hashTag(key), 0xff) & SLOT_MASK;
+}
+
 /**
  * The first byte of an extended key: the stored form of a Redis key that is empty, not UTF-8 or
  * outside database 0. See commands/stored-key.ts.
@@ -123,7 +128,7 @@ export function slotOfKeyAt(
 }
 
 function hashText(text: string): number {
-  const hash = murmur3Ascii(text);
+  const hash = murmur3Units(text, 0x7f);
   if (hash >= 0) return hash;
   const bytes = new Uint8Array(utf8Bytes(text));
   writeUtf8(text, bytes, 0);

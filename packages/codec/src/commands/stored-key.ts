@@ -4,11 +4,11 @@
  * prefix of two bytes, 0xff and the database. No UTF-8 text contains 0xff.
  */
 
-import { EXTENDED_KEY_MARK, SLOT_COUNT, slotOfKey, slotOfKeyAt } from '../cluster/slot.js';
+import { EXTENDED_KEY_MARK, SLOT_COUNT, slotOfBinary, slotOfKey } from '../cluster/slot.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { COORDINATOR_KEY } from '../log/span.js';
 import { isUtf8 } from '../wire/utf8.js';
-import { type Bytes, bytesOfBinary, textOfBinary } from './binary.js';
+import { type Bytes, textOfBinary } from './binary.js';
 
 export const DATABASE_COUNT = 16;
 
@@ -29,12 +29,6 @@ export function databaseOfStored(stored: Bytes): number {
 
 export function keyOfStored(stored: Bytes): Bytes {
   return stored.charCodeAt(0) === EXTENDED_KEY_MARK ? stored.slice(2) : stored;
-}
-
-/** The slot of a key outside all key groups, which is the same in every database. */
-export function slotOfBinary(key: Bytes): number {
-  const bytes = bytesOfBinary(storedKeyOf(1, key));
-  return slotOfKeyAt(bytes, 0, bytes.length);
 }
 
 /**

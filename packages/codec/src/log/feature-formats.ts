@@ -47,4 +47,9 @@ export const FeatureFormat = {
   keyGroups: 18,
   /** A node needs no second copy of its data, so it allows a higher `cache.max_bytes`. */
   fullMemory: 18,
+
+  // Release 0.6.0
+
+  /** The setting `cluster.pipeline_order`. */
+  pipelineOrder: 19,
 } as const;

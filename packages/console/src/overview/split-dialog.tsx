@@ -28,6 +28,7 @@ interface Plan {
   readonly observed_ms: number;
   readonly failures: readonly string[];
   readonly warnings: readonly string[];
+  readonly pipelines?: string;
 }
 
 const sizeColumns: Column<Sized>[] = [
@@ -104,6 +105,11 @@ function PlanView({ plan }: { plan: Plan }): VNode {
           <strong>Warning:</strong> {warning}
         </p>
       ))}
+      {plan.pipelines && (
+        <p>
+          <strong>Note:</strong> {plan.pipelines}
+        </p>
+      )}
     </>
   );
 }

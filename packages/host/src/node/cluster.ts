@@ -688,6 +688,7 @@ class HelloCache {
       settingsHash,
       slots,
       keyGroups: store.slots.keys.groups,
+      pipelineOrder: settings.pipelineOrder,
     };
   }
 }

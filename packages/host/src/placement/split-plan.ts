@@ -87,8 +87,23 @@ export function planSplit(
       ...holdWarnings(meta),
       ...withheldWarnings(meta),
     ],
+    pipelines: pipelinesNote(meta),
   };
   return { kind: 'admin', result: 'splitPlan', plan };
+}
+
+function pipelinesNote(meta: Meta): string {
+  if (meta.settings().pipelineOrder === 'key') {
+    return (
+      "a Redis connection's pipelined commands keep their order only per key, because " +
+      'cluster.pipeline_order is key'
+    );
+  }
+  return (
+    "a Redis connection's pipelined commands keep their order across shards, which makes " +
+    'writes slower than on one shard; if order per key is enough, as with Redis Cluster, ' +
+    'run: cashe config set cluster.pipeline_order key'
+  );
 }
 
 function skewWarnings({ keyGroups, shards }: Pick<SplitPlan, 'keyGroups' | 'shards'>): string[] {

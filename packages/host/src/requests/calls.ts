@@ -86,7 +86,10 @@ export interface NodeView {
   readonly uptimeMs: number;
 }
 
-/** The contents of a ServerHello, except for the flow control window. */
+/**
+ * The contents of a ServerHello, except for the flow control window. The object is replaced
+ * whenever the settings or the shards change.
+ */
 export interface HelloView {
   readonly clusterId: string;
   readonly nodeId: string;
@@ -96,6 +99,7 @@ export interface HelloView {
   readonly limits: Limits;
   readonly settingsHash: number;
   readonly keyGroups?: KeyGroups;
+  readonly pipelineOrder?: Settings['pipelineOrder'];
   /** The packed slot map. Empty if it is unchanged since bootstrap. */
   readonly slots: readonly number[];
 }

@@ -83,6 +83,18 @@ export const TtlAfterRestart = {
 export type TtlAfterRestart = (typeof TtlAfterRestart)[keyof typeof TtlAfterRestart];
 export type TtlAfterRestartName = 'unspecified' | 'reset' | 'continue';
 
+/** Which of a Redis connection's pipelined commands take effect in order, with several shards. */
+export const PipelineOrder = {
+  /** Not specified; same as PIPELINE_ORDER_CONNECTION. */
+  UNSPECIFIED: 0,
+  /** All of them, as in one Redis. */
+  CONNECTION: 1,
+  /** Those on the same key, as with a client of Redis Cluster. */
+  KEY: 2,
+} as const;
+export type PipelineOrder = (typeof PipelineOrder)[keyof typeof PipelineOrder];
+export type PipelineOrderName = 'unspecified' | 'connection' | 'key';
+
 /** The permission that a grant gives. */
 export const Verb = {
   /** Invalid. */
@@ -376,6 +388,10 @@ export interface CacheSettings {
   keyUse?: string | undefined;
   /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
   revisionMin?: number | undefined;
+  /** Which of a Redis connection's pipelined commands keep their order across shards. */
+  pipelineOrder?: PipelineOrder | undefined;
+  /** The name of `pipelineOrder`. It is not enumerable, so copies and JSON lack it. */
+  readonly pipelineOrderName?: PipelineOrderName | undefined;
 }
 
 /** StepProgress describes a step of starting a node, or of bringing a replica up to date. */
@@ -771,6 +787,8 @@ export interface PlanSplitResponse {
   failures: string[];
   /** Other reasons not to split yet. */
   warnings: string[];
+  /** What `cluster.pipeline_order` means for Redis clients after the split. */
+  pipelines?: string | undefined;
 }
 
 /** PlannedShard is a shard that a split would leave. */
@@ -1017,6 +1035,10 @@ export interface SettingsChanges {
   keyUse?: string | undefined;
   /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
   revisionMin?: number | undefined;
+  /** Which of a Redis connection's pipelined commands keep their order across shards. */
+  pipelineOrder?: PipelineOrder | undefined;
+  /** The name of `pipelineOrder`. It is not enumerable, so copies and JSON lack it. */
+  readonly pipelineOrderName?: PipelineOrderName | undefined;
 }
 
 /** ChangeSettingsResponse is the settings after the change. */

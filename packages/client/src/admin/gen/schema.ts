@@ -103,6 +103,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":51,"name":"nextKeyGroups","kind":"string","isOptional":true},
     {"number":52,"name":"keyUse","kind":"string","isOptional":true},
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
+    {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
   ],
   StepProgress: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -304,6 +305,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":4,"name":"observedMs","kind":"uint64"},
     {"number":5,"name":"failures","kind":"string","isRepeated":true},
     {"number":6,"name":"warnings","kind":"string","isRepeated":true},
+    {"number":20,"name":"pipelines","kind":"string","isOptional":true},
   ],
   PlannedShard: [
     {"number":1,"name":"firstSlot","kind":"uint32"},
@@ -411,6 +413,7 @@ export const messageSchemas: MessageSchemas = {
     {"number":51,"name":"nextKeyGroups","kind":"string","isOptional":true},
     {"number":52,"name":"keyUse","kind":"string","isOptional":true},
     {"number":53,"name":"revisionMin","kind":"uint64","isOptional":true},
+    {"number":70,"name":"pipelineOrder","kind":"enum","names":{"0":"unspecified","1":"connection","2":"key"},"isOptional":true},
   ],
   ChangeSettingsResponse: [
     {"number":1,"name":"revision","kind":"uint64"},

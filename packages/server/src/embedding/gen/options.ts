@@ -28,6 +28,12 @@ export type EmbeddedSettings = {
    */
   readonly keyGroups?: EmbeddedValue<'cluster.key_groups'>;
   /**
+   * `cluster.pipeline_order`: with several shards, which of a Redis connection's pipelined
+   * commands take effect in order: connection (all, as in Redis) or key (those on the same key,
+   * which is faster). Default: connection.
+   */
+  readonly pipelineOrder?: EmbeddedValue<'cluster.pipeline_order'>;
+  /**
    * `cache.capacity`: maximum number of entries on one node, so nodes beyond the replication
    * factor add capacity; 0 or none: only max_bytes applies. Default: none.
    */

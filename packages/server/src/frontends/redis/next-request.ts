@@ -1,6 +1,6 @@
 /** Chooses which of a connection's waiting units travel together, and where to. */
 import { spansShards } from '@cashe/client/commands';
-import { BATCH_BYTES_TARGET, FeatureFormat } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, type Bytes, FeatureFormat } from '@cashe/codec';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
@@ -8,13 +8,15 @@ export interface Request {
   readonly units: readonly PendingUnit[];
   /** `shards` is for units of different shards; see docs/internals/transactions.md#pipelines. */
   readonly to: 'shard' | 'shards' | 'driver';
+  /** Set if requests of other lanes may be in flight meanwhile; see lanes.ts. */
+  readonly lane?: number | undefined;
 }
 
 /** What a request to several shards costs: in commits if it writes, and otherwise in reads. */
 const SPAN_COMMITS = 3;
 const ORDERED_READS = 2;
 
-/** Returns the oldest units that can share a request, and at least one. */
+/** Returns the oldest units that can share a request, and at least one. None may be in flight. */
 export function nextRequest(
   units: readonly PendingUnit[],
   countMax: number,
@@ -30,6 +32,7 @@ export function nextRequest(
     const end = units.findIndex((unit, at) => {
       bytesLeft -= unit.bytes;
       if (at >= countMax || (at > 0 && bytesLeft < 0) || unit.needsDriver) return true;
+      if (unit.reply !== undefined) return true;
       return (onlyReads && !unit.isReadOnly) || !fits(unit, at);
     });
     return units.slice(0, end < 0 ? units.length : end);
@@ -39,6 +42,7 @@ export function nextRequest(
   const { calls } = owner.port.dispatcher;
   if (
     run.length < units.length &&
+    acrossCountMax > 0 &&
     owner.port.isSharded &&
     calls.outdatedMember(FeatureFormat.spans) === undefined
   ) {
@@ -87,15 +91,18 @@ function readsListedKeys(unit: PendingUnit): boolean {
   return unit.key !== undefined && !/^sort/i.test(unit.commands[0]![0]!);
 }
 
-function isSpread(unit: PendingUnit, { database, port }: PipelineOwner): boolean {
+export function isSpread(unit: PendingUnit, { database, port }: PipelineOwner): boolean {
   return unit.mayFanOut && spansShards(unit, port.shards.routing(database));
 }
 
+function shardOf({ key }: PendingUnit, owner: PipelineOwner): number {
+  return owner.port.isSharded ? shardOfKey(key, owner) : 0;
+}
+
 /** The owner of a slot in migration is unknown, so it counts as a shard of its own, below 0. */
-function shardOf({ key }: PendingUnit, { database, port }: PipelineOwner): number {
-  if (!port.isSharded) return 0;
+export function shardOfKey(key: Bytes | undefined, { database, port }: PipelineOwner): number {
   const slot = port.shards.slotOf(key, database);
-  const { split } = port.dispatcher.calls.slotHistory().groups;
+  const { slots, split } = port.dispatcher.calls.slotHistory().groups;
   const isMigrating = split?.parts.some(({ first, end }) => slot >= first && slot < end);
-  return isMigrating ? -1 - slot : port.shards.shardOf(slot);
+  return isMigrating ? -1 - slot : slots[slot]!;
 }

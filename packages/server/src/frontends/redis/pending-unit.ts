@@ -13,12 +13,19 @@ const UNIT_BYTES = 8;
 const COMMAND_BYTES = 5;
 const none: readonly never[] = Object.freeze([]);
 
+export interface Deadline {
+  readonly startedMs: number;
+  readonly endMs: number;
+}
+
 export class PendingUnit implements CommandUnit {
   commands: CommandArgs[] = [];
   readonly isTransaction: boolean;
   watches: readonly Bytes[] = none;
   /** The first key, by which the unit is routed. */
   key: Bytes | undefined = undefined;
+  /** The unit uses no key but that one. */
+  hasOneKey = false;
   isReadOnly = true;
   /** The unit may have to run on several shards. */
   mayFanOut: boolean;
@@ -46,6 +53,14 @@ export class PendingUnit implements CommandUnit {
   needsDriver = false;
   /** A request ended before this unit. If it only reads, it is resent without later writes. */
   wasSkipped = false;
+  /** Set once the unit has been the first of a request. It also holds for the repetitions. */
+  deadline: Deadline | undefined = undefined;
+  /** The unit is in a request in flight. */
+  isSent = false;
+  /** The reply, while it waits for those of earlier units. */
+  reply: Bytes | undefined = undefined;
+  /** Cached by `Lanes`. */
+  lane: number | undefined = undefined;
 
   constructor(isTransaction: boolean) {
     this.isTransaction = isTransaction;
@@ -60,7 +75,8 @@ export class PendingUnit implements CommandUnit {
     // This node does not know the code of a function.
     if (command.group === 'pubsub' || command.name === 'fcall') this.mayPublish = true;
     if (this.key === undefined) {
-      const { find, first } = command.keys;
+      const { find, first, last } = command.keys;
+      this.hasOneKey = find === undefined && first > 0 && first === last && !this.isTransaction;
       if (find !== undefined) this.key = keysOf(command, args)[0];
       else if (first > 0) this.key = args[first];
     }

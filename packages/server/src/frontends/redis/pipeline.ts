@@ -1,36 +1,46 @@
 /**
  * The queue of one connection's units (single commands or MULTI transactions). To keep them in
- * order, only one request is in flight at a time, and it carries all the units that were waiting.
- * A unit stays in the queue until it has a reply. See docs/internals/commands.md.
+ * order, only one request is in flight at a time, or with order per key one for each lane. It
+ * carries all the units that were waiting. A unit stays in the queue until its reply is written.
+ * See docs/internals/transactions.md#pipelines.
  */
 import { mayRunAcross } from '@cashe/client/commands';
 import { type Bytes, type CommandResult, pushed } from '@cashe/codec';
 import type { CallFailure } from '../shared/failure.js';
 import { AcrossLimit } from './across-limit.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
+import { Lanes, needsSpan } from './lanes.js';
 import { nextRequest, type Request } from './next-request.js';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import { reportReply, reportRequest } from './request-reports.js';
 import { malformedResult, type RequestListener, RequestSender } from './request-sender.js';
 
+/** Reads are repeated later if more replies than this would wait for those of other lanes. */
+const WAITING_REPLY_BYTES_MAX = 8 * 1024 * 1024;
+/** How long replies wait for the requests that were sent with theirs, to share a socket write. */
+const GATHER_MS = 20;
+const CLOSED: Bytes = encodeError('ERR the connection is closed');
+
 export class Pipeline implements RequestListener {
-  /** The bytes of client input that the pending commands keep in memory. */
-  heldBytes = 0;
   /**
    * A command of this connection may have published through the leader. A later PUBLISH must take
    * the same path, or its message could overtake the earlier one.
    */
   publishesViaLeader = false;
+  usesScripts = false;
   readonly #owner: PipelineOwner;
-  readonly #sender: RequestSender;
   #units: PendingUnit[] = [];
-  /** The number of units in the request in flight. */
-  #sentCount = 0;
-  #sentTo: Request['to'] = 'shard';
-  /** Lowered when there was no memory for some replies. */
+  /** The requests in flight. Those that were sent together share a list. */
+  readonly #waves: RequestSender[][] = [];
+  #inputBytes = 0;
+  /** The size of the replies that the units hold. */
+  #replyBytes = 0;
+  /** Only this many of the oldest units are sent. Lowered when there was no memory for replies. */
   #unitsMax = Number.POSITIVE_INFINITY;
   readonly #across = new AcrossLimit();
+  #lanes: Lanes | undefined;
+  #gatherTimer: NodeJS.Timeout | undefined;
   /**
    * True while replies are being delivered. Other connections whose commands shared the batch may
    * not have received their results yet.
@@ -39,22 +49,27 @@ export class Pipeline implements RequestListener {
 
   constructor(owner: PipelineOwner) {
     this.#owner = owner;
-    this.#sender = new RequestSender(owner, this);
   }
 
   get length(): number {
     return this.#units.length;
   }
 
+  /** The bytes of client input and of replies that the pending commands keep in memory. */
+  get heldBytes(): number {
+    return this.#inputBytes + this.#replyBytes;
+  }
+
   get hasRequestInFlight(): boolean {
-    return this.#sentCount > 0;
+    return this.#waves.length > 0;
   }
 
   add(unit: PendingUnit): void {
     this.#owner.tracking?.queued(unit);
     this.#units = pushed(this.#units, unit);
     this.publishesViaLeader ||= unit.mayPublish;
-    this.heldBytes += unit.heldBytes;
+    this.usesScripts ||= unit.isScripting;
+    this.#inputBytes += unit.heldBytes;
   }
 
   /** Writes replies that this node produced itself, after the replies to all pending commands. */
@@ -67,89 +82,114 @@ export class Pipeline implements RequestListener {
     const last = this.#units[length - 1]!;
     last.after += replies;
     last.heldBytes += replies.length;
-    this.heldBytes += replies.length;
+    this.#inputBytes += replies.length;
   }
 
-  /** Drops the units that have not been sent. */
+  /** Drops the units that have not been sent. Those before one that was sent get an error. */
   dropUnsent(): void {
-    const unsent = this.#units.splice(this.#sentCount);
-    for (const unit of unsent) {
-      this.heldBytes -= unit.heldBytes;
-      unit.done?.(encodeError('ERR the connection is closed'));
+    const units = this.#units;
+    const end = units.findLastIndex((unit) => unit.isSent || unit.reply !== undefined) + 1;
+    for (const unit of units.splice(end)) {
+      this.#inputBytes -= unit.heldBytes;
+      unit.done?.(CLOSED);
     }
+    for (const unit of units)
+      if (!unit.isSent && unit.reply === undefined) this.#keep(unit, CLOSED);
+    if (units[0]?.reply !== undefined) this.#deliver();
   }
 
-  /** Stops waiting for the request in flight, whose units get error replies. */
+  /** Stops waiting for the requests in flight, whose units get error replies. */
   abort(reason: string): void {
-    this.#sender.abort(reason);
+    for (const request of this.#waves.flat()) request.abort(reason);
   }
 
-  /** Sends the waiting units, unless a request is in flight. */
+  /** Sends the waiting units that need not wait for a request in flight. */
   send(): void {
-    if (this.#sentCount > 0 || this.#units.length === 0) return;
+    const first = this.#units[0];
+    const waves = this.#waves;
+    if (first === undefined || (waves.length > 0 && waves[0]![0]!.lane === undefined)) return;
     if (this.#isDelivering) {
       // The leader may run only the start of an expensive batch. Wait until the connections whose
       // commands it skipped have resent them, or a long pipeline would starve those connections.
       queueMicrotask(() => this.#owner.resume());
       return;
     }
-    const { port } = this.#owner;
-    if (this.#units[0]!.bytes > port.requestBytesMax) {
-      this.#deliver([encodeError(tooLarge('command', port))], 0);
+    const owner = this.#owner;
+    const isPerKey = owner.port.isOrderedPerKey;
+    if (isPerKey) {
+      this.#lanes ??= new Lanes(owner);
+      const requests = this.#lanes.nextRequests(this.#units, this.#unitsMax, waves);
+      if (requests.length > 0) {
+        this.#start(requests);
+        return;
+      }
+    }
+    if (waves.length > 0) return;
+    if (first.bytes > owner.port.requestBytesMax) {
+      this.#keep(first, encodeError(tooLarge('command', owner.port)));
+      reportReply(owner, first, first.reply!, 0, 1);
+      this.#deliver();
       return;
     }
-    const request = nextRequest(this.#units, this.#unitsMax, this.#across.unitsMax, this.#owner);
-    this.#sentCount = request.units.length;
-    this.#sentTo = request.to;
-    this.#sender.send(request);
+    const acrossMax = !isPerKey || needsSpan(first, owner) ? this.#across.unitsMax : 0;
+    this.#start([nextRequest(this.#units, this.#unitsMax, acrossMax, owner)]);
   }
 
-  onResult({ replies, missingScripts }: CommandResult): void {
-    if (replies.length > this.#sentCount) {
-      this.onFailure(malformedResult('too many replies'));
+  #start(requests: readonly Request[]): void {
+    const wave = requests.map((request) => new RequestSender(request, this.#owner, this));
+    for (const { units } of wave) for (const unit of units) unit.isSent = true;
+    // A request may end at once, and then leaves its list.
+    this.#waves.push(wave.slice());
+    for (const request of wave) request.send();
+  }
+
+  onResult(request: RequestSender, { replies, missingScripts }: CommandResult): void {
+    const { to, units } = request;
+    if (replies.length > units.length) {
+      this.onFailure(request, malformedResult('too many replies'));
       return;
     }
-    const admitted = this.#admitted(this.#withoutCrossSlot(replies));
-    if (admitted.length < this.#sentCount) {
-      const next = this.#units[admitted.length]!;
+    const admitted = this.#admitted(request, this.#withoutCrossSlot(request, replies));
+    if (admitted.length < units.length) {
+      const next = units[admitted.length]!;
       next.wasSkipped = true;
       next.needsDriver ||= missingScripts.length > 0 && admitted.length === replies.length;
     }
-    if (this.#sentTo === 'shards') {
-      this.#across.ended(this.#sentCount, admitted.length);
-      this.#sender.resetDeadline();
+    if (to === 'shards') {
+      this.#across.ended(units.length, admitted.length);
+      units[0]!.deadline = undefined;
     }
     this.#isDelivering = admitted.length > 0;
-    this.#deliver(admitted, admitted.length > 0 ? this.#report('OK') : 0);
+    this.#end(request, admitted, 'OK');
     this.#isDelivering = false;
   }
 
-  onFailure(failure: CallFailure): void {
+  onFailure(request: RequestSender, failure: CallFailure): void {
+    const { to, units } = request;
     const hasNotRun = failure.outcome === 'notCommitted' && failure.code !== 'ABORTED';
-    if (hasNotRun && this.#sentTo === 'shards') {
-      this.onResult({ replies: [], missingScripts: [] });
+    if (hasNotRun && to === 'shards') {
+      this.onResult(request, { replies: [], missingScripts: [] });
       return;
     }
-    const sent = this.#units.slice(0, this.#sentCount);
     // One forbidden write gets the whole request denied. The driver runs its commands one by one,
     // so that the permitted reads still succeed.
-    if (failure.code === 'PERMISSION_DENIED' && sent.length > 1) {
-      for (const unit of sent) unit.needsDriver = true;
-      this.#deliver([], 0);
+    if (failure.code === 'PERMISSION_DENIED' && units.length > 1) {
+      for (const unit of units) unit.needsDriver = true;
+      this.#end(request, [], failure.code);
       return;
     }
-    const errors = sent.map((unit) => encodeError(failureText(failure, !unit.isReadOnly)));
-    this.#deliver(errors, this.#report(failure.code));
+    const errors = units.map((unit) => encodeError(failureText(failure, !unit.isReadOnly)));
+    this.#end(request, errors, failure.code);
   }
 
   /**
    * A unit that got CROSSSLOT changed nothing. If it was the last to be evaluated, it can run
    * across shards without breaking the order.
    */
-  #withoutCrossSlot(replies: readonly Bytes[]): readonly Bytes[] {
+  #withoutCrossSlot({ to, units }: Request, replies: readonly Bytes[]): readonly Bytes[] {
     if (replies.length === 0) return replies;
-    const last = this.#units[replies.length - 1]!;
-    if (!last.mayFanOut || this.#sentTo !== 'shard') return replies;
+    const last = units[replies.length - 1]!;
+    if (!last.mayFanOut || to !== 'shard') return replies;
     const { database, port } = this.#owner;
     if (!replies.at(-1)!.startsWith('-CROSSSLOT')) return replies;
     if (!mayRunAcross(last, port.shards.routing(database))) return replies;
@@ -161,10 +201,12 @@ export class Pipeline implements RequestListener {
    * Returns the replies that there is memory for. The others belong to reads, which stay pending
    * and run again with a new deadline.
    */
-  #admitted(replies: readonly Bytes[]): readonly Bytes[] {
+  #admitted({ lane, units }: Request, replies: readonly Bytes[]): readonly Bytes[] {
     const owner = this.#owner;
+    const { replyRoom } = owner;
+    const bytesMax = lane === undefined ? replyRoom : Math.min(replyRoom, WAITING_REPLY_BYTES_MAX);
     let count = 0;
-    for (let room = owner.replyRoom; count < replies.length; count++) {
+    for (let room = bytesMax - this.#replyBytes; count < replies.length; count++) {
       room -= replies[count]!.length;
       if (room < 0) break;
     }
@@ -173,36 +215,85 @@ export class Pipeline implements RequestListener {
       return replies;
     }
     const isRepeatable = (unit: PendingUnit): boolean => unit.isReadOnly && !unit.mayPublish;
-    const last = this.#units.slice(0, replies.length).findLastIndex((unit) => !isRepeatable(unit));
+    const last = units.slice(0, replies.length).findLastIndex((unit) => !isRepeatable(unit));
     count = Math.max(count, last + 1);
-    if (count === 0 && owner.admit(replies[0]!.length)) count = 1;
-    if (count === 0) this.#sender.resetDeadline();
-    this.#unitsMax = Math.max(1, count);
+    if (count === 0 && units[0] === this.#units[0] && owner.admit(replies[0]!.length)) count = 1;
+    if (count === 0) units[0]!.deadline = undefined;
+    this.#unitsMax = Math.max(1, count, this.#units.indexOf(units[count]!));
     return replies.slice(0, count);
   }
 
-  #report(code: string): number {
-    return reportRequest(this.#owner, this.#sender, this.#units, this.#sentCount, code);
+  /** Ends the request. Its oldest units get the replies, and the others wait to be sent again. */
+  #end(request: RequestSender, replies: readonly Bytes[], code: string): void {
+    const owner = this.#owner;
+    const { to, units } = request;
+    const durationMs = replies.length > 0 ? reportRequest(owner, request, code) : 0;
+    if (replies.length > 0 && to !== 'shards') this.#across.progressed();
+    for (const unit of units) unit.isSent = false;
+    for (let at = 0; at < replies.length; at++) {
+      this.#keep(units[at]!, replies[at]!);
+      reportReply(owner, units[at]!, replies[at]!, durationMs, replies.length);
+    }
+    if (this.#leaveWave(request) || replies.length < units.length) {
+      this.#deliver();
+      return;
+    }
+    if (this.#units[0]!.reply !== undefined) {
+      this.#gatherTimer ??= setTimeout(() => this.#deliverLate(), GATHER_MS);
+    }
+    owner.resume();
   }
 
-  /** Ends the request. Its oldest units get the replies, and the others stay in the queue. */
-  #deliver(replies: readonly Bytes[], durationMs: number): void {
+  /** Returns true if the request was the last of those that were sent together. */
+  #leaveWave(request: RequestSender): boolean {
+    const waves = this.#waves;
+    let at = 0;
+    while (!waves[at]!.includes(request)) at++;
+    const wave = waves[at]!;
+    removeAt(wave, wave.indexOf(request));
+    if (wave.length === 0) removeAt(waves, at);
+    return wave.length === 0;
+  }
+
+  #keep(unit: PendingUnit, reply: Bytes): void {
+    unit.reply = reply;
+    this.#replyBytes += reply.length;
+  }
+
+  #deliverLate(): void {
+    try {
+      this.#deliver();
+    } catch (error) {
+      this.#owner.crash(error);
+    }
+  }
+
+  /** Writes the replies of the oldest units, as far as they have them. */
+  #deliver(): void {
     const owner = this.#owner;
     const units = this.#units;
+    if (this.#gatherTimer !== undefined) clearTimeout(this.#gatherTimer);
+    this.#gatherTimer = undefined;
+    let count = 0;
+    while (count < units.length && units[count]!.reply !== undefined) count++;
     // A `done` callback may start the next request, so the state changes first.
-    this.#units = replies.length === units.length ? [] : units.slice(replies.length);
-    this.#sentCount = 0;
-    if (replies.length > 0) this.#sender.resetDeadline();
-    if (replies.length > 0 && this.#sentTo !== 'shards') this.#across.progressed();
-    for (let at = 0; at < replies.length; at++) {
+    if (count > 0) this.#units = count === units.length ? [] : units.slice(count);
+    for (let at = 0; at < count; at++) {
       const unit = units[at]!;
-      this.heldBytes -= unit.heldBytes;
-      reportReply(owner, unit, replies[at]!, durationMs, replies.length);
-      if (unit.done === undefined) owner.write(replies[at]! + unit.after);
-      else unit.done(replies[at]!);
+      const reply = unit.reply!;
+      this.#inputBytes -= unit.heldBytes;
+      this.#replyBytes -= reply.length;
+      if (unit.done === undefined) owner.write(reply + unit.after);
+      else unit.done(reply);
       owner.tracking?.replied(unit);
     }
     owner.tracking?.flush();
     owner.resume();
   }
+}
+
+/** Does not keep the order. */
+function removeAt<Item>(items: Item[], at: number): void {
+  const last = items.pop()!;
+  if (at < items.length) items[at] = last;
 }

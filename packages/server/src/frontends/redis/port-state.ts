@@ -118,6 +118,11 @@ export class PortState {
     this.refresh();
   }
 
+  /** Whether a connection's commands may go to several shards at once, in no common order. */
+  get isOrderedPerKey(): boolean {
+    return this.isSharded && this.dispatcher.calls.hello()?.pipelineOrder === 'key';
+  }
+
   /** The mode that INFO and HELLO report, from which some clients choose their own. */
   modeAt(localPort: number | undefined): 'sentinel' | 'cluster' | 'standalone' {
     if (this.sentinelPort !== 0 && localPort === this.sentinelPort) return 'sentinel';

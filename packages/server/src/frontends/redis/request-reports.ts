@@ -8,19 +8,17 @@ import type { RequestSender } from './request-sender.js';
 /** The first byte of an error reply. */
 const MINUS = 0x2d;
 
-/** The request had the first `count` of the units. Returns how long it took. */
+/** Returns how long the request took. */
 export function reportRequest(
   owner: PipelineOwner,
-  { isQuery, startedMs }: RequestSender,
-  units: readonly PendingUnit[],
-  count: number,
+  { isQuery, startedMs, units }: RequestSender,
   code: string,
 ): number {
   const { reporter, limits, slowLog } = owner.port;
   const durationMs = realClock.nowMs() - startedMs;
   reporter?.responded(isQuery ? 'read' : 'write', code, durationMs);
   if (durationMs < limits.slowMs) return durationMs;
-  const commands = units.slice(0, count).flatMap((unit) => unit.commands);
+  const commands = units.flatMap((unit) => unit.commands);
   slowLog.addRequest(commands, durationMs, { origin: owner.origin, clientName: owner.name });
   return durationMs;
 }

@@ -1,5 +1,5 @@
 /**
- * Sends one request of a connection at a time: reads to the local replica if possible, and others
+ * Sends one request of a connection: reads to the local replica if possible, and others
  * through the principal's proxy session. A unit that needs several ops is left to the driver.
  */
 import { awaitApplied, runUnit, type Shards } from '@cashe/client/commands';
@@ -29,15 +29,17 @@ import type { SettledOp } from '../shared/ops.js';
 import { runOps } from '../shared/proxy-sessions.js';
 import type { Request } from './next-request.js';
 import { readInOrder } from './ordered-reads.js';
-import type { PendingUnit } from './pending-unit.js';
+import type { Deadline, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import type { PortState } from './port-state.js';
 
 /** Each request ends with one of these calls, possibly before `send` returns. */
 export interface RequestListener {
+  /** From its first script on, the connection's requests carry its id. */
+  readonly usesScripts: boolean;
   /** The units without a reply have not run. */
-  onResult(result: CommandResult): void;
-  onFailure(failure: CallFailure): void;
+  onResult(request: RequestSender, result: CommandResult): void;
+  onFailure(request: RequestSender, failure: CallFailure): void;
 }
 
 /** Covers an op's routing key and framing. */
@@ -49,58 +51,58 @@ const timedOut: CallFailure = {
   message: 'the command could not be run before its deadline',
 };
 
-export class RequestSender implements Caller {
+export class RequestSender implements Caller, Request {
+  readonly units: Request['units'];
+  readonly to: Request['to'];
+  readonly lane: Request['lane'];
   readonly isStale = false;
-  /** A connection has one request in flight, and the session's other calls are not its own. */
+  /** The connection's other requests have other keys, and the session's other calls are not its. */
   readonly isUnordered = true;
-  /** It holds for further requests, until `resetDeadline`. */
-  deadlineMs = 0;
-  startedMs = 0;
-  /** Whether the last request only reads. */
-  isQuery = false;
+  readonly deadlineMs: number;
+  readonly startedMs: number;
+  /** Whether the request only reads. */
+  readonly isQuery: boolean;
   /** Set while the request's op is being submitted. */
   request: CommandRequest | undefined = undefined;
   readonly #owner: PipelineOwner;
   readonly #port: PortState;
   readonly #listener: RequestListener;
-  /** From its first script on, the connection's requests carry its id. */
-  #usesScripts = false;
+  readonly #isRepeated: boolean;
   #core: Core | undefined;
   // At most one of these three is set, depending on where the request is.
   #call: OpCall | undefined;
-  #localRead: CommandRequest | undefined;
+  #isReadingLocally = false;
   #cancels: (() => void)[] | undefined;
 
-  constructor(owner: PipelineOwner, listener: RequestListener) {
+  constructor({ lane, to, units }: Request, owner: PipelineOwner, listener: RequestListener) {
+    this.units = units;
+    this.to = to;
+    this.lane = lane;
+    this.isQuery = units.every(isReadOnly);
     this.#owner = owner;
     this.#port = owner.port;
     this.#listener = listener;
-  }
-
-  resetDeadline(): void {
-    this.deadlineMs = 0;
-  }
-
-  send(request: Request): void {
-    const { units } = request;
     const first = units[0]!;
-    this.isQuery = true;
-    for (const unit of units) {
-      this.isQuery &&= unit.isReadOnly;
-      this.#usesScripts ||= unit.isScripting;
-    }
-    if (this.deadlineMs === 0) this.#setDeadline(first);
-    else if (this.#failIfLate()) return;
-    if (first.bytes < STALLING_BYTES_MIN) {
-      this.#start(request);
+    this.#isRepeated = first.deadline !== undefined;
+    first.deadline ??= deadlineFor(first, owner.port);
+    this.deadlineMs = first.deadline.endMs;
+    this.startedMs = first.deadline.startedMs;
+  }
+
+  send(): void {
+    if (this.#isRepeated && this.#failIfLate()) return;
+    const { bytes } = this.units[0]!;
+    if (bytes < STALLING_BYTES_MIN) {
+      this.#start();
       return;
     }
     // Encoding and forwarding the request copies it several times.
-    const pause = { reason: 'transfer', msMax: transferMs(first.bytes) } as const;
-    this.#port.dispatcher.calls.pause(pause, () => this.#start(request));
+    const pause = { reason: 'transfer', msMax: transferMs(bytes) } as const;
+    this.#port.dispatcher.calls.pause(pause, () => this.#start());
   }
 
-  #start({ units, to }: Request): void {
+  #start(): void {
+    const { to, units } = this;
     if (to === 'driver') this.#await(() => this.#drive(units[0]!));
     else if (to === 'shards')
       this.#await(() => (this.isQuery ? this.#readAll(units) : this.#coordinate(units)));
@@ -112,15 +114,8 @@ export class RequestSender implements Caller {
   abort(reason: string): void {
     if (this.#call !== undefined) this.#core?.abort(this.#call, reason);
     for (const cancel of this.#cancels ?? []) cancel();
-    if (this.#localRead === undefined) return;
+    if (!this.#isReadingLocally) return;
     this.#fail({ code: 'ABORTED', outcome: 'notCommitted', message: reason });
-  }
-
-  #setDeadline({ hasLongDeadline, bytes }: PendingUnit): void {
-    const { callDeadlineMs, callDeadlineMsMax } = this.#port.portLimits;
-    const timeoutMs = hasLongDeadline ? callDeadlineMsMax : callDeadlineMs;
-    this.startedMs = realClock.nowMs();
-    this.deadlineMs = this.startedMs + timeoutMs + transferMs(bytes);
   }
 
   #failIfLate(): boolean {
@@ -206,16 +201,16 @@ export class RequestSender implements Caller {
   #requestOf(units: readonly CommandUnit[]): CommandRequest {
     const { database, protocol, tracking } = this.#owner;
     const writer = tracking === undefined || this.isQuery ? 0 : tracking.writer;
-    const connection = this.#usesScripts && this.#port.hasOldMember === false ? this.#owner.id : 0;
+    const connection =
+      this.#listener.usesScripts && this.#port.hasOldMember === false ? this.#owner.id : 0;
     return { database, protocol, units, scripts: none, suppliesScripts: true, writer, connection };
   }
 
   #readLocally(units: readonly PendingUnit[]): void {
-    const request = this.#requestOf(units);
-    this.#localRead = request;
-    this.#query(request, (result) => {
-      if (this.#localRead !== request) return;
-      this.#localRead = undefined;
+    this.#isReadingLocally = true;
+    this.#query(this.#requestOf(units), (result) => {
+      if (!this.#isReadingLocally) return;
+      this.#isReadingLocally = false;
       if (result !== undefined) this.#report(result);
       else if (!this.#failIfLate()) this.#submit(units);
     });
@@ -294,7 +289,7 @@ export class RequestSender implements Caller {
 
   #report(result: CommandResult): void {
     try {
-      this.#listener.onResult(result);
+      this.#listener.onResult(this, result);
     } catch (error) {
       this.#owner.crash(error);
     }
@@ -303,7 +298,7 @@ export class RequestSender implements Caller {
   #fail(failure: CallFailure): void {
     this.#forgetRequest();
     try {
-      this.#listener.onFailure(failure);
+      this.#listener.onFailure(this, failure);
     } catch (error) {
       this.#owner.crash(error);
     }
@@ -311,9 +306,19 @@ export class RequestSender implements Caller {
 
   #forgetRequest(): void {
     this.#call = undefined;
-    this.#localRead = undefined;
+    this.#isReadingLocally = false;
     this.#cancels = undefined;
   }
+}
+
+function isReadOnly(unit: PendingUnit): boolean {
+  return unit.isReadOnly;
+}
+
+function deadlineFor({ bytes, hasLongDeadline }: PendingUnit, { portLimits }: PortState): Deadline {
+  const timeoutMs = hasLongDeadline ? portLimits.callDeadlineMsMax : portLimits.callDeadlineMs;
+  const startedMs = realClock.nowMs();
+  return { startedMs, endMs: startedMs + timeoutMs + transferMs(bytes) };
 }
 
 export function malformedResult(reason: string): CallFailure {

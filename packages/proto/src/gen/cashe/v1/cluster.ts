@@ -542,6 +542,8 @@ export interface PlanSplitResponse {
   failures: string[];
   /** Other reasons not to split yet. */
   warnings: string[];
+  /** What `cluster.pipeline_order` means for Redis clients after the split. */
+  pipelines?: string | undefined;
 }
 
 /** PlannedShard is a shard that a split would leave. */
@@ -4378,7 +4380,7 @@ export const PlanSplitRequest: MessageFns<PlanSplitRequest> = {
 };
 
 function createBasePlanSplitResponse(): PlanSplitResponse {
-  return { group: 0, shards: [], keyGroups: [], observedMs: 0, failures: [], warnings: [] };
+  return { group: 0, shards: [], keyGroups: [], observedMs: 0, failures: [], warnings: [], pipelines: undefined };
 }
 
 export const PlanSplitResponse: MessageFns<PlanSplitResponse> = {
@@ -4400,6 +4402,9 @@ export const PlanSplitResponse: MessageFns<PlanSplitResponse> = {
     }
     for (const v of message.warnings) {
       writer.uint32(50).string(v!);
+    }
+    if (message.pipelines !== undefined) {
+      writer.uint32(162).string(message.pipelines);
     }
     return writer;
   },
@@ -4465,6 +4470,14 @@ export const PlanSplitResponse: MessageFns<PlanSplitResponse> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.pipelines = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4493,6 +4506,7 @@ export const PlanSplitResponse: MessageFns<PlanSplitResponse> = {
         : 0,
       failures: globalThis.Array.isArray(object?.failures) ? object.failures.map((e: any) => globalThis.String(e)) : [],
       warnings: globalThis.Array.isArray(object?.warnings) ? object.warnings.map((e: any) => globalThis.String(e)) : [],
+      pipelines: isSet(object.pipelines) ? globalThis.String(object.pipelines) : undefined,
     };
   },
 
@@ -4516,6 +4530,9 @@ export const PlanSplitResponse: MessageFns<PlanSplitResponse> = {
     if (message.warnings?.length) {
       obj.warnings = message.warnings;
     }
+    if (message.pipelines !== undefined) {
+      obj.pipelines = message.pipelines;
+    }
     return obj;
   },
 
@@ -4530,6 +4547,7 @@ export const PlanSplitResponse: MessageFns<PlanSplitResponse> = {
     message.observedMs = object.observedMs ?? 0;
     message.failures = object.failures?.map((e) => e) || [];
     message.warnings = object.warnings?.map((e) => e) || [];
+    message.pipelines = object.pipelines ?? undefined;
     return message;
   },
 };

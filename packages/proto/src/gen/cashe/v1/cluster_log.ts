@@ -214,6 +214,53 @@ export function ttlAfterRestartToJSON(object: TtlAfterRestart): string {
   }
 }
 
+/** Which of a Redis connection's pipelined commands take effect in order, with several shards. */
+export const PipelineOrder = {
+  /** UNSPECIFIED - Not specified; same as PIPELINE_ORDER_CONNECTION. */
+  UNSPECIFIED: 0,
+  /** CONNECTION - All of them, as in one Redis. */
+  CONNECTION: 1,
+  /** KEY - Those on the same key, as with a client of Redis Cluster. */
+  KEY: 2,
+} as const;
+
+export type PipelineOrder = typeof PipelineOrder[keyof typeof PipelineOrder];
+
+export namespace PipelineOrder {
+  export type UNSPECIFIED = typeof PipelineOrder.UNSPECIFIED;
+  export type CONNECTION = typeof PipelineOrder.CONNECTION;
+  export type KEY = typeof PipelineOrder.KEY;
+}
+
+export function pipelineOrderFromJSON(object: any): PipelineOrder {
+  switch (object) {
+    case 0:
+    case "PIPELINE_ORDER_UNSPECIFIED":
+      return PipelineOrder.UNSPECIFIED;
+    case 1:
+    case "PIPELINE_ORDER_CONNECTION":
+      return PipelineOrder.CONNECTION;
+    case 2:
+    case "PIPELINE_ORDER_KEY":
+      return PipelineOrder.KEY;
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum PipelineOrder");
+  }
+}
+
+export function pipelineOrderToJSON(object: PipelineOrder): string {
+  switch (object) {
+    case PipelineOrder.UNSPECIFIED:
+      return "PIPELINE_ORDER_UNSPECIFIED";
+    case PipelineOrder.CONNECTION:
+      return "PIPELINE_ORDER_CONNECTION";
+    case PipelineOrder.KEY:
+      return "PIPELINE_ORDER_KEY";
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum PipelineOrder");
+  }
+}
+
 /** The permission that a grant gives. */
 export const Verb = {
   /** UNSPECIFIED - Invalid. */
@@ -357,7 +404,11 @@ export interface CacheSettings {
     | string
     | undefined;
   /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
-  revisionMin?: number | undefined;
+  revisionMin?:
+    | number
+    | undefined;
+  /** Which of a Redis connection's pipelined commands keep their order across shards. */
+  pipelineOrder?: PipelineOrder | undefined;
 }
 
 /** AccessGrant is a permission on all keys with a given prefix. */
@@ -529,7 +580,11 @@ export interface SettingsChanges {
     | string
     | undefined;
   /** The highest revision of any shard when the key groups changed. Only the cluster sets it. */
-  revisionMin?: number | undefined;
+  revisionMin?:
+    | number
+    | undefined;
+  /** Which of a Redis connection's pipelined commands keep their order across shards. */
+  pipelineOrder?: PipelineOrder | undefined;
 }
 
 function createBaseCacheSettings(): CacheSettings {
@@ -555,6 +610,7 @@ function createBaseCacheSettings(): CacheSettings {
     nextKeyGroups: undefined,
     keyUse: undefined,
     revisionMin: undefined,
+    pipelineOrder: undefined,
   };
 }
 
@@ -622,6 +678,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.revisionMin !== undefined) {
       writer.uint32(424).uint64(message.revisionMin);
+    }
+    if (message.pipelineOrder !== undefined) {
+      writer.uint32(560).int32(message.pipelineOrder);
     }
     return writer;
   },
@@ -807,6 +866,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.revisionMin = longToNumber(reader.uint64());
             continue;
           }
+          case 70: {
+            if (tag !== 560) {
+              break;
+            }
+
+            message.pipelineOrder = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -918,6 +985,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.revision_min)
         ? globalThis.Number(object.revision_min)
         : undefined,
+      pipelineOrder: isSet(object.pipelineOrder)
+        ? pipelineOrderFromJSON(object.pipelineOrder)
+        : isSet(object.pipeline_order)
+        ? pipelineOrderFromJSON(object.pipeline_order)
+        : undefined,
     };
   },
 
@@ -986,6 +1058,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.revisionMin !== undefined) {
       obj.revisionMin = Math.round(message.revisionMin);
     }
+    if (message.pipelineOrder !== undefined) {
+      obj.pipelineOrder = pipelineOrderToJSON(message.pipelineOrder);
+    }
     return obj;
   },
 
@@ -1015,6 +1090,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.nextKeyGroups = object.nextKeyGroups ?? undefined;
     message.keyUse = object.keyUse ?? undefined;
     message.revisionMin = object.revisionMin ?? undefined;
+    message.pipelineOrder = object.pipelineOrder ?? undefined;
     return message;
   },
 };
@@ -1490,6 +1566,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     nextKeyGroups: undefined,
     keyUse: undefined,
     revisionMin: undefined,
+    pipelineOrder: undefined,
   };
 }
 
@@ -1572,6 +1649,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.revisionMin !== undefined) {
       writer.uint32(424).uint64(message.revisionMin);
+    }
+    if (message.pipelineOrder !== undefined) {
+      writer.uint32(560).int32(message.pipelineOrder);
     }
     return writer;
   },
@@ -1797,6 +1877,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.revisionMin = longToNumber(reader.uint64());
             continue;
           }
+          case 70: {
+            if (tag !== 560) {
+              break;
+            }
+
+            message.pipelineOrder = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1933,6 +2021,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.revision_min)
         ? globalThis.Number(object.revision_min)
         : undefined,
+      pipelineOrder: isSet(object.pipelineOrder)
+        ? pipelineOrderFromJSON(object.pipelineOrder)
+        : isSet(object.pipeline_order)
+        ? pipelineOrderFromJSON(object.pipeline_order)
+        : undefined,
     };
   },
 
@@ -2016,6 +2109,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.revisionMin !== undefined) {
       obj.revisionMin = Math.round(message.revisionMin);
     }
+    if (message.pipelineOrder !== undefined) {
+      obj.pipelineOrder = pipelineOrderToJSON(message.pipelineOrder);
+    }
     return obj;
   },
 
@@ -2050,6 +2146,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.nextKeyGroups = object.nextKeyGroups ?? undefined;
     message.keyUse = object.keyUse ?? undefined;
     message.revisionMin = object.revisionMin ?? undefined;
+    message.pipelineOrder = object.pipelineOrder ?? undefined;
     return message;
   },
 };

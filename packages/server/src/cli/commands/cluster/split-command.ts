@@ -38,7 +38,7 @@ export async function split(
 }
 
 function planText(plan: PlanSplitResponse): string {
-  const { failures, group, keyGroups, observedMs, shards, warnings } = plan;
+  const { failures, group, keyGroups, observedMs, pipelines, shards, warnings } = plan;
   const shardRows = shards.map(({ bytes, firstSlot, keys, lastSlot }) => {
     return [`${firstSlot}-${lastSlot}`, `${keys}`, sizeText(bytes)];
   });
@@ -52,6 +52,7 @@ function planText(plan: PlanSplitResponse): string {
       : `commands have been observed for ${durationText(observedMs)}; ${verdict}`,
     ...failures.map((failure) => `  ${failure}`),
     ...warnings.map((warning) => `warning: ${warning}`),
+    ...(pipelines ? [`note: ${pipelines}`] : []),
   ];
   const sections = [
     `group ${group} would be split into ${shards.length} shards`,

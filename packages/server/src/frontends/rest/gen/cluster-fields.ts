@@ -70,7 +70,7 @@ export interface Messages {
   ConfigureNodeResponse: proto.ConfigureNodeResponse;
 }
 
-type EnumName = 'Role' | 'MemberRole' | 'Eviction' | 'Reads' | 'AutoSplit' | 'TtlAfterRestart' | 'Verb' | 'LogLevel';
+type EnumName = 'Role' | 'MemberRole' | 'Eviction' | 'Reads' | 'AutoSplit' | 'TtlAfterRestart' | 'PipelineOrder' | 'Verb' | 'LogLevel';
 
 export type Field = {
   readonly name: string;
@@ -91,6 +91,7 @@ export const enumValues: Readonly<Record<EnumName, Readonly<Record<string, numbe
   Reads: {"none":0,"quorum":1,"lease":2},
   AutoSplit: {"none":0,"auto":1,"on":2,"off":3},
   TtlAfterRestart: {"none":0,"reset":1,"continue":2},
+  PipelineOrder: {"none":0,"connection":1,"key":2},
   Verb: {"none":0,"read":1,"write":2,"admin":3},
   LogLevel: {"none":0,"error":1,"warn":2,"info":3,"debug":4},
 };
@@ -196,6 +197,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
+    {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
   ],
   StepProgress: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The group that the step is for; 0 also for a step of the whole node."},
@@ -397,6 +399,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"observedMs","jsonName":"observed_ms","kind":"uint64","description":"For how long the cluster has observed its commands. 0 if it has not."},
     {"name":"failures","jsonName":"failures","kind":"string","isRepeated":true,"description":"Commands that were seen, and that would fail after the split."},
     {"name":"warnings","jsonName":"warnings","kind":"string","isRepeated":true,"description":"Other reasons not to split yet."},
+    {"name":"pipelines","jsonName":"pipelines","kind":"string","isOptional":true,"description":"What `cluster.pipeline_order` means for Redis clients after the split."},
   ],
   PlannedShard: [
     {"name":"firstSlot","jsonName":"first_slot","kind":"uint32"},
@@ -504,6 +507,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"nextKeyGroups","jsonName":"next_key_groups","kind":"string","isOptional":true,"description":"The requested key groups while the shards check them. Only the cluster sets it."},
     {"name":"keyUse","jsonName":"key_use","kind":"string","isOptional":true,"description":"What the cluster has learned for its split plan, in an internal format. Only it sets this."},
     {"name":"revisionMin","jsonName":"revision_min","kind":"uint64","isOptional":true,"description":"The highest revision of any shard when the key groups changed. Only the cluster sets it."},
+    {"name":"pipelineOrder","jsonName":"pipeline_order","kind":"enum","type":"PipelineOrder","isOptional":true,"description":"Which of a Redis connection's pipelined commands keep their order across shards."},
   ],
   ChangeSettingsResponse: [
     {"name":"revision","jsonName":"revision","kind":"uint64"},

@@ -1,0 +1,106 @@
+/**
+ * Order per key. A connection's units are divided into lanes, one for each shard, and every lane
+ * has its own request in flight. The order does not depend on the slot map being right, only on all
+ * units of a key having the same lane. See docs/internals/transactions.md#order-per-key.
+ */
+import { BATCH_BYTES_TARGET, watchedKeyOf } from '@cashe/codec';
+import { listedKeys } from '@cashe/commands';
+import { isSpread, type Request, shardOfKey } from './next-request.js';
+import type { PendingUnit } from './pending-unit.js';
+import type { PipelineOwner } from './pipeline-owner.js';
+
+/** In place of a lane: the unit waits for all earlier ones, and all later ones wait for it. */
+const ALONE = 0x10000;
+
+interface LaneRequest extends Request {
+  readonly units: PendingUnit[];
+  /** Below 0 once the request takes no further unit. */
+  bytesLeft: number;
+}
+
+export class Lanes {
+  readonly #owner: PipelineOwner;
+  /** Identifies the slot map and the key groups from which the units have their lanes. */
+  #version: object | undefined;
+
+  constructor(owner: PipelineOwner) {
+    this.#owner = owner;
+  }
+
+  /** Returns a request for each idle lane that has units among the first `countMax`. */
+  nextRequests(
+    units: readonly PendingUnit[],
+    countMax: number,
+    inFlight: readonly (readonly Request[])[],
+  ): Request[] {
+    const { port } = this.#owner;
+    const requests: LaneRequest[] = [];
+    const version = port.dispatcher.calls.hello();
+    if (version !== this.#version) {
+      // A key may get another lane, where it could overtake a request in flight.
+      if (inFlight.length > 0) return requests;
+      this.#version = version;
+      for (const unit of units) unit.lane = undefined;
+    }
+    let byLane: Map<number | undefined, LaneRequest | 'busy'> | undefined;
+    for (let at = 0; at < units.length && at < countMax; at++) {
+      const unit = units[at]!;
+      if (unit.isSent || unit.reply !== undefined) continue;
+      unit.lane ??= this.#laneOf(unit);
+      const { bytes, lane } = unit;
+      if (lane === ALONE || unit.needsDriver || bytes > port.requestBytesMax) break;
+      byLane ??= busyLanes(inFlight);
+      const request = byLane.get(lane);
+      if (request === undefined) {
+        const bytesLeft = Math.min(port.requestBytesMax, BATCH_BYTES_TARGET) - bytes;
+        const created: LaneRequest = { units: [unit], to: 'shard', lane, bytesLeft };
+        byLane.set(lane, created);
+        requests.push(created);
+      } else if (request !== 'busy') {
+        extend(request, unit);
+      }
+    }
+    return requests;
+  }
+
+  #laneOf(unit: PendingUnit): number {
+    const owner = this.#owner;
+    // The connection waits for a unit with a callback anyway, which may also change the database.
+    if (unit.key === undefined || unit.isGlobal || unit.done !== undefined) return ALONE;
+    const lane = shardOfKey(unit.key, owner);
+    if (unit.hasOneKey) return lane;
+    // Scripts get an empty string in place of a key that they will not need.
+    const isInLane = (key: string): boolean =>
+      (key === '' && unit.isScripting) || shardOfKey(key, owner) === lane;
+    const isWhole = unit.commands.every((args) => {
+      const keys = listedKeys(args);
+      return keys.length > 0 && keys.every(isInLane) && !usesPatterns(args);
+    });
+    const watched = unit.watches.map((token) => watchedKeyOf(token, owner.database).key);
+    return isWhole && watched.every(isInLane) ? lane : ALONE;
+  }
+}
+
+/** Whether the unit needs the meta group in any case, so that later ones may share its span. */
+export function needsSpan(unit: PendingUnit, owner: PipelineOwner): boolean {
+  if (unit.isReadOnly || !isSpread(unit, owner)) return false;
+  return unit.isTransaction || !/^(del|unlink)$/i.test(unit.commands[0]![0]!);
+}
+
+function busyLanes(inFlight: readonly (readonly Request[])[]): Map<number | undefined, 'busy'> {
+  const lanes = new Map<number | undefined, 'busy'>();
+  for (const wave of inFlight) for (const { lane } of wave) lanes.set(lane, 'busy');
+  return lanes;
+}
+
+function extend(request: LaneRequest, unit: PendingUnit): void {
+  const first = request.units[0]!;
+  const onlyReads = first.wasSkipped && first.isReadOnly;
+  request.bytesLeft = onlyReads && !unit.isReadOnly ? -1 : request.bytesLeft - unit.bytes;
+  if (request.bytesLeft >= 0) request.units.push(unit);
+}
+
+/** SORT may read keys that it does not list. */
+function usesPatterns(args: readonly string[]): boolean {
+  return /^sort/i.test(args[0]!) && args.some((arg) => arg.includes('*'));
+}

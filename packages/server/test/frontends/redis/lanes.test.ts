@@ -1,0 +1,221 @@
+// Order per key: a real pipeline against shards that respond late, in part and in any order.
+import {
+  bytesOfBinary,
+  COORDINATOR_KEY,
+  decodeCommandRequest,
+  encodeCommandResult,
+  encodeReply,
+  initialSlots,
+  KeyGroups,
+  noKeyGroups,
+} from '@cashe/codec';
+import { listedKeys, resolveCommand } from '@cashe/commands';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import fc from 'fast-check';
+import { defaultRedisLimits } from '../../../src/frontends/redis/limits.js';
+import { PendingUnit } from '../../../src/frontends/redis/pending-unit.js';
+import { Pipeline } from '../../../src/frontends/redis/pipeline.js';
+import { ScriptCache } from '../../../src/frontends/redis/script-cache.js';
+import { NodeShards } from '../../../src/frontends/shared/commands/node-shards.js';
+
+const KEYS = Array.from({ length: 8 }, (_, at) => `k${at}`);
+
+beforeEach(() => void jest.useFakeTimers({ doNotFake: ['queueMicrotask', 'hrtime'] }));
+afterEach(() => void jest.useRealTimers());
+
+/** The last argument of each unit's last command is its number, with which its reply begins. */
+function connection({ replyRoom = Infinity, padding = 0 } = {}) {
+  let hello = {};
+  let groups = { slots: [] };
+  const inFlight = [];
+  const effects = [];
+  const written = [];
+  const submit = (caller, op) => {
+    const { units } = caller.request ?? op.request ?? decodeCommandRequest(op.value);
+    const respond = (count = units.length) => {
+      const replies = units.slice(0, count).map(({ commands }) => {
+        const number = Number(commands.at(-1).at(-1));
+        effects.push(number);
+        return encodeReply(`${number}`.padEnd(padding), 2);
+      });
+      const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts: [] }));
+      if (op.kind === 'query') caller.onRead(0, { value: result }, 0);
+      else caller.onWritten(0, 1, true, true, { result });
+    };
+    inFlight.push({ respond, units, isCoordinated: op.key === COORDINATOR_KEY });
+    return { isSettled: false };
+  };
+  const calls = {
+    hello: () => hello,
+    slotHistory: () => ({ groups }),
+    read: (_batch, _origin, done) => done({ results: [] }),
+    deadlineClockMs: () => 0,
+    outdatedMember: () => undefined,
+    leaders: () => [0, 1, 2, 3].map((group) => ({ group, nodeId: 'a' })),
+    seemsAvailable: () => true,
+  };
+  const port = {
+    isSharded: true,
+    isOrderedPerKey: true,
+    requestBytesMax: 1 << 20,
+    limits: { slowMs: Infinity },
+    portLimits: { callDeadlineMs: 60_000 },
+    limitLog: { failed: () => undefined },
+    scripts: new ScriptCache(defaultRedisLimits),
+    shards: new NodeShards(calls),
+    dispatcher: { calls, core: () => ({ hasRoom: () => true, submit }) },
+  };
+  const pipeline = new Pipeline({
+    port,
+    origin: { principal: '' },
+    database: 0,
+    protocol: 2,
+    replyRoom,
+    admit: () => true,
+    write: (reply) => written.push(reply.split('\r\n').at(-2).trim()),
+    crash: (error) => written.push(error),
+    resume: () => pipeline.send(),
+  });
+  const add = (...commands) => {
+    const unit = new PendingUnit(commands.length > 1);
+    for (const args of commands) unit.add(resolveCommand(args), args, port.scripts);
+    pipeline.add(unit);
+  };
+  const reshard = (count, keyGroups = noKeyGroups, split = undefined) => {
+    hello = { groupCount: count, slots: [], keyGroups };
+    groups = { count, slots: initialSlots(count), split };
+  };
+  reshard(4);
+  const respond = async (at, count = undefined) => {
+    inFlight.splice(at % Math.max(1, inFlight.length), 1)[0]?.respond(count);
+    // Lets the driver and the deferred sends run.
+    for (let turn = 0; turn < 20; turn++) await undefined;
+  };
+  const drain = async () => {
+    while (inFlight.length > 0) await respond(0);
+  };
+  const keyIn = (shard) => KEYS.find((one) => groups.slots[port.shards.slotOf(one, 0)] === shard);
+  return { pipeline, port, inFlight, effects, written, add, reshard, respond, drain, keyIn };
+}
+
+const key = fc.constantFrom(...KEYS);
+const oneKeyUnit = fc.oneof(
+  key.map((one) => [['APPEND', one]]),
+  key.map((one) => [['HGET', one]]),
+  key.map((one) => [['EVALSHA', 'a'.repeat(40), '1', one]]),
+);
+const anyUnit = fc.oneof(
+  { weight: 6, arbitrary: oneKeyUnit },
+  fc.tuple(key, key).map((keys) => keys.map((one) => ['APPEND', one])),
+  fc.tuple(key, key).map((keys) => [['SMOVE', ...keys]]),
+  fc.constant([['PUBLISH', 'news']]),
+);
+const layouts = [
+  [4],
+  [3],
+  [4, KeyGroups.parse('k1 k2 k3')],
+  [4, noKeyGroups, { parts: [{ first: 0, end: 600 }] }],
+];
+const stepsOf = (unit, ...others) =>
+  fc.array(
+    fc.oneof(
+      { weight: 4, arbitrary: fc.record({ units: fc.array(unit, { maxLength: 6 }) }) },
+      { weight: 4, arbitrary: fc.record({ at: fc.nat(9), count: fc.nat(4) }) },
+      fc.record({ layout: fc.constantFrom(...layouts) }),
+      ...others,
+    ),
+    { minLength: 10, maxLength: 40 },
+  );
+
+async function play(steps, check = (_connection) => undefined) {
+  const one = connection();
+  const keysOfUnits = [];
+  for (const { at, count, isPerKey, layout, units } of steps) {
+    for (const commands of units ?? []) {
+      const numbered = commands.map((args) => [...args, `${keysOfUnits.length}`]);
+      keysOfUnits.push(numbered.flatMap(listedKeys));
+      one.add(...numbered);
+    }
+    if (layout) one.reshard(...layout);
+    if (isPerKey !== undefined) one.port.isOrderedPerKey = isPerKey;
+    one.pipeline.send();
+    check(one);
+    if (at !== undefined) await one.respond(at, count);
+  }
+  await one.respond(0);
+  await one.drain();
+  expect(one.written).toEqual(keysOfUnits.map((_, number) => `${number}`));
+  expect(one.pipeline.heldBytes).toBe(0);
+  return { effects: one.effects, keysOfUnits };
+}
+
+it('runs the units of each key once and in order, and replies in order', async () => {
+  const writes = anyUnit.filter(([[name]]) => name !== 'HGET');
+  const steps = stepsOf(writes, fc.record({ isPerKey: fc.boolean() }));
+  const property = fc.asyncProperty(steps, async (given) => {
+    const { effects, keysOfUnits } = await play(given);
+    expect(effects.toSorted((a, b) => a - b)).toEqual(keysOfUnits.map((_, number) => number));
+    const areOrdered = (a, b) => a.length === 0 || b.length === 0 || a.some((k) => b.includes(k));
+    const overtakers = effects.filter((number, at) =>
+      effects
+        .slice(at)
+        .some((later) => later < number && areOrdered(keysOfUnits[later], keysOfUnits[number])),
+    );
+    expect(overtakers).toEqual([]);
+  });
+  await fc.assert(property, { numRuns: 100 });
+});
+
+it('never needs the meta group for units of one key', async () => {
+  const check = ({ inFlight }) => expect(inFlight.some((one) => one.isCoordinated)).toBe(false);
+  const property = fc.asyncProperty(stepsOf(oneKeyUnit), async (given) => {
+    const { effects, keysOfUnits } = await play(given, check);
+    for (const one of KEYS) {
+      const own = effects.filter((number) => keysOfUnits[number].includes(one));
+      expect(own).toEqual(own.toSorted((a, b) => a - b));
+    }
+  });
+  await fc.assert(property, { numRuns: 50 });
+});
+
+it('sends one request to each shard, and does not wait for a shard that hangs', async () => {
+  const { add, effects, inFlight, keyIn, pipeline, respond, written } = connection();
+  for (const [number, shard] of [1, 2, 3, 1, 2, 3].entries())
+    add(['SET', keyIn(shard), `${number}`]);
+  pipeline.send();
+  expect(inFlight.map(({ units }) => units.length)).toEqual([2, 2, 2]);
+  await respond(0);
+  await respond(0);
+  add(['SET', keyIn(1), '6']);
+  jest.runOnlyPendingTimers();
+  expect(written).toEqual(['0', '1']);
+  await respond(1);
+  expect(effects).toEqual([0, 3, 1, 4, 6]);
+  await respond(0);
+  expect(written).toEqual(['0', '1', '2', '3', '4', '5', '6']);
+});
+
+it('keeps no more replies than it has room for while an earlier one is missing', async () => {
+  const { add, drain, inFlight, keyIn, pipeline, respond, written } = connection({
+    replyRoom: 1000,
+    padding: 300,
+  });
+  for (let number = 0; number < 30; number++) add(['HGET', keyIn(number ? 2 : 1), `${number}`]);
+  pipeline.send();
+  for (let count = 0; count < 5 && inFlight.length > 1; count++) await respond(1);
+  expect(inFlight).toHaveLength(1);
+  expect(pipeline.heldBytes).toBeLessThanOrEqual(1000);
+  await drain();
+  expect(written).toEqual(Array.from({ length: 30 }, (_, number) => `${number}`));
+});
+
+it('leaves no gap among the replies when it drops the unsent units', async () => {
+  const { add, drain, keyIn, pipeline, written } = connection();
+  for (const [number, shard] of [1, 1, 2, 1].entries()) {
+    add(['SET', keyIn(shard), `${number}`]);
+    pipeline.send();
+  }
+  pipeline.dropUnsent();
+  await drain();
+  expect(written).toEqual(['0', '-ERR the connection is closed', '2']);
+});
