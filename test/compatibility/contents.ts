@@ -52,9 +52,17 @@ async function streamOf(run: Run, key: Uint8Array): Promise<unknown> {
   return [ids, await run('XRANGE', key, '-', '+'), groups];
 }
 
+/** A hash without field TTLs has the description that it had before they existed. */
+async function fieldsOf(run: Run, key: Uint8Array): Promise<unknown> {
+  const pairs = pairsOf(await run('HGETALL', key)).sort();
+  const names = pairs.map(([name]) => bytesOf(name));
+  const ttls = listOf(await run('HPTTL', key, 'FIELDS', names.length, ...names));
+  return pairs.map((pair, at) => (ttls[at] === -1 ? pair : [...pair, 'expiring']));
+}
+
 const readers: Record<string, (run: Run, key: Uint8Array) => Promise<unknown>> = {
   string: (run, key) => run('GET', key),
-  hash: async (run, key) => pairsOf(await run('HGETALL', key)).sort(),
+  hash: fieldsOf,
   set: async (run, key) => listOf(await run('SMEMBERS', key)).sort(),
   zset: (run, key) => run('ZRANGE', key, 0, -1, 'WITHSCORES'),
   list: (run, key) => run('LRANGE', key, 0, -1),

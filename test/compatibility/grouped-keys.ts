@@ -1,4 +1,4 @@
-/** Released SDKs keep one route per hash slot. These keys share slots, but are in three shards. */
+/** SDKs before 0.5.0 keep one route per hash slot. These keys share slots, but not shards. */
 import { waitUntil } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
 import { slotOfKey } from '@cashe/codec';

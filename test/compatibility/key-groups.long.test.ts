@@ -1,4 +1,4 @@
-// Released SDKs keep one route per hash slot. Here each slot has keys in three shards.
+// SDKs before 0.5.0 keep one route per hash slot. Here each slot has keys in three shards.
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
@@ -151,8 +151,9 @@ describe('calls that are not awaited', () => {
   }
   const spread = range(12).map((at) => `${[LOW, 'k-'][at % 2]}${at}`);
 
-  it('keep their order with SDK 0.4.0 in a configured group', async () => {
-    const cashe = await connected('0.4.0', cluster);
+  const ordering = releases.filter((release) => release !== '0.3.0');
+  it.each(ordering)('keep their order with SDK %s in a configured group', async (release) => {
+    const cashe = await connected(release, cluster);
     try {
       await waitUntil('the topology', timeoutMs, async () => cashe.status().topology);
       for (const keys of [KEYS, spread, ...KEYS.map((key) => [key])])
@@ -162,7 +163,7 @@ describe('calls that are not awaited', () => {
     }
   });
 
-  it.each(releases)(
+  it.each(['0.3.0', '0.4.0'])(
     'keep their order with SDK %s, whose keys get no learned group',
     async (release) => {
       const fresh = await ClusterProcess.start({ size: 1 });

@@ -1,23 +1,19 @@
 // Since 0.4.0, a release's fixture also holds what that release read from it. Later releases must
 // replay its logs to the same digests and read the same contents. Runs on dist: build first.
-import { execFileSync } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { casheCommand } from '../processes/support/server-process.js';
-import { type Contents, contentsOf } from './contents.js';
+import { contentsOf } from './contents.js';
 import { pack, unpack, withNode } from './fixtures.js';
-import { churn, writeEverything, writeLarge } from './recorded-writes.js';
+import { migrated } from './grouped-keys.js';
+import { COUNTERS, cashe, type Recording, record, replay } from './recorded-scenarios.js';
 
-const releases = ['release-691a5c2f'];
-
-interface Recording {
-  /** The applied index and the digest of each group. */
-  readonly states: string[];
-  readonly contents: Contents;
-  readonly backup: Contents;
-}
+/** The data directories of each release. */
+const releases = {
+  'release-691a5c2f': ['sharded', 'evicting'],
+  'release-a15bd812': ['sharded', 'evicting', 'prepared', 'decided'],
+};
 
 let directory = '';
 beforeAll(async () => {
@@ -25,53 +21,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
-const cashe = (...args: string[]): string =>
-  execFileSync(process.execPath, [casheCommand, ...args], { encoding: 'utf8', stdio: 'pipe' });
-
-function replay(dataDir: string): string[] {
-  const rows = cashe('verify', dataDir).matchAll(/^ *(\d+) [ \d]+ (\d+) +([0-9a-f]{16})$/gm);
-  return [...rows].map(([, group, index, digest]) => `group ${group} at ${index}: ${digest}`);
-}
-
-/** Each scenario calls `backUp` once. Later writes are only in the log. */
-const scenarios = {
-  async sharded(client, run, backUp) {
-    await writeEverything(client, 'unsplit');
-    await writeLarge(client, 'early');
-    run('split', '0', '--into=3');
-    await writeEverything(client, 'late');
-    await backUp();
-    await writeEverything(client, 'tail');
-    await writeLarge(client, 'tail');
-  },
-  async evicting(client, run, backUp) {
-    run('config', 'set', 'cache.max_bytes', '512KiB');
-    await churn(client, 0, 500);
-    await backUp();
-    await churn(client, 500, 700);
-    run('config', 'set', 'cache.eviction', 'volatile-lru');
-    await churn(client, 1200, 20);
-  },
-};
-
-async function record(home: string, name: string): Promise<void> {
-  let backup: Contents = {};
-  const contents = await withNode(join(home, name), async (client, endpoint, node) => {
-    const run = (...args: string[]): string => cashe(...args, endpoint);
-    await scenarios[name](client, run, async () => {
-      run('backup', join(home, `${name}.backup`));
-      backup = await contentsOf(client);
-    });
-    const read = await contentsOf(client);
-    await client.close();
-    await node.kill();
-    return read;
-  });
-  const recording: Recording = { states: replay(join(home, name)), contents, backup };
-  await writeFile(join(home, `${name}.json`), JSON.stringify(recording));
-}
-
-describe.each(releases)('%s', (release) => {
+describe.each(Object.entries(releases))('%s', (release, names) => {
   const pathOf = (name: string): string => join(directory, release, name);
   const recordingOf = async (name: string): Promise<Recording> =>
     JSON.parse(await readFile(pathOf(`${name}.json`), 'utf8'));
@@ -79,13 +29,13 @@ describe.each(releases)('%s', (release) => {
   beforeAll(async () => {
     if (process.env['RECORD_FIXTURE'] === release) {
       const home = join(directory, 'recorded');
-      for (const name of Object.keys(scenarios)) await record(home, name);
+      for (const name of names) await record(home, name);
       await pack(home, release);
     }
     await unpack(release, pathOf('.'));
-  });
+  }, 900_000);
 
-  it.each(Object.keys(scenarios))('replays and opens the %s data directory', async (name) => {
+  it.each(names)('replays and opens the %s data directory', async (name) => {
     const { states, contents } = await recordingOf(name);
     expect(states).not.toEqual([]);
     expect(replay(pathOf(name))).toEqual(states);
@@ -100,6 +50,33 @@ describe.each(releases)('%s', (release) => {
       const { commands } = client;
       expect(await commands.execute(['FCALL', 'late_add', 1, '{late}:counter', 1])).toBe(43);
       expect(await commands.xack('{late}:tree:groups', 'workers', '1-0', '2-0')).toBe(1);
+    });
+  });
+
+  if (!names.includes('prepared')) return;
+
+  it('keeps its key groups through a split that reuses the retired shard', async () => {
+    const { contents } = await recordingOf('sharded');
+    await withNode(pathOf('sharded'), async (client, endpoint) => {
+      const shards = async () => (await client.admin.listMembers({})).slots;
+      const before = await shards();
+      cashe('split', '1', '--into=2', endpoint);
+      await migrated(client);
+      expect((await shards()).length).toBeGreaterThan(before.length);
+      const { groups } = await client.admin.status({});
+      expect(groups.map(({ group }) => group)).toEqual([0, 1, 2, 3, 4]);
+      expect(await client.commands.sinter('cart:1', 'stock:3')).toHaveLength(2);
+      expect(await client.commands.rename('todo', 'doing')).toBe('OK');
+      expect(await client.commands.dbsize()).toBe(
+        Object.keys(contents).filter((key) => key.startsWith('0 ')).length,
+      );
+    });
+  });
+
+  it.each(['prepared', 'decided'])('ends the %s transaction in all shards alike', async (name) => {
+    await withNode(pathOf(name), async ({ commands }) => {
+      const counts = await commands.transaction(COUNTERS.map((key) => ['INCR', key]));
+      expect(new Set(counts).size).toBe(1);
     });
   });
 });

@@ -32,6 +32,27 @@ async function writeGroups(cashe: Cashe, key: string, size: number): Promise<voi
   ]);
 }
 
+/** Leaves fields with a TTL, with a removed one and with none, and one that expires at once. */
+async function writeFieldTtls(cashe: Cashe, key: string, size: number): Promise<void> {
+  const fields = numbers(size).map((n) => `field:${n}`);
+  const even = fields.filter((_, n) => n % 2 === 0);
+  await runAll(cashe, [
+    ['HSET', key, ...fields.flatMap((field, n) => [field, n])],
+    ['HPEXPIRE', key, 50 * YEAR_MS, 'FIELDS', even.length, ...even],
+    ['HPERSIST', key, 'FIELDS', 1, 'field:2'],
+    ['HPEXPIRE', key, 1, 'FIELDS', 1, 'field:3'],
+    ['HSETEX', key, 'PX', 40 * YEAR_MS, 'FIELDS', 1, 'added', 'text'],
+  ]);
+}
+
+/** These keys have no hash tag, so only the key groups `cart:* stock:*` keep them together. */
+export function writeGrouped(cashe: Cashe, name: string): Promise<void> {
+  return runAll(cashe, [
+    ['SADD', `cart:${name}`, 'pen', 'ink'],
+    ['SUNIONSTORE', `stock:${name}`, `cart:${name}`],
+  ]);
+}
+
 const library = (name: string): string =>
   `#!lua name=${name}
 redis.register_function('${name}_add', function(keys, args)
@@ -44,6 +65,8 @@ export async function writeEverything(cashe: Cashe, name: string): Promise<void>
   await writeRound(cashe, tag);
   await writeGroups(cashe, `${tag}:packed:groups`, 8);
   await writeGroups(cashe, `${tag}:tree:groups`, 600);
+  await writeFieldTtls(cashe, `${tag}:packed:field ttls`, 8);
+  await writeFieldTtls(cashe, `${tag}:tree:field ttls`, 1500);
   await runAll(cashe, [
     ['FUNCTION', 'LOAD', library(name)],
     ['FUNCTION', 'LOAD', library('deleted')],

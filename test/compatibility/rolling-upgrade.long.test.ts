@@ -187,14 +187,14 @@ it('moves shards between the releases', async () => {
     const expected = [...names.map(() => 1), ...names.map(() => '1'), 40, 40];
     expect(await replies.finally(() => client.close())).toEqual(expected);
   };
-  const regroup = () =>
-    changeSettings(cluster.hand.place('a').client, { keyGroups: 'job:*' }, WAIT_MS);
+  const regroup = (keyGroups: string) =>
+    changeSettings(cluster.hand.place('a').client, { keyGroups }, WAIT_MS);
+  const counted = [keys.map(() => 2), keys.map(() => '2')];
   for (const coordinator of ['a', 'b']) {
     await cluster.lead(coordinator);
-    const rejection = expect.stringMatching(/^-CROSSSLOT .*upgrade/);
-    expect(await spread()).toEqual([rejection, keys.map(() => '1')]);
+    expect(await spread()).toEqual(counted);
     await pipelined();
-    await expect(regroup()).rejects.toThrow(/upgrade/);
+    await step(() => regroup(`unused-${coordinator}:*`));
   }
   await step(() => oldSdk.admin.splitGroup({ group: 1, into: 2 }).then(pipelined));
   await step(async () => {
@@ -204,8 +204,8 @@ it('moves shards between the releases', async () => {
   for (const id of ['b', 'c']) await step(() => cluster.upgrade(id));
   await expectUpgraded(cluster, oldSdk);
   await pipelined();
-  await step(regroup, 25);
-  expect(await spread()).toEqual([keys.map(() => 2), keys.map(() => '2')]);
+  await step(() => regroup('job:*'), 25);
+  expect(await spread()).toEqual(counted);
   await oldSdk.set('job:1', 'v');
   await oldSdk.commands.rename('job:1', 'job:2');
   expect(await oldSdk.commands.mget('job:1', 'job:2', 'spread:0')).toEqual([null, 'v', '2']);

@@ -1,0 +1,147 @@
+/** Records the data directories of a release's fixture, and what the release reads from them. */
+import { execFileSync } from 'node:child_process';
+import { cp, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { waitUntil } from '@cashe/bench';
+import type { Cashe } from '@cashe/client';
+import type { SpanStep } from '@cashe/codec';
+import type { Entry } from '@cashe/raft';
+import { decodeEntry } from '@cashe/store';
+import { inspectStorage } from '@cashe/wal';
+import { realScheduler } from '../../packages/server/src/system/real-time.js';
+import { casheCommand } from '../processes/support/server-process.js';
+import { type Contents, contentsOf } from './contents.js';
+import { withNode } from './fixtures.js';
+import { migrated, range } from './grouped-keys.js';
+import { churn, writeEverything, writeGrouped, writeLarge } from './recorded-writes.js';
+
+export interface Recording {
+  /** The applied index and the digest of each group. */
+  readonly states: string[];
+  readonly contents: Contents;
+  readonly backup: Contents;
+}
+
+interface Scenario {
+  /** Calls `backUp` at most once. Later writes are only in the log. The node is then killed. */
+  write(client: Cashe, run: (...args: string[]) => string, backUp: () => Promise<void>): unknown;
+  /** The scenario is repeated until the last steps of two-phase commit, by group, pass this. */
+  isWanted?(steps: (SpanStep | undefined)[]): boolean;
+}
+
+const ATTEMPTS_MAX = 100;
+
+/** Keys in several shards. Every transaction increments all of them. */
+export const COUNTERS: readonly string[] = range(8).map((at) => `counter:${at}`);
+
+export const cashe = (...args: string[]): string =>
+  execFileSync(process.execPath, [casheCommand, ...args], { encoding: 'utf8', stdio: 'pipe' });
+
+export function replay(dataDir: string): string[] {
+  const rows = cashe('verify', dataDir).matchAll(/^ *(\d+) [ \d]+ (\d+) +([0-9a-f]{16})$/gm);
+  return [...rows].map(([, group, index, digest]) => `group ${group} at ${index}: ${digest}`);
+}
+
+const countAcrossShards = ({ commands }: Cashe): Promise<unknown> =>
+  commands.transaction(COUNTERS.map((key) => ['INCR', key]));
+
+/** Stops at a random moment of a series of transactions, with a shard that has prepared one. */
+const interrupted = (isDecided: boolean): Scenario => ({
+  async write(client) {
+    await client.admin.splitGroup({ group: 0, into: 2 });
+    await migrated(client);
+    for (const _ of range(5)) await countAcrossShards(client);
+    const endless = async (): Promise<never> => {
+      for (;;) await countAcrossShards(client);
+    };
+    endless().catch(() => {});
+    await new Promise((resolve) => setTimeout(resolve, 50 + 50 * Math.random()));
+  },
+  isWanted: ([meta, ...shards]) =>
+    shards.some((step) => step?.kind === 'prepare' && (step.number === meta?.number) === isDecided),
+});
+
+const scenarios: Record<string, Scenario> = {
+  sharded: {
+    async write(client, run, backUp) {
+      run('config', 'set', 'cluster.key_groups', 'todo doing');
+      await client.commands.rpush('todo', 'job');
+      await writeEverything(client, 'unsplit');
+      await writeGrouped(client, '1');
+      await writeLarge(client, 'early');
+      await waitUntil(
+        'the learned group',
+        60_000,
+        async () => run('split', '0', '--into=4', '--dry-run').match(/cart:\*/) ?? undefined,
+      );
+      run('split', '0', '--into=4');
+      await writeEverything(client, 'late');
+      await writeGrouped(client, '2');
+      await migrated(client);
+      await countAcrossShards(client);
+      run('merge', '4', '--into=3');
+      await migrated(client);
+      await backUp();
+      await writeEverything(client, 'tail');
+      await writeGrouped(client, '3');
+      await countAcrossShards(client);
+      await writeLarge(client, 'tail');
+    },
+  },
+  evicting: {
+    async write(client, run, backUp) {
+      run('config', 'set', 'cache.max_bytes', '512KiB');
+      await churn(client, 0, 500);
+      await backUp();
+      await churn(client, 500, 700);
+      run('config', 'set', 'cache.eviction', 'volatile-lru');
+      await churn(client, 1200, 20);
+    },
+  },
+  prepared: interrupted(false),
+  decided: interrupted(true),
+};
+
+async function lastSteps(dataDir: string): Promise<(SpanStep | undefined)[]> {
+  const storage = await inspectStorage(dataDir, realScheduler);
+  const steps: (SpanStep | undefined)[] = [];
+  for (const { group, firstIndex, lastIndex } of storage.groupLogs) {
+    for (let index = lastIndex; index >= firstIndex && steps[group] === undefined; index--) {
+      const [{ kind, data }] = await new Promise<readonly Entry[]>((resolve, reject) =>
+        storage.readEntries(group, index, 1, (error, read) =>
+          error ? reject(error) : resolve(read),
+        ),
+      );
+      if (kind === 'normal') steps[group] = decodeEntry(data).header.span;
+    }
+  }
+  await storage.close();
+  return steps;
+}
+
+/** Writes `NAME/`, `NAME.json` and perhaps `NAME.backup` into `home`. */
+export async function record(home: string, name: string): Promise<void> {
+  const { write, isWanted } = scenarios[name];
+  const dataDir = join(home, name);
+  let backup: Contents = {};
+  for (let attempt = 1; ; attempt++) {
+    await withNode(dataDir, async (client, endpoint, node) => {
+      const run = (...args: string[]): string => cashe(...args, endpoint);
+      await write(client, run, async () => {
+        run('backup', join(home, `${name}.backup`));
+        backup = await contentsOf(client);
+      });
+      await node.kill();
+    });
+    if (isWanted?.(await lastSteps(dataDir)) ?? true) break;
+    if (attempt === ATTEMPTS_MAX) throw new Error(`${name}: no kill came at the wanted moment`);
+    await rm(dataDir, { recursive: true });
+  }
+  // Opening a directory changes it, so the release reads a copy.
+  const copy = `${dataDir}.copy`;
+  await cp(dataDir, copy, { recursive: true, filter: (path) => !path.includes('/lock-') });
+  const contents = await withNode(copy, contentsOf);
+  await rm(copy, { recursive: true });
+  const recording: Recording = { states: replay(dataDir), contents, backup };
+  await writeFile(join(home, `${name}.json`), JSON.stringify(recording));
+}
