@@ -68,6 +68,7 @@ export {
   byNode,
   type Calls,
   type GroupView,
+  type HealthView,
   type HelloView,
   type NodeView,
   type TopologyView,

@@ -21,6 +21,7 @@ import type { NodeCommands } from './script-run.js';
 import { compileLua, type LuaModule, readLua } from './wasm/instantiate.js';
 import { Lua } from './wasm/lua.js';
 
+const INITIAL_HEAP_BYTES = 20 * 1024;
 const STEPS_PER_LOAD = 25;
 /**
  * Starting takes far longer than this. It is just enough to start the command's clock, so that a
@@ -54,6 +55,14 @@ export class LuaEngine implements ScriptEngine {
     this.#nodeCommands = nodeCommands;
     this.#memoryBytesMax = memoryBytesMax;
     this.#log = new ScriptLog(onLog);
+  }
+
+  /**
+   * The size of Lua's heap. Until Lua starts, it is the size that it starts with, because clients
+   * take 0 to mean that there are no scripts.
+   */
+  get heapBytes(): number {
+    return this.#interpreter?.heapBytes ?? INITIAL_HEAP_BYTES;
   }
 
   load(source: Bytes, context?: ScriptContext): Bytes {

@@ -70,6 +70,11 @@ export class Interpreter {
     return this.#lua.memory.length;
   }
 
+  /** The part of `memoryBytes` that holds Lua's objects. */
+  get heapBytes(): number {
+    return this.#lua.api.lua_gc(this.#lua.state, GC_COUNT_KIB, 0) * 1024;
+  }
+
   /** Throws a CommandError if the script is invalid. */
   compile(digest: Bytes, source: Bytes, context: ScriptContext): void {
     if (this.#compiled.has(digest)) return;
@@ -174,7 +179,7 @@ export class Interpreter {
     } finally {
       lua.chargeTo(undefined);
       this.#run = undefined;
-      if (isIntact && lua.api.lua_gc(lua.state, GC_COUNT_KIB, 0) * 1024 <= RETAINED_BYTES_MAX) {
+      if (isIntact && this.heapBytes <= RETAINED_BYTES_MAX) {
         lua.api.lua_settop(lua.state, ERROR_HANDLER);
       } else this.#reset();
     }

@@ -103,6 +103,7 @@ export class Host {
   #ticks = 0;
   #quietTurns = 0;
   #stalled = false;
+  #stallCount = 0;
   /**
    * Whether the disk is too slow or too full for this node to campaign. Reaching the configured WAL
    * size limit does not count here, although it sets `#stalled`.
@@ -194,6 +195,10 @@ export class Host {
   /** Whether the disk is too slow or too full to accept proposals. */
   get stalled(): boolean {
     return this.#stalled;
+  }
+
+  get stallCount(): number {
+    return this.#stallCount;
   }
 
   add(replica: Replica): void {
@@ -437,6 +442,7 @@ export class Host {
     }
     if (stalled === this.#stalled) return;
     this.#stalled = stalled;
+    if (stalled) this.#stallCount += 1;
     if (stalled) this.#ports.log.warn('disk stalled: no proposals taken', { waitingMs, state });
     else this.#ports.log.info('disk answers again');
   }

@@ -361,6 +361,8 @@ export class Cluster {
       leader: this.#leaderOf(replica.group),
       digest: replica.store.digest(),
       snapshotIndex: replica.snapshotIndex,
+      snapshots: replica.snapshots.history,
+      libraries: replica.store.keyView(0).libraries,
       arriving: replica.snapshots.install.arriving,
       stats: { ...replica.store.stats(), entries: replica.store.keyCount() },
       ...replica.lookups,
@@ -378,6 +380,7 @@ export class Cluster {
     const { config } = this.#ports;
     return {
       stalled: this.host.stalled,
+      stallCount: this.host.stallCount,
       syncWaitingMs: this.host.commit.waitingMs(),
       tickMs: config.tickMs,
       log: this.#ports.wal.status(),

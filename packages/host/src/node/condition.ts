@@ -20,6 +20,8 @@ export interface ReplicaCondition {
 export interface HostCondition {
   /** Whether the disk is too slow or too full to accept proposals. */
   readonly stalled: boolean;
+  /** How often it has stalled since the node started. */
+  readonly stallCount: number;
   /** How long the write in flight has waited for its sync. */
   readonly syncWaitingMs: number;
   readonly tickMs: number;

@@ -7,6 +7,7 @@ import type {
   CloseSession,
   GroupLeader,
   KeyGroups,
+  LibraryTable,
   Limits,
   OpenSession,
   Origin,
@@ -34,6 +35,7 @@ import type {
   MemberView,
   ReplicaPlace,
 } from '../ports.js';
+import type { SnapshotHistory } from '../telemetry/observer.js';
 import type { SlotHistory } from '../watch/slot-history.js';
 import type { BackupResult } from './backup.js';
 
@@ -49,6 +51,8 @@ export interface GroupView {
   readonly leader: GroupLeader;
   readonly digest: Digest;
   readonly snapshotIndex: number;
+  readonly snapshots: SnapshotHistory;
+  readonly libraries: LibraryTable;
   readonly arriving: ArrivingSnapshot | undefined;
   readonly stats: StoreStats;
   readonly hits: number;
@@ -59,6 +63,18 @@ export interface GroupView {
   readonly watchedBytes: number;
   /** The number of slots that the group owns, as applied by this replica. */
   readonly slots: number;
+}
+
+/** What is wrong with a node, as /readyz, INFO, `cashe status` and the console report it. */
+export interface HealthView {
+  /** Why the node is not ready. */
+  readonly problems: readonly string[];
+  /** Its faults that leave it ready, as sentences that name the node. */
+  readonly warnings: readonly string[];
+  /** The ids of the members to which it has no connection. */
+  readonly unreachableMembers: readonly string[];
+  /** The groups in use of which it knows no leader. */
+  readonly leaderlessGroups: readonly number[];
 }
 
 export interface NodeView {
@@ -84,6 +100,8 @@ export interface NodeView {
   /** A higher `cache.max_bytes` for a cluster that an earlier release sized; 0: none. */
   readonly suggestedBytesMax?: number;
   readonly uptimeMs: number;
+  /** Computed on demand, because most readers of the view do not need it. */
+  readonly health?: () => HealthView;
 }
 
 /**

@@ -8,7 +8,7 @@ import type { StateMachine } from '@cashe/store';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../context/replica-context.js';
 import type { SnapshotSink } from '../ports.js';
 import type { SnapshotMarker, SnapshotReader } from '../storage-ports.js';
-import type { SnapshotKind } from '../telemetry/observer.js';
+import type { SnapshotHistory, SnapshotKind } from '../telemetry/observer.js';
 import type { Work } from '../telemetry/progress.js';
 import { snapshotBudget } from './budget.js';
 import { type InstallingReplica, SnapshotInstall } from './install.js';
@@ -91,6 +91,10 @@ export class Snapshots implements ReplicaSnapshots {
   #retryAtMs = 0;
   readonly #failures = new Map<string, { total: number; quietUntilMs: number }>();
   #tickedAtMs = 0;
+  #takingSinceMs = 0;
+  #takenCount = 0;
+  #failuresInARow = 0;
+  #lastTaken: SnapshotHistory['last'];
 
   constructor(
     replica: InstallingReplica,
@@ -112,6 +116,16 @@ export class Snapshots implements ReplicaSnapshots {
 
   get index(): LogIndex {
     return this.#index;
+  }
+
+  get history(): SnapshotHistory {
+    return {
+      count: this.#takenCount,
+      failuresInARow: this.#failuresInARow,
+      last: this.#lastTaken,
+      runningMs: this.#taking ? this.#context.clock.nowMs() - this.#takingSinceMs : undefined,
+      bytes: this.#bytes,
+    };
   }
 
   get #taken(): TakenSnapshot {
@@ -258,6 +272,7 @@ export class Snapshots implements ReplicaSnapshots {
     this.#hasSlot = !this.#ports.slot.busy;
     this.#ports.slot.busy = true;
     const startedMs = this.#context.clock.nowMs();
+    this.#takingSinceMs = startedMs;
     const done = (error: Error | undefined, file: string, bytes: number): void => {
       this.#write = undefined;
       if (error !== undefined) {
@@ -266,12 +281,16 @@ export class Snapshots implements ReplicaSnapshots {
         this.#retryAtMs = this.#context.clock.nowMs() + RETRY_MS;
         this.#logFailure('error', 'snapshot failed', { index, error: error.message });
         this.#observe('taken', startedMs, false);
+        this.#failuresInARow += 1;
         this.#transfers.notTaken(this.#taken);
         return;
       }
       const ms = Math.round(this.#context.clock.nowMs() - startedMs);
       this.#context.log.info('snapshot written', { group, index, bytes, ms });
       this.#observe('taken', startedMs, true);
+      this.#takenCount += 1;
+      this.#failuresInARow = 0;
+      this.#lastTaken = { wallMs: this.#context.clock.wallMs(), durationMs: ms };
       this.#mark(meta, file, bytes);
     };
     const mayThrottle = (): boolean => this.#mayThrottle && this.#write?.isUrgent !== true;
@@ -450,6 +469,7 @@ export class Snapshots implements ReplicaSnapshots {
     this.#bytes = bytes;
     this.#restoredFile = file;
     this.#installedStore = store;
+    this.#failuresInARow = 0;
     const { group } = this.#replica;
     this.#context.log.info('snapshot installed', { group, index: meta.lastIncludedIndex });
     return { meta, file, replacesLog: true };

@@ -19,4 +19,17 @@ export interface HostObserver {
   snapshot(kind: SnapshotKind, ms: number, ok: boolean): void;
 }
 
+/** The snapshots that one replica has taken since it was started. */
+export interface SnapshotHistory {
+  readonly count: number;
+  /** The attempts that have failed since the last one that succeeded. */
+  readonly failuresInARow: number;
+  /** The Unix time in ms at which the last snapshot was complete, and how long it took. */
+  readonly last: { readonly wallMs: number; readonly durationMs: number } | undefined;
+  /** For how long a snapshot has been in progress, if one is. */
+  readonly runningMs: number | undefined;
+  /** The size of the newest snapshot, also if it is from before the start. */
+  readonly bytes: number;
+}
+
 export type SnapshotKind = 'taken' | 'sent' | 'installed';

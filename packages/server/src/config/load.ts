@@ -1,5 +1,6 @@
 /** Loads a node's configuration. Flags override the environment, which overrides the file. */
 
+import { resolve } from 'node:path';
 import { environmentConfig, type Variables } from './environment.js';
 import { readConfigFile } from './file.js';
 import { translateLegacy } from './legacy/flags.js';
@@ -35,7 +36,8 @@ export function loadConfig(input: LoadInput): Loaded {
     memoryBytes: nodeMemory().bytes,
   });
   const warnings = [...environment.warnings, ...notes, ...portWarnings(resolved, input.flags)];
-  return { ...resolved, warnings };
+  const options = { ...resolved.options, ...(file !== undefined && { configFile: resolve(file) }) };
+  return { ...resolved, options, warnings };
 }
 
 const REDIS_PORT = 6379;

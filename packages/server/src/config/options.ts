@@ -71,6 +71,8 @@ export interface NodeOptions extends Fields<'node' | 'listen' | 'cluster' | 'acc
   /** Maps a node id to the HOST:PORT to dial instead of that node's advertised Raft address. */
   readonly peerRoutes: ReadonlyMap<string, string>;
   readonly dataDir: string;
+  /** The absolute path of the file that the options were read from, if any. */
+  readonly configFile?: string;
   readonly settings: GivenSettings;
   /** The initial access policy, used only when bootstrapping a cluster. */
   readonly access: AccessPolicy;

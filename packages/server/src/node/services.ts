@@ -1,13 +1,21 @@
 /** Creates a node's components, and opens and closes its ports. */
 import { crc32 } from 'node:zlib';
 import { FeatureFormat, FORMAT_VERSION } from '@cashe/codec';
-import { type Cluster, type Logger, NodeCalls, type NodeView, ProgressMeter } from '@cashe/host';
+import {
+  type Cluster,
+  type Logger,
+  NodeCalls,
+  type NodeView,
+  ProgressMeter,
+  type TimerHandle,
+} from '@cashe/host';
 import type { LuaEngine } from '@cashe/lua';
 import { defaultGrpcLimits, type GrpcLimits } from '../config/grpc-limits.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory, raisedBytesMax } from '../config/memory.js';
 import type { NodeOptions } from '../config/options.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
+import type { NodeFacts } from '../frontends/redis/commands/info/source.js';
 import { defaultRedisLimits } from '../frontends/redis/limits.js';
 import { ChangedKeys } from '../frontends/shared/changed-keys/changed-keys.js';
 import { changedKeysPoll } from '../frontends/shared/changed-keys/poll.js';
@@ -20,9 +28,11 @@ import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { createTransport, type PeerTransport } from '../rpc/index.js';
 import { realClock, realScheduler } from '../system/real-time.js';
+import { packageVersion } from '../system/version.js';
 import type { Activity } from '../telemetry/activity/activity.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { NodeSources } from '../telemetry/metrics/sources.js';
+import { HEALTH_SAMPLE_MS, NodeHealth } from '../telemetry/node-health.js';
 import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
 import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
@@ -73,6 +83,9 @@ export class NodeServices {
   readonly observation: Observation;
   readonly startProgress: ProgressMeter;
   readonly activity: Activity;
+  readonly #health: NodeHealth;
+  #healthTimer: TimerHandle | undefined;
+  readonly #facts: NodeFacts;
   readonly #overview: Overview;
   readonly #changedKeys: ChangedKeys;
   readonly #startedMs: number = realClock.nowMs();
@@ -110,6 +123,7 @@ export class NodeServices {
       certificate: () => material,
       ending: () => (this.state.exit?.kind === 'stopped' ? 'draining' : this.state.exit?.kind),
     };
+    this.#health = new NodeHealth(sources, this.calls);
     this.observation = new Observation(options.id, options.http, sources);
     const { reporters, tracing } = this.observation;
     this.access = createAccess(options, this.calls, log, reporters);
@@ -136,7 +150,6 @@ export class NodeServices {
     const cluster = (): Cluster | undefined => this.state.cluster;
     const { activity, overview } = createOverview({
       calls: this.calls,
-      sources,
       relay,
       cluster,
       log,
@@ -176,6 +189,14 @@ export class NodeServices {
     const slowMs = tuning.redis?.slowMs ?? defaultRedisLimits.slowMs;
     this.commandLog = new CommandLog({ calls: this.calls, relay, slowMs });
     this.transport.serveRelayed(this.commandLog.serving(scripts.serving(this.grpc.serveRelayed)));
+    this.#facts = {
+      version: packageVersion(),
+      memoryBytes: memory.bytes,
+      configFile: options.configFile ?? '',
+      condition: sources.condition,
+      peers: sources.peers,
+      luaBytes: () => this.scripts.heapBytes,
+    };
     this.introductions = new Introductions(this.addresses);
     this.transport.serveIntroductions(this.introductions);
   }
@@ -192,6 +213,7 @@ export class NodeServices {
       raftScope: plans.raft.reason,
     });
     warnAtStart(this.log, this.options.insecure, process.versions.node);
+    this.#healthTimer = realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample());
     this.http = await HttpPorts.open({
       options: this.options,
       log: this.log,
@@ -202,6 +224,7 @@ export class NodeServices {
       changedKeys: this.#changedKeys,
       pubsub: this.pubsub,
       redis: () => this.redis,
+      facts: this.#facts,
       observation: this.observation,
       material: this.material,
       genesisRecord: () => this.state.admission?.genesis.bytes,
@@ -224,6 +247,7 @@ export class NodeServices {
       pubsub: this.pubsub,
       changedKeys: this.#changedKeys,
       commandLog: this.commandLog,
+      facts: this.#facts,
       portLimits: this.#limits,
       tuning,
     });
@@ -246,7 +270,7 @@ export class NodeServices {
         peers.find((one) => one.nodeUid === record.nodeUid) ?? record;
       return { ...record, clientAddress, raftAddress };
     });
-    return {
+    const view: NodeView = {
       clusterId: this.state.admission?.genesis.clusterId ?? '',
       nodeId: this.options.id,
       nodeUid: this.storage.nodeUid,
@@ -265,10 +289,13 @@ export class NodeServices {
       settings: this.state.cluster?.settings(),
       suggestedBytesMax: this.suggestion()?.(this.state.cluster?.settings().bytesMax ?? 0) ?? 0,
       uptimeMs: Math.round(realClock.nowMs() - this.#startedMs),
+      health: () => this.#health.of(view, realClock.wallMs()),
     };
+    return view;
   }
 
   async closePorts(graceMs: number): Promise<void> {
+    this.#healthTimer?.cancel();
     this.grpc.forceClose();
     this.redis?.close();
     this.subscriptions.close();

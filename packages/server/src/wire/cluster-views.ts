@@ -5,6 +5,7 @@ import {
   type GroupStatus,
   type GroupLeader as LeaderMessage,
   type Limits as LimitsMessage,
+  type NodeHealth,
   Role,
   type StatusResponse,
   type WatchTopologyResponse,
@@ -39,6 +40,18 @@ export function statusResponse({ node, limits, version }: StatusParts): StatusRe
     cache: node.settings === undefined ? undefined : cacheSettings(node.settings),
     suggestedBytesMax: node.suggestedBytesMax || undefined,
     uptimeMs: Math.floor(node.uptimeMs),
+    health: healthMessage(node),
+  };
+}
+
+/** Returns undefined for a healthy node. */
+export function healthMessage({ health }: NodeView): NodeHealth | undefined {
+  const { problems = [], warnings = [], unreachableMembers = [] } = health?.() ?? {};
+  if (problems.length + warnings.length + unreachableMembers.length === 0) return undefined;
+  return {
+    problems: [...problems],
+    warnings: [...warnings],
+    unreachableMembers: [...unreachableMembers],
   };
 }
 

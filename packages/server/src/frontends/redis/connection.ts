@@ -311,6 +311,7 @@ export class Connection implements Client, PipelineOwner {
 
   #onData(chunk: Buffer): void {
     this.port.statistics.inputBytes += chunk.length;
+    this.port.statistics.reads += 1;
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
     this.#parser.push(chunk.toString('latin1'));

@@ -25,6 +25,7 @@ export class ScriptCache {
   readonly #byDigest = new Map<Bytes, CachedScript>();
   readonly #bySource = new Map<Bytes, CachedScript>();
   #bytes = 0;
+  evictions = 0;
 
   constructor(limits: Pick<RedisLimits, 'scriptsMax' | 'scriptBytesMax'>) {
     this.#limits = limits;
@@ -32,6 +33,10 @@ export class ScriptCache {
 
   get size(): number {
     return this.#byDigest.size;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get(digest: Bytes): Script | undefined {
@@ -53,6 +58,7 @@ export class ScriptCache {
       (this.size > 0 && this.#bytes + source.length > scriptBytesMax)
     ) {
       this.#evict();
+      this.evictions += 1;
     }
     const digest = createHash('sha1').update(source, 'latin1').digest('hex');
     const mayPublish = /publish/i.test(source);

@@ -86,6 +86,7 @@ export class SocketOutput {
     this.#text = '';
     if (!socket.writable) return;
     this.#port.statistics.outputBytes += text.length;
+    this.#port.statistics.writes += 1;
     const account = this.#account;
     // Small writes finish unobserved, so the account may be out of date.
     account.update(this.#chargedBytes);

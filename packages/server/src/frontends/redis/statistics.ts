@@ -37,6 +37,9 @@ export class PortStatistics {
   droppedReaders = 0;
   inputBytes = 0;
   outputBytes = 0;
+  /** The reads from and the writes to sockets. */
+  reads = 0;
+  writes = 0;
   errors = 0;
   readonly errorsByCode: Map<Bytes, number> = new Map();
   peakUsedBytes = 0;

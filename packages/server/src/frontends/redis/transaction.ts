@@ -97,6 +97,10 @@ export class Watches {
     return [...this.#tokens.values()];
   }
 
+  get count(): number {
+    return this.#tokens.size;
+  }
+
   /** Pass copies of `key` and `token`: a slice would keep its whole input buffer in memory. */
   add(database: number, key: Bytes, token: Bytes): void {
     const name = `${database} ${key}`;

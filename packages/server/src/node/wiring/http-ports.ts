@@ -3,6 +3,7 @@
 import type { Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
 import { serveBackup } from '../../frontends/grpc/backup-stream.js';
+import type { NodeFacts } from '../../frontends/redis/commands/info/source.js';
 import type { ChangedKeys } from '../../frontends/shared/changed-keys/changed-keys.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import type { Overview } from '../../frontends/shared/overview/overview.js';
@@ -29,6 +30,7 @@ interface HttpPortsOptions {
   readonly pubsub: PubSub;
   /** Returns the node's Redis port, if it has one. */
   readonly redis: () => RedisPort | undefined;
+  readonly facts: NodeFacts;
   readonly observation: Observation;
   /** Undefined without TLS. */
   readonly material: TlsMaterial | undefined;
@@ -103,7 +105,7 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
   const { log, dispatcher, observation } = ports;
   if (http.rest === undefined) return undefined;
   const { openRestPort } = await import('./rest.js');
-  const { infoWithoutPort } = await import('../../frontends/redis/commands/info-text.js');
+  const { infoWithoutPort } = await import('../../frontends/redis/commands/info/text.js');
   const adding = {
     calls: dispatcher.calls,
     genesisRecord,
@@ -130,7 +132,7 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     pubsub: ports.pubsub,
     info: (sections) =>
       ports.redis()?.server.infoText(sections) ??
-      infoWithoutPort(dispatcher.calls, packageVersion(), sections),
+      infoWithoutPort(dispatcher.calls, ports.facts, sections),
     backup: (group, origin, sink, cut) =>
       serveBackup(dispatcher, { group, acceptsParts: true, cut }, origin, sink, (...args) =>
         transport.relay(...args),

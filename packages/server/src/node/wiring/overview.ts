@@ -4,13 +4,10 @@ import { Overview } from '../../frontends/shared/overview/overview.js';
 import { realClock, realScheduler } from '../../system/real-time.js';
 import { packageVersion } from '../../system/version.js';
 import { Activity } from '../../telemetry/activity/activity.js';
-import { readinessChecks } from '../../telemetry/metrics/health.js';
-import type { NodeSources } from '../../telemetry/metrics/sources.js';
 import type { Relay } from '../../wire/relay.js';
 
 interface OverviewWiring {
   readonly calls: Calls;
-  readonly sources: NodeSources;
   readonly relay: Relay;
   readonly log: Logger;
   /** Undefined until the node belongs to a cluster. */
@@ -18,7 +15,7 @@ interface OverviewWiring {
 }
 
 /** The caller starts and stops `activity`. */
-export function createOverview({ calls, cluster, log, relay, sources }: OverviewWiring): {
+export function createOverview({ calls, cluster, log, relay }: OverviewWiring): {
   readonly activity: Activity;
   readonly overview: Overview;
 } {
@@ -38,9 +35,6 @@ export function createOverview({ calls, cluster, log, relay, sources }: Overview
       calls,
       activity,
       version: packageVersion(),
-      problems: () => [
-        ...new Set(readinessChecks(sources, Date.now()).flatMap(({ problem }) => problem ?? [])),
-      ],
       readableBy: (origin) => {
         const guard = cluster()?.host.replicas.get(0)?.access;
         // A node that has just joined does not know the access policy yet.

@@ -5,6 +5,7 @@ import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { NodeOptions } from '../../config/options.js';
 import { serveBackup } from '../../frontends/grpc/backup-stream.js';
 import { blockingCommands } from '../../frontends/redis/blocking.js';
+import type { NodeFacts } from '../../frontends/redis/commands/info/source.js';
 import { syncCommands } from '../../frontends/redis/commands/sync.js';
 import { FailoverEvents } from '../../frontends/redis/failover-events.js';
 import type { RedisLimits } from '../../frontends/redis/limits.js';
@@ -19,7 +20,6 @@ import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { formatAddress, type HostPort, isUnspecified } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import type { PubSub } from '../../pubsub/pubsub.js';
-import { packageVersion } from '../../system/version.js';
 import type { Relay } from '../../wire/relay.js';
 
 export interface RedisPort {
@@ -39,6 +39,7 @@ interface RedisWiring {
   readonly relay: Relay;
   readonly changedKeys: ChangedKeys;
   readonly commandLog: CommandLog;
+  readonly facts: NodeFacts;
   readonly pubsub: PubSub;
   readonly material: TlsMaterial | undefined;
   readonly portLimits: PortLimits;
@@ -62,7 +63,7 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
     portLimits,
     limits: { ...defaultRedisLimits, ...wiring.tuning },
     tls: material && { material, clientAuth },
-    version: packageVersion(),
+    facts: wiring.facts,
     sentinelNames,
     onSentinelName: (name) => events.noteName(name),
     clusterMode,

@@ -2,7 +2,7 @@
  * The checks behind /livez and /readyz. A node is live unless a restart would help, and ready if it
  * can serve calls promptly. A node that is not ready still serves the calls that reach it.
  */
-import type { HostCondition, ReplicaCondition } from '@cashe/host';
+import type { HostCondition, NodeView, ReplicaCondition } from '@cashe/host';
 import type { NodeSources } from './sources.js';
 
 export interface Check {
@@ -125,11 +125,22 @@ function certificateError(
   return { problem: wallMs > certificate.notAfterMs ? 'expired' : undefined };
 }
 
-/** Formats the checks like Kubernetes' own health endpoints. */
+/** What is wrong that the readiness checks do not cover, as sentences. */
+export function degradations({ health, nodeId }: NodeView): string[] {
+  const { leaderlessGroups = [], unreachableMembers = [], warnings = [] } = health?.() ?? {};
+  return [
+    ...warnings,
+    ...unreachableMembers.map((peer) => `Node ${nodeId} has no connection to ${peer}.`),
+    ...leaderlessGroups.map((group) => `Node ${nodeId} knows no leader of group ${group}.`),
+  ];
+}
+
+/** Formats the checks like Kubernetes' own health endpoints. `warnings` do not make them fail. */
 export function checksText(
   endpoint: string,
   checks: readonly Check[],
   isVerbose: boolean,
+  warnings: readonly string[] = [],
 ): { readonly status: number; readonly text: string } {
   const failing = checks.filter(({ problem }) => problem !== undefined);
   const passes = failing.length === 0;
@@ -138,6 +149,7 @@ export function checksText(
   const lines = checks.map(({ name, problem }) =>
     problem === undefined ? `[+]${name} ok` : `[-]${name} failed: ${problem}`,
   );
+  for (const warning of warnings) lines.push(`[!]${warning}`);
   return {
     status,
     text: [...lines, `${endpoint} check ${passes ? 'passed' : 'failed'}`].join('\n'),

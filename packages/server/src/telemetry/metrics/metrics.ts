@@ -5,7 +5,7 @@ import { Registry } from 'prom-client';
 import { CallMetrics } from './call-metrics.js';
 import { Exposition } from './exposition.js';
 import { GroupMetrics } from './group-metrics.js';
-import { type Check, livenessChecks, readinessChecks } from './health.js';
+import { type Check, degradations, livenessChecks, readinessChecks } from './health.js';
 import { HostMetrics } from './host-metrics.js';
 import { Instruments, type MetricDescription } from './instruments.js';
 import { type BuildInfo, NodeMetrics } from './node-metrics.js';
@@ -59,6 +59,10 @@ export class Metrics {
 
   readiness(): readonly Check[] {
     return readinessChecks(this.#sources, Date.now());
+  }
+
+  warnings(): readonly string[] {
+    return degradations(this.#sources.view());
   }
 
   /** Stops the GC and event-loop monitors. */

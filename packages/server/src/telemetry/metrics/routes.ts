@@ -4,15 +4,16 @@
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { openMetricsType, textType, toOpenMetrics, wantsOpenMetrics } from './exposition.js';
-import { type Check, checksText } from './health.js';
+import { checksText } from './health.js';
 import type { Metrics } from './metrics.js';
 
 export function addHealthRoutes(app: FastifyInstance, metrics: Metrics): void {
-  const health = (name: string, checks: () => readonly Check[]): void => {
-    app.get(`/${name}`, (request, reply) => sendChecks(name, checks(), request, reply));
-  };
-  health('livez', () => metrics.liveness());
-  health('readyz', () => metrics.readiness());
+  app.get('/livez', (request, reply) =>
+    send(reply, checksText('livez', metrics.liveness(), isVerbose(request))),
+  );
+  app.get('/readyz', (request, reply) =>
+    send(reply, checksText('readyz', metrics.readiness(), isVerbose(request), metrics.warnings())),
+  );
   app.get('/metrics', async (request, reply) => {
     const text = await metrics.text();
     const isOpen = wantsOpenMetrics(request.headers.accept);
@@ -23,14 +24,11 @@ export function addHealthRoutes(app: FastifyInstance, metrics: Metrics): void {
 }
 
 /** With `?verbose` (any value), lists the checks even if all of them pass. */
-function sendChecks(
-  name: string,
-  checks: readonly Check[],
-  request: FastifyRequest,
-  reply: FastifyReply,
-): FastifyReply {
-  const query = request.query as Readonly<Record<string, unknown>>;
-  const { status, text } = checksText(name, checks, query['verbose'] !== undefined);
+function isVerbose({ query }: FastifyRequest): boolean {
+  return (query as Readonly<Record<string, unknown>>)['verbose'] !== undefined;
+}
+
+function send(reply: FastifyReply, { status, text }: ReturnType<typeof checksText>): FastifyReply {
   return reply
     .code(status)
     .header('cache-control', 'no-store')

@@ -44,6 +44,22 @@ describe('INFO', () => {
     expect(await info(client)).not.toHaveProperty('cmdstat_hlen');
   });
 
+  it('shows that scripts work before any has run, and what they and libraries use', async () => {
+    const client = cluster.connect();
+    const before = await info(client, 'memory');
+    const code = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";
+    const script = `return '${'x'.repeat(50_000)}'`;
+    await client.pipeline(['FUNCTION', 'LOAD', code], ['SCRIPT', 'LOAD', script]);
+    const after = await info(client, 'memory');
+    expect(Number(before.used_memory_lua)).toBeGreaterThan(0);
+    expect(after.used_memory_lua - before.used_memory_lua).toBeGreaterThan(40_000);
+    expect(after).toMatchObject({
+      number_of_functions: '1',
+      number_of_libraries: '1',
+      used_memory_scripts: `${code.length + script.length}`,
+    });
+  });
+
   it('keeps the peak of memory, and counts traffic', async () => {
     const client = cluster.connect();
     const before = await info(client);

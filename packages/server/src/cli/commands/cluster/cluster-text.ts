@@ -85,7 +85,7 @@ function nodesTable(reports: readonly NodeReport[]): string {
     return [
       nodeId,
       clientAddress,
-      waitingOf(report) ? 'waiting' : 'serving',
+      waitingOf(report) ? 'waiting' : isUnready(report) ? 'not ready' : 'serving',
       ...numbers.map(String),
     ];
   });
@@ -116,6 +116,10 @@ function idleState({ response }: NodeReport): string {
 
 function waitingOf({ response }: NodeReport): string {
   return 'error' in response ? '' : response.waitingFor;
+}
+
+function isUnready({ response }: NodeReport): boolean {
+  return !('error' in response) && (response.health?.problems.length ?? 0) > 0;
 }
 
 function groupCells(report: NodeReport, group: GroupStatus): string[] {
@@ -157,10 +161,27 @@ function summary(reports: readonly NodeReport[]): string {
     if ('error' in response) lines.push(`${nodeId} (${clientAddress}): ${response.error}`);
     else if (response.waitingFor !== '') lines.push(`${nodeId} waits for ${response.waitingFor}`);
   }
+  lines.push(...responses.flatMap((response) => healthLines(response, responses)));
   for (const { nodeId, steps } of responses) {
     for (const step of steps) lines.push(`${nodeId} is ${progressText(step)}`);
   }
   return lines.join('\n');
+}
+
+/** Leaves out what other lines say: what a node waits for, and which nodes do not respond. */
+function healthLines(
+  { groups, health, nodeId, waitingFor }: StatusResponse,
+  responses: readonly StatusResponse[],
+): string[] {
+  if (health === undefined || (waitingFor !== '' && groups.length === 0)) return [];
+  const isNews = (text: string): boolean => waitingFor === '' || !text.includes(waitingFor);
+  const problems = health.problems.filter(isNews);
+  const cutOff = responses.filter((peer) => health.unreachableMembers.includes(peer.nodeId));
+  return [
+    ...(problems.length === 0 ? [] : [`${nodeId} is not ready: ${problems.join('; ')}`]),
+    ...health.warnings.filter(isNews),
+    ...cutOff.map((peer) => `${nodeId} has no connection to ${peer.nodeId}`),
+  ];
 }
 
 /** The leader of group 0 in the highest term that any node reports. */

@@ -217,7 +217,7 @@ async function rebalancingText(
 
 function isHealthy(reports: readonly NodeReport[]): boolean {
   const responses = responsesOf(reports);
-  const serving = responses.filter((response) => response.waitingFor === '');
+  const serving = responses.filter(({ health, waitingFor }) => waitingFor === '' && !health);
   return serving.length === reports.length && leaderOf(responses) !== undefined;
 }
 

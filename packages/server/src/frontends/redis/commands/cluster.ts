@@ -10,7 +10,7 @@ import { whenSettled } from '../client.js';
 import type { Connection } from '../connection.js';
 import type { RedisMember, RedisMembers } from '../members.js';
 import { textReply } from './clients.js';
-import { runIdOf } from './info-sections.js';
+import { runIdOf } from './info/source.js';
 import { type PortCommand, quoted, type Subcommand, withSubcommands } from './subcommands.js';
 
 interface Layout {

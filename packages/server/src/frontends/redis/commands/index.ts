@@ -2,8 +2,8 @@
 import { clientCommand, slowLogCommand } from './clients.js';
 import { clusterCommands } from './cluster.js';
 import { type ConfigParameter, configCommand } from './config.js';
+import type { InfoParts } from './info/source.js';
 import { infoCommands } from './info.js';
-import type { InfoParts } from './info-sections.js';
 import { introspectionCommand } from './introspection.js';
 import { monitoringCommands } from './monitoring.js';
 import { scriptCommand } from './scripts.js';

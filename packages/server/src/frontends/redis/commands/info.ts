@@ -2,8 +2,8 @@
 import type { CommandArgs } from '@cashe/codec';
 import type { Connection } from '../connection.js';
 import { textReply } from './clients.js';
-import type { InfoParts } from './info-sections.js';
-import { infoText } from './info-text.js';
+import type { InfoParts } from './info/source.js';
+import { infoText } from './info/text.js';
 import type { SentinelParts } from './sentinel.js';
 import type { PortCommand } from './subcommands.js';
 

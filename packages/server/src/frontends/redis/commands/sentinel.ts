@@ -4,7 +4,7 @@ import { formatAddress } from '../../../net/address.js';
 import { whenSettled } from '../client.js';
 import type { Connection } from '../connection.js';
 import type { RedisMember, RedisMembers } from '../members.js';
-import { runIdOf } from './info-sections.js';
+import { runIdOf } from './info/source.js';
 import { type PortCommand, type Subcommand, withSubcommands } from './subcommands.js';
 
 export interface SentinelParts {

@@ -13,7 +13,7 @@ import { realClock } from '../../../system/real-time.js';
 import type { Connection } from '../connection.js';
 import { failureText } from '../error-replies.js';
 import { checkedName } from './clients.js';
-import { REDIS_VERSION } from './info-sections.js';
+import { REDIS_VERSION } from './info/sections.js';
 import { type PortCommand, quoted } from './subcommands.js';
 
 const PONG = statusReply('PONG');

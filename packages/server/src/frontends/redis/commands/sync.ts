@@ -14,7 +14,7 @@ import { RdbExport } from '../../../wire/rdb-export.js';
 import { readClusterBackup, type ShardBackup } from '../../shared/cluster-backup.js';
 import type { Later } from '../client.js';
 import type { Connection } from '../connection.js';
-import { usedBytesOf } from './info-sections.js';
+import { usedBytesOf } from './info/memory.js';
 import { requireAdmin } from './monitoring.js';
 import { type PortCommand, quoted } from './subcommands.js';
 

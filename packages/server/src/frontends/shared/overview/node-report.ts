@@ -3,13 +3,12 @@ import { type Bytes, databaseOfStored, keyOfStored, type Origin, textOfBinary } 
 import type { Calls } from '@cashe/host';
 import type { GetOverviewRequest, KeyName, NodeReport } from '@cashe/proto';
 import type { Activity } from '../../../telemetry/activity/activity.js';
+import { healthMessage } from '../../../wire/cluster-views.js';
 
 export interface ReportSources {
   readonly calls: Calls;
   readonly activity: Activity;
   readonly version: string;
-  /** Why the node's readiness checks fail; empty if it is ready. */
-  problems(): readonly string[];
   /** Returns a check of the caller's read permission that leaves no audit record. */
   readableBy(origin: Origin): (key: Bytes) => boolean;
 }
@@ -23,12 +22,15 @@ export function nodeReport(
   request: GetOverviewRequest,
 ): NodeReport {
   const { activity, calls, version } = sources;
-  const { groups, nodeId, steps = [], uptimeMs } = calls.status();
+  const node = calls.status();
+  const { groups, nodeId, steps = [], uptimeMs } = node;
+  const health = healthMessage(node);
   return {
     version,
     uptimeMs,
     residentBytes: process.memoryUsage.rss(),
-    problems: [...sources.problems()],
+    problems: health?.problems ?? [],
+    health,
     steps: [...steps],
     evictsCollections: activity.evictionWarning.isActive,
     replicas: groups.map(({ group, raft, stats }) => ({

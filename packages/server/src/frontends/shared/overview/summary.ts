@@ -24,13 +24,10 @@ interface Layout extends Pick<TopologyView, 'groupCount' | 'members' | 'replicas
   readonly outdated: ReadonlySet<string>;
 }
 
-/** The share of its memory limit at which a cache that does not evict is reported as full. */
-const FULL_SHARE = 0.95;
-
 export function summarize(
   layout: Layout,
   reports: Reports,
-  settings: Pick<Settings, 'bytesMax' | 'eviction'> | undefined,
+  settings: Pick<Settings, 'eviction'> | undefined,
 ): Summary {
   const responses = [...reports.values()].filter((report) => report !== undefined);
   // A node that is not in a cluster yet has no slot map.
@@ -40,15 +37,12 @@ export function summarize(
     shardOf(group, slots.filter((owner) => owner === group).length, layout, reports),
   ).filter(({ group, slots, replicas }) => group === 0 || slots > 0 || replicas.length > 0);
   const nodes = layout.members.map((member) => nodeOf(member, layout, reports, shards));
-  const full = nodes.filter(
-    ({ bytes }) => settings?.eviction === 'noeviction' && bytes >= FULL_SHARE * settings.bytesMax,
-  );
   const isLosingCollections =
     settings?.eviction === 'lru' && responses.some((report) => report.evictsCollections);
   const problems = [
     ...outages(shards, nodes),
     ...nodes.flatMap((node) => nodeProblems(node, reports.get(node.nodeId))),
-    ...full.map(({ nodeId }) => `The cache on ${nodeId} is nearly full, and eviction is off.`),
+    ...nodes.flatMap((node) => cutLinks(node, nodes, reports.get(node.nodeId))),
     ...(isLosingCollections ? [EVICTION_WARNING] : []),
   ];
   return { problems, nodes, shards, history: historyOf(responses), samples: samplesOf(responses) };
@@ -146,9 +140,20 @@ function nodeProblems(
 ): string[] {
   if (outdated) return [];
   if (report === undefined) return [`Node ${nodeId} does not respond.`];
-  const steps = stepSentences(nodeId, report.steps);
-  if (report.problems.length === 0) return steps;
-  return [`Node ${nodeId} is not ready: ${report.problems.join('; ')}.`, ...steps];
+  const others = [...(report.health?.warnings ?? []), ...stepSentences(nodeId, report.steps)];
+  if (report.problems.length === 0) return others;
+  return [`Node ${nodeId} is not ready: ${report.problems.join('; ')}.`, ...others];
+}
+
+/** A member that does not respond has a sentence of its own. */
+function cutLinks(
+  { nodeId }: NodeOverview,
+  nodes: readonly NodeOverview[],
+  report: NodeReport | undefined,
+): string[] {
+  return nodes
+    .filter((peer) => peer.reachable && report?.health?.unreachableMembers.includes(peer.nodeId))
+    .map((peer) => `Node ${nodeId} has no connection to ${peer.nodeId}.`);
 }
 
 export function stepSentences(nodeId: string, steps: readonly StepProgress[]): string[] {

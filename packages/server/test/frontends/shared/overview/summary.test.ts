@@ -48,9 +48,11 @@ it('says what is wrong, the outage first', () => {
   expect(summaryOf([report({ leader: true }), report({}, { steps }), report({})]).problems).toEqual(
     ['Node b is catching up (42 %, 3 min left).'],
   );
-  const reports = [report({ leader: true }), report({ bytes: 1 }), report({ bytes: 1 })];
-  expect(summaryOf(reports, { ...lru, eviction: 'noeviction' }).problems).toEqual([
-    'The cache on a is nearly full, and eviction is off.',
+  const health = { warnings: ['The cache on a is full.'], unreachableMembers: ['b', 'c'] };
+  expect(summaryOf([report({ leader: true }, { health }), report({})]).problems).toEqual([
+    'The cache on a is full.',
+    'Node c does not respond.',
+    'Node a has no connection to b.',
   ]);
 });
 

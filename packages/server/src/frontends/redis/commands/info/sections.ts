@@ -1,43 +1,16 @@
 /** The sections of INFO. A field of Redis is left out if Cashe has no true value for it. */
 import { machine, release, type } from 'node:os';
-import { DATABASE_COUNT } from '@cashe/codec';
-import type { NodeView } from '@cashe/host';
-import { nodeMemory } from '../../../config/memory.js';
-import type { PubSub } from '../../../pubsub/pubsub.js';
-import { realClock } from '../../../system/real-time.js';
-import type { Connection } from '../connection.js';
-import type { PortState } from '../port-state.js';
-import { redisPolicyName } from '../setting-parameters.js';
-import { PERCENTILES } from '../statistics.js';
+import { binaryOfText, DATABASE_COUNT } from '@cashe/codec';
+import { realClock } from '../../../../system/real-time.js';
+import { degradations } from '../../../../telemetry/metrics/health.js';
+import type { Connection } from '../../connection.js';
+import { PERCENTILES } from '../../statistics.js';
+import { persistence, replication } from './durability.js';
+import { memory, portMemory } from './memory.js';
+import { flag, type InfoSource, type NodeSource, runIdOf, type Section, sum } from './source.js';
 
 /** The release of Redis whose replies the port follows. */
 export const REDIS_VERSION = '7.4.0';
-
-export interface InfoParts {
-  readonly port: PortState;
-  readonly connections: ReadonlySet<Connection>;
-  readonly pubsub: Pick<PubSub, 'topicCount'>;
-  /** The version of Cashe. */
-  readonly version: string;
-}
-
-/** What INFO takes from the connection, or for a script, from the server. */
-export interface InfoClient {
-  readonly routes: Connection['routes'];
-  readonly tcpPort: number;
-  readonly primary?: Connection['primary'];
-  readonly hidesRole?: boolean;
-}
-
-export interface NodeSource {
-  readonly node: NodeView;
-  readonly calls: Pick<PortState['dispatcher']['calls'], 'keyspace' | 'status'>;
-  readonly version: string;
-}
-
-interface InfoSource extends InfoParts, InfoClient, NodeSource {}
-
-export type Section = Readonly<Record<string, string | number>>;
 
 /** By title, in Redis's order. */
 export const infoSections: Readonly<Record<string, (source: InfoSource) => Section>> = {
@@ -64,6 +37,7 @@ export const infoSections: Readonly<Record<string, (source: InfoSource) => Secti
     ),
   Latencystats: latencyStats,
   Cluster: ({ port }) => ({ cluster_enabled: port.clusterMode === 'on' ? 1 : 0 }),
+  Health: health,
   Keyspace: keyspace,
 };
 
@@ -74,108 +48,66 @@ export const nodeSections: Readonly<Record<string, (source: NodeSource) => Secti
   Persistence: persistence,
   Stats: keyStats,
   CPU: cpu,
+  Health: health,
   Keyspace: keyspace,
 };
 
-/** Redis identifies a server by 40 hex digits. */
-export function runIdOf(nodeUid: string): string {
-  return nodeUid.padEnd(40, '0');
-}
-
-export function usedBytesOf(node: NodeView): number {
-  return sum(node, ({ stats }) => stats.bytes);
-}
-
-function sum({ groups }: NodeView, of: (group: NodeView['groups'][number]) => number): number {
-  return groups.reduce((total, group) => total + of(group), 0);
-}
-
-function persistence({ node }: NodeSource): Section {
-  return {
-    loading: node.settings === undefined ? 1 : 0,
-    async_loading: 0,
-    rdb_bgsave_in_progress: 0,
-    aof_enabled: 1,
-    aof_rewrite_in_progress: 0,
-    // A node stops if it cannot write its log.
-    aof_last_write_status: 'ok',
-  };
-}
-
-function server({ node, version }: NodeSource): Section {
+function server({ facts, node }: NodeSource): Section {
+  const tickMs = facts.condition()?.tickMs;
   const uptimeSeconds = Math.floor(node.uptimeMs / 1000);
   return {
-    cashe_version: version,
+    cashe_version: facts.version,
     cashe_node_id: node.nodeId,
     os: `${type()} ${release()} ${machine()}`,
     arch_bits: /64|s390x/.test(process.arch) ? 64 : 32,
+    multiplexing_api: process.platform === 'linux' ? 'epoll' : 'libuv',
     process_id: process.pid,
+    process_supervised: 'no',
     run_id: runIdOf(node.nodeUid),
     server_time_usec: realClock.wallMs() * 1000,
     uptime_in_seconds: uptimeSeconds,
     uptime_in_days: Math.floor(uptimeSeconds / 86_400),
+    ...(tickMs && { hz: Math.round(1000 / tickMs), configured_hz: Math.round(1000 / tickMs) }),
+    executable: lineOf(process.execPath),
+    config_file: lineOf(facts.configFile),
+    io_threads_active: 0,
   };
 }
 
-function replication({ hidesRole, primary }: InfoSource): Section {
-  if (primary === undefined) return { ...(!hidesRole && { role: 'master' }), connected_slaves: 0 };
+/** Cashe's own section, with what /readyz, `cashe status` and the console say of this node. */
+function health({ node }: NodeSource): Section {
+  const problems = node.health?.().problems ?? [];
+  const warnings = degradations(node);
   return {
-    role: 'slave',
-    master_host: primary.host,
-    master_port: primary.port,
-    master_link_status: 'up',
-    slave_read_only: 0,
-    connected_slaves: 0,
+    cashe_status: problems.length > 0 ? 'unready' : warnings.length > 0 ? 'degraded' : 'ok',
+    cashe_ready: flag(problems.length === 0),
+    cashe_problems: lineOf(problems.join('; ')),
+    cashe_warnings: lineOf(warnings.join(' ')),
   };
 }
 
-function clients({ connections, port }: InfoSource): Section {
+/** Clients split INFO into lines, and a value with `=` into fields. */
+function lineOf(text: string): string {
+  return binaryOfText(text.replace(/[\p{Cc}=]/gu, ' '));
+}
+
+function clients({ connections, facts, port }: InfoSource): Section {
   const open = [...connections].filter(({ isClosing }) => !isClosing);
   const count = (has: (client: Connection) => boolean): number => open.filter(has).length;
+  const most = (of: (client: Connection) => number): number =>
+    open.reduce((highest, client) => Math.max(highest, of(client)), 0);
   return {
     connected_clients: open.length,
+    cluster_connections: facts.peers().filter(({ connected }) => connected).length,
     maxclients: port.portLimits.connectionsMax,
+    client_recent_max_input_buffer: most(({ inputBytes }) => inputBytes),
+    client_recent_max_output_buffer: most(({ outputBytes }) => outputBytes),
     blocked_clients: port.dispatcher.blocking.blockedCount,
     tracking_clients: count(({ tracking }) => tracking !== undefined),
     pubsub_clients: count(({ subscriptions }) => subscriptions > 0),
     watching_clients: count(({ watches }) => watches !== undefined),
+    total_watched_keys: open.reduce((total, { watches }) => total + (watches?.count ?? 0), 0),
   };
-}
-
-function memory({ node }: NodeSource): Section {
-  const [used, rss] = [usedBytesOf(node), process.memoryUsage.rss()];
-  return {
-    ...sizes('used_memory', used),
-    ...sizes('used_memory_rss', rss),
-    ...sizes('total_system_memory', nodeMemory().bytes),
-    ...sizes('maxmemory', node.settings?.bytesMax ?? 0),
-    maxmemory_policy: redisPolicyName(node.settings?.eviction ?? 'lru'),
-    ...(used === 0 ? {} : { mem_fragmentation_ratio: (rss / used).toFixed(2) }),
-  };
-}
-
-function portMemory({ node, port, connections }: InfoSource): Section {
-  const used = usedBytesOf(node);
-  port.statistics.noteUsage(used);
-  const peak = port.statistics.peakUsedBytes;
-  let clientBytes = 0;
-  for (const { inputBytes, outputBytes } of connections) clientBytes += inputBytes + outputBytes;
-  return {
-    ...sizes('used_memory_peak', peak),
-    used_memory_peak_perc: `${(peak === 0 ? 100 : (100 * used) / peak).toFixed(2)}%`,
-    number_of_cached_scripts: port.scripts.size,
-    mem_clients_normal: clientBytes,
-  };
-}
-
-function sizes(name: string, bytes: number): Section {
-  return { [name]: bytes, [`${name}_human`]: humanSize(bytes) };
-}
-
-function humanSize(bytes: number): string {
-  if (bytes < 1024) return `${bytes}B`;
-  const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
-  return `${(bytes / 1024 ** power).toFixed(2)}${' KMGT'[power]}`;
 }
 
 function keyStats({ node }: NodeSource): Section {
@@ -202,21 +134,42 @@ function stats(source: InfoSource): Section {
     instantaneous_output_kbps: (perSecond.outputBytes / 1024).toFixed(2),
     rejected_connections: statistics.rejectedConnections,
     evicted_clients: statistics.droppedReaders,
+    evicted_scripts: port.scripts.evictions,
     ...keyStats(source),
     pubsub_channels: pubsub.topicCount('channel'),
     pubsub_patterns: pubsub.topicCount('pattern'),
     pubsubshard_channels: pubsub.topicCount('shard'),
+    latest_fork_usec: 0,
+    total_forks: 0,
+    migrate_cached_sockets: 0,
     tracking_total_keys: port.tracking.stats.keys,
     tracking_total_items: port.tracking.itemCount,
     tracking_total_prefixes: port.tracking.stats.prefixes,
     client_output_buffer_limit_disconnections: statistics.droppedReaders,
     total_error_replies: statistics.errors,
+    total_reads_processed: statistics.reads,
+    total_writes_processed: statistics.writes,
+    eventloop_duration_sum: Math.round(1000 * performance.eventLoopUtilization().active),
+    acl_access_denied_auth: statistics.errorsByCode.get('WRONGPASS') ?? 0,
+    acl_access_denied_key: statistics.errorsByCode.get('NOPERM') ?? 0,
   };
 }
 
 function cpu(): Section {
   const { system, user } = process.cpuUsage();
-  return { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) };
+  // Node.js 20 cannot measure one thread.
+  const thread = (process as { threadCpuUsage?(): NodeJS.CpuUsage }).threadCpuUsage?.();
+  const seconds = (us: number): string => (us / 1e6).toFixed(6);
+  return {
+    used_cpu_sys: seconds(system),
+    used_cpu_user: seconds(user),
+    used_cpu_sys_children: seconds(0),
+    used_cpu_user_children: seconds(0),
+    ...(thread && {
+      used_cpu_sys_main_thread: seconds(thread.system),
+      used_cpu_user_main_thread: seconds(thread.user),
+    }),
+  };
 }
 
 function commandStats({ routes }: InfoSource): Section {

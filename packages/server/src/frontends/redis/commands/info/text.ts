@@ -1,13 +1,7 @@
 /** Selects and formats the sections of INFO. */
 import type { Bytes } from '@cashe/codec';
-import {
-  type InfoClient,
-  type InfoParts,
-  infoSections,
-  type NodeSource,
-  nodeSections,
-  type Section,
-} from './info-sections.js';
+import { infoSections, nodeSections } from './sections.js';
+import type { InfoClient, InfoParts, NodeFacts, NodeSource, Section } from './source.js';
 
 /** As in Redis, these sections are shown only on request. */
 const LONG_SECTIONS = ['Commandstats', 'Latencystats'];
@@ -20,10 +14,10 @@ export function infoText(parts: InfoParts, caller: InfoClient, names: readonly B
 /** For the console of a node that has no Redis port. */
 export function infoWithoutPort(
   calls: NodeSource['calls'],
-  version: string,
+  facts: NodeFacts,
   names: readonly Bytes[],
 ): Bytes {
-  return textOf(nodeSections, { calls, version, node: calls.status() }, names);
+  return textOf(nodeSections, { calls, facts, node: calls.status() }, names);
 }
 
 function textOf<Source>(

@@ -1,0 +1,53 @@
+/** What the sections of INFO are computed from. */
+import type { Calls, GroupView, NodeView } from '@cashe/host';
+import type { PubSub } from '../../../../pubsub/pubsub.js';
+import type { NodeSources } from '../../../../telemetry/metrics/sources.js';
+import type { Connection } from '../../connection.js';
+import type { PortState } from '../../port-state.js';
+
+export interface NodeFacts extends Pick<NodeSources, 'condition' | 'peers'> {
+  /** The version of Cashe. */
+  readonly version: string;
+  readonly memoryBytes: number;
+  /** Empty if there is none. */
+  readonly configFile: string;
+  luaBytes(): number;
+}
+
+export interface InfoParts {
+  readonly port: PortState;
+  readonly connections: ReadonlySet<Connection>;
+  readonly pubsub: Pick<PubSub, 'topicCount'>;
+  readonly facts: NodeFacts;
+}
+
+/** What INFO takes from the connection, or for a script, from the server. */
+export interface InfoClient {
+  readonly routes: Connection['routes'];
+  readonly tcpPort: number;
+  readonly primary?: Connection['primary'];
+  readonly hidesRole?: boolean;
+}
+
+export interface NodeSource {
+  readonly node: NodeView;
+  readonly calls: Pick<Calls, 'keyspace' | 'serving' | 'status'>;
+  readonly facts: NodeFacts;
+}
+
+export interface InfoSource extends InfoParts, InfoClient, NodeSource {}
+
+export type Section = Readonly<Record<string, string | number>>;
+
+/** Redis identifies a server by 40 hex digits. */
+export function runIdOf(nodeUid: string): string {
+  return nodeUid.padEnd(40, '0');
+}
+
+export function sum({ groups }: NodeView, of: (group: GroupView) => number): number {
+  return groups.reduce((total, group) => total + of(group), 0);
+}
+
+export function flag(isSet: boolean): number {
+  return isSet ? 1 : 0;
+}

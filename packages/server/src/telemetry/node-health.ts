@@ -1,0 +1,113 @@
+/**
+ * The one source of what /readyz, INFO, `cashe status` and the console say about a node's health:
+ * its failed readiness checks, and the faults that leave it ready.
+ */
+import { unpackSlots } from '@cashe/codec';
+import type { Calls, GroupView, HealthView, NodeView } from '@cashe/host';
+import { readinessChecks } from './metrics/health.js';
+import type { NodeSources } from './metrics/sources.js';
+
+type HealthCalls = Pick<Calls, 'keyspace' | 'topology' | 'unpausedClockMs'>;
+
+export const HEALTH_SAMPLE_MS = 1_000;
+/** A connection is reported once it has been down for longer than it takes to dial again. */
+const UNREACHABLE_MS = 2_000;
+/** A leader is reported once entries have waited this long without any being committed. */
+const UNCOMMITTED_MS = 5_000;
+/** The share of a limit at which a cache that cannot evict is reported as full. */
+const FULL_SHARE = 0.95;
+
+export class NodeHealth {
+  readonly #sources: NodeSources;
+  readonly #calls: HealthCalls;
+  /** Since when each disconnected peer, and each led group that commits nothing, has been so. */
+  #disconnected = new Map<string, number>();
+  #uncommitted = new Map<string, number>();
+
+  constructor(sources: NodeSources, calls: HealthCalls) {
+    this.#sources = sources;
+    this.#calls = calls;
+  }
+
+  /** Call this every HEALTH_SAMPLE_MS. */
+  sample(): void {
+    this.#observe(this.#sources.view());
+  }
+
+  of(node: NodeView, wallMs: number): HealthView {
+    this.#observe(node);
+    const nowMs = this.#calls.unpausedClockMs();
+    const checks = readinessChecks(this.#sources, wallMs);
+    const problems = [...new Set(checks.flatMap(({ problem }) => problem ?? []))];
+    const warnings = this.#faults(node, nowMs).map((fault) => `Node ${node.nodeId} ${fault}.`);
+    if (problems.length === 0 && node.waitingFor !== '') {
+      warnings.push(`Node ${node.nodeId} waits for ${node.waitingFor}.`);
+    }
+    const unreachableMembers = node.members
+      .map(({ nodeId }) => nodeId)
+      .filter((nodeId) => nowMs - (this.#disconnected.get(nodeId) ?? nowMs) >= UNREACHABLE_MS);
+    return {
+      problems,
+      warnings: [...warnings, ...this.#fullCache(node)],
+      unreachableMembers,
+      leaderlessGroups: this.#leaderlessGroups(),
+    };
+  }
+
+  #observe({ groups }: NodeView): void {
+    const nowMs = this.#calls.unpausedClockMs();
+    const since = (before: ReadonlyMap<string, number>, names: string[]): Map<string, number> =>
+      new Map(names.map((name) => [name, before.get(name) ?? nowMs]));
+    const lost = this.#sources
+      .peers()
+      .flatMap(({ connected, nodeId }) => (connected ? [] : nodeId));
+    const waiting = groups.filter(
+      ({ raft }) => raft.role === 'leader' && raft.lastIndex > raft.commitIndex,
+    );
+    this.#disconnected = since(this.#disconnected, lost);
+    this.#uncommitted = since(this.#uncommitted, waiting.map(positionOf));
+  }
+
+  #faults({ groups }: NodeView, nowMs: number): string[] {
+    const faults = [...(this.#sources.condition()?.failures.keys() ?? [])].map(
+      (group) => `has stopped its replica of group ${group} after a fault; its log says why`,
+    );
+    for (const view of groups) {
+      if (nowMs - (this.#uncommitted.get(positionOf(view)) ?? nowMs) >= UNCOMMITTED_MS) {
+        faults.push(`leads group ${view.group}, but no majority stores its writes`);
+      }
+      if (view.snapshots.failuresInARow > 0) {
+        faults.push(`cannot write a snapshot of group ${view.group}; its log says why`);
+      }
+    }
+    if (this.#sources.certificate()?.problem !== undefined) {
+      faults.push('cannot load its new certificate files; its log says why');
+    }
+    return faults;
+  }
+
+  #fullCache({ groups, nodeId, settings }: NodeView): string[] {
+    if (settings === undefined || settings.eviction === 'lru') return [];
+    const isNear = (limit: number, name: 'bytes' | 'entries'): boolean =>
+      limit > 0 && groups.reduce((sum, { stats }) => sum + stats[name], 0) >= FULL_SHARE * limit;
+    if (!isNear(settings.bytesMax, 'bytes') && !isNear(settings.entriesMax, 'entries')) return [];
+    const full = `The cache on ${nodeId} is nearly full, and`;
+    if (settings.eviction === 'noeviction') return [`${full} eviction is off.`];
+    const mayEvict = this.#calls
+      .keyspace()
+      .some((counts) => counts.some((one) => one.expiring > 0));
+    return mayEvict ? [] : [`${full} it has no key with a TTL to evict.`];
+  }
+
+  #leaderlessGroups(): number[] {
+    const { groupCount, replicas, slots } = this.#calls.topology();
+    if (groupCount === 0) return [];
+    const used = new Set([0, ...(slots.length === 0 ? [] : unpackSlots(slots))]);
+    for (const { group, leader } of replicas) if (leader) used.delete(group);
+    return [...used];
+  }
+}
+
+function positionOf({ group, raft }: GroupView): string {
+  return `${group} ${raft.currentTerm} ${raft.commitIndex}`;
+}
