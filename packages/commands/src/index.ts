@@ -30,9 +30,11 @@ export {
   Evaluator,
   isReadOnlyUnit,
   type RequestBudget,
+  type ReserveClaim,
 } from './evaluate/evaluator.js';
 export { fansOut, firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
+export { takes } from './evaluate/taking.js';
 export {
   exceedsTime,
   NeedsLongRun,

@@ -60,6 +60,11 @@ export interface RequestContext {
    * them; evaluation then stops before that unit. `waiterId` marks a blocked client's own attempt.
    */
   readonly admits?: ((changes: KeyChange[], waiterId: Bytes | undefined) => boolean) | undefined;
+  /**
+   * The unit is a part of a transaction that may take from a queue in another shard. It gets the
+   * consumers' reserve, and the caller must check `Evaluator.reserveClaim` before it commits.
+   */
+  readonly mayTakeElsewhere?: boolean | undefined;
 }
 
 /** A key in its stored form, and its new value. */
@@ -129,6 +134,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
 
   get clusterTimeMs(): number {
     return this.environment.view.nowMs;
+  }
+
+  get mayTakeElsewhere(): boolean {
+    return this.#caller.mayTakeElsewhere === true;
   }
 
   get consumerBytesLeft(): number {

@@ -55,6 +55,13 @@ export interface EvaluatedRequest extends CommandResult {
   readonly needsLongRun: boolean;
 }
 
+export interface ReserveClaim {
+  /** Whether the unit has taken something from a queue. */
+  readonly hasTaken: boolean;
+  /** If it has used the reserve only for `mayTakeElsewhere`, the error that it gets without that. */
+  readonly errorUnlessTaken: Bytes;
+}
+
 /** An upper bound on the encoding overhead of one command's reply and writes in a log entry. */
 const FRAMING_BYTES = 12;
 /**
@@ -110,6 +117,12 @@ export class Evaluator {
   /** With at least this `bytesLeft` and `entriesLeft`, no result depends on the free memory. */
   get neededRoom(): { readonly bytes: number; readonly entries: number } {
     return this.#evaluation.memory.needed;
+  }
+
+  /** How the latest unit with a reply stands to the consumers' reserve. */
+  get reserveClaim(): ReserveClaim {
+    const { hasTaken, memory } = this.#evaluation;
+    return { hasTaken, errorUnlessTaken: memory.errorUnlessTaken };
   }
 
   /** What to publish once all evaluated requests have committed. */

@@ -20,6 +20,7 @@ interface Evaluation {
   readonly environment: Environment;
   readonly overlay: Overlay;
   readonly hasTaken: boolean;
+  readonly mayTakeElsewhere: boolean;
   readonly isRestoring: boolean;
   requireFormat(format: number, feature: string): void;
 }
@@ -85,8 +86,10 @@ class Growth {
 export class MemoryRoom {
   /** The least room with which all units so far fit and the cache is never nearly full. */
   readonly needed = { bytes: 0, entries: 0 };
-  /** Whether writes that may still abort have freed memory. */
+  /** Whether writes that may still abort have freed memory, or used the reserve on trust. */
   hasWithheld = false;
+  /** The latest unit's error if no other shard's part takes from a queue. Empty if it fits anyway. */
+  errorUnlessTaken: Bytes = '';
   #addedBytes = 0;
   #addedEntries = 0;
   readonly #evaluation: Evaluation;
@@ -121,10 +124,11 @@ export class MemoryRoom {
    */
   reserve(savepoint: Savepoint, mayAbort = false): Bytes | undefined {
     const overlay = this.#overlay;
+    this.errorUnlessTaken = '';
     if (this.#bytesLeft === Number.POSITIVE_INFINITY) return undefined;
     if (overlay.effects.length === savepoint.effectCount) return undefined;
     const { view } = overlay;
-    const { hasTaken, isRestoring } = this.#evaluation;
+    const { hasTaken, isRestoring, mayTakeElsewhere } = this.#evaluation;
     const growth = new Growth();
     // The memory that a flush frees is not counted, because the store reclaims it gradually.
     const tagBytes = overlay.forEachChange(savepoint, (key, before, after) => {
@@ -136,19 +140,18 @@ export class MemoryRoom {
     this.#need(bytes + growth.evictableBytes, entries + growth.evictableEntries);
     const isWorker = this.#backlog.fillsCache && growth.isBookkeeping;
     const share = hasTaken || isRestoring ? 1 : isWorker ? 1 / 2 : 0;
-    const bytesMax = this.#bytesLeft + share * view.reserveBytes;
-    const entriesMax = this.#entriesLeft + share * view.reserveEntries;
-    if (
-      bytes + growth.evictableBytes > Math.max(0, bytesMax) ||
-      entries + growth.evictableEntries > Math.max(0, entriesMax)
-    ) {
+    if (!this.#fits(growth, bytes, share)) {
       if (growth.pushes && this.#isNearlyFull) this.#backlog.fillsCache = true;
-      if (hasTaken && this.#bytesLeft < 0) return RESERVE_USED;
-      return view.evictsOnlyTtls ? NOTHING_TO_EVICT : OUT_OF_MEMORY;
+      const error = view.evictsOnlyTtls ? NOTHING_TO_EVICT : OUT_OF_MEMORY;
+      if (!mayTakeElsewhere || !this.#fits(growth, bytes, 1)) {
+        return (hasTaken || mayTakeElsewhere) && this.#bytesLeft < 0 ? RESERVE_USED : error;
+      }
+      this.errorUnlessTaken = error;
+      this.hasWithheld = true;
     }
     if (this.#isNearlyFull) {
       if (hasTaken && growth.pops) this.#backlog.fillsCache = true;
-      for (const key of growth.expiring ?? []) this.#protect(key, hasTaken);
+      for (const key of growth.expiring ?? []) this.#protect(key, hasTaken || mayTakeElsewhere);
     }
     this.hasWithheld ||= mayAbort && (bytes < 0 || entries < 0);
     if (bytes > 0 || !mayAbort) this.#bytesLeft -= bytes;
@@ -156,6 +159,15 @@ export class MemoryRoom {
     this.#addedBytes += bytes;
     this.#addedEntries += entries;
     return undefined;
+  }
+
+  /** Whether the writes, which add `bytes`, fit with this share of the reserve. */
+  #fits(growth: Growth, bytes: number, share: number): boolean {
+    const { reserveBytes, reserveEntries } = this.#overlay.view;
+    const bytesMax = Math.max(0, this.#bytesLeft + share * reserveBytes);
+    const entriesMax = Math.max(0, this.#entriesLeft + share * reserveEntries);
+    if (bytes + growth.evictableBytes > bytesMax) return false;
+    return growth.entries + growth.evictableEntries <= entriesMax;
   }
 
   #need(bytes: number, entries: number): void {

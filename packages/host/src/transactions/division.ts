@@ -11,7 +11,7 @@ import {
   SLOT_COUNT,
   watchedKeyOf,
 } from '@cashe/codec';
-import { type Command, keysOf, resolveCommand } from '@cashe/commands';
+import { type Command, keysOf, resolveCommand, takes } from '@cashe/commands';
 
 /** Stands for the slots of a script that declares no key. */
 export const ANY_SLOT: number = SLOT_COUNT;
@@ -38,6 +38,8 @@ export interface Part extends CommandUnit {
   /** Undefined for a SELECT that the division has added. */
   readonly pieces: (Piece | undefined)[];
   database: number;
+  /** Whether it has a command that may take from a queue, and so open the consumers' reserve. */
+  mayTake: boolean;
 }
 
 export class Division {
@@ -46,6 +48,7 @@ export class Division {
   readonly #unit: CommandUnit;
   readonly #owners: SlotOwners;
   #database: number;
+  #hasWrite = false;
 
   constructor(request: CommandRequest, unit: CommandUnit, owners: SlotOwners) {
     this.#request = request;
@@ -61,6 +64,10 @@ export class Division {
 
   requestOf(part: Part): CommandRequest {
     return { ...this.#request, units: [part] };
+  }
+
+  mayTakeBeside(part: Part): boolean {
+    return [...this.parts.values()].some((other) => other !== part && other.mayTake);
   }
 
   /** Returns the reply of the whole transaction if the part's reply stops it from taking effect. */
@@ -112,15 +119,20 @@ export class Division {
     }
     const isScript = command.group === 'scripting';
     const key = keysOf(command, args).find((one) => one !== '' || !isScript);
+    const mayTake = isScript || takes(command.name, !this.#hasWrite);
+    this.#hasWrite ||= command.access === 'write';
     if (key === undefined) {
       const part = this.#partOf(isScript ? groupOf(0) : home);
+      part.mayTake ||= mayTake;
       if (isScript) part.slots.add(ANY_SLOT);
       this.#append(part, args, { at });
       if (command.name === 'select') this.#select(part, args[1]!);
     } else if (command.fansOut || (command.name === 'msetnx' && !this.#unit.isTransaction)) {
       this.#addPieces(command, args, at);
     } else {
-      this.#append(this.#partWith(key, this.#database), args, { at });
+      const part = this.#partWith(key, this.#database);
+      part.mayTake ||= mayTake;
+      this.#append(part, args, { at });
     }
   }
 
@@ -174,7 +186,8 @@ export class Division {
     const { isTransaction } = this.#unit;
     const { database } = this.#request;
     const slots = new Set<number>();
-    const part = { group, isTransaction, database, commands: [], watches: [], pieces: [], slots };
+    const empty = { commands: [], watches: [], pieces: [], slots, mayTake: false };
+    const part = { group, isTransaction, database, ...empty };
     this.parts.set(group, part);
     return part;
   }

@@ -18,7 +18,14 @@ interface EvaluatedParts extends Vote {
 /** A pipeline's part ends once its replies and effects have this size. */
 const PIPELINED_BYTES_TARGET: number = 1024 * 1024;
 const noEffects: Uint8Array = new Uint8Array(0);
-const skipped: PartResult = { replies: [], missingScripts: [], slots: [], hasWritten: false };
+const skipped: PartResult = {
+  replies: [],
+  missingScripts: [],
+  slots: [],
+  hasWritten: false,
+  hasTaken: false,
+  errorUnlessTaken: '',
+};
 
 /** Without `run`, returns the first part that needs a long run, if there is one. */
 export function evaluateParts(
@@ -37,6 +44,7 @@ export function evaluateParts(
   let slots: readonly number[] = [];
   for (const part of parts) {
     const { isPipelined, origin, positions } = part;
+    const consumers = new Set(part.consumers);
     const mayWait = isPipelined && commands.waiters.holdsElements;
     const admits = mayWait ? reservations.admits.bind(reservations, origin) : undefined;
     const caller = { authorizer: access.authorizer(origin), isReadOnly: false, admits };
@@ -59,14 +67,15 @@ export function evaluateParts(
       const firstPublication = evaluator.publications.length;
       const evaluated = evaluator.evaluate(
         { ...part.request, units: [unit] },
-        caller,
+        consumers.has(position) ? { ...caller, mayTakeElsewhere: true } : caller,
         budget,
         true,
       );
       if (evaluated.needsLongRun && run === undefined && !isPipelined) return part;
       const { missingScripts, replies } = evaluated;
       const hasWritten = evaluated.changes.length > 0;
-      results.set(position, { replies, missingScripts, slots: [...own.slots], hasWritten });
+      const result = { replies, missingScripts, slots: [...own.slots], hasWritten };
+      results.set(position, { ...result, ...evaluator.reserveClaim });
       commands.makeRoomFor(evaluated.bytes);
       shared.bytesLeft -= evaluated.bytes;
       bytes += evaluated.bytes;

@@ -15,6 +15,7 @@ import {
   type SpanId,
   textOfBinary,
 } from '@cashe/codec';
+import type { ReserveClaim } from '@cashe/commands';
 
 /** One shard's parts of one client request. */
 export interface PartRequest {
@@ -22,6 +23,8 @@ export interface PartRequest {
   readonly positions: readonly number[];
   /** The units come from a pipeline, whose sender can also run them shard by shard. */
   readonly isPipelined: boolean;
+  /** The positions whose transactions may take from a queue in another shard. */
+  readonly consumers: readonly number[];
   readonly origin: Origin;
   readonly request: CommandRequest;
 }
@@ -45,7 +48,7 @@ export type SpanCall =
   | { readonly kind: 'cut' };
 
 /** A part without a reply was not evaluated. */
-export interface PartResult extends CommandResult {
+export interface PartResult extends CommandResult, ReserveClaim {
   /** The slots whose keys the part may have used, by the shard's own key groups. */
   readonly slots: readonly number[];
   readonly hasWritten: boolean;
@@ -64,9 +67,10 @@ export function encodeCall(call: SpanCall): Reply {
   const head = [call.kind, encodeId(call.id)];
   if (call.kind === 'finish') return [...head, call.committed];
   if (call.kind === 'inquire') return [...head, call.group];
-  const parts = call.parts.map(({ positions, isPipelined, origin, request }) => {
+  const parts = call.parts.map(({ consumers, positions, isPipelined, origin, request }) => {
     const names = [origin.principal, origin.address].map(binaryOfText);
-    return [positions, ...names, binaryOf(encodeCommandRequest(request)), isPipelined ? 1 : 0];
+    const encoded = binaryOf(encodeCommandRequest(request));
+    return [positions, ...names, encoded, isPipelined ? 1 : 0, consumers];
   });
   return [...head, parts, call.cuts.map(encodeId)];
 }
@@ -84,12 +88,14 @@ export function decodeCall(message: Reply): SpanCall {
 }
 
 function decodePart(part: Reply): PartRequest {
-  const [listed, principal, address, encoded, isPipelined] = listOf(part);
+  // Release 0.5.0 lists no consumers, and its votes say nothing about the reserve.
+  const [listed, principal, address, encoded, isPipelined, taking = []] = listOf(part);
   const origin = { principal: textOf(principal), address: textOf(address) };
   const request = decodeCommandRequest(bytesOfBinary(bytesOf(encoded)));
   const positions = decodePositions(listed);
   if (positions.length === 0 || request.units.length !== positions.length) throw malformed();
-  return { positions, isPipelined: isPipelined === 1, origin, request };
+  const consumers = decodePositions(taking);
+  return { positions, isPipelined: isPipelined === 1, consumers, origin, request };
 }
 
 export function encodeVote({ results, slots }: Vote): Reply {
@@ -98,6 +104,8 @@ export function encodeVote({ results, slots }: Vote): Reply {
     one.missingScripts,
     one.slots,
     one.hasWritten ? 1 : 0,
+    one.hasTaken ? 1 : 0,
+    one.errorUnlessTaken,
   ];
   return [slots, results.map(encode)];
 }
@@ -107,12 +115,14 @@ export function decodeVote(message: Reply): Vote {
   return {
     slots: listOf(slots).map(countOf),
     results: listOf(results).map((result) => {
-      const [replies, missing, used, hasWritten] = listOf(result);
+      const [replies, missing, used, hasWritten, hasTaken, error = ''] = listOf(result);
       return {
         replies: listOf(replies).map(bytesOf),
         missingScripts: listOf(missing).map(bytesOf),
         slots: listOf(used).map(countOf),
         hasWritten: hasWritten !== 0,
+        hasTaken: hasTaken === 1,
+        errorUnlessTaken: bytesOf(error),
       };
     }),
   };

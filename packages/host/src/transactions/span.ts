@@ -15,7 +15,13 @@ import {
   type SpanDecision,
   type SpanId,
 } from '@cashe/codec';
-import type { EvaluatedRequest, Evaluator, RequestBudget, RequestContext } from '@cashe/commands';
+import type {
+  EvaluatedRequest,
+  Evaluator,
+  RequestBudget,
+  RequestContext,
+  ReserveClaim,
+} from '@cashe/commands';
 import { requestOf } from '../commands/replica-commands.js';
 import type { DecidingSpan } from '../commands/round-spans.js';
 import type { QueuedWrite } from '../writes/writes.js';
@@ -80,7 +86,7 @@ export class Span implements DecidingSpan {
 
   /** Adds the request's first units, one for each division. */
   add(write: QueuedWrite, op: DecodedOp, request: CommandRequest, divisions: Division[]): void {
-    const byGroup = new Map<number, { positions: number[]; units: Part[] }>();
+    const byGroup = new Map<number, { positions: number[]; consumers: number[]; units: Part[] }>();
     const first = this.size;
     for (const division of divisions) {
       const position = this.size;
@@ -97,17 +103,18 @@ export class Span implements DecidingSpan {
       const rejecting = this.#failures.groupOf(op, position - first) ?? -1;
       for (const [group, part] of division.parts) {
         if (group !== rejecting && division.parts.has(rejecting)) continue;
-        const own = byGroup.get(group) ?? { positions: [], units: [] };
+        const own = byGroup.get(group) ?? { positions: [], consumers: [], units: [] };
         own.positions.push(position);
+        if (division.mayTakeBeside(part)) own.consumers.push(position);
         own.units.push(part);
         if (group !== 0) byGroup.set(group, own);
       }
     }
     this.#byOp.set(op, this.#transactions.slice(first));
     const isPipelined = request.units.length > 1;
-    for (const [group, { positions, units }] of byGroup) {
+    for (const [group, { units, ...lists }] of byGroup) {
       const parts = this.parts.get(group) ?? [];
-      parts.push({ positions, isPipelined, origin: write.origin, request: { ...request, units } });
+      parts.push({ ...lists, isPipelined, origin: write.origin, request: { ...request, units } });
       this.parts.set(group, parts);
     }
   }
@@ -240,8 +247,10 @@ export class Span implements DecidingSpan {
   ): EvaluatedRequest {
     const { division, replies, request } = transaction;
     const own = division.parts.get(0);
+    const claims = new Map<Part, ReserveClaim>(transaction.results);
+    const context = own && isTaking(claims) ? { ...caller, mayTakeElsewhere: true } : caller;
     const evaluated = own
-      ? evaluator.evaluate(division.requestOf(own), caller, budget, true)
+      ? evaluator.evaluate(division.requestOf(own), context, budget, true)
       : skipped;
     if (own !== undefined) {
       const reply = decoded(evaluated.replies[0], decodeReply);
@@ -249,6 +258,11 @@ export class Span implements DecidingSpan {
       const failure = division.failureIn(own, reply);
       if (failure !== undefined) return resultOf(encodeReply(failure.reply, request.protocol));
       replies.set(own, reply);
+      claims.set(own, evaluator.reserveClaim);
+    }
+    const unfit = [...claims.values()].find(({ errorUnlessTaken }) => errorUnlessTaken !== '');
+    if (unfit !== undefined && !isTaking(claims)) {
+      return resultOf(encodeReply(errorReply(unfit.errorUnlessTaken), request.protocol));
     }
     const reply = encodeReply(division.join(replies), request.protocol);
     const bytes = evaluated.bytes + reply.length + RESULT_BYTES;
@@ -280,6 +294,11 @@ function shardCountOf({ division: { parts } }: Transaction): number {
 
 function rejectingShardOf({ division, replies }: Transaction): number | undefined {
   return [...replies].find(([part, reply]) => division.failureIn(part, reply))?.[0].group;
+}
+
+/** Whether the transaction is a consumer's, so that each of its parts may use the reserve. */
+function isTaking(claims: ReadonlyMap<Part, ReserveClaim>): boolean {
+  return [...claims].some(([part, { hasTaken }]) => part.mayTake && hasTaken);
 }
 
 function resultOf(reply: Bytes): EvaluatedRequest {

@@ -16,10 +16,17 @@ const origin = { principal: 'client/é', address: '' };
 const prepare = {
   kind: 'prepare',
   id,
-  parts: [{ positions: [3], isPipelined: true, origin, request }],
+  parts: [{ positions: [3], isPipelined: true, consumers: [3], origin, request }],
   cuts: [id],
 };
-const result = { replies: ['+OK\r\n'], missingScripts: [], slots: [5], hasWritten: true };
+const result = {
+  replies: ['+OK\r\n'],
+  missingScripts: [],
+  slots: [5],
+  hasWritten: true,
+  hasTaken: true,
+  errorUnlessTaken: 'OOM',
+};
 const vote = { slots: [1024, 1], results: [result] };
 
 it('decodes the messages of two-phase commit as they were sent', () => {
@@ -30,6 +37,15 @@ it('decodes the messages of two-phase commit as they were sent', () => {
   for (const call of [prepare, ...others]) expect(decodeCall(encodeCall(call))).toEqual(call);
   expect(decodeVote(encodeVote(vote))).toEqual(vote);
   expect(decoded(['finish', [1, 1], [2, 2]], decodeCall)).toBeUndefined();
+});
+
+it('decodes the shorter messages of release 0.5.0', () => {
+  const call = encodeCall(prepare);
+  call[2][0].length = 5;
+  expect(decodeCall(call).parts).toEqual([{ ...prepare.parts[0], consumers: [] }]);
+  expect(decodeVote([[], [[['+OK\r\n'], [], [5], 1]]]).results).toEqual([
+    { ...result, hasTaken: false, errorUnlessTaken: '' },
+  ]);
 });
 
 it('throws nothing but a CodecError if any part of a message is replaced', () => {
