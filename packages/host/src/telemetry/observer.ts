@@ -15,6 +15,10 @@ export interface HostObserver {
   leadership(group: number, state: SoftState): void;
   /** An announced pause of this node has ended. */
   paused(pause: Pause): void;
+  /** The coordinator has ended a span, in which `committed` of `count` transactions took effect. */
+  span(ms: number, count: number, committed: number): void;
+  /** A span has kept this node, a shard's leader, from proposing other writes for another `ms`. */
+  shardHeld(group: number, ms: number): void;
   /** A snapshot was taken and is durable, was sent to a follower, or was installed here. */
   snapshot(kind: SnapshotKind, ms: number, ok: boolean): void;
 }

@@ -65,6 +65,8 @@ interface Run {
   /** The entry with the decision, if there is one, is at or before this index. */
   index: number | undefined;
   hasDelayedWrites: boolean;
+  /** The number of transactions that the logged decision commits. */
+  committed: number;
 }
 
 export class Coordinator implements SpanRole {
@@ -201,7 +203,12 @@ export class Coordinator implements SpanRole {
       admitted.push(write);
       bytes += batch.ops.length;
     }
-    const waiting = { awaited: new Set<number>(), untilMs: 0, hasDelayedWrites: false };
+    const waiting = {
+      awaited: new Set<number>(),
+      untilMs: 0,
+      hasDelayedWrites: false,
+      committed: 0,
+    };
     const startedMs = this.#nowMs;
     const run: Run = { span, startedMs, bytes, phase: 'dividing', index: undefined, ...waiting };
     this.#run = run;
@@ -311,6 +318,7 @@ export class Coordinator implements SpanRole {
     this.#enter(run, 'finishing');
     for (const group of parts.keys()) {
       const committed = this.#replica.store.spans.committedIn(id, group);
+      run.committed = Math.max(run.committed, committed.length);
       this.#call(run, group, { kind: 'finish', id, committed }, (response) => {
         run.hasDelayedWrites ||= response === 1;
       });
@@ -324,6 +332,7 @@ export class Coordinator implements SpanRole {
     const durationMs = nowMs - startedMs;
     const isQuick = span.voters.length > 0 && durationMs < this.#timeoutMs / 4;
     if (isQuick) this.#timeoutMs = Math.max(this.#timeoutMs / 2, TIMEOUT_MS_MIN);
+    if (span.size > 0) this.#context.observer?.span(durationMs, span.size, run.committed);
     if (hasDelayedWrites) {
       this.#restUntilMs = nowMs + durationMs + Math.min(durationMs / 2, REST_MARGIN_MS_MAX);
     }

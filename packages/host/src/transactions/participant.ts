@@ -71,6 +71,8 @@ export class Participant implements SpanRole {
   readonly #writers = new Map<number, number>();
   #inquiryMs = 0;
   #inquiries = 0;
+  /** Until when the current hold has been reported. */
+  #reportedMs: number | undefined;
 
   constructor(replica: SpanReplica, context: ReplicaContext, log: SpanLog, cuts: BackupCuts) {
     this.#replica = replica;
@@ -116,7 +118,19 @@ export class Participant implements SpanRole {
     } else {
       respond(undefined);
     }
+    this.#reportHold();
     this.#context.wake();
+  }
+
+  /** Also called during a hold, so that one that does not end shows in the metrics. */
+  #reportHold(): void {
+    const { clock, observer } = this.#context;
+    const isHolding = this.#replica.leads && this.holdsLog;
+    const sinceMs = this.#reportedMs;
+    if (observer === undefined || (sinceMs === undefined && !isHolding)) return;
+    const nowMs = clock.nowMs();
+    if (sinceMs !== undefined) observer.shardHeld(this.#replica.group, nowMs - sinceMs);
+    this.#reportedMs = isHolding ? nowMs : undefined;
   }
 
   /** Returns false unless this is the decision that the shard waits for. */
@@ -143,6 +157,7 @@ export class Participant implements SpanRole {
   observe(): void {
     const step = this.#logging;
     if (step !== undefined && isIdle(this.#replica, this.#log)) this.#logged(step);
+    this.#reportHold();
     if (this.#preparing === undefined && this.#finishing === undefined) return;
     const nowMs = this.#context.pauses.deadlineClockMs();
     if (nowMs >= (this.#preparing?.deadlineMs ?? Infinity)) this.#vote(undefined);

@@ -22,7 +22,7 @@ export interface ObservedNodes {
   readonly founders: readonly Founder[];
   readonly nodes: RunningNode[];
   /** Starts the initial member at this index. */
-  start(place: number): Promise<RunningNode>;
+  start(place: number, settings?: Readonly<Record<string, unknown>>): Promise<RunningNode>;
   stop(): Promise<void>;
 }
 
@@ -43,12 +43,13 @@ export async function observedNodes(count: number, isApart = true): Promise<Obse
     home,
     founders,
     nodes,
-    start: async (place) => {
+    start: async (place, settings = {}) => {
       const id = founders[place]?.id ?? '';
       const { options } = resolve({
         'node.id': id,
         'node.data_dir': join(home, id),
         'cluster.genesis': founders,
+        ...settings,
       });
       const rest = { host: '127.0.0.1', port: 0 };
       const metrics = place === 0 || isApart ? rest : undefined;

@@ -152,8 +152,8 @@ export const hostMutants: readonly Mutant[] = [
     name: 'forwarded-again',
     breaks: 'a follower forwards a request that was already forwarded once',
     test: 'rejects a request that would need a second hop as not committed',
-    find: "if (hop > 0) return noTarget(Code.NOT_LEADER, 'this node does not lead the group');",
-    put: '',
+    find: "if (hop === 'last' || (hop === 'relayed'",
+    put: "if ((hop === 'relayed'",
   },
   {
     name: 'ttl-restarts',

@@ -20,6 +20,9 @@ export class HostMetrics implements HostObserver {
   readonly #snapshotFailures: Counter;
   readonly #pauses: Histogram;
   readonly #failedCommands: Counter;
+  readonly #spans: Histogram;
+  readonly #transactions: Counter;
+  readonly #held: Counter;
   readonly #states = new Map<number, SoftState>();
 
   constructor(instruments: Instruments, calls: CallMetrics) {
@@ -73,6 +76,21 @@ export class HostMetrics implements HostObserver {
       'Snapshots that could not be taken or sent',
       ['kind'],
     );
+    this.#spans = instruments.histogram(
+      'cashe_span_duration_seconds',
+      'Runs of two-phase commit that this node coordinated',
+      { buckets: secondsBuckets },
+    );
+    this.#transactions = instruments.counter(
+      'cashe_span_transactions_total',
+      'Transactions and pipelined commands in those runs',
+      ['outcome'],
+    );
+    this.#held = instruments.counter(
+      'cashe_shard_held_seconds_total',
+      'Time for which transactions across shards held a shard that this node led',
+      ['group'],
+    );
     this.#pauses = instruments.histogram(
       'cashe_pause_duration_seconds',
       'Announced pauses of this node, in which it served nothing else',
@@ -116,6 +134,16 @@ export class HostMetrics implements HostObserver {
     if (state.role === 'candidate') this.#elections.inc(labels);
     const same = before?.leaderId === state.leaderId && before.term === state.term;
     if (state.leaderId !== 0 && !same) this.#leaderChanges.inc(labels);
+  }
+
+  span(ms: number, count: number, committed: number): void {
+    this.#spans.observe(ms / 1000);
+    this.#transactions.inc({ outcome: 'committed' }, committed);
+    this.#transactions.inc({ outcome: 'aborted' }, count - committed);
+  }
+
+  shardHeld(group: number, ms: number): void {
+    this.#held.inc({ group: String(group) }, ms / 1000);
   }
 
   snapshot(kind: SnapshotKind, ms: number, ok: boolean): void {

@@ -7,7 +7,13 @@ import { KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/config/options.js';
-import { get, type ObservedNodes, scrape, startObserved } from '../../support/observed-nodes.js';
+import {
+  get,
+  type ObservedNodes,
+  observedNodes,
+  scrape,
+  startObserved,
+} from '../../support/observed-nodes.js';
 
 const caseMs = 100_000;
 let cluster: ObservedNodes;
@@ -122,4 +128,31 @@ describe('the metrics of a cluster', () => {
     expect(plain.type).toContain('text/plain; version=0.0.4');
     expect(plain.body).toMatch(/^# TYPE cashe_hits_total counter$/m);
   });
+});
+
+it('counts spans, their transactions and the time for which they hold each shard', async () => {
+  const sharded = await observedNodes(1);
+  const node = await sharded.start(0, { 'cluster.groups': 2, 'cluster.auto_split': 'off' });
+  await node.ready;
+  const client = await connect({ endpoints: [node.clientAddress], timeoutMs: caseMs });
+  try {
+    const pairs = Object.fromEntries([...'abcdefgh'].map((key) => [key, '1']));
+    expect(await client.commands.msetnx(pairs)).toBeTruthy();
+    expect(await client.commands.msetnx(pairs)).toBeFalsy();
+    const outcome = (name: string): string => `cashe_span_transactions_total{outcome="${name}"}`;
+    const series = await waitUntil('both spans', caseMs / 2, async () => {
+      const all = await scrape(node);
+      return all.get(outcome('committed')) && all.get(outcome('aborted')) ? all : undefined;
+    });
+    expect(series.get(outcome('committed'))).toBe(1);
+    expect(series.get('cashe_span_duration_seconds_count')).toBe(
+      1 + series.get(outcome('aborted')),
+    );
+    for (const group of [1, 2]) {
+      expect(series.get(`cashe_shard_held_seconds_total{group="${group}"}`)).toBeGreaterThan(0);
+    }
+  } finally {
+    await client.close();
+    await sharded.stop();
+  }
 });
