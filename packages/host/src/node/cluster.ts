@@ -420,8 +420,8 @@ export class Cluster {
     if (node === undefined || !transport.isConnected(address)) return false;
     if (this.host.pauses.isPaused(node.nodeId)) return true;
     if (here !== undefined && address.group === group) {
-      const { leaderSilentTicks, patienceTicks } = here.raft.status();
-      return leaderSilentTicks <= config.electionTicksMin + patienceTicks;
+      // A leader that is only slow fails the probes too, so the timeout need not adapt.
+      return here.raft.status().leaderSilentTicks <= config.electionTicksMin;
     }
     // A voter that has lost its leader need not wait for the reports to stop.
     if (here?.raft.hasVote && here.term === this.#groupHeartbeats.of(group)?.term) return false;
